@@ -22,7 +22,8 @@ const EMPTY_MESSAGE: Bytes = Bytes::from_static(&[0; 5]);
 
 #[tokio::main(flavor = "current_thread")]
 async fn main() -> io::Result<()> {
-    let listener = TcpListener::bind(env::args().nth(1).as_deref().unwrap_or("127.0.0.1:2379")).await?;
+    let listener =
+        TcpListener::bind(env::args().nth(1).as_deref().unwrap_or("127.0.0.1:2379")).await?;
     loop {
         let (socket, _) = listener.accept().await?;
         socket.set_nodelay(true)?;
@@ -38,15 +39,22 @@ async fn serve(socket: TcpStream) -> Result<(), h2::Error> {
     Ok(())
 }
 
-async fn answer(mut request: Request<RecvStream>, mut respond: SendResponse<Bytes>) -> Result<(), h2::Error> {
+async fn answer(
+    mut request: Request<RecvStream>,
+    mut respond: SendResponse<Bytes>,
+) -> Result<(), h2::Error> {
     let body = request.body_mut();
     while let Some(data) = body.data().await.transpose()? {
         body.flow_control().release_capacity(data.len())?;
     }
     let mut response = Response::new(());
-    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static("application/grpc"));
+    response
+        .headers_mut()
+        .insert(CONTENT_TYPE, HeaderValue::from_static("application/grpc"));
     let mut stream = respond.send_response(response, false)?;
     stream.send_data(EMPTY_MESSAGE, false)?;
-    stream
-        .send_trailers(HeaderMap::from_iter([(const { HeaderName::from_static("grpc-status") }, HeaderValue::from_static("0"))]))
+    stream.send_trailers(HeaderMap::from_iter([(
+        const { HeaderName::from_static("grpc-status") },
+        HeaderValue::from_static("0"),
+    )]))
 }

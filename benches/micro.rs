@@ -36,9 +36,12 @@ fn main() {
     Divan::from_args().run_benches();
 }
 
-/// Returns keys of Kubernetes pods in a scattered order, without end. The first `count` are distinct.
+/// Returns keys of Kubernetes pods in a scattered order, without end. The first `count` are
+/// distinct.
 fn keys(count: u64) -> impl Iterator<Item = Bytes> {
-    (0..u64::MAX).map(move |step| step * 7919 % count).map(|n| format!("/registry/pods/{}/pod-{n}", n % FOLDERS).into())
+    (0..u64::MAX)
+        .map(move |step| step * 7919 % count)
+        .map(|n| format!("/registry/pods/{}/pod-{n}", n % FOLDERS).into())
 }
 
 /// A state machine whose keys are on disk.
@@ -51,7 +54,12 @@ struct Store {
 impl Store {
     fn with_keys(count: u64) -> Self {
         let directory = TempDir::new().unwrap();
-        let backend = Arc::new(Backend::open(Arc::new(Lmdb::open_unsynced(&directory.path().join("db")).unwrap())).unwrap());
+        let backend = Arc::new(
+            Backend::open(Arc::new(
+                Lmdb::open_unsynced(&directory.path().join("db")).unwrap(),
+            ))
+            .unwrap(),
+        );
         let state = SharedState::load(Arc::clone(&backend)).unwrap();
         let mut applier = Applier::open(state.clone()).unwrap();
         for (index, key) in (1..=count).zip(keys(count)) {
@@ -62,7 +70,11 @@ impl Store {
         let flush = Flush::new(closed.state, closed.generation, None);
         flush.commit().unwrap();
         flush.finish(&backend);
-        Self { applier, state, _directory: directory }
+        Self {
+            applier,
+            state,
+            _directory: directory,
+        }
     }
 
     fn view(&self) -> View {
@@ -71,19 +83,38 @@ impl Store {
 }
 
 fn put(index: u64, key: Bytes) -> Committed {
-    let command = Command::Put(PutRequest { key, value: Bytes::from_static(&[7; 256]), ..PutRequest::default() });
+    let command = Command::Put(PutRequest {
+        key,
+        value: Bytes::from_static(&[7; 256]),
+        ..PutRequest::default()
+    });
     Committed {
         index,
         term: 1,
         kind: EntryKind::Proposal,
-        data: Proposal { id: index, author: Author::default(), command }.encode(),
+        data: Proposal {
+            id: index,
+            author: Author::default(),
+            command,
+        }
+        .encode(),
     }
 }
 
 #[divan::bench(args = KEYS, sample_size = 100)]
 fn apply_put(bencher: Bencher<'_, '_>, count: u64) {
-    let (mut store, mut entries) = (Store::with_keys(count), (count + 1..).zip(keys(count)).map(|(index, key)| put(index, key)));
-    bencher.bench_local(|| store.applier.apply(&entries.next().unwrap(), |_| Reads::NONE).unwrap());
+    let (mut store, mut entries) = (
+        Store::with_keys(count),
+        (count + 1..)
+            .zip(keys(count))
+            .map(|(index, key)| put(index, key)),
+    );
+    bencher.bench_local(|| {
+        store
+            .applier
+            .apply(&entries.next().unwrap(), |_| Reads::NONE)
+            .unwrap()
+    });
 }
 
 #[divan::bench(args = KEYS, sample_size = 1000)]
@@ -94,7 +125,10 @@ fn index_get(bencher: Bencher<'_, '_>, count: u64) {
 
 #[divan::bench(args = KEYS)]
 fn index_count(bencher: Bencher<'_, '_>, count: u64) {
-    let (store, folder) = (Store::with_keys(count), KeyRange::Between("/registry/pods/7/".into(), "/registry/pods/70".into()));
+    let (store, folder) = (
+        Store::with_keys(count),
+        KeyRange::Between("/registry/pods/7/".into(), "/registry/pods/70".into()),
+    );
     bencher.bench_local(|| store.view().count(&folder, &mut { usize::MAX }).unwrap());
 }
 
@@ -103,7 +137,11 @@ fn index_count(bencher: Bencher<'_, '_>, count: u64) {
 fn watch_match(bencher: Bencher<'_, '_>, count: u64) {
     let mut index = RangeIndex::default();
     for (watch, prefix) in (0..count).zip(keys(count)) {
-        index.insert(prefix.clone(), End::Before([&prefix[..], &[0xff]].concat().into()), watch);
+        index.insert(
+            prefix.clone(),
+            End::Before([&prefix[..], &[0xff]].concat().into()),
+            watch,
+        );
     }
     let mut keys = keys(count);
     bencher.bench_local(|| index.search(&keys.next().unwrap(), |watch| _ = black_box(watch)));

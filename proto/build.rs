@@ -25,8 +25,12 @@ fn main() -> Result<(), Box<dyn Error>> {
     config.bytes(["."]);
     config.disable_comments(["."]);
     config.enable_type_names();
-    let packages: BTreeSet<_> =
-        descriptors.file.iter().filter(|file| !file.service.is_empty()).map(|file| file.package().to_owned()).collect();
+    let packages: BTreeSet<_> = descriptors
+        .file
+        .iter()
+        .filter(|file| !file.service.is_empty())
+        .map(|file| file.package().to_owned())
+        .collect();
     tonic_prost_build::configure().compile_fds_with_config(descriptors, config)?;
     for package in packages {
         let path = out.join(format!("{package}.rs"));
@@ -41,7 +45,10 @@ fn main() -> Result<(), Box<dyn Error>> {
 fn share_unary_calls(code: &str) -> String {
     const CODEC: &str = "let codec = tonic_prost::ProstCodec::default();";
     const CALLS: [(&str, &str); 2] = [
-        ("grpc.unary(method, req).await", "grpc.unary(crate::unary::Method::new(method), req).await"),
+        (
+            "grpc.unary(method, req).await",
+            "grpc.unary(crate::unary::Method::new(method), req).await",
+        ),
         (
             "self.inner.unary(req, path, codec).await",
             "crate::unary::decode_response(self.inner.unary(req.map(crate::unary::encode), path, codec).await?)",
@@ -51,11 +58,17 @@ fn share_unary_calls(code: &str) -> String {
     let mut shared = methods.next().unwrap_or_default().to_owned();
     for method in methods {
         shared += &match CALLS.iter().find(|(call, _)| method.contains(call)) {
-            Some((call, new)) => format!("let codec = crate::unary::Encoded;{}", method.replace(call, new)),
+            Some((call, new)) => format!(
+                "let codec = crate::unary::Encoded;{}",
+                method.replace(call, new)
+            ),
             None => format!("{CODEC}{method}"),
         };
     }
-    assert!(CALLS.iter().all(|(_, new)| shared.contains(new)), "tonic generates other code now: adapt `share_unary_calls`");
+    assert!(
+        CALLS.iter().all(|(_, new)| shared.contains(new)),
+        "tonic generates other code now: adapt `share_unary_calls`"
+    );
     shared
 }
 

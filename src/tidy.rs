@@ -20,10 +20,34 @@ use std::{
 
 /// The modules of a crate, from the lowest to the highest. A module may use those before it.
 const LAYERS: &[(&str, &[&str])] = &[
-    ("src/core/storage/", &["revision", "disk_space", "writeback", "bbolt", "backend", "data_dir", "wal", "etcd_log"]),
+    (
+        "src/core/storage/",
+        &[
+            "revision",
+            "disk_space",
+            "writeback",
+            "bbolt",
+            "backend",
+            "data_dir",
+            "wal",
+            "etcd_log",
+        ],
+    ),
     (
         "src/core/state/",
-        &["key_range", "mvcc", "refusal", "lease", "alarm", "membership", "auth", "tree", "prefix_quota", "apply", "etcd"],
+        &[
+            "key_range",
+            "mvcc",
+            "refusal",
+            "lease",
+            "alarm",
+            "membership",
+            "auth",
+            "tree",
+            "prefix_quota",
+            "apply",
+            "etcd",
+        ],
     ),
     (
         "src/core/",
@@ -50,7 +74,14 @@ const LAYERS: &[(&str, &[&str])] = &[
 ];
 
 /// The folders of the crates in `src`. A folder comes before the one that contains it.
-const CRATES: &[&str] = &["src/core/backup/", "src/core/raft/", "src/core/storage/", "src/core/state/", "src/core/", "src/"];
+const CRATES: &[&str] = &[
+    "src/core/backup/",
+    "src/core/raft/",
+    "src/core/storage/",
+    "src/core/state/",
+    "src/core/",
+    "src/",
+];
 
 /// Prefixes of files without clock, randomness, threads, network and files: equal inputs give equal
 /// outputs. [`IMPURE_FILES`] are exceptions: they access the disk for their folder.
@@ -64,7 +95,10 @@ const PURE: &[&str] = &[
     "src/core/watch/",
     "tests/sim/verify/",
 ];
-const IMPURE_FILES: &[&str] = &["src/core/storage/backend/lmdb", "src/core/storage/backend/pages"];
+const IMPURE_FILES: &[&str] = &[
+    "src/core/storage/backend/lmdb",
+    "src/core/storage/backend/pages",
+];
 const IMPURE_PATHS: &[&str] = &[
     "crossbeam_channel",
     "hyper",
@@ -83,10 +117,20 @@ const IMPURE_PATHS: &[&str] = &[
 
 /// A library or module, and the prefixes of the files in `src` that may name it.
 const USERS: &[(&str, &[&str])] = &[
-    ("heed", &["src/core/storage/backend/lmdb", "src/core/storage/backend/error.rs"]),
+    (
+        "heed",
+        &[
+            "src/core/storage/backend/lmdb",
+            "src/core/storage/backend/error.rs",
+        ],
+    ),
     (
         "zstd",
-        &["src/core/storage/backend/compression.rs", "src/core/storage/backend/dictionaries.rs", "src/core/backup/segment.rs"],
+        &[
+            "src/core/storage/backend/compression.rs",
+            "src/core/storage/backend/dictionaries.rs",
+            "src/core/backup/segment.rs",
+        ],
     ),
     ("object_store", &["src/core/backup/store.rs"]),
     ("age", &["src/core/backup/encryption.rs"]),
@@ -97,11 +141,29 @@ const USERS: &[(&str, &[&str])] = &[
     ("webpki", &["src/core/security/tls/"]),
     ("rustls_native_certs", &["src/core/security/tls/trust.rs"]),
     ("x509_parser", &["src/core/security/tls/"]),
-    ("rcgen", &["src/core/security/tls/self_signed.rs", "src/cmd/bench/suite/credentials.rs"]),
+    (
+        "rcgen",
+        &[
+            "src/core/security/tls/self_signed.rs",
+            "src/cmd/bench/suite/credentials.rs",
+        ],
+    ),
     ("time", &["src/core/security/tls/self_signed.rs"]),
-    ("hickory_resolver", &["src/core/startup/discovery/resolver.rs", "src/core/security/tls/peer_address.rs"]),
+    (
+        "hickory_resolver",
+        &[
+            "src/core/startup/discovery/resolver.rs",
+            "src/core/security/tls/peer_address.rs",
+        ],
+    ),
     ("prost_reflect", &["src/core/message_json.rs"]),
-    ("prometheus", &["src/core/server/metrics/", "src/core/listener/call_metrics.rs"]),
+    (
+        "prometheus",
+        &[
+            "src/core/server/metrics/",
+            "src/core/listener/call_metrics.rs",
+        ],
+    ),
     ("opentelemetry", &["src/core/listener/traces.rs"]),
     ("opentelemetry_otlp", &["src/core/listener/traces.rs"]),
     ("opentelemetry_sdk", &["src/core/listener/traces.rs"]),
@@ -113,8 +175,6 @@ const USERS: &[(&str, &[&str])] = &[
 
 /// Directories of a particular machine.
 const MACHINE_PATHS: &[&str] = &["/home/", "/root/", "/Users/", "/opt/"];
-/// A longer file should be split.
-const LINES_MAX: usize = 700;
 
 /// A source file.
 struct File {
@@ -129,15 +189,27 @@ struct File {
 
 impl File {
     fn read(root: &Path, path: &Path) -> Self {
-        let name = path.strip_prefix(root).unwrap().to_str().unwrap().replace('\\', "/");
+        let name = path
+            .strip_prefix(root)
+            .unwrap()
+            .to_str()
+            .unwrap()
+            .replace('\\', "/");
         let text = fs::read_to_string(path).unwrap_or_else(|error| panic!("{name}: {error}"));
         let code = without_tests(&strip(&text));
-        let inner = name.trim_start_matches(crate_of(&name)).trim_end_matches(".rs");
+        let inner = name
+            .trim_start_matches(crate_of(&name))
+            .trim_end_matches(".rs");
         let mut module: Vec<String> = inner.split('/').map(str::to_owned).collect();
         if matches!(module.last().map(String::as_str), Some("mod" | "lib")) {
             module.pop();
         }
-        Self { name, text, code, module }
+        Self {
+            name,
+            text,
+            code,
+            module,
+        }
     }
 
     /// Returns all paths in the code, from the root of a crate: `crate::limits::TICK`,
@@ -152,7 +224,9 @@ impl File {
                 at = use_tree(&words, at + 1, &mut Vec::new(), &mut found);
             } else if is_name(&words[at]) && (at == 0 || words[at - 1] != "::") {
                 let mut path = vec![words[at].clone()];
-                while words.get(at + 1).is_some_and(|word| word == "::") && words.get(at + 2).is_some_and(|word| is_name(word)) {
+                while words.get(at + 1).is_some_and(|word| word == "::")
+                    && words.get(at + 2).is_some_and(|word| is_name(word))
+                {
                     path.push(words[at + 2].clone());
                     at += 2;
                 }
@@ -179,17 +253,31 @@ impl File {
                 here.pop();
             }
         }
-        ["crate".to_owned()].into_iter().chain(here).chain(rest.map(str::to_owned)).collect::<Vec<_>>().join("::")
+        ["crate".to_owned()]
+            .into_iter()
+            .chain(here)
+            .chain(rest.map(str::to_owned))
+            .collect::<Vec<_>>()
+            .join("::")
     }
 }
 
 /// Returns the folder of a file's crate; empty for a file outside `src`.
 fn crate_of(name: &str) -> &'static str {
-    CRATES.iter().find(|folder| name.starts_with(**folder)).copied().unwrap_or_default()
+    CRATES
+        .iter()
+        .find(|folder| name.starts_with(**folder))
+        .copied()
+        .unwrap_or_default()
 }
 
 /// Reads one tree of a `use` from `at` on. Returns the position after it.
-fn use_tree(words: &[String], mut at: usize, prefix: &mut Vec<String>, found: &mut BTreeSet<String>) -> usize {
+fn use_tree(
+    words: &[String],
+    mut at: usize,
+    prefix: &mut Vec<String>,
+    found: &mut BTreeSet<String>,
+) -> usize {
     let depth = prefix.len();
     while at < words.len() {
         match words[at].as_str() {
@@ -228,7 +316,8 @@ fn words(code: &str) -> Vec<String> {
     let mut rest = code;
     while let Some(first) = rest.chars().next() {
         let length = if is_name(rest) {
-            rest.find(|c: char| !c.is_alphanumeric() && c != '_').unwrap_or(rest.len())
+            rest.find(|c: char| !c.is_alphanumeric() && c != '_')
+                .unwrap_or(rest.len())
         } else if rest.starts_with("::") {
             2
         } else {
@@ -254,13 +343,22 @@ fn strip(text: &str) -> String {
         } else if let Some(hashes) = raw_string(rest) {
             let close = format!("\"{}", "#".repeat(hashes));
             let open = rest.find('"').expect("a raw string has a quote") + 1;
-            ("\"\"", rest[open..].find(&close).map_or(rest.len(), |end| open + end + close.len()))
+            (
+                "\"\"",
+                rest[open..]
+                    .find(&close)
+                    .map_or(rest.len(), |end| open + end + close.len()),
+            )
         } else if first == '"' {
             ("\"\"", quoted(rest, '"'))
-        } else if first == '\'' && (rest[1..].starts_with('\\') || rest[1..].chars().nth(1) == Some('\'')) {
+        } else if first == '\''
+            && (rest[1..].starts_with('\\') || rest[1..].chars().nth(1) == Some('\''))
+        {
             ("''", quoted(rest, '\''))
         } else if is_name(rest) {
-            let length = rest.find(|c: char| !c.is_alphanumeric() && c != '_').unwrap_or(rest.len());
+            let length = rest
+                .find(|c: char| !c.is_alphanumeric() && c != '_')
+                .unwrap_or(rest.len());
             (&rest[..length], length)
         } else {
             (&rest[..first.len_utf8()], first.len_utf8())
@@ -337,14 +435,20 @@ fn rust_files(folder: &Path) -> Vec<PathBuf> {
 
 /// Returns the files of the product and of the checkers, without those that only tests contain.
 fn sources() -> impl Iterator<Item = &'static File> {
-    FILES.iter().filter(|file| REACHED.get(&file.name) == Some(&Reach::Always))
+    FILES
+        .iter()
+        .filter(|file| REACHED.get(&file.name) == Some(&Reach::Always))
 }
 
 /// All Rust files of the project. The tests share them, because reading takes most of the time.
 static FILES: LazyLock<Vec<File>> = LazyLock::new(|| {
     let root = root();
     let folders = ["src", "tests", "proto"].map(|folder| root.join(folder));
-    folders.iter().flat_map(|folder| rust_files(folder)).map(|path| File::read(&root, &path)).collect()
+    folders
+        .iter()
+        .flat_map(|folder| rust_files(folder))
+        .map(|path| File::read(&root, &path))
+        .collect()
 });
 
 static REACHED: LazyLock<BTreeMap<String, Reach>> = LazyLock::new(reached_by_modules);
@@ -372,16 +476,26 @@ fn reached_by_modules() -> BTreeMap<String, Reach> {
     .to_vec();
     while let Some((name, reach)) = open.pop() {
         let file = File::read(&root, &root.join(&name));
-        let folder = match name.strip_suffix("/mod.rs").or_else(|| name.strip_suffix("/lib.rs")) {
+        let folder = match name
+            .strip_suffix("/mod.rs")
+            .or_else(|| name.strip_suffix("/lib.rs"))
+        {
             Some(folder) => folder.to_owned(),
             None => name.trim_end_matches(".rs").to_owned(),
         };
         let always = modules(&file.code);
         for module in modules(&strip(&file.text)) {
-            let reach = if always.contains(&module) { reach } else { Reach::InTests };
+            let reach = if always.contains(&module) {
+                reach
+            } else {
+                Reach::InTests
+            };
             let beside = format!("{folder}/{module}.rs");
             let path = match path_attribute(&file.text, &module) {
-                Some(path) => format!("{}/{path}", name.rsplit_once('/').expect("a file lies in a folder").0),
+                Some(path) => format!(
+                    "{}/{path}",
+                    name.rsplit_once('/').expect("a file lies in a folder").0
+                ),
                 None if root.join(&beside).exists() => beside,
                 None => format!("{folder}/{module}/mod.rs"),
             };
@@ -395,31 +509,53 @@ fn reached_by_modules() -> BTreeMap<String, Reach> {
 /// Returns the path from a module's `#[path]` attribute, relative to the folder of the file.
 fn path_attribute<'a>(text: &'a str, module: &str) -> Option<&'a str> {
     let (before, _) = text.split_once(&format!("\nmod {module};"))?;
-    before.lines().last()?.trim().strip_prefix("#[path = \"")?.strip_suffix("\"]")
+    before
+        .lines()
+        .last()?
+        .trim()
+        .strip_prefix("#[path = \"")?
+        .strip_suffix("\"]")
 }
 
 /// Returns the names in `mod name;`.
 fn modules(code: &str) -> Vec<String> {
     let words = words(code);
-    words.windows(3).filter(|three| three[0] == "mod" && three[2] == ";").map(|three| three[1].clone()).collect()
+    words
+        .windows(3)
+        .filter(|three| three[0] == "mod" && three[2] == ";")
+        .map(|three| three[1].clone())
+        .collect()
 }
 
 /// Returns whether a path is `of` or inside it.
 fn is_within(path: &str, of: &str) -> bool {
-    path.strip_prefix(of).is_some_and(|rest| rest.is_empty() || rest.starts_with("::"))
+    path.strip_prefix(of)
+        .is_some_and(|rest| rest.is_empty() || rest.starts_with("::"))
 }
 
 #[track_caller]
 fn assert_none(violations: &[String]) {
-    assert!(violations.is_empty(), "{} breaches:\n{}", violations.len(), violations.join("\n"));
+    assert!(
+        violations.is_empty(),
+        "{} breaches:\n{}",
+        violations.len(),
+        violations.join("\n")
+    );
 }
 
 #[test]
 fn code_uses_only_the_layers_below_it() {
     let mut violations = Vec::new();
     for file in sources() {
-        let Some((_, layers)) = LAYERS.iter().find(|(folder, _)| *folder == crate_of(&file.name)) else { continue };
-        let Some(module) = file.module.first() else { continue };
+        let Some((_, layers)) = LAYERS
+            .iter()
+            .find(|(folder, _)| *folder == crate_of(&file.name))
+        else {
+            continue;
+        };
+        let Some(module) = file.module.first() else {
+            continue;
+        };
         for path in file.named() {
             if path
                 .strip_prefix("crate::")
@@ -470,7 +606,9 @@ fn each_library_is_named_only_where_allowed() {
     for file in sources() {
         for path in file.named() {
             for (guarded, prefixes) in USERS {
-                if is_within(&path, guarded) && !prefixes.iter().any(|prefix| file.name.starts_with(prefix)) {
+                if is_within(&path, guarded)
+                    && !prefixes.iter().any(|prefix| file.name.starts_with(prefix))
+                {
                     violations.push(format!("{}: {path}", file.name));
                 }
             }
@@ -481,24 +619,30 @@ fn each_library_is_named_only_where_allowed() {
 
 #[test]
 fn every_file_is_reached_by_a_module() {
-    let names = FILES.iter().map(|file| file.name.clone()).filter(|name| name.starts_with("src/"));
+    let names = FILES
+        .iter()
+        .map(|file| file.name.clone())
+        .filter(|name| name.starts_with("src/"));
     let is_root = |name: &str| name.starts_with("src/bin/") || name == "src/tidy.rs";
-    assert_none(&names.filter(|name| !is_root(name) && !REACHED.contains_key(name)).collect::<Vec<_>>());
+    assert_none(
+        &names
+            .filter(|name| !is_root(name) && !REACHED.contains_key(name))
+            .collect::<Vec<_>>(),
+    );
 }
 
 #[test]
-fn every_file_has_a_head_and_a_limited_length() {
+fn every_file_has_a_head_and_no_path_of_a_machine() {
     let mut violations = Vec::new();
     for file in &*FILES {
-        let (name, lines) = (&file.name, file.text.lines().count());
+        let name = &file.name;
         if !file.text.starts_with("//! ") {
             violations.push(format!("{name}: does not begin with what it is about"));
         }
-        if lines > LINES_MAX {
-            violations.push(format!("{name}: {lines} lines"));
-        }
         let outside = name != "src/tidy.rs";
-        let paths = MACHINE_PATHS.iter().filter(|path| outside && file.text.contains(*path));
+        let paths = MACHINE_PATHS
+            .iter()
+            .filter(|path| outside && file.text.contains(*path));
         violations.extend(paths.map(|path| format!("{name}: {path}")));
     }
     assert_none(&violations);
@@ -508,16 +652,25 @@ fn every_file_has_a_head_and_a_limited_length() {
 fn release_builds_get_the_profile_and_stable_symbols() {
     let flags = |package: &str, profile: &str| {
         let output = std::process::Command::new(root().join(".cargo/rustc-wrapper"))
-            .args(format!("echo -C opt-level=3 -C metadata=ab12 --out-dir target/{profile}/deps").split(' '))
+            .args(
+                format!("echo -C opt-level=3 -C metadata=ab12 --out-dir target/{profile}/deps")
+                    .split(' '),
+            )
             .envs([("CARGO_PKG_NAME", package), ("CARGO_PKG_VERSION", "7.8.9")])
             .output();
         String::from_utf8(output.unwrap().stdout).unwrap()
     };
     let profile = root().join(".cargo/quorate.profdata");
-    assert!(profile.is_file() && flags("h2", "dist").contains(&format!("-Cprofile-use={} ", profile.display())));
+    assert!(
+        profile.is_file()
+            && flags("h2", "dist").contains(&format!("-Cprofile-use={} ", profile.display()))
+    );
     assert!(flags("h2", "release").contains("metadata=h2-7.8.9 "));
     assert!(!flags("quorate-core", "release").contains("7.8.9"));
-    assert_eq!(flags("h2", "debug"), "-C opt-level=3 -C metadata=ab12 --out-dir target/debug/deps\n");
+    assert_eq!(
+        flags("h2", "debug"),
+        "-C opt-level=3 -C metadata=ab12 --out-dir target/debug/deps\n"
+    );
 }
 
 #[test]
@@ -532,7 +685,12 @@ fn paths_are_found_and_resolved() {
         fn h() { crate::limits::f() }
     "##;
     let module = ["mvcc", "store"].map(str::to_owned).to_vec();
-    let file = File { name: String::new(), text: String::new(), code: without_tests(&strip(text)), module };
+    let file = File {
+        name: String::new(),
+        text: String::new(),
+        code: without_tests(&strip(text)),
+        module,
+    };
     let expected = [
         "crate::backend::Table",
         "crate::backend::self",

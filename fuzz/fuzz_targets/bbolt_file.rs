@@ -24,10 +24,15 @@ fn check(input: &[u8]) -> bool {
     database::read(&file).is_ok() & database::import(&file)
 }
 
-/// Corrects the checksum (FNV-1a), so that changed fields are used. The second meta page stays as it is.
+/// Corrects the checksum (FNV-1a), so that changed fields are used. The second meta page stays as
+/// it is.
 fn repair_first_meta_page(file: &mut [u8]) {
-    let Some(meta) = file.get_mut(16..80) else { return };
+    let Some(meta) = file.get_mut(16..80) else {
+        return;
+    };
     let (fields, checksum) = meta.split_at_mut(56);
-    let hash = fields.iter().fold(0xcbf2_9ce4_8422_2325, |hash, byte| (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3));
+    let hash = fields.iter().fold(0xcbf2_9ce4_8422_2325, |hash, byte| {
+        (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3)
+    });
     checksum.copy_from_slice(&hash.to_le_bytes());
 }

@@ -30,18 +30,29 @@ struct Row {
 fn seed() -> Vec<u8> {
     let mut input = Input::default();
     for (bucket, rows) in database::sample(3) {
-        input.rows.extend(rows.into_iter().map(|(key, value)| Row { bucket: bucket.clone(), key, value }));
+        input.rows.extend(rows.into_iter().map(|(key, value)| Row {
+            bucket: bucket.clone(),
+            key,
+            value,
+        }));
     }
     input.encode_to_vec()
 }
 
 fn check(input: &[u8]) -> bool {
-    let Ok(input) = Input::decode(input) else { return false };
+    let Ok(input) = Input::decode(input) else {
+        return false;
+    };
     let mut contents = database::Contents::new();
     for Row { bucket, key, value } in input.rows {
         contents.entry(bucket).or_default().insert(key, value);
     }
-    let Ok(file) = database::write(&contents) else { return false };
-    assert_eq!(database::read(&file).expect("a written file can be read"), contents);
+    let Ok(file) = database::write(&contents) else {
+        return false;
+    };
+    assert_eq!(
+        database::read(&file).expect("a written file can be read"),
+        contents
+    );
     database::import(&file)
 }

@@ -34,34 +34,72 @@ struct Record {
 
 /// Returns a log in which a new leader replaces an entry, and logs that end with high indexes.
 fn seeds() -> Vec<Vec<u8>> {
-    let entry = |index, term| (ENTRY, EtcdEntry { kind: 0, term, index, data: "request".into() }.encode_to_vec());
+    let entry = |index, term| {
+        (
+            ENTRY,
+            EtcdEntry {
+                kind: 0,
+                term,
+                index,
+                data: "request".into(),
+            }
+            .encode_to_vec(),
+        )
+    };
     // The index is the first field of a snapshot's record, as the kind is that of an entry.
-    let snapshot = |index| (SNAPSHOT, EtcdEntry { kind: index, ..EtcdEntry::default() }.encode_to_vec());
+    let snapshot = |index| {
+        (
+            SNAPSHOT,
+            EtcdEntry {
+                kind: index,
+                ..EtcdEntry::default()
+            }
+            .encode_to_vec(),
+        )
+    };
     let high = u64::MAX - 2;
-    let logs = [vec![entry(2, 1), entry(3, 1), entry(3, 2)], vec![snapshot(high)], vec![snapshot(high), entry(high + 1, 2)]];
+    let logs = [
+        vec![entry(2, 1), entry(3, 1), entry(3, 2)],
+        vec![snapshot(high)],
+        vec![snapshot(high), entry(high + 1, 2)],
+    ];
     let seed = |records: Vec<(u64, Vec<u8>)>| {
         let (mut file, mut log) = (Vec::new(), EtcdLog::default());
         (log.start.index, log.hard_state.commit) = (1, 1);
         write_etcd_log(&log, &Default::default(), &mut file).unwrap();
-        records.into_iter().for_each(|(kind, data)| push(&mut file, &Record { kind, crc: 0, data }));
+        records
+            .into_iter()
+            .for_each(|(kind, data)| push(&mut file, &Record { kind, crc: 0, data }));
         [&[1], &*file, &[0; 64]].concat()
     };
     logs.map(seed).into()
 }
 
 fn check(input: &[u8]) -> bool {
-    let Some((&applied, file)) = input.split_first() else { return false };
+    let Some((&applied, file)) = input.split_first() else {
+        return false;
+    };
     read(file, applied.into()) | read(&repaired(file), applied.into())
 }
 
 fn read(file: &[u8], applied: u64) -> bool {
     let dir = tempfile::tempdir().unwrap();
     fs::write(dir.path().join(FIRST_FILE), file).unwrap();
-    let Ok(log) = read_etcd_log(dir.path(), applied) else { return false };
-    assert!(log.entries.windows(2).all(|pair| pair[0].index.checked_add(1) == Some(pair[1].index)), "entries have no gaps");
+    let Ok(log) = read_etcd_log(dir.path(), applied) else {
+        return false;
+    };
+    assert!(
+        log.entries
+            .windows(2)
+            .all(|pair| pair[0].index.checked_add(1) == Some(pair[1].index)),
+        "entries have no gaps"
+    );
     if let Some(first) = log.entries.first() {
         assert!(first.index > applied, "applied entries are left out");
-        assert!(first.index - 1 <= applied.max(log.snapshot.index), "the entries continue the database");
+        assert!(
+            first.index - 1 <= applied.max(log.snapshot.index),
+            "the entries continue the database"
+        );
     }
     true
 }
@@ -82,7 +120,9 @@ fn repaired(mut rest: &[u8]) -> Vec<u8> {
 fn take_record(file: &mut &[u8]) -> Option<Record> {
     let (header, rest) = file.split_first_chunk()?;
     let length = (u64::from_le_bytes(*header) << 8 >> 8) as usize;
-    let (padded, rest) = rest.split_at_checked(length.next_multiple_of(8)).filter(|_| length > 0)?;
+    let (padded, rest) = rest
+        .split_at_checked(length.next_multiple_of(8))
+        .filter(|_| length > 0)?;
     let record = Record::decode(&padded[..length]).ok()?;
     *file = rest;
     Some(record)
@@ -92,6 +132,10 @@ fn push(file: &mut Vec<u8>, record: &Record) {
     let record = record.encode_to_vec();
     let padding = record.len().next_multiple_of(8) - record.len();
     let mut header = (record.len() as u64).to_le_bytes();
-    header[7] = if padding == 0 { 0 } else { 0x80 | padding as u8 };
+    header[7] = if padding == 0 {
+        0
+    } else {
+        0x80 | padding as u8
+    };
     file.extend([&header, &*record, &[0; 8][..padding]].concat());
 }

@@ -19,17 +19,37 @@ fuzz_target!(init: write_seeds("etcd_stream", &seeds(), check), |input: &[u8]| {
 /// Returns a stream of each kind. The fields of these messages have the same numbers in etcd.
 fn seeds() -> [Vec<u8>; 2] {
     let framed = |bytes: Vec<u8>| [(bytes.len() as u64).to_be_bytes().to_vec(), bytes].concat();
-    let put = Command::Put(PutRequest { key: "key".into(), ..PutRequest::default() });
+    let put = Command::Put(PutRequest {
+        key: "key".into(),
+        ..PutRequest::default()
+    });
     let entry = Entry {
         index: 4,
         term: 2,
-        data: Proposal { id: 1, author: Default::default(), command: put }.encode(),
+        data: Proposal {
+            id: 1,
+            author: Default::default(),
+            command: put,
+        }
+        .encode(),
         ..Entry::default()
     };
-    let append =
-        Message { r#type: APPEND, from: 2, to: 1, term: 2, index: 3, entries: vec![entry.clone()], ..Message::default() };
+    let append = Message {
+        r#type: APPEND,
+        from: 2,
+        to: 1,
+        term: 2,
+        index: 3,
+        entries: vec![entry.clone()],
+        ..Message::default()
+    };
     let whole = framed(append.encode_to_vec());
-    let continued = [&1u64.to_be_bytes()[..], &framed(Entry { index: 5, ..entry }.encode_to_vec()), &4u64.to_be_bytes()].concat();
+    let continued = [
+        &1u64.to_be_bytes()[..],
+        &framed(Entry { index: 5, ..entry }.encode_to_vec()),
+        &4u64.to_be_bytes(),
+    ]
+    .concat();
     [[&[2][..], &whole, &[0, 1], &continued].concat(), whole]
 }
 
@@ -38,7 +58,11 @@ fn check(input: &[u8]) -> bool {
     let found = [StreamKind::Message, StreamKind::Append].map(|kind| {
         let decode = |size: usize| {
             let mut decoder = StreamDecoder::new(kind, 2, 1);
-            input.chunks(size).map(|bytes| decoder.add(bytes)).collect::<Result<Vec<_>, _>>().map(|messages| messages.concat())
+            input
+                .chunks(size)
+                .map(|bytes| decoder.add(bytes))
+                .collect::<Result<Vec<_>, _>>()
+                .map(|messages| messages.concat())
         };
         let messages = decode(usize::MAX);
         assert_eq!(messages, decode(7));

@@ -14,7 +14,10 @@ use quorate_proto::{
     etcdserverpb::PutRequest,
     peer::{Batch, Entry, Message, Snapshot},
 };
-use quorate_raft::{AppliedState, Configuration, EntryKind, LogStore, Node, NodeOptions, recover, start_after_repair};
+use quorate_raft::{
+    AppliedState, Configuration, EntryKind, LogStore, Node, NodeOptions, recover,
+    start_after_repair,
+};
 use quorate_state::apply::{Command, Proposal};
 use quorate_testing::MemoryLog;
 
@@ -43,27 +46,90 @@ const START: u64 = 3;
 
 /// Returns what a follower gets, what a follower gets that is far behind, and what a leader gets.
 fn seeds() -> [Vec<u8>; 3] {
-    let of = |r#type, term| Message { r#type, term, from: 2, to: 1, ..Message::default() };
-    let put = Command::Put(PutRequest { key: "key".into(), value: "value".into(), ..PutRequest::default() });
-    let data = Proposal { id: 1, author: Default::default(), command: put }.encode();
-    let entries = vec![Entry { index: START + 1, term: 2, data, ..Entry::default() }];
-    let snapshot = Snapshot { index: 9, term: 2, voters: vec![1, 2, 3], learners: vec![4], ..Snapshot::default() };
+    let of = |r#type, term| Message {
+        r#type,
+        term,
+        from: 2,
+        to: 1,
+        ..Message::default()
+    };
+    let put = Command::Put(PutRequest {
+        key: "key".into(),
+        value: "value".into(),
+        ..PutRequest::default()
+    });
+    let data = Proposal {
+        id: 1,
+        author: Default::default(),
+        command: put,
+    }
+    .encode();
+    let entries = vec![Entry {
+        index: START + 1,
+        term: 2,
+        data,
+        ..Entry::default()
+    }];
+    let snapshot = Snapshot {
+        index: 9,
+        term: 2,
+        voters: vec![1, 2, 3],
+        learners: vec![4],
+        ..Snapshot::default()
+    };
     let follower = vec![
-        Message { index: START, log_term: 1, ..of(VOTE, 2) },
-        Message { index: START, log_term: 1, entries: entries.clone(), ..of(APPEND, 2) },
-        Message { commit: START + 1, ..of(HEARTBEAT, 2) },
+        Message {
+            index: START,
+            log_term: 1,
+            ..of(VOTE, 2)
+        },
+        Message {
+            index: START,
+            log_term: 1,
+            entries: entries.clone(),
+            ..of(APPEND, 2)
+        },
+        Message {
+            commit: START + 1,
+            ..of(HEARTBEAT, 2)
+        },
         of(READ, 0),
-        Message { index: START + 1, entries: vec![Entry::default()], ..of(READ_INDEX_RESPONSE, 2) },
+        Message {
+            index: START + 1,
+            entries: vec![Entry::default()],
+            ..of(READ_INDEX_RESPONSE, 2)
+        },
     ];
-    let behind = vec![Message { snapshot: Some(snapshot), ..of(SNAPSHOT, 2) }, of(TICK, 0)];
+    let behind = vec![
+        Message {
+            snapshot: Some(snapshot),
+            ..of(SNAPSHOT, 2)
+        },
+        of(TICK, 0),
+    ];
     let leader = vec![
         of(CAMPAIGN, 0),
         of(PRE_VOTE_RESPONSE, 2),
         of(VOTE_RESPONSE, 2),
-        Message { index: START + 1, ..of(APPEND_RESPONSE, 2) },
-        Message { entries: entries.clone(), ..of(PROPOSE, 0) },
-        Message { entries, ..of(READ_INDEX, 0) },
-        Message { from: 3, index: START, reject: true, reject_hint: 1, ..of(APPEND_RESPONSE, 2) },
+        Message {
+            index: START + 1,
+            ..of(APPEND_RESPONSE, 2)
+        },
+        Message {
+            entries: entries.clone(),
+            ..of(PROPOSE, 0)
+        },
+        Message {
+            entries,
+            ..of(READ_INDEX, 0)
+        },
+        Message {
+            from: 3,
+            index: START,
+            reject: true,
+            reject_hint: 1,
+            ..of(APPEND_RESPONSE, 2)
+        },
         of(HEARTBEAT_RESPONSE, 2),
         of(TRANSFER_LEADER, 2),
     ];
@@ -72,7 +138,9 @@ fn seeds() -> [Vec<u8>; 3] {
 
 /// Returns whether the messages make the member apply anything.
 fn check(input: &[u8]) -> bool {
-    let Ok(batch) = Batch::decode(input) else { return false };
+    let Ok(batch) = Batch::decode(input) else {
+        return false;
+    };
     let mut member = Member::new();
     for (number, message) in (1..).zip(batch.messages) {
         member.handle(number, message);
@@ -91,10 +159,25 @@ struct Member {
 
 impl Member {
     fn new() -> Self {
-        let configuration = Configuration { voters: vec![1, 2, 3], learners: vec![4], ..Configuration::default() };
-        let (log, applied) = (Arc::new(MemoryLog::default()), AppliedState { index: START, term: 1, configuration });
+        let configuration = Configuration {
+            voters: vec![1, 2, 3],
+            learners: vec![4],
+            ..Configuration::default()
+        };
+        let (log, applied) = (
+            Arc::new(MemoryLog::default()),
+            AppliedState {
+                index: START,
+                term: 1,
+                configuration,
+            },
+        );
         start_after_repair(&*log, &applied, 1).unwrap();
-        Self { node: start(&log, &applied), log, applied }
+        Self {
+            node: start(&log, &applied),
+            log,
+            applied,
+        }
     }
 
     fn handle(&mut self, number: u64, message: Message) {
@@ -105,7 +188,11 @@ impl Member {
             // A member stops on purpose when the leader reports that its log has lost entries, or
             // that its last applied entry was another one.
             HEARTBEAT if message.commit > self.node.status().last_index => {}
-            SNAPSHOT if message.snapshot.as_ref().is_some_and(|snapshot| self.is_contradicted_by(snapshot)) => {}
+            SNAPSHOT
+                if message
+                    .snapshot
+                    .as_ref()
+                    .is_some_and(|snapshot| self.is_contradicted_by(snapshot)) => {}
             _ => {
                 let forwarded = self.node.step(message);
                 // A node may refuse proposals.
@@ -127,10 +214,18 @@ impl Member {
                 self.node.persisted(number);
             }
             for entry in effects.committed {
-                assert_eq!(entry.index, self.applied.index + 1, "committed entries have no gaps");
-                assert!(entry.term >= self.applied.term, "terms only grow along the log");
+                assert_eq!(
+                    entry.index,
+                    self.applied.index + 1,
+                    "committed entries have no gaps"
+                );
+                assert!(
+                    entry.term >= self.applied.term,
+                    "terms only grow along the log"
+                );
                 if entry.kind == EntryKind::ConfChange {
-                    self.node.conf_change_applied(entry.index, false, &self.applied.configuration);
+                    self.node
+                        .conf_change_applied(entry.index, false, &self.applied.configuration);
                 } else if let Ok(proposal) = Proposal::decode(entry.data) {
                     assert_eq!(Proposal::decode(proposal.encode()).unwrap(), proposal);
                 }
@@ -138,8 +233,15 @@ impl Member {
                 self.node.applied(entry.index);
             }
             if let Some(point) = effects.install_snapshot {
-                assert!(point.index > self.applied.index, "a snapshot is newer than the applied state");
-                self.applied = AppliedState { index: point.index, term: point.term, configuration: self.node.configuration() };
+                assert!(
+                    point.index > self.applied.index,
+                    "a snapshot is newer than the applied state"
+                );
+                self.applied = AppliedState {
+                    index: point.index,
+                    term: point.term,
+                    configuration: self.node.configuration(),
+                };
                 self.node.snapshot_installed(self.applied.clone());
             }
         }
@@ -158,5 +260,10 @@ fn start(log: &Arc<MemoryLog>, applied: &AppliedState) -> Node {
         cut_entries_min: 2,
         kept_bytes_max: u64::MAX,
     };
-    Node::new(options, Arc::clone(log) as _, &recover(&**log, applied).unwrap(), applied.clone())
+    Node::new(
+        options,
+        Arc::clone(log) as _,
+        &recover(&**log, applied).unwrap(),
+        applied.clone(),
+    )
 }

@@ -1,7 +1,8 @@
 //! Wire types of Quorate: etcd's v3 API, and the protocol between members.
 //!
-//! The `.proto` files under `proto/` are written for this project and wire-identical to etcd's; `build.rs` compiles them.
-//! All `bytes` fields are [`bytes::Bytes`], so that a decoded request shares the buffer that it came in.
+//! The `.proto` files under `proto/` are written for this project and wire-identical to etcd's;
+//! `build.rs` compiles them. All `bytes` fields are [`bytes::Bytes`], so that a decoded request
+//! shares the buffer that it came in.
 
 #![allow(
     clippy::all,
@@ -65,9 +66,11 @@ pub mod metadata {
     pub const ETCD_MODE: &str = "quorate-etcd-mode";
     /// Present in every `Status` response of Quorate, which otherwise reports etcd's version.
     pub const QUORATE: &str = "quorate-server";
-    /// The beginning of the error with which `EndEtcdMode` is refused until all members run Quorate.
+    /// The beginning of the error with which `EndEtcdMode` is refused until all members run
+    /// Quorate.
     pub const NOT_ALL_QUORATE: &str = "quorate: etcd mode continues, because ";
 }
 
 /// The client API as an encoded `FileDescriptorSet`, for the reflection service.
-pub const PUBLIC_DESCRIPTORS: &[u8] = include_bytes!(concat!(env!("OUT_DIR"), "/public_descriptors.bin"));
+pub const PUBLIC_DESCRIPTORS: &[u8] =
+    include_bytes!(concat!(env!("OUT_DIR"), "/public_descriptors.bin"));

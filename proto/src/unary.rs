@@ -36,7 +36,8 @@ impl Method {
     {
         Self(Box::new(move |request| {
             let (metadata, extensions, bytes) = request.into_parts();
-            let response = decode(bytes).map(|message| method.call(Request::from_parts(metadata, extensions, message)));
+            let response = decode(bytes)
+                .map(|message| method.call(Request::from_parts(metadata, extensions, message)));
             Box::pin(async move { Ok(response?.await?.map(encode)) })
         }))
     }
@@ -56,7 +57,9 @@ pub(crate) fn encode(message: impl Message) -> Bytes {
 }
 
 /// Decodes the response that a client has received.
-pub(crate) fn decode_response<A: Message + Default>(response: Response<Bytes>) -> Result<Response<A>, Status> {
+pub(crate) fn decode_response<A: Message + Default>(
+    response: Response<Bytes>,
+) -> Result<Response<A>, Status> {
     let (metadata, bytes, extensions) = response.into_parts();
     Ok(Response::from_parts(metadata, decode(bytes)?, extensions))
 }

@@ -13,13 +13,16 @@ mod cmd;
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// The number of `mi_option_purge_delay` in mimalloc 3, and its value in milliseconds. With the default
-/// of a second, a busy server would keep half as much memory again as it uses.
+/// The number of `mi_option_purge_delay` in mimalloc 3, and its value in milliseconds. With the
+/// default of a second, a busy server would keep half as much memory again as it uses.
 const PURGE_DELAY: (i32, std::ffi::c_long) = (15, 50);
 
 fn main() -> ExitCode {
     // SAFETY: options may be set at any time, and no other thread runs yet.
-    #[expect(unsafe_code, reason = "the allocator has no safe interface to its options")]
+    #[expect(
+        unsafe_code,
+        reason = "the allocator has no safe interface to its options"
+    )]
     unsafe {
         libmimalloc_sys::mi_option_set(PURGE_DELAY.0, PURGE_DELAY.1);
     }

@@ -8,7 +8,8 @@ use super::support::{
     output::{AuthReply, Reply, row},
 };
 use quorate_proto::etcdserverpb::{
-    AuthDisableRequest, AuthEnableRequest, AuthRoleAddRequest, AuthStatusRequest, AuthUserGrantRoleRequest,
+    AuthDisableRequest, AuthEnableRequest, AuthRoleAddRequest, AuthStatusRequest,
+    AuthUserGrantRoleRequest,
 };
 
 /// Enable, disable or show authentication
@@ -33,22 +34,30 @@ impl Verb {
             Self::Status(args) => ("status", args),
         };
         if !args.is_empty() {
-            return Err(CliError::bad_args(format!("auth {name} command does not accept any arguments")));
+            return Err(CliError::bad_args(format!(
+                "auth {name} command does not accept any arguments"
+            )));
         }
         let session = context.session()?;
         let client = &session.client;
         match self {
             Self::Enable(_) => {
                 enable(&session).await?;
-                session.output.line_or_row("Authentication Enabled", row!["enabled" => true])
+                session
+                    .output
+                    .line_or_row("Authentication Enabled", row!["enabled" => true])
             }
             Self::Disable(_) => {
                 call!(client, AtMostOnce, auth.auth_disable(AuthDisableRequest {})).await?;
-                session.output.line_or_row("Authentication Disabled", row!["enabled" => false])
+                session
+                    .output
+                    .line_or_row("Authentication Disabled", row!["enabled" => false])
             }
             Self::Status(_) => {
                 let asked = call!(client, Idempotent, auth.auth_status(AuthStatusRequest {}));
-                session.output.print(Reply::Auth(AuthReply::Status(&asked.await?)))
+                session
+                    .output
+                    .print(Reply::Auth(AuthReply::Status(&asked.await?)))
             }
         }
     }
@@ -65,12 +74,17 @@ async fn enable(session: &Session) -> Result<(), CliError> {
         Err(error) if error.to_string() == ROLE_MISSING => {}
         done => return Ok(done.map(drop)?),
     }
-    let add = AuthRoleAddRequest { name: "root".into() };
+    let add = AuthRoleAddRequest {
+        name: "root".into(),
+    };
     match call!(client, AtMostOnce, auth.role_add(add)).await {
         Err(error) if error.to_string() != ROLE_EXISTS => return Err(error.into()),
         _ => {}
     }
-    let grant = AuthUserGrantRoleRequest { user: "root".into(), role: "root".into() };
+    let grant = AuthUserGrantRoleRequest {
+        user: "root".into(),
+        role: "root".into(),
+    };
     call!(client, AtMostOnce, auth.user_grant_role(grant)).await?;
     try_it().await?;
     Ok(())

@@ -22,19 +22,31 @@ const UNKNOWN_WORD: Kind = Kind::Command(255);
 pub(crate) fn run(args: &[OsString]) -> Result<ExitCode, CliError> {
     let mut root = Cli::command().name("benchmark");
     root.build();
-    let mut line = command_line::read(&root, Personality::Quorate, args).map_err(|error| error.with_kind(UNKNOWN_WORD))?;
+    let mut line = command_line::read(&root, Personality::Quorate, args)
+        .map_err(|error| error.with_kind(UNKNOWN_WORD))?;
     if let Some(at) = line.path.iter().position(|name| name == "help") {
         line.path.remove(at);
         line.help = Some(true);
     }
     let command = command_line::command_at(&root, &line.path);
     if line.help.is_some() || command.has_subcommands() {
-        output::line(command.clone().render_help().to_string().replace("quorate bench", "benchmark").trim_end())?;
+        output::line(
+            command
+                .clone()
+                .render_help()
+                .to_string()
+                .replace("quorate bench", "benchmark")
+                .trim_end(),
+        )?;
         return Ok(ExitCode::SUCCESS);
     }
     // As in etcd, extra arguments are no error.
     if command.get_positionals().next().is_none() && !line.args.is_empty() {
-        ignored::report(Personality::Etcd, &format!("{} uses no arguments", command.get_name()), "Leave them out")?;
+        ignored::report(
+            Personality::Etcd,
+            &format!("{} uses no arguments", command.get_name()),
+            "Leave them out",
+        )?;
         line.args.clear();
     }
     let mut cli: Cli = line.fill(&root)?;

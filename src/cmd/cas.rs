@@ -15,9 +15,12 @@ use std::{ffi::OsString, fs, path::PathBuf};
 
 /// Write a key only if it has the expected value or revision
 ///
-/// The key keeps its lease and its TTL. If the condition does not hold, nothing is written and the exit code is 7.
+/// The key keeps its lease and its TTL. If the condition does not hold, nothing is written and the
+/// exit code is 7.
 #[derive(Debug, clap::Args)]
-#[command(override_usage = "quorate cas <key> <value> --if-value <text> | --if-mod-rev <revision> | --if-absent")]
+#[command(
+    override_usage = "quorate cas <key> <value> --if-value <text> | --if-mod-rev <revision> | --if-absent"
+)]
 #[command(group = clap::ArgGroup::new("condition").required(true))]
 pub(crate) struct Args {
     /// Key to write
@@ -58,7 +61,12 @@ impl Args {
         };
         let compare = match self.if_value.map(key::bytes).map(TargetUnion::Value) {
             None => requests::modified_at(&key, self.if_mod_rev.unwrap_or(0)),
-            target_union => Compare { key: key.clone(), target: CompareTarget::Value.into(), target_union, ..Default::default() },
+            target_union => Compare {
+                key: key.clone(),
+                target: CompareTarget::Value.into(),
+                target_union,
+                ..Default::default()
+            },
         };
         let exists = !self.if_absent && self.if_mod_rev != Some(0);
         let reply = if self.dry_run {
@@ -69,7 +77,11 @@ impl Args {
         if !reply.succeeded {
             return Err(requests::conflict(client, &key).await);
         }
-        let text = if self.dry_run { "The condition holds; nothing was written" } else { "OK" };
+        let text = if self.dry_run {
+            "The condition holds; nothing was written"
+        } else {
+            "OK"
+        };
         output.result(text, row!["revision" => reply.header.unwrap_or_default().revision, "written" => !self.dry_run])
     }
 }

@@ -125,17 +125,34 @@ impl Verb {
 impl PerfArgs {
     async fn run(&self, context: &Context) -> Result<(), CliError> {
         let size = Size::named(&self.load)?;
-        let remedy = format!("'{} del --prefix {}'", context.personality.program(), self.prefix);
+        let remedy = format!(
+            "'{} del --prefix {}'",
+            context.personality.program(),
+            self.prefix
+        );
         let writer = Writer::connect(context, &self.prefix, &remedy).await?;
         let duration = self.duration.or(Some(Duration::from_secs(60)));
-        let pace = Pace { total: None, duration, rate: Some(size.rate), arrivals: Arrivals::Limited };
-        let run = writer.write(pace, size.clients, 256, 1024).await.map_err(general)?;
+        let pace = Pace {
+            total: None,
+            duration,
+            rate: Some(size.rate),
+            arrivals: Arrivals::Limited,
+        };
+        let run = writer
+            .write(pace, size.clients, 256, 1024)
+            .await
+            .map_err(general)?;
         let cleaned = writer.clean_up(&self.cleanup).await;
         if run.interrupted {
             if context.personality == Personality::Quorate {
-                return cleaned.and(Err(CliError::new(Kind::Interrupted, "the check was interrupted")));
+                return cleaned.and(Err(CliError::new(
+                    Kind::Interrupted,
+                    "the check was interrupted",
+                )));
             }
-            note("Warning: the check was interrupted, so its verdict covers only a part of the load");
+            note(
+                "Warning: the check was interrupted, so its verdict covers only a part of the load",
+            );
         }
         let detail = run.tally.detail(run.elapsed);
         let (text, passed) = perf_verdict(&detail, size.rate);
@@ -148,7 +165,11 @@ impl PerfArgs {
         ];
         writer.output.line_or_row(&text, row)?;
         cleaned?;
-        if passed { Ok(()) } else { Err(CliError::already_reported(Kind::General)) }
+        if passed {
+            Ok(())
+        } else {
+            Err(CliError::already_reported(Kind::General))
+        }
     }
 }
 
@@ -156,20 +177,44 @@ impl DatascaleArgs {
     async fn run(&self, context: &Context) -> Result<(), CliError> {
         let Size { clients, keys, .. } = Size::named(&self.load)?;
         let keys = self.total.unwrap_or(keys);
-        let remedy = format!("{} del --prefix {}", context.personality.program(), self.prefix);
+        let remedy = format!(
+            "{} del --prefix {}",
+            context.personality.program(),
+            self.prefix
+        );
         let writer = Writer::connect(context, &self.prefix, &remedy).await?;
         let before = resident_bytes(&writer, "before").await?;
-        let load = format!("{keys} key-value pairs, 1024 bytes per key-value, {clients} concurrent clients");
-        writer.output.remark(&format!("Start data scale check for work load [{load}]."))?;
-        let run = writer.write(Pace { total: Some(keys), ..Pace::default() }, clients, 512, 512).await.map_err(general)?;
+        let load = format!(
+            "{keys} key-value pairs, 1024 bytes per key-value, {clients} concurrent clients"
+        );
+        writer
+            .output
+            .remark(&format!("Start data scale check for work load [{load}]."))?;
+        let run = writer
+            .write(
+                Pace {
+                    total: Some(keys),
+                    ..Pace::default()
+                },
+                clients,
+                512,
+                512,
+            )
+            .await
+            .map_err(general)?;
         let after = resident_bytes(&writer, "after").await;
         writer.clean_up(&self.cleanup).await?;
         let used = (after? - before) / f64::from(1 << 20);
         if run.interrupted {
-            return Err(CliError::new(Kind::Interrupted, "the check was interrupted"));
+            return Err(CliError::new(
+                Kind::Interrupted,
+                "the check was interrupted",
+            ));
         }
         if run.tally.failed() > 0 {
-            writer.output.remark(error_lines(&run.tally.detail(run.elapsed)).trim_end())?;
+            writer
+                .output
+                .remark(error_lines(&run.tally.detail(run.elapsed)).trim_end())?;
             return Err(CliError::already_reported(Kind::General));
         }
         writer.output.line_or_row(
@@ -182,11 +227,30 @@ impl DatascaleArgs {
 impl Size {
     fn named(name: &str) -> Result<Size, CliError> {
         match name {
-            "s" | "small" => Ok(Size { clients: 50, rate: 150.0, keys: 10_000 }),
-            "m" | "medium" => Ok(Size { clients: 200, rate: 1000.0, keys: 100_000 }),
-            "l" | "large" => Ok(Size { clients: 500, rate: 8000.0, keys: 1_000_000 }),
-            "xl" | "xLarge" => Ok(Size { clients: 1000, rate: 15_000.0, keys: 3_000_000 }),
-            _ => Err(CliError::new(Kind::Unsupported, format!("unknown load option {name}"))),
+            "s" | "small" => Ok(Size {
+                clients: 50,
+                rate: 150.0,
+                keys: 10_000,
+            }),
+            "m" | "medium" => Ok(Size {
+                clients: 200,
+                rate: 1000.0,
+                keys: 100_000,
+            }),
+            "l" | "large" => Ok(Size {
+                clients: 500,
+                rate: 8000.0,
+                keys: 1_000_000,
+            }),
+            "xl" | "xLarge" => Ok(Size {
+                clients: 1000,
+                rate: 15_000.0,
+                keys: 3_000_000,
+            }),
+            _ => Err(CliError::new(
+                Kind::Unsupported,
+                format!("unknown load option {name}"),
+            )),
         }
     }
 }
@@ -196,7 +260,10 @@ impl<'a> Writer<'a> {
     async fn connect(context: &Context, prefix: &'a str, remedy: &str) -> Result<Self, CliError> {
         let output = context.output()?;
         if prefix.is_empty() {
-            return Err(CliError::new(Kind::InvalidInput, "--prefix must not be empty: the cleanup would delete all keys"));
+            return Err(CliError::new(
+                Kind::InvalidInput,
+                "--prefix must not be empty: the cleanup would delete all keys",
+            ));
         }
         let mut global = context.global.clone();
         complete_password(&global.user, &mut global.password).map_err(general)?;
@@ -204,29 +271,66 @@ impl<'a> Writer<'a> {
         for _ in 0..CONNECTIONS_MAX {
             let client = Client::new(&rotated)?;
             // This read also connects and logs in, which must not count as latency.
-            let request = RangeRequest { limit: 1, ..requests::with_prefix(prefix) };
+            let request = RangeRequest {
+                limit: 1,
+                ..requests::with_prefix(prefix)
+            };
             let found = call!(client, Idempotent, kv.range(request)).await?;
             if !found.kvs.is_empty() {
-                let text = format!("prefix {} has keys. Delete with {remedy} first", quote(prefix.as_bytes()));
+                let text = format!(
+                    "prefix {} has keys. Delete with {remedy} first",
+                    quote(prefix.as_bytes())
+                );
                 return Err(CliError::new(Kind::InvalidInput, text));
             }
             connections.push(client);
             rotated.endpoints.rotate_left(1);
         }
-        Ok(Writer { global, output, connections, prefix })
+        Ok(Writer {
+            global,
+            output,
+            connections,
+            prefix,
+        })
     }
 
-    async fn write(&self, pace: Pace, clients: usize, key_bytes: usize, value_bytes: usize) -> anyhow::Result<Run> {
+    async fn write(
+        &self,
+        pace: Pace,
+        clients: usize,
+        key_bytes: usize,
+        value_bytes: usize,
+    ) -> anyhow::Result<Run> {
         let space = KeySpace::binary(1 << 63, key_bytes)?;
         let value = Bytes::from(vec![0; value_bytes]);
         let put = &async |n: usize, ticket: Ticket| {
-            let key = [self.prefix.as_bytes(), &space.key(draw(0, ticket.step) % space.keys())].concat().into();
-            let request = PutRequest { key, value: value.clone(), ..PutRequest::default() };
-            let (client, deadline) = (&self.connections[n % CONNECTIONS_MAX], Some(Instant::now() + PUT_TIMEOUT));
+            let key = [
+                self.prefix.as_bytes(),
+                &space.key(draw(0, ticket.step) % space.keys()),
+            ]
+            .concat()
+            .into();
+            let request = PutRequest {
+                key,
+                value: value.clone(),
+                ..PutRequest::default()
+            };
+            let (client, deadline) = (
+                &self.connections[n % CONNECTIONS_MAX],
+                Some(Instant::now() + PUT_TIMEOUT),
+            );
             let put = call!(client, AtMostOnce, kv.put(request), until = deadline);
-            put.await.map(drop).map_err(|error| Failure::Other(error.to_string()))
+            put.await
+                .map(drop)
+                .map_err(|error| Failure::Other(error.to_string()))
         };
-        drive_steps(pace, clients, &Progress::on_terminal("", &pace), &|n, ticket| Box::pin(put(n, ticket))).await
+        drive_steps(
+            pace,
+            clients,
+            &Progress::on_terminal("", &pace),
+            &|n, ticket| Box::pin(put(n, ticket)),
+        )
+        .await
     }
 
     /// Deletes the prefix, and compacts and defragments if asked to. A further interrupt ends this.
@@ -235,38 +339,72 @@ impl<'a> Writer<'a> {
             outcome = Box::pin(self.delete_and_shrink(cleanup)) => outcome,
             Ok(()) = Signals::next() => Err(CliError::new(Kind::Interrupted, "interrupted")),
         };
-        outcome.map_err(|error| error.wrapped(|text| format!("cannot clean up after writing to {}: {text}", self.prefix)))
+        outcome.map_err(|error| {
+            error
+                .wrapped(|text| format!("cannot clean up after writing to {}: {text}", self.prefix))
+        })
     }
 
     async fn delete_and_shrink(&self, cleanup: &Cleanup) -> Result<(), CliError> {
-        let (client, until) = (&self.connections[0], || Some(Instant::now() + CLEANUP_TIMEOUT));
+        let (client, until) = (&self.connections[0], || {
+            Some(Instant::now() + CLEANUP_TIMEOUT)
+        });
         client.connection(client.deadline()).await?;
         let request = requests::deletion(requests::with_prefix(self.prefix));
-        let deleted = call!(client, Idempotent, kv.delete_range(request), until = until()).await?;
+        let deleted = call!(
+            client,
+            Idempotent,
+            kv.delete_range(request),
+            until = until()
+        )
+        .await?;
         if cleanup.auto_compact {
             let revision = requests::revision(&deleted.header);
-            self.output.remark(&format!("Compacting with revision {revision}"))?;
-            let request = CompactionRequest { revision, physical: true };
+            self.output
+                .remark(&format!("Compacting with revision {revision}"))?;
+            let request = CompactionRequest {
+                revision,
+                physical: true,
+            };
             call!(client, AtMostOnce, kv.compact(request), until = until()).await?;
-            self.output.remark(&format!("Compacted with revision {revision}"))?;
+            self.output
+                .remark(&format!("Compacted with revision {revision}"))?;
         }
         for endpoint in self.global.endpoints.iter().filter(|_| cleanup.auto_defrag) {
-            let (member, name) = (Client::for_endpoint(&self.global, endpoint)?, quote(endpoint.as_bytes()));
+            let (member, name) = (
+                Client::for_endpoint(&self.global, endpoint)?,
+                quote(endpoint.as_bytes()),
+            );
             self.output.remark(&format!("Defragmenting {name}"))?;
             member.connection(member.deadline()).await?;
-            call!(member, AtMostOnce, maintenance.defragment(DefragmentRequest {}), until = until()).await?;
+            call!(
+                member,
+                AtMostOnce,
+                maintenance.defragment(DefragmentRequest {}),
+                until = until()
+            )
+            .await?;
             self.output.remark(&format!("Defragmented {name}"))?;
         }
         Ok(())
     }
 }
 
-async fn resident_bytes(Writer { global, output, .. }: &Writer<'_>, when: &str) -> Result<f64, CliError> {
+async fn resident_bytes(
+    Writer { global, output, .. }: &Writer<'_>,
+    when: &str,
+) -> Result<f64, CliError> {
     let url = address(&global.endpoints[0], global.tls_by_default())?;
-    let tls = if url.starts_with("https:") || url.starts_with("unixs:") { Some(Arc::new(global.tls()?)) } else { None };
+    let tls = if url.starts_with("https:") || url.starts_with("unixs:") {
+        Some(Arc::new(global.tls()?))
+    } else {
+        None
+    };
     let usage = metrics::read(&url, tls.as_ref(), global.command_timeout).await;
     if usage.is_err() {
-        output.remark(&format!("FAIL: Could not read process_resident_memory_bytes {when} the put operations."))?;
+        output.remark(&format!(
+            "FAIL: Could not read process_resident_memory_bytes {when} the put operations."
+        ))?;
     }
     Ok(usage.map_err(general)?.memory_bytes as f64)
 }
@@ -277,9 +415,24 @@ fn perf_verdict(detail: &Detail, rate: f64) -> (String, bool) {
     let (reached, slowest, stddev) = (detail.per_second(), detail.slowest(), detail.stddev);
     let writes = format!("{} writes/s", reached as u64 + 1);
     for (is_good, good, bad, value) in [
-        (reached / rate > RATE_SHARE_MIN, "PASS: Throughput is", "FAIL: Throughput too low:", writes),
-        (slowest <= SLOWEST_MAX, "PASS: Slowest request took", "Slowest request took too long:", format!("{slowest:.6}s")),
-        (stddev <= STDDEV_MAX, "PASS: Stddev is", "Stddev too high:", format!("{stddev:.6}s")),
+        (
+            reached / rate > RATE_SHARE_MIN,
+            "PASS: Throughput is",
+            "FAIL: Throughput too low:",
+            writes,
+        ),
+        (
+            slowest <= SLOWEST_MAX,
+            "PASS: Slowest request took",
+            "Slowest request took too long:",
+            format!("{slowest:.6}s"),
+        ),
+        (
+            stddev <= STDDEV_MAX,
+            "PASS: Stddev is",
+            "Stddev too high:",
+            format!("{stddev:.6}s"),
+        ),
     ] {
         text += &format!("{} {value}\n", if is_good { good } else { bad });
         passed &= is_good;
@@ -288,7 +441,12 @@ fn perf_verdict(detail: &Detail, rate: f64) -> (String, bool) {
 }
 
 fn error_lines(detail: &Detail) -> String {
-    let mut text = if detail.errors.is_empty() { "" } else { "FAIL: too many errors\n" }.to_owned();
+    let mut text = if detail.errors.is_empty() {
+        ""
+    } else {
+        "FAIL: too many errors\n"
+    }
+    .to_owned();
     for (error, count) in &detail.errors {
         text += &format!("FAIL: ERROR({error}) -> {count}\n");
     }
@@ -305,17 +463,49 @@ mod tests {
 
     #[test]
     fn each_limit_fails_the_perf_check() {
-        let good = Detail { elapsed: Duration::from_secs(1), latencies: vec![(0.5, 136)], stddev: 0.1, ..Detail::default() };
+        let good = Detail {
+            elapsed: Duration::from_secs(1),
+            latencies: vec![(0.5, 136)],
+            stddev: 0.1,
+            ..Detail::default()
+        };
         let text = "PASS: Throughput is 137 writes/s\nPASS: Slowest request took 0.500000s\nPASS: Stddev is 0.100000s\nPASS";
         assert_eq!(perf_verdict(&good, 150.0), (text.to_owned(), true));
         for (detail, line) in [
-            (Detail { latencies: vec![(0.5, 135)], ..good.clone() }, "FAIL: Throughput too low: 136 writes/s\n"),
-            (Detail { latencies: vec![(0.6, 136)], ..good.clone() }, "\nSlowest request took too long: 0.600000s\n"),
-            (Detail { stddev: 0.2, ..good.clone() }, "\nStddev too high: 0.200000s\n"),
-            (Detail { errors: [("x".to_owned(), 2)].into(), ..good }, "FAIL: too many errors\nFAIL: ERROR(x) -> 2\n"),
+            (
+                Detail {
+                    latencies: vec![(0.5, 135)],
+                    ..good.clone()
+                },
+                "FAIL: Throughput too low: 136 writes/s\n",
+            ),
+            (
+                Detail {
+                    latencies: vec![(0.6, 136)],
+                    ..good.clone()
+                },
+                "\nSlowest request took too long: 0.600000s\n",
+            ),
+            (
+                Detail {
+                    stddev: 0.2,
+                    ..good.clone()
+                },
+                "\nStddev too high: 0.200000s\n",
+            ),
+            (
+                Detail {
+                    errors: [("x".to_owned(), 2)].into(),
+                    ..good
+                },
+                "FAIL: too many errors\nFAIL: ERROR(x) -> 2\n",
+            ),
         ] {
             let (text, passed) = perf_verdict(&detail, 150.0);
-            assert!(!passed && text.contains(line) && text.ends_with("\nFAIL"), "{text}");
+            assert!(
+                !passed && text.contains(line) && text.ends_with("\nFAIL"),
+                "{text}"
+            );
         }
     }
 }

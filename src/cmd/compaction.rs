@@ -26,11 +26,20 @@ pub(crate) struct Args {
 
 impl Args {
     pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
-        let [revision] = &self.args[..] else { return Err(CliError::bad_args("compaction command needs 1 argument")) };
-        let revision = parse_int(&key::text(revision), 10).map_err(|error| CliError::caused(Kind::General, error))?;
-        let request = CompactionRequest { revision, physical: self.physical };
+        let [revision] = &self.args[..] else {
+            return Err(CliError::bad_args("compaction command needs 1 argument"));
+        };
+        let revision = parse_int(&key::text(revision), 10)
+            .map_err(|error| CliError::caused(Kind::General, error))?;
+        let request = CompactionRequest {
+            revision,
+            physical: self.physical,
+        };
         let session = context.session()?;
         call!(session.client, AtMostOnce, kv.compact(request)).await?;
-        session.output.line_or_row(&format!("compacted revision {revision}"), row!["compact_revision" => revision])
+        session.output.line_or_row(
+            &format!("compacted revision {revision}"),
+            row!["compact_revision" => revision],
+        )
     }
 }

@@ -8,7 +8,8 @@ use super::support::{
 
 /// Copy a key, or all keys below a prefix
 ///
-/// The copies have the values of one revision and the leases of the originals. One transaction copies up to 64 keys or 1 MB.
+/// The copies have the values of one revision and the leases of the originals. One transaction
+/// copies up to 64 keys or 1 MB.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     #[command(flatten)]

@@ -38,13 +38,22 @@ impl Args {
         for endpoint in endpoints(context, self.cluster).await? {
             let client = Client::for_endpoint(&context.global, &endpoint)?;
             let start = Instant::now();
-            let result = call!(client, AtMostOnce, maintenance.defragment(DefragmentRequest {})).await;
+            let result = call!(
+                client,
+                AtMostOnce,
+                maintenance.defragment(DefragmentRequest {})
+            )
+            .await;
             let took = format_duration(start.elapsed());
             rows.push(row!["endpoint" => endpoint.as_str(), "took" => took.as_str(), "error" => result.as_ref().err().map(ToString::to_string)]);
             match result {
-                Ok(_) => output.remark(&format!("Finished defragmenting etcd member[{endpoint}]. took {took}"))?,
+                Ok(_) => output.remark(&format!(
+                    "Finished defragmenting etcd member[{endpoint}]. took {took}"
+                ))?,
                 Err(error) => {
-                    note(format_args!("Failed to defragment etcd member[{endpoint}]. took {took}. ({error})"));
+                    note(format_args!(
+                        "Failed to defragment etcd member[{endpoint}]. took {took}. ({error})"
+                    ));
                     failed = true;
                 }
             }
@@ -52,7 +61,11 @@ impl Args {
         if has_rows {
             output.rows(&rows)?;
         }
-        if failed { Err(CliError::already_reported(Kind::General)) } else { Ok(()) }
+        if failed {
+            Err(CliError::already_reported(Kind::General))
+        } else {
+            Ok(())
+        }
     }
 }
 
@@ -67,9 +80,17 @@ pub(crate) struct Offline {
 impl Offline {
     pub(crate) fn run(self, output: &Output) -> Result<(), CliError> {
         let path = self.data_dir.display();
-        let (before, after) = defragment(&self.data_dir)
-            .map_err(|error| CliError::new(Kind::General, format!("Failed to defragment etcd data[{path}] ({error})")))?;
-        note(format_args!("Defragmented {path}: {} before, {} now", human_bytes(before), human_bytes(after)));
+        let (before, after) = defragment(&self.data_dir).map_err(|error| {
+            CliError::new(
+                Kind::General,
+                format!("Failed to defragment etcd data[{path}] ({error})"),
+            )
+        })?;
+        note(format_args!(
+            "Defragmented {path}: {} before, {} now",
+            human_bytes(before),
+            human_bytes(after)
+        ));
         output.row_on_request(row!["size_before" => Cell::Size(before.cast_signed()), "size" => Cell::Size(after.cast_signed())])
     }
 }

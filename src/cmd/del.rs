@@ -11,7 +11,8 @@ use super::support::{
     output::{Cell, Reply, row},
 };
 use quorate_proto::etcdserverpb::{
-    DeleteRangeRequest, DeleteRangeResponse, RangeRequest, request_op::Request, response_op::Response,
+    DeleteRangeRequest, DeleteRangeResponse, RangeRequest, request_op::Request,
+    response_op::Response,
 };
 use std::{ffi::OsString, time::Duration};
 
@@ -83,30 +84,67 @@ impl Args {
     /// Wrong arguments: exit code 128.
     pub(crate) fn request(self) -> Result<DeleteRangeRequest, CliError> {
         if self.dry_run || self.if_mod_rev.is_some() {
-            return Err(CliError::bad_args("del --dry-run and --if-mod-rev cannot be part of a transaction"));
+            return Err(CliError::bad_args(
+                "del --dry-run and --if-mod-rev cannot be part of a transaction",
+            ));
         }
         let (key, range_end) = key::range(self.args, 2, self.prefix, self.from_key, NEEDS)?;
-        Ok(DeleteRangeRequest { key, range_end, prev_kv: self.prev_kv })
+        Ok(DeleteRangeRequest {
+            key,
+            range_end,
+            prev_kv: self.prev_kv,
+        })
     }
 }
 
-async fn delete_if(session: &Session, request: DeleteRangeRequest, revision: i64, dry_run: bool) -> Result<(), CliError> {
+async fn delete_if(
+    session: &Session,
+    request: DeleteRangeRequest,
+    revision: i64,
+    dry_run: bool,
+) -> Result<(), CliError> {
     if !request.range_end.is_empty() {
-        return Err(CliError::bad_args("--if-mod-rev is for one key, not for a range"));
+        return Err(CliError::bad_args(
+            "--if-mod-rev is for one key, not for a range",
+        ));
     }
-    let writes = if dry_run { Vec::new() } else { vec![Request::RequestDeleteRange(request.clone())] };
-    let mut reply = requests::run_if(&session.client, vec![requests::modified_at(&request.key, revision)], writes).await?;
+    let writes = if dry_run {
+        Vec::new()
+    } else {
+        vec![Request::RequestDeleteRange(request.clone())]
+    };
+    let mut reply = requests::run_if(
+        &session.client,
+        vec![requests::modified_at(&request.key, revision)],
+        writes,
+    )
+    .await?;
     match reply.responses.pop().and_then(|op| op.response) {
         Some(Response::ResponseDeleteRange(deleted)) => {
-            session.output.print(Reply::Del(&DeleteRangeResponse { header: reply.header, ..deleted }))
+            session.output.print(Reply::Del(&DeleteRangeResponse {
+                header: reply.header,
+                ..deleted
+            }))
         }
         _ if reply.succeeded => list_keys(session, request).await,
         _ => Err(requests::conflict(&session.client, &request.key).await),
     }
 }
 
-async fn list_keys(session: &Session, DeleteRangeRequest { key, range_end, .. }: DeleteRangeRequest) -> Result<(), CliError> {
-    let mut scan = Scan::start(&session.client, RangeRequest { key, range_end, keys_only: true, ..Default::default() }).await?;
+async fn list_keys(
+    session: &Session,
+    DeleteRangeRequest { key, range_end, .. }: DeleteRangeRequest,
+) -> Result<(), CliError> {
+    let mut scan = Scan::start(
+        &session.client,
+        RangeRequest {
+            key,
+            range_end,
+            keys_only: true,
+            ..Default::default()
+        },
+    )
+    .await?;
     let mut list = session.output.list();
     while let Some(kv) = scan.next().await? {
         list.push(row!["action" => "would delete", "key" => Cell::Key(kv.key)])?;

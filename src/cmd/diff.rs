@@ -13,8 +13,8 @@ use std::{ffi::OsString, path::PathBuf};
 
 /// Compare keys with a revision, another cluster or a snapshot
 ///
-/// The --from flags name the old side. The new side is the cluster of --endpoints. Names and values are compared, not revisions or
-/// leases.
+/// The --from flags name the old side. The new side is the cluster of --endpoints. Names and values
+/// are compared, not revisions or leases.
 #[derive(Debug, clap::Args)]
 #[command(group = clap::ArgGroup::new("from").required(true).multiple(true))]
 pub(crate) struct Args {
@@ -47,21 +47,40 @@ pub(crate) struct Args {
 }
 
 impl Args {
-    pub(crate) async fn run(self, Session { client, output }: &Session, global: &Global) -> Result<(), CliError> {
+    pub(crate) async fn run(
+        self,
+        Session { client, output }: &Session,
+        global: &Global,
+    ) -> Result<(), CliError> {
         let prefix = key::bytes(self.prefix.clone().unwrap_or_default());
         let other = match &self.from_endpoints[..] {
             [] => client.clone(),
-            endpoints => Client::new(&Global { endpoints: endpoints.to_vec(), ..global.clone() })?,
+            endpoints => Client::new(&Global {
+                endpoints: endpoints.to_vec(),
+                ..global.clone()
+            })?,
         };
         let mut old_side = match &self.from_snapshot {
             Some(path) => OldSide::Snapshot(BackupKeys::read(path, &prefix)?),
-            None => OldSide::Cluster(Scan::start(&other, with_prefix(&prefix, self.from_rev.unwrap_or(0))).await?),
+            None => OldSide::Cluster(
+                Scan::start(&other, with_prefix(&prefix, self.from_rev.unwrap_or(0))).await?,
+            ),
         };
         let mut new_side = Scan::start(client, with_prefix(&prefix, self.to_rev)).await?;
-        let (bar, mut list, mut differs) = (progress::bar("Comparing", Some(new_side.count)), output.list(), false);
+        let (bar, mut list, mut differs) = (
+            progress::bar("Comparing", Some(new_side.count)),
+            output.list(),
+            false,
+        );
         let (mut next_old, mut next_new) = (old_side.next().await?, new_side.next().await?);
-        while let Some(key) = next_old.iter().chain(&next_new).map(|kv| kv.key.clone()).min() {
-            let [old, new] = [&mut next_old, &mut next_new].map(|next| next.take_if(|kv| kv.key == key).map(|kv| kv.value));
+        while let Some(key) = next_old
+            .iter()
+            .chain(&next_new)
+            .map(|kv| kv.key.clone())
+            .min()
+        {
+            let [old, new] = [&mut next_old, &mut next_new]
+                .map(|next| next.take_if(|kv| kv.key == key).map(|kv| kv.value));
             if old.is_some() {
                 next_old = old_side.next().await?;
             }
@@ -71,12 +90,18 @@ impl Args {
             }
             if old != new {
                 differs = true;
-                bar.suspend(|| text_diff::print_change(output, &mut list, key, [old, new], self.keys_only))?;
+                bar.suspend(|| {
+                    text_diff::print_change(output, &mut list, key, [old, new], self.keys_only)
+                })?;
             }
         }
         drop(bar);
         list.end()?;
-        if differs && self.exit_code { Err(CliError::already_reported(Kind::Unmet)) } else { Ok(()) }
+        if differs && self.exit_code {
+            Err(CliError::already_reported(Kind::Unmet))
+        } else {
+            Ok(())
+        }
     }
 }
 

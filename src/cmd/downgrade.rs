@@ -4,7 +4,10 @@ use std::ffi::OsString;
 
 use quorate_proto::etcdserverpb::{DowngradeRequest, downgrade_request::DowngradeAction};
 
-use super::support::{args::unused_args::UnusedArgs, client::Retry, context::Context, error::CliError, key, output::Reply};
+use super::support::{
+    args::unused_args::UnusedArgs, client::Retry, context::Context, error::CliError, key,
+    output::Reply,
+};
 
 /// Prepare the cluster for members of the previous minor version
 #[derive(Clone, Debug, clap::Subcommand)]
@@ -30,15 +33,39 @@ pub(crate) struct VersionArg {
 impl Verb {
     pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         let (step, action, version, retry) = match self {
-            Self::Validate(target) => ("validate", DowngradeAction::Validate, target.version()?, Retry::Idempotent),
-            Self::Enable(target) => ("enable", DowngradeAction::Enable, target.version()?, Retry::AtMostOnce),
-            Self::Cancel(_) => ("cancel", DowngradeAction::Cancel, String::new(), Retry::AtMostOnce),
+            Self::Validate(target) => (
+                "validate",
+                DowngradeAction::Validate,
+                target.version()?,
+                Retry::Idempotent,
+            ),
+            Self::Enable(target) => (
+                "enable",
+                DowngradeAction::Enable,
+                target.version()?,
+                Retry::AtMostOnce,
+            ),
+            Self::Cancel(_) => (
+                "cancel",
+                DowngradeAction::Cancel,
+                String::new(),
+                Retry::AtMostOnce,
+            ),
         };
         let session = context.session()?;
-        let request = DowngradeRequest { action: action.into(), version };
-        let rpc =
-            session.client.call(retry, request, async |connection, request| connection.maintenance().downgrade(request).await);
-        session.output.print(Reply::Downgrade { step, reply: &rpc.await? })
+        let request = DowngradeRequest {
+            action: action.into(),
+            version,
+        };
+        let rpc = session
+            .client
+            .call(retry, request, async |connection, request| {
+                connection.maintenance().downgrade(request).await
+            });
+        session.output.print(Reply::Downgrade {
+            step,
+            reply: &rpc.await?,
+        })
     }
 }
 
@@ -46,7 +73,9 @@ impl VersionArg {
     fn version(&self) -> Result<String, CliError> {
         match &self.args[..] {
             [] => Err(CliError::bad_args("TARGET_VERSION not provided")),
-            [version] if version.is_empty() => Err(CliError::bad_args("target version not provided")),
+            [version] if version.is_empty() => {
+                Err(CliError::bad_args("target version not provided"))
+            }
             [version] => Ok(key::text(version)),
             _ => Err(CliError::bad_args("too many arguments")),
         }

@@ -25,12 +25,23 @@ pub(crate) struct Args {
 impl Args {
     pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         let session = context.session()?;
-        let request = UsageRequest { prefix: key::bytes(self.prefix.unwrap_or_default()), depth: self.depth };
-        let usage = call!(session.client, Idempotent, storage.usage(request)).await.map_err(own_call_error)?;
+        let request = UsageRequest {
+            prefix: key::bytes(self.prefix.unwrap_or_default()),
+            depth: self.depth,
+        };
+        let usage = call!(session.client, Idempotent, storage.usage(request))
+            .await
+            .map_err(own_call_error)?;
         if usage.more {
-            note(format_args!("Only the {} largest prefixes are shown.", usage.paths.len()));
+            note(format_args!(
+                "Only the {} largest prefixes are shown.",
+                usage.paths.len()
+            ));
         }
-        let total = PrefixUsage { prefix: "(total)".into(), ..usage.total.unwrap_or_default() };
+        let total = PrefixUsage {
+            prefix: "(total)".into(),
+            ..usage.total.unwrap_or_default()
+        };
         let rows = usage.paths.into_iter().chain([total]).map(|path| {
             row![
                 "prefix" => Cell::Key(path.prefix),

@@ -16,9 +16,9 @@ use std::{env, ffi::OsString, fs, path::Path};
 
 /// Change a value in your editor, without overwriting other changes
 ///
-/// The editor is $VISUAL, $EDITOR or vi. The key keeps its lease and its TTL. A final newline is removed unless the old value had
-/// one. If another client has changed the key meanwhile, that change is shown, your text is kept in a file, and the exit
-/// code is 7.
+/// The editor is $VISUAL, $EDITOR or vi. The key keeps its lease and its TTL. A final newline is
+/// removed unless the old value had one. If another client has changed the key meanwhile, that
+/// change is shown, your text is kept in a file, and the exit code is 7.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     /// Key to change or create
@@ -31,26 +31,53 @@ pub(crate) struct Args {
 }
 
 impl Args {
-    pub(crate) async fn run(self, Session { client, output }: &Session, endpoints: &[String]) -> Result<(), CliError> {
+    pub(crate) async fn run(
+        self,
+        Session { client, output }: &Session,
+        endpoints: &[String],
+    ) -> Result<(), CliError> {
         let key = key::bytes(self.name);
-        let old = requests::get(client, &key, 0).await?.0.unwrap_or(KeyValue { key, ..Default::default() });
+        let old = requests::get(client, &key, 0).await?.0.unwrap_or(KeyValue {
+            key,
+            ..Default::default()
+        });
         if old.value.contains(&0) || str::from_utf8(&old.value).is_err() {
-            let error = CliError::new(Kind::General, format!("the value of {} is not text", quote(&old.key)));
+            let error = CliError::new(
+                Kind::General,
+                format!("the value of {} is not text", quote(&old.key)),
+            );
             return Err(error.hint("An editor could damage it. Use `quorate cas --file`."));
         }
         // Ctrl-C is meant for the editor. It must not end this process and leave the file behind.
         let _signals = Signals::listen()?;
-        let mut file = tempfile::Builder::new().prefix("quorate-edit-").tempfile()?.into_temp_path();
-        let new = run_editor(&file, &old.value)
-            .await
-            .map_err(|error| if fs::read(&file).is_ok_and(|text| text != old.value) { keep(&mut file, error) } else { error })?;
+        let mut file = tempfile::Builder::new()
+            .prefix("quorate-edit-")
+            .tempfile()?
+            .into_temp_path();
+        let new = run_editor(&file, &old.value).await.map_err(|error| {
+            if fs::read(&file).is_ok_and(|text| text != old.value) {
+                keep(&mut file, error)
+            } else {
+                error
+            }
+        })?;
         if new == old.value {
-            return output.result("Unchanged", row!["revision" => old.mod_revision, "written" => false]);
+            return output.result(
+                "Unchanged",
+                row!["revision" => old.mod_revision, "written" => false],
+            );
         }
         if self.dry_run {
-            return output::line(&text_diff::lines(&old.value, &new, Decode::Auto, console::colors_enabled()));
+            return output::line(&text_diff::lines(
+                &old.value,
+                &new,
+                Decode::Auto,
+                console::colors_enabled(),
+            ));
         }
-        let revision = save(client, &old, new, &file, endpoints).await.map_err(|error| keep(&mut file, error))?;
+        let revision = save(client, &old, new, &file, endpoints)
+            .await
+            .map_err(|error| keep(&mut file, error))?;
         output.result("OK", row!["revision" => revision, "written" => true])
     }
 }
@@ -62,13 +89,22 @@ fn keep(file: &mut tempfile::TempPath, error: CliError) -> CliError {
 
 async fn run_editor(file: &Path, old: &[u8]) -> Result<Bytes, CliError> {
     fs::write(file, old).map_err(CliError::of_file(file))?;
-    let editor = ["VISUAL", "EDITOR"].into_iter().filter_map(|name| env::var(name).ok()).find(|editor| !editor.is_empty());
+    let editor = ["VISUAL", "EDITOR"]
+        .into_iter()
+        .filter_map(|name| env::var(name).ok())
+        .find(|editor| !editor.is_empty());
     let editor = editor.as_deref().unwrap_or("vi");
     // The variable that names the editor may also have arguments for it.
-    let status =
-        tokio::process::Command::new("sh").args(["-c", &format!("exec {editor} \"$1\""), "sh"]).arg(file).status().await?;
+    let status = tokio::process::Command::new("sh")
+        .args(["-c", &format!("exec {editor} \"$1\""), "sh"])
+        .arg(file)
+        .status()
+        .await?;
     if !status.success() {
-        return Err(CliError::new(Kind::General, format!("the editor {editor:?} failed ({status}); nothing was written")));
+        return Err(CliError::new(
+            Kind::General,
+            format!("the editor {editor:?} failed ({status}); nothing was written"),
+        ));
     }
     let mut new = fs::read(file).map_err(CliError::of_file(file))?;
     if !old.ends_with(b"\n") && new.pop_if(|byte| *byte == b'\n').is_some() {
@@ -78,25 +114,61 @@ async fn run_editor(file: &Path, old: &[u8]) -> Result<Bytes, CliError> {
 }
 
 /// Writes the value if the key is unchanged, and returns the new revision.
-async fn save(client: &Client, old: &KeyValue, new: Bytes, file: &Path, endpoints: &[String]) -> Result<i64, CliError> {
+async fn save(
+    client: &Client,
+    old: &KeyValue,
+    new: Bytes,
+    file: &Path,
+    endpoints: &[String],
+) -> Result<i64, CliError> {
     let unchanged = requests::modified_at(&old.key, old.mod_revision);
     let reply = tree::set_value_if(client, unchanged, &old.key, new, old.mod_revision != 0).await?;
     if reply.succeeded {
         return Ok(reply.header.unwrap_or_default().revision);
     }
-    let now = requests::get(client, &old.key, 0).await?.0.unwrap_or_default();
-    let change = text_diff::lines(&old.value, &now.value, Decode::Auto, console::colors_enabled_stderr());
+    let now = requests::get(client, &old.key, 0)
+        .await?
+        .0
+        .unwrap_or_default();
+    let change = text_diff::lines(
+        &old.value,
+        &now.value,
+        Decode::Auto,
+        console::colors_enabled_stderr(),
+    );
     note(format_args!("The other change:\n{change}"));
-    let (key, verb) = (quote(&old.key), if now.mod_revision == 0 { "deleted" } else { "changed" });
+    let (key, verb) = (
+        quote(&old.key),
+        if now.mod_revision == 0 {
+            "deleted"
+        } else {
+            "changed"
+        },
+    );
     // The suggested command must reach the same cluster. It gets no flag for endpoints if one of
     // these variables is set, because that would be an error.
-    let is_in_environment = ["ETCDCTL_ENDPOINTS", "ETCDCTL_DISCOVERY_SRV"].iter().any(|name| env::var_os(name).is_some());
-    let cluster =
-        if is_in_environment { String::new() } else { format!(" --endpoints {}", shell_word(endpoints.join(",").as_bytes())) };
-    let command =
-        format!("quorate cas{cluster} --if-mod-rev {} --file {} -- {}", now.mod_revision, file.display(), shell_word(&old.key));
-    Err(CliError::new(Kind::Unmet, format!("{key} was {verb} while you edited it"))
-        .hint(format!("Merge the other change into that file, then run:\n  {command}")))
+    let is_in_environment = ["ETCDCTL_ENDPOINTS", "ETCDCTL_DISCOVERY_SRV"]
+        .iter()
+        .any(|name| env::var_os(name).is_some());
+    let cluster = if is_in_environment {
+        String::new()
+    } else {
+        format!(
+            " --endpoints {}",
+            shell_word(endpoints.join(",").as_bytes())
+        )
+    };
+    let command = format!(
+        "quorate cas{cluster} --if-mod-rev {} --file {} -- {}",
+        now.mod_revision,
+        file.display(),
+        shell_word(&old.key)
+    );
+    Err(
+        CliError::new(Kind::Unmet, format!("{key} was {verb} while you edited it")).hint(format!(
+            "Merge the other change into that file, then run:\n  {command}"
+        )),
+    )
 }
 
 /// Quotes a key for a shell. In double quotes, the shell would run a `$(command)` in the key.

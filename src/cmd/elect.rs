@@ -24,8 +24,9 @@ const RETRY_PAUSE: Duration = Duration::from_millis(500);
 
 /// Campaign in an election, or observe its leader
 ///
-/// With a proposal, waits until it leads, prints the key and the proposal, and leads until a signal. With --listen, prints
-/// each leader's key and proposal, and each new proposal, until a signal.
+/// With a proposal, waits until it leads, prints the key and the proposal, and leads until a
+/// signal. With --listen, prints each leader's key and proposal, and each new proposal, until a
+/// signal.
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate elect [options] <election-name> [proposal]")]
 pub(crate) struct Args {
@@ -42,7 +43,9 @@ impl Args {
     pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         let mut args = self.args.into_iter().map(key::bytes);
         let (Some(name), proposal, None) = (args.next(), args.next(), args.next()) else {
-            return Err(CliError::bad_args("elect takes one election name argument and an optional proposal argument"));
+            return Err(CliError::bad_args(
+                "elect takes one election name argument and an optional proposal argument",
+            ));
         };
         match (proposal, self.listen) {
             (None, true) => observe(context, name).await,
@@ -56,14 +59,29 @@ impl Args {
 async fn campaign(context: &Context, name: Bytes, value: Bytes) -> Result<(), CliError> {
     let session = context.session()?;
     let mut signals = Signals::listen()?;
-    let request = |lease| CampaignRequest { name: name.clone(), lease, value: value.clone() };
+    let request = |lease| CampaignRequest {
+        name: name.clone(),
+        lease,
+        value: value.clone(),
+    };
     let rpc = async |connection: Connection, request| connection.election().campaign(request).await;
-    let (won, mut lease) =
-        coordination::acquire(&session, context, coordination::DEFAULT_TTL_SECS, SESSION_EXPIRED, &mut signals, request, rpc)
-            .await?;
+    let (won, mut lease) = coordination::acquire(
+        &session,
+        context,
+        coordination::DEFAULT_TTL_SECS,
+        SESSION_EXPIRED,
+        &mut signals,
+        request,
+        rpc,
+    )
+    .await?;
     let lead = async {
-        let reply = coordination::get_key(&session.client, won.leader.unwrap_or_default().key).await?;
-        session.output.print(Reply::Get { reply: &reply, values_only: false })?;
+        let reply =
+            coordination::get_key(&session.client, won.leader.unwrap_or_default().key).await?;
+        session.output.print(Reply::Get {
+            reply: &reply,
+            values_only: false,
+        })?;
         tokio::select! {
             () = signals.wait() => Ok(()),
             () = lease.until_lost() => Err(CliError::new(Kind::General, SESSION_EXPIRED)),
@@ -91,10 +109,17 @@ async fn print_leaders(session: &Session, name: Bytes) -> Result<(), CliError> {
     let mut printed = None;
     loop {
         let request = LeaderRequest { name: name.clone() };
-        let rpc = async |connection: Connection, request| connection.election().observe(request).await;
-        let mut leaders = match session.client.call_until(None, Retry::Idempotent, request, rpc).await {
+        let rpc =
+            async |connection: Connection, request| connection.election().observe(request).await;
+        let mut leaders = match session
+            .client
+            .call_until(None, Retry::Idempotent, request, rpc)
+            .await
+        {
             Ok(leaders) => leaders,
-            Err(RpcError::Status(status)) if !coordination::is_unavailable(&status) => return Err(lost()),
+            Err(RpcError::Status(status)) if !coordination::is_unavailable(&status) => {
+                return Err(lost());
+            }
             Err(error) => return Err(error.into()),
         };
         let status = loop {
@@ -113,13 +138,24 @@ async fn print_leaders(session: &Session, name: Bytes) -> Result<(), CliError> {
 }
 
 /// Prints a leader, unless it was printed last. `printed` is the revision of that leader's value.
-fn print(session: &Session, leader: LeaderResponse, printed: &mut Option<i64>) -> Result<(), CliError> {
+fn print(
+    session: &Session,
+    leader: LeaderResponse,
+    printed: &mut Option<i64>,
+) -> Result<(), CliError> {
     let LeaderResponse { header, kv } = leader;
     let revision = kv.as_ref().map(|kv| kv.mod_revision);
     if revision == *printed {
         return Ok(());
     }
     *printed = revision;
-    let reply = RangeResponse { header, kvs: kv.into_iter().collect(), ..RangeResponse::default() };
-    session.output.print(Reply::Get { reply: &reply, values_only: false })
+    let reply = RangeResponse {
+        header,
+        kvs: kv.into_iter().collect(),
+        ..RangeResponse::default()
+    };
+    session.output.print(Reply::Get {
+        reply: &reply,
+        values_only: false,
+    })
 }

@@ -54,17 +54,43 @@ impl Cli {
 
 async fn serve(flags: Flags) -> anyhow::Result<()> {
     let listener = Listener::bind(&flags.endpoints.listen_addr).await?;
-    let targets = flags.endpoints.targets(listener.address, file(&flags.trusted_ca_file)).await?;
+    let targets = flags
+        .endpoints
+        .targets(listener.address, file(&flags.trusted_ca_file))
+        .await?;
     for target in &targets {
-        let has_port = target.host_and_port().rsplit_once(':').is_some_and(|(_, port)| port.parse::<u16>().is_ok());
-        ensure!(has_port, "endpoint {:?} is not of the form host:port", target.url);
+        let has_port = target
+            .host_and_port()
+            .rsplit_once(':')
+            .is_some_and(|(_, port)| port.parse::<u16>().is_ok());
+        ensure!(
+            has_port,
+            "endpoint {:?} is not of the form host:port",
+            target.url
+        );
     }
-    let endpoints = targets.iter().map(MemberAddress::host_and_port).collect::<Vec<_>>().join(",");
+    let endpoints = targets
+        .iter()
+        .map(MemberAddress::host_and_port)
+        .collect::<Vec<_>>()
+        .join(",");
     tracing::info!(address = %listener.address, endpoints, "ready to proxy client requests");
     notify_ready();
-    let members = targets.into_iter().map(|target| Member { target, failed_at: Mutex::default() }).collect();
-    let gateway = Arc::new(TcpGateway { members, retry_delay: flags.retry_delay, turn: Mutex::default() });
-    listener.run(&|client| Box::pin(Arc::clone(&gateway).forward(client))).await
+    let members = targets
+        .into_iter()
+        .map(|target| Member {
+            target,
+            failed_at: Mutex::default(),
+        })
+        .collect();
+    let gateway = Arc::new(TcpGateway {
+        members,
+        retry_delay: flags.retry_delay,
+        turn: Mutex::default(),
+    });
+    listener
+        .run(&|client| Box::pin(Arc::clone(&gateway).forward(client)))
+        .await
 }
 
 struct TcpGateway {
@@ -85,11 +111,21 @@ impl TcpGateway {
         while let Some(at) = self.choose(&untried) {
             let member = untried.remove(at);
             let connected = connect(member.target.host_and_port()).await;
-            let had_failed = std::mem::replace(&mut *member.failed_at.lock(), connected.is_err().then(Instant::now)).is_some();
+            let had_failed = std::mem::replace(
+                &mut *member.failed_at.lock(),
+                connected.is_err().then(Instant::now),
+            )
+            .is_some();
             match connected {
-                Ok(mut server) => return Ok(copy_bidirectional(&mut client, &mut server).await.map(drop)?),
+                Ok(mut server) => {
+                    return Ok(copy_bidirectional(&mut client, &mut server)
+                        .await
+                        .map(drop)?);
+                }
                 Err(_) if had_failed => {}
-                Err(error) => tracing::warn!(endpoint = member.target.url, %error, "deactivated endpoint"),
+                Err(error) => {
+                    tracing::warn!(endpoint = member.target.url, %error, "deactivated endpoint")
+                }
             }
         }
         bail!("no member accepts connections")
@@ -98,11 +134,20 @@ impl TcpGateway {
     /// Chooses among the members with the best priority, in turns by their weights. Members that
     /// have failed recently come last.
     fn choose(&self, members: &[&Member]) -> Option<usize> {
-        let is_avoided = |member: &Member| member.failed_at.lock().is_some_and(|at| at.elapsed() < self.retry_delay);
-        let ranks: Vec<_> = members.iter().map(|member| (is_avoided(member), member.target.priority)).collect();
+        let is_avoided = |member: &Member| {
+            member
+                .failed_at
+                .lock()
+                .is_some_and(|at| at.elapsed() < self.retry_delay)
+        };
+        let ranks: Vec<_> = members
+            .iter()
+            .map(|member| (is_avoided(member), member.target.priority))
+            .collect();
         let best = *ranks.iter().min()?;
         let candidates = (0..members.len()).filter(|at| ranks[*at] == best);
-        let mut turns = candidates.flat_map(|at| std::iter::repeat_n(at, members[at].target.weight.max(1).into()));
+        let mut turns = candidates
+            .flat_map(|at| std::iter::repeat_n(at, members[at].target.weight.max(1).into()));
         let mut turn = self.turn.lock();
         *turn += 1;
         turns.nth(*turn % turns.clone().count())

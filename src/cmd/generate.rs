@@ -1,4 +1,5 @@
-//! `generate`: writes the completion scripts, the manual pages, `docs/cli.md` and `docs/openapi.json`.
+//! `generate`: writes the completion scripts, the manual pages, `docs/cli.md` and
+//! `docs/openapi.json`.
 
 use super::{
     completion, help,
@@ -12,7 +13,11 @@ type Files = Vec<(String, Vec<u8>)>;
 
 /// Write completion scripts, manual pages or docs
 #[derive(Debug, Parser)]
-#[command(name = "generate", subcommand_required = false, disable_help_subcommand = true)]
+#[command(
+    name = "generate",
+    subcommand_required = false,
+    disable_help_subcommand = true
+)]
 pub(crate) struct Cli {
     #[command(subcommand)]
     what: What,
@@ -22,7 +27,8 @@ pub(crate) struct Cli {
 enum What {
     /// Update all generated files in a checkout of Quorate's source
     ///
-    /// These are completions/, man/, docs/cli.md and docs/openapi.json. Manual pages of commands that no longer exist are deleted.
+    /// These are completions/, man/, docs/cli.md and docs/openapi.json. Manual pages of commands
+    /// that no longer exist are deleted.
     All {
         /// Root directory of the checkout
         #[arg(id = "DIR")]
@@ -68,8 +74,18 @@ impl Cli {
 
 /// Returns all generated files of the repository, by directory.
 fn all(root: &Command) -> Result<[(&'static str, Files); 3], CliError> {
-    let docs = vec![reference(root), ("openapi.json".into(), quorate_core::openapi_document().into())];
-    Ok([("completions", completions()), ("docs", docs), ("man", manual(root)?)])
+    let docs = vec![
+        reference(root),
+        (
+            "openapi.json".into(),
+            quorate_core::openapi_document().into(),
+        ),
+    ];
+    Ok([
+        ("completions", completions()),
+        ("docs", docs),
+        ("man", manual(root)?),
+    ])
 }
 
 fn update_checkout(checkout: &Path, root: &Command) -> Result<(), CliError> {
@@ -81,12 +97,17 @@ fn update_checkout(checkout: &Path, root: &Command) -> Result<(), CliError> {
             fs::remove_file(&path).map_err(CliError::of_file(&path))?;
         }
     }
-    all(root)?.iter().try_for_each(|(directory, files)| write(&checkout.join(directory), files))
+    all(root)?
+        .iter()
+        .try_for_each(|(directory, files)| write(&checkout.join(directory), files))
 }
 
 fn write(directory: &Path, files: &Files) -> Result<(), CliError> {
     let failed = |path: &Path, error: std::io::Error| {
-        CliError::caused(Kind::Io, anyhow::Error::new(error).context(format!("cannot write {}", path.display())))
+        CliError::caused(
+            Kind::Io,
+            anyhow::Error::new(error).context(format!("cannot write {}", path.display())),
+        )
     };
     fs::create_dir_all(directory).map_err(|error| failed(directory, error))?;
     for (name, content) in files {
@@ -97,7 +118,9 @@ fn write(directory: &Path, files: &Files) -> Result<(), CliError> {
 }
 
 fn completions() -> Files {
-    completion::SHELLS.map(|shell| (shell.file.to_owned(), shell.script.into())).into()
+    completion::SHELLS
+        .map(|shell| (shell.file.to_owned(), shell.script.into()))
+        .into()
 }
 
 fn reference(root: &Command) -> (String, Vec<u8>) {
@@ -122,7 +145,9 @@ fn pages(command: Command, parent: Option<&str>, files: &mut Files) -> Result<()
     for sub in command.get_subcommands() {
         pages(sub.clone(), Some(&name), files)?;
     }
-    let page = clap_mangen::Man::new(command.name(name.clone()).display_name(name.clone())).source("quorate").manual("Quorate");
+    let page = clap_mangen::Man::new(command.name(name.clone()).display_name(name.clone()))
+        .source("quorate")
+        .manual("Quorate");
     let mut text = Vec::new();
     page.render(&mut text)?;
     files.push((format!("{name}.1"), text));
@@ -147,12 +172,17 @@ mod tests {
         for (directory, files) in all(&root()).unwrap() {
             let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(directory);
             for (name, content) in &files {
-                let is_current = fs::read(path.join(name)).is_ok_and(|committed| committed == *content);
+                let is_current =
+                    fs::read(path.join(name)).is_ok_and(|committed| committed == *content);
                 assert!(is_current, "{directory}/{name} is stale: {REMEDY}");
             }
             // Only docs/ also has files that are written by hand.
             if directory != "docs" {
-                assert_eq!(fs::read_dir(path).unwrap().count(), files.len(), "{directory}/ has obsolete files: {REMEDY}");
+                assert_eq!(
+                    fs::read_dir(path).unwrap().count(),
+                    files.len(),
+                    "{directory}/ has obsolete files: {REMEDY}"
+                );
             }
         }
     }
@@ -161,8 +191,18 @@ mod tests {
     fn update_deletes_only_obsolete_manual_pages() {
         let checkout = tempfile::tempdir().unwrap();
         let man = checkout.path().join("man");
-        write(&man, &vec![("quorate-old.1".into(), Vec::new()), ("other.1".into(), Vec::new())]).unwrap();
+        write(
+            &man,
+            &vec![
+                ("quorate-old.1".into(), Vec::new()),
+                ("other.1".into(), Vec::new()),
+            ],
+        )
+        .unwrap();
         update_checkout(checkout.path(), &root()).unwrap();
-        assert_eq!(["quorate-old.1", "other.1", "quorate-put.1"].map(|name| man.join(name).exists()), [false, true, true]);
+        assert_eq!(
+            ["quorate-old.1", "other.1", "quorate-put.1"].map(|name| man.join(name).exists()),
+            [false, true, true]
+        );
     }
 }

@@ -33,11 +33,21 @@ pub(crate) struct Args {
     consistency: String,
 
     /// Order of results: ASCEND or DESCEND
-    #[arg(long, value_name = "ORDER", default_value = "", hide_default_value = true)]
+    #[arg(
+        long,
+        value_name = "ORDER",
+        default_value = "",
+        hide_default_value = true
+    )]
     order: String,
 
     /// What to sort by: CREATE, KEY, MODIFY, VALUE or VERSION
-    #[arg(long, value_name = "TARGET", default_value = "", hide_default_value = true)]
+    #[arg(
+        long,
+        value_name = "TARGET",
+        default_value = "",
+        hide_default_value = true
+    )]
     sort_by: String,
 
     /// Maximum number of results, 0 for all
@@ -91,22 +101,35 @@ pub(crate) struct Args {
 
 impl Args {
     pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
-        let (count_only, values_only, stream) = (self.count_only, self.print_value_only, self.stream);
+        let (count_only, values_only, stream) =
+            (self.count_only, self.print_value_only, self.stream);
         let request = self.request()?;
         let session = context.session()?;
         let output = &session.output;
         if context.global.output.is_some() && values_only {
-            return Err(CliError::bad_args("--print-value-only cannot be combined with --output"));
+            return Err(CliError::bad_args(
+                "--print-value-only cannot be combined with --output",
+            ));
         }
-        let has_rows = context.global.output.is_some() || output.is_for_person() && !request.range_end.is_empty() && !values_only;
-        let is_ours = context.personality == Personality::Quorate && (has_rows || output.format() == Format::Simple);
+        let has_rows = context.global.output.is_some()
+            || output.is_for_person() && !request.range_end.is_empty() && !values_only;
+        let is_ours = context.personality == Personality::Quorate
+            && (has_rows || output.format() == Format::Simple);
         let (keys_only, mut list) = (request.keys_only, output.list());
         let mut print = |kvs: Vec<KeyValue>| {
             output.remember(|| kvs.first().map(|kv| columns(kv, keys_only, false)));
             if has_rows {
-                return kvs.iter().try_for_each(|kv| list.push(columns(kv, keys_only, output.is_for_person())));
+                return kvs
+                    .iter()
+                    .try_for_each(|kv| list.push(columns(kv, keys_only, output.is_for_person())));
             }
-            output.print(Reply::Get { reply: &RangeResponse { kvs, ..Default::default() }, values_only })
+            output.print(Reply::Get {
+                reply: &RangeResponse {
+                    kvs,
+                    ..Default::default()
+                },
+                values_only,
+            })
         };
         if is_ours && !stream && can_be_paged(&request) {
             let mut scan = Scan::start(&session.client, request).await?;
@@ -116,10 +139,14 @@ impl Args {
             return list.end();
         }
         let reply = if stream {
-            session.client.call(Retry::Idempotent, request, streamed).await.map_err(|error| match error.code() {
-                Code::Unimplemented => CliError::from(error).hint("Leave out --stream"),
-                _ => error.into(),
-            })?
+            session
+                .client
+                .call(Retry::Idempotent, request, streamed)
+                .await
+                .map_err(|error| match error.code() {
+                    Code::Unimplemented => CliError::from(error).hint("Leave out --stream"),
+                    _ => error.into(),
+                })?
         } else {
             call!(session.client, Idempotent, kv.range(request)).await?
         };
@@ -130,12 +157,19 @@ impl Args {
             return print(reply.kvs).and_then(|()| list.end());
         }
         if count_only && session.output.format() != Format::Fields {
-            return Err(CliError::bad_args("--count-only is only for `--write-out=fields`"));
+            return Err(CliError::bad_args(
+                "--count-only is only for `--write-out=fields`",
+            ));
         }
         if values_only && session.output.format() != Format::Simple {
-            return Err(CliError::bad_args("print-value-only is only for `--write-out=simple`"));
+            return Err(CliError::bad_args(
+                "print-value-only is only for `--write-out=simple`",
+            ));
         }
-        session.output.print(Reply::Get { reply: &reply, values_only })
+        session.output.print(Reply::Get {
+            reply: &reply,
+            values_only,
+        })
     }
 
     /// The request for the arguments.
@@ -143,17 +177,24 @@ impl Args {
     /// # Errors
     /// Wrong arguments: exit code 128. An unknown order, target or consistency: 4.
     pub(crate) fn request(self) -> Result<RangeRequest, CliError> {
-        if self.keys_only && self.count_only && !self.args.is_empty() && !(self.prefix && self.from_key) {
-            let text = "`--keys-only` and `--count-only` cannot be set at the same time, choose one";
+        if self.keys_only
+            && self.count_only
+            && !self.args.is_empty()
+            && !(self.prefix && self.from_key)
+        {
+            let text =
+                "`--keys-only` and `--count-only` cannot be set at the same time, choose one";
             return Err(CliError::bad_args(text));
         }
-        let (key, range_end) = key::range(self.args, usize::MAX, self.prefix, self.from_key, NEEDS)?;
+        let (key, range_end) =
+            key::range(self.args, usize::MAX, self.prefix, self.from_key, NEEDS)?;
         let (order, target) = (sort_order(&self.order)?, sort_target(&self.sort_by)?);
         let order = match (order, target) {
-            // Keys are stored in ascending order, and a request with a sort order cannot be streamed.
+            // Keys are stored in ascending order, and a request with a sort order cannot be
+            // streamed.
             (SortOrder::None | SortOrder::Ascend, SortTarget::Key) => SortOrder::None,
-            // Without an order, servers apply the limit before they sort, and etcd 3.7.5 loses keys of
-            // a stream.
+            // Without an order, servers apply the limit before they sort, and etcd 3.7.5 loses keys
+            // of a stream.
             (SortOrder::None, _) => SortOrder::Ascend,
             _ => order,
         };
@@ -175,11 +216,29 @@ impl Args {
     }
 }
 
-/// Whether reading in pages is cheap. To sort or filter, servers read the whole range for each page.
+/// Whether reading in pages is cheap. To sort or filter, servers read the whole range for each
+/// page.
 fn can_be_paged(request: &RangeRequest) -> bool {
-    let RangeRequest { key, range_end, limit, revision, serializable, keys_only, .. } = request.clone();
+    let RangeRequest {
+        key,
+        range_end,
+        limit,
+        revision,
+        serializable,
+        keys_only,
+        ..
+    } = request.clone();
     !range_end.is_empty()
-        && *request == RangeRequest { key, range_end, limit, revision, serializable, keys_only, ..Default::default() }
+        && *request
+            == RangeRequest {
+                key,
+                range_end,
+                limit,
+                revision,
+                serializable,
+                keys_only,
+                ..Default::default()
+            }
 }
 
 fn columns(kv: &KeyValue, keys_only: bool, is_brief: bool) -> Row<'static> {
@@ -200,7 +259,10 @@ pub(crate) fn serializable(level: &str) -> Result<bool, CliError> {
     match level {
         "s" => Ok(true),
         "l" => Ok(false),
-        _ => Err(CliError::new(Kind::Unsupported, format!("unknown consistency flag {}", quote(level.as_bytes())))),
+        _ => Err(CliError::new(
+            Kind::Unsupported,
+            format!("unknown consistency flag {}", quote(level.as_bytes())),
+        )),
     }
 }
 
@@ -209,7 +271,10 @@ fn sort_order(name: &str) -> Result<SortOrder, CliError> {
         "" => Ok(SortOrder::None),
         "ASCEND" => Ok(SortOrder::Ascend),
         "DESCEND" => Ok(SortOrder::Descend),
-        _ => Err(CliError::new(Kind::Unsupported, format!("bad sort order {name}"))),
+        _ => Err(CliError::new(
+            Kind::Unsupported,
+            format!("bad sort order {name}"),
+        )),
     }
 }
 
@@ -220,12 +285,18 @@ fn sort_target(name: &str) -> Result<SortTarget, CliError> {
         "MODIFY" => Ok(SortTarget::Mod),
         "VALUE" => Ok(SortTarget::Value),
         "VERSION" => Ok(SortTarget::Version),
-        _ => Err(CliError::new(Kind::Unsupported, format!("bad sort target {name}"))),
+        _ => Err(CliError::new(
+            Kind::Unsupported,
+            format!("bad sort target {name}"),
+        )),
     }
 }
 
 /// Joins the parts of a streamed response. The last part has the header, `more` and `count`.
-async fn streamed(connection: Connection, request: Request<RangeRequest>) -> Result<Response<RangeResponse>, Status> {
+async fn streamed(
+    connection: Connection,
+    request: Request<RangeRequest>,
+) -> Result<Response<RangeResponse>, Status> {
     let mut pieces = connection.kv().range_stream(request).await?.into_inner();
     let mut whole = RangeResponse::default();
     while let Some(piece) = pieces.message().await? {

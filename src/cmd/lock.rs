@@ -61,18 +61,44 @@ pub(crate) struct Args {
 impl Args {
     pub(crate) async fn run(mut self, context: &Context) -> Result<(), CliError> {
         if self.args.is_empty() {
-            return Err(CliError::bad_args("lock takes a lock name argument and an optional command to execute"));
+            return Err(CliError::bad_args(
+                "lock takes a lock name argument and an optional command to execute",
+            ));
         }
         let name = key::bytes(self.args.remove(0));
         let session = context.session()?;
         let mut signals = Signals::listen()?;
-        let request = |lease| LockRequest { name: name.clone(), lease };
+        let request = |lease| LockRequest {
+            name: name.clone(),
+            lease,
+        };
         let rpc = async |connection: Connection, request| connection.lock().lock(request).await;
-        // A TTL of 0 or less means the default. Source: etcd 3.7, `client/v3/concurrency/session.go`.
-        let ttl = if self.ttl > 0 { self.ttl } else { coordination::DEFAULT_TTL_SECS };
-        let (lock, mut lease) =
-            coordination::acquire(&session, context, ttl, "mutex: session is expired", &mut signals, request, rpc).await?;
-        let held = self.hold(&session, context.personality, &lock, &mut lease, &mut signals).await;
+        // A TTL of 0 or less means the default. Source: etcd 3.7,
+        // `client/v3/concurrency/session.go`.
+        let ttl = if self.ttl > 0 {
+            self.ttl
+        } else {
+            coordination::DEFAULT_TTL_SECS
+        };
+        let (lock, mut lease) = coordination::acquire(
+            &session,
+            context,
+            ttl,
+            "mutex: session is expired",
+            &mut signals,
+            request,
+            rpc,
+        )
+        .await?;
+        let held = self
+            .hold(
+                &session,
+                context.personality,
+                &lock,
+                &mut lease,
+                &mut signals,
+            )
+            .await;
         let ended = lease.revoke().await;
         held.and(ended)
     }
@@ -88,23 +114,39 @@ impl Args {
     ) -> Result<(), CliError> {
         let mut variables = vec![
             ("ETCD_LOCK_KEY", OsStr::from_bytes(&lock.key).to_owned()),
-            ("ETCD_LOCK_REV", lock.header.unwrap_or_default().revision.to_string().into()),
+            (
+                "ETCD_LOCK_REV",
+                lock.header.unwrap_or_default().revision.to_string().into(),
+            ),
         ];
         let mut guard = None;
         if self.fenced || self.args.is_empty() {
             let reply = coordination::get_key(&session.client, lock.key.clone()).await?;
-            let Some(kv) = reply.kvs.first() else { return Err(CliError::new(Kind::General, "lock lost on init")) };
-            guard = self.fenced.then(|| Guard { key: kv.key.clone(), revision: kv.create_revision });
+            let Some(kv) = reply.kvs.first() else {
+                return Err(CliError::new(Kind::General, "lock lost on init"));
+            };
+            guard = self.fenced.then(|| Guard {
+                key: kv.key.clone(),
+                revision: kv.create_revision,
+            });
             if self.args.is_empty() {
-                session.output.print(Reply::Get { reply: &reply, values_only: false })?;
+                session.output.print(Reply::Get {
+                    reply: &reply,
+                    values_only: false,
+                })?;
             }
         }
         if let Some((program, args)) = self.args.split_first() {
             variables.extend(guard.iter().flat_map(Guard::variables));
             run(program, args, variables, lease).await?;
             let fails_on_loss = self.fenced || personality == Personality::Quorate;
-            if fails_on_loss && (lease.is_lost() || !is_held(&session.client, lock, guard.as_ref()).await?) {
-                return Err(CliError::new(Kind::General, "the lock was lost while the command ran"));
+            if fails_on_loss
+                && (lease.is_lost() || !is_held(&session.client, lock, guard.as_ref()).await?)
+            {
+                return Err(CliError::new(
+                    Kind::General,
+                    "the lock was lost while the command ran",
+                ));
             }
             return Ok(());
         }
@@ -133,13 +175,23 @@ impl Guard {
     }
 
     fn variables(&self) -> [(&'static str, OsString); 2] {
-        [("QUORATE_LOCK_REVISION", self.revision.to_string().into()), ("QUORATE_LOCK_GUARD", self.compare().into())]
+        [
+            ("QUORATE_LOCK_REVISION", self.revision.to_string().into()),
+            ("QUORATE_LOCK_GUARD", self.compare().into()),
+        ]
     }
 }
 
-async fn is_held(client: &Client, lock: &LockResponse, guard: Option<&Guard>) -> Result<bool, CliError> {
+async fn is_held(
+    client: &Client,
+    lock: &LockResponse,
+    guard: Option<&Guard>,
+) -> Result<bool, CliError> {
     let reply = coordination::get_key(client, lock.key.clone()).await?;
-    Ok(reply.kvs.first().is_some_and(|kv| guard.is_none_or(|guard| kv.create_revision == guard.revision)))
+    Ok(reply
+        .kvs
+        .first()
+        .is_some_and(|kv| guard.is_none_or(|guard| kv.create_revision == guard.revision)))
 }
 
 /// Runs the command until it ends, even if the lock is lost. The lease is renewed meanwhile.
@@ -163,7 +215,9 @@ async fn run(
             child.wait().await?
         }
     };
-    outcome(status).map_or(Ok(()), |(text, code)| Err(CliError::new(Kind::Command(code), text)))
+    outcome(status).map_or(Ok(()), |(text, code)| {
+        Err(CliError::new(Kind::Command(code), text))
+    })
 }
 
 /// Why a program could not be started, with the texts of etcdctl.
@@ -171,7 +225,10 @@ fn not_run(program: &OsStr, error: &io::Error) -> String {
     let name = program.to_string_lossy();
     let reason = match error.kind() {
         io::ErrorKind::NotFound if !name.contains('/') => {
-            return format!("exec: {}: executable file not found in $PATH", quote(program.as_bytes()));
+            return format!(
+                "exec: {}: executable file not found in $PATH",
+                quote(program.as_bytes())
+            );
         }
         io::ErrorKind::NotFound => "no such file or directory".to_owned(),
         io::ErrorKind::PermissionDenied => "permission denied".to_owned(),
@@ -187,7 +244,10 @@ fn outcome(status: ExitStatus) -> Option<(String, u8)> {
         return None;
     }
     if let Some(code) = status.code() {
-        return Some((format!("exit status {code}"), u8::try_from(code).unwrap_or(u8::MAX)));
+        return Some((
+            format!("exit status {code}"),
+            u8::try_from(code).unwrap_or(u8::MAX),
+        ));
     }
     let signal = status.signal().unwrap_or_default();
     let name = match signal {
@@ -208,8 +268,16 @@ fn outcome(status: ExitStatus) -> Option<(String, u8)> {
         15 => "terminated",
         _ => "",
     };
-    let name = if name.is_empty() { format!("signal {signal}") } else { name.to_owned() };
-    let dumped = if status.core_dumped() { " (core dumped)" } else { "" };
+    let name = if name.is_empty() {
+        format!("signal {signal}")
+    } else {
+        name.to_owned()
+    };
+    let dumped = if status.core_dumped() {
+        " (core dumped)"
+    } else {
+        ""
+    };
     Some((format!("signal: {name}{dumped}"), u8::MAX))
 }
 
@@ -226,16 +294,25 @@ mod tests {
         assert_eq!(ended(3 << 8), Some(("exit status 3".into(), 3)));
         assert_eq!(ended(255 << 8), Some(("exit status 255".into(), 255)));
         assert_eq!(ended(9), Some(("signal: killed".into(), 255)));
-        assert_eq!(ended(6 | 0x80), Some(("signal: aborted (core dumped)".into(), 255)));
+        assert_eq!(
+            ended(6 | 0x80),
+            Some(("signal: aborted (core dumped)".into(), 255))
+        );
         assert_eq!(ended(40), Some(("signal: signal 40".into(), 255)));
     }
 
     #[test]
     fn guard_is_a_valid_compare_for_any_key() {
         for key in ["jobs/694d", "a\"b/1", "a\nb/1", "\\/1"] {
-            let guard = Guard { key: key.into(), revision: 42 };
+            let guard = Guard {
+                key: key.into(),
+                revision: 42,
+            };
             let compare = script::compare(guard.compare(), Personality::Quorate).unwrap();
-            assert_eq!((&compare.key[..], compare.target()), (key.as_bytes(), CompareTarget::Create));
+            assert_eq!(
+                (&compare.key[..], compare.target()),
+                (key.as_bytes(), CompareTarget::Create)
+            );
             assert_eq!(compare.target_union, Some(TargetUnion::CreateRevision(42)));
         }
     }

@@ -26,8 +26,8 @@ const SILENCES_MAX: u32 = 120;
 
 /// List the versions and deletions of a key, oldest first
 ///
-/// The list begins at the last compaction. The store records no times, so a time is shown only for Kubernetes objects: the latest
-/// time of change that the object itself names.
+/// The list begins at the last compaction. The store records no times, so a time is shown only for
+/// Kubernetes objects: the latest time of change that the object itself names.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     /// Key, which may have been deleted
@@ -46,17 +46,26 @@ impl Args {
             let Ok((_, reply)) = timeout(SILENCE, watcher.next()).await else {
                 silences += 1;
                 if silences == SILENCES_MAX {
-                    return Err(CliError::new(Kind::General, "the server has sent no history for a minute"));
+                    return Err(CliError::new(
+                        Kind::General,
+                        "the server has sent no history for a minute",
+                    ));
                 }
                 if present.is_none() && last.version == 0 {
                     watcher.ask_progress();
                 }
                 continue;
             };
-            let mut versions: Vec<KeyValue> = reply.events.iter().filter_map(|event| event.kv.clone()).collect();
+            let mut versions: Vec<KeyValue> = reply
+                .events
+                .iter()
+                .filter_map(|event| event.kv.clone())
+                .collect();
             if reply.compact_revision != 0 {
                 reached = reply.compact_revision;
-                note(format_args!("The history before revision {reached} has been compacted."));
+                note(format_args!(
+                    "The history before revision {reached} has been compacted."
+                ));
                 versions.extend(requests::get(client, &key, reached).await?.0);
                 watcher = Watcher::of_key(client, &key, reached + 1);
             } else if reply.canceled {
@@ -73,7 +82,10 @@ impl Args {
             }
         }
         if last.mod_revision == 0 {
-            return Err(CliError::new(Kind::General, format!("{} has no history", quote(&key))));
+            return Err(CliError::new(
+                Kind::General,
+                format!("{} has no history", quote(&key)),
+            ));
         }
         list.end()
     }
@@ -90,8 +102,17 @@ fn version_row(kv: &KeyValue) -> Row<'static> {
 
 fn time(kv: &KeyValue) -> Option<String> {
     let object = Decode::K8s.data(&kv.value);
-    let changes = object["metadata"]["managedFields"].as_array().into_iter().flatten().map(|entry| &entry["time"]);
+    let changes = object["metadata"]["managedFields"]
+        .as_array()
+        .into_iter()
+        .flatten()
+        .map(|entry| &entry["time"]);
     let creation = (kv.version == 1).then(|| &object["metadata"]["creationTimestamp"]);
-    let times = changes.chain(creation).chain([&object["spec"]["renewTime"]]);
-    times.filter_map(|time| time.as_str()?.parse::<Timestamp>().ok()).max().map(|time| format!("{time:.0}"))
+    let times = changes
+        .chain(creation)
+        .chain([&object["spec"]["renewTime"]]);
+    times
+        .filter_map(|time| time.as_str()?.parse::<Timestamp>().ok())
+        .max()
+        .map(|time| format!("{time:.0}"))
 }

@@ -16,8 +16,12 @@ pub(crate) struct Args {
 
 impl Args {
     pub(crate) async fn run(self, session: &Session) -> Result<(), CliError> {
-        let mut children =
-            Children::of_directory(&session.client, &key::bytes(self.prefix.unwrap_or_default()), self.rev).await?;
+        let mut children = Children::of_directory(
+            &session.client,
+            &key::bytes(self.prefix.unwrap_or_default()),
+            self.rev,
+        )
+        .await?;
         let mut list = session.output.list();
         while let Some(child) = children.next().await? {
             list.push(child.row())?;

@@ -12,14 +12,17 @@
 //!        the command   builds a request, sends it with client, prints the reply with output
 //! ```
 //!
-//! - A command's flags are declared once: as a clap structure, or for `serve` in its table. Parsing,
-//!   environment variables, help, completions and manual pages are made from that.
+//! - A command's flags are declared once: as a clap structure, or for `serve` in its table.
+//!   Parsing, environment variables, help, completions and manual pages are made from that.
 //! - Each command has a file or folder of its name. [`etcdutl`] and [`benchmark`] are programs of
 //!   etcd that this binary also replaces. What commands share is in [`support`].
 //! - The [`shell`] is the only command that uses this module, because it runs the other commands.
 //! - A failure is a [`CliError`]. Its kind is the exit code.
 
-#![expect(clippy::disallowed_methods, reason = "a client waits with deadlines and measures what it waits for")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "a client waits with deadlines and measures what it waits for"
+)]
 
 mod alarm;
 mod auth;
@@ -184,7 +187,15 @@ enum KeyVerb {
 }
 
 /// The commands that have their own flags instead of the global ones.
-const TOOLS: [&str; 7] = ["serve", "gateway", "grpc-proxy", "bench", "recover", "cert", "generate"];
+const TOOLS: [&str; 7] = [
+    "serve",
+    "gateway",
+    "grpc-proxy",
+    "bench",
+    "recover",
+    "cert",
+    "generate",
+];
 /// Commands that connect to no server, and so ignore the `ETCDCTL_` variables.
 const LOCAL: [&str; 3] = ["version", "options", "completion"];
 
@@ -192,7 +203,11 @@ const LOCAL: [&str; 3] = ["version", "options", "completion"];
 pub(crate) fn run(args: impl Iterator<Item = OsString>) -> ExitCode {
     let mut args = args.collect::<Vec<_>>().into_iter();
     let program = args.next().unwrap_or_default();
-    let program = Path::new(&program).file_name().and_then(OsStr::to_str).unwrap_or_default().to_owned();
+    let program = Path::new(&program)
+        .file_name()
+        .and_then(OsStr::to_str)
+        .unwrap_or_default()
+        .to_owned();
     let rest: Vec<OsString> = args.collect();
     as_program(&program, &rest).unwrap_or_else(|| quorate(&rest))
 }
@@ -201,7 +216,9 @@ pub(crate) fn run(args: impl Iterator<Item = OsString>) -> ExitCode {
 fn as_program(name: &str, args: &[OsString]) -> Option<ExitCode> {
     match name {
         "etcd" => Some(match args.first().and_then(|word| word.to_str()) {
-            Some(proxy @ ("gateway" | "grpc-proxy")) => as_etcd_tool(run_tool(Personality::Etcd, proxy, &args[1..])),
+            Some(proxy @ ("gateway" | "grpc-proxy")) => {
+                as_etcd_tool(run_tool(Personality::Etcd, proxy, &args[1..]))
+            }
             _ => serve::run(serve::Program::Etcd, args),
         }),
         "etcdctl" => Some(run_client(Personality::Etcdctl, args)),
@@ -210,28 +227,40 @@ fn as_program(name: &str, args: &[OsString]) -> Option<ExitCode> {
             if let [request, text] = args
                 && request == completion::REQUEST =>
         {
-            Some(etcdutl::complete(&key::text(text)).map_or_else(|error| error.report(), |()| ExitCode::SUCCESS))
+            Some(
+                etcdutl::complete(&key::text(text))
+                    .map_or_else(|error| error.report(), |()| ExitCode::SUCCESS),
+            )
         }
-        "etcdutl" => {
-            Some(as_etcd_tool(read_tool(Personality::Etcd, args, etcdutl::Cli::run).unwrap_or_else(|error| error.report())))
-        }
+        "etcdutl" => Some(as_etcd_tool(
+            read_tool(Personality::Etcd, args, etcdutl::Cli::run)
+                .unwrap_or_else(|error| error.report()),
+        )),
         _ => None,
     }
 }
 
 /// Converts an exit code for etcd's tools, which have no separate code for a wrong command line.
 fn as_etcd_tool(code: ExitCode) -> ExitCode {
-    if code == ExitCode::from(Kind::Usage.code()) { ExitCode::FAILURE } else { code }
+    if code == ExitCode::from(Kind::Usage.code()) {
+        ExitCode::FAILURE
+    } else {
+        code
+    }
 }
 
 fn quorate(args: &[OsString]) -> ExitCode {
-    let Some((name, rest)) = args.split_first() else { return run_client(Personality::Quorate, args) };
+    let Some((name, rest)) = args.split_first() else {
+        return run_client(Personality::Quorate, args);
+    };
     let name = name.to_string_lossy();
     if TOOLS.contains(&&*name) {
         return run_tool(Personality::Quorate, &name, rest);
     }
     match &*name {
-        "--version" | "-V" => run_client(Personality::Quorate, &[&["version".into()], rest].concat()),
+        "--version" | "-V" => {
+            run_client(Personality::Quorate, &[&["version".into()], rest].concat())
+        }
         _ => as_program(&name, rest).unwrap_or_else(|| run_client(Personality::Quorate, args)),
     }
 }
@@ -245,7 +274,9 @@ fn run_tool(personality: Personality, name: &str, args: &[OsString]) -> ExitCode
         "grpc-proxy" => read_tool(personality, args, grpc_proxy::Cli::run),
         "cert" => read_tool(personality, args, cert::Cli::run),
         "recover" => read_tool(personality, args, recover::Cli::run),
-        _ => read_tool(personality, args, |cli: generate::Cli| cli.run(definitions(Personality::Quorate))),
+        _ => read_tool(personality, args, |cli: generate::Cli| {
+            cli.run(definitions(Personality::Quorate))
+        }),
     };
     done.unwrap_or_else(|error| error.report())
 }
@@ -276,9 +307,15 @@ fn read_tool<C: Parser>(
         ignored::check(personality, &root, &given, &line).map_err(misused)?;
         return run(cli);
     }
-    let text = if line.help == Some(false) { command.render_help() } else { command.render_long_help() };
+    let text = if line.help == Some(false) {
+        command.render_help()
+    } else {
+        command.render_long_help()
+    };
     output::line(text.to_string().trim_end())?;
-    Ok(line.help.map_or(ExitCode::from(Kind::Usage.code()), |_| ExitCode::SUCCESS))
+    Ok(line
+        .help
+        .map_or(ExitCode::from(Kind::Usage.code()), |_| ExitCode::SUCCESS))
 }
 
 fn run_client(personality: Personality, args: &[OsString]) -> ExitCode {
@@ -289,18 +326,27 @@ fn try_client(personality: Personality, args: &[OsString]) -> Result<ExitCode, C
     if let [request, text] = args
         && request == completion::REQUEST
     {
-        return completion::respond(&help_definitions(personality), &key::text(text)).map(|()| ExitCode::SUCCESS);
+        return completion::respond(&help_definitions(personality), &key::text(text))
+            .map(|()| ExitCode::SUCCESS);
     }
     let root = parser_definitions(personality);
     // Only the full definitions have all names that an error can suggest.
-    let mut line = command_line::read(&root, personality, args)
-        .map_err(|error| command_line::read(&help_definitions(personality), personality, args).err().unwrap_or(error))?;
+    let mut line = command_line::read(&root, personality, args).map_err(|error| {
+        command_line::read(&help_definitions(personality), personality, args)
+            .err()
+            .unwrap_or(error)
+    })?;
     if line.path == ["help"] {
-        if let Some((_, text)) = help::TOPICS.iter().find(|(name, _)| line.args == [*name] && personality == Personality::Quorate)
+        if let Some((_, text)) = help::TOPICS
+            .iter()
+            .find(|(name, _)| line.args == [*name] && personality == Personality::Quorate)
         {
             return output::line(text.trim_end()).map(|()| ExitCode::SUCCESS);
         }
-        line = Line { help: Some(true), ..command_line::read(&help_definitions(personality), personality, &line.args)? };
+        line = Line {
+            help: Some(true),
+            ..command_line::read(&help_definitions(personality), personality, &line.args)?
+        };
     }
     ignored::check_lock(personality, &line)?;
     let first = line.path.first().map(String::as_str).unwrap_or_default();
@@ -321,7 +367,9 @@ fn try_client(personality: Personality, args: &[OsString]) -> Result<ExitCode, C
     let given = line.clone();
     if !LOCAL.contains(&first) {
         for name in global::add_environment(&mut line, env::vars_os())? {
-            note(format_args!("Warning: {name} in the environment is not used by this command"));
+            note(format_args!(
+                "Warning: {name} in the environment is not used by this command"
+            ));
         }
     }
     let cli: Cli = line.fill(&root)?;
@@ -336,25 +384,36 @@ fn print_help(personality: Personality, path: &[String], is_long: bool) -> Resul
         Personality::Quorate => definitions(personality).mut_args(|arg| arg.hide(true)),
         _ => full_definitions(personality),
     };
-    let is_client = !path.first().is_some_and(|name| TOOLS.contains(&name.as_str()));
+    let is_client = !path
+        .first()
+        .is_some_and(|name| TOOLS.contains(&name.as_str()));
     help::print(root, is_client, personality, path, is_long)
 }
 
 /// The client commands under a program's name. etcdctl lacks our additions.
 fn commands(personality: Personality) -> Command {
-    let root = Cli::command().name(personality.program()).mut_args(|arg| arg.global(true).hide_short_help(true));
+    let root = Cli::command()
+        .name(personality.program())
+        .mut_args(|arg| arg.global(true).hide_short_help(true));
     if personality == Personality::Quorate {
         return root;
     }
     let root = extensions::without_commands(&root, |name| {
-        ["shell", "doctor", "status", "du", "top", "quota", "backup"].contains(&name) || KeyVerb::has_subcommand(name)
+        ["shell", "doctor", "status", "du", "top", "quota", "backup"].contains(&name)
+            || KeyVerb::has_subcommand(name)
     });
-    let root = root.mut_args(|arg| global::for_program(personality, arg)).mut_subcommand("del", extensions::hide_flags);
-    root.mut_subcommand("member", |command| extensions::as_etcdctl(&command, &["replace", "repair"]))
-        .mut_subcommand("move-leader", extensions::hide_flags)
-        .mut_subcommand("check", |command| command.mut_subcommands(extensions::hide_flags))
-        .mut_subcommand("lock", extensions::hide_flags)
-        .mut_subcommand("put", extensions::hide_flags)
+    let root = root
+        .mut_args(|arg| global::for_program(personality, arg))
+        .mut_subcommand("del", extensions::hide_flags);
+    root.mut_subcommand("member", |command| {
+        extensions::as_etcdctl(&command, &["replace", "repair"])
+    })
+    .mut_subcommand("move-leader", extensions::hide_flags)
+    .mut_subcommand("check", |command| {
+        command.mut_subcommands(extensions::hide_flags)
+    })
+    .mut_subcommand("lock", extensions::hide_flags)
+    .mut_subcommand("put", extensions::hide_flags)
 }
 
 /// All commands that a program shows: the client commands, and for quorate also [`TOOLS`]. The
@@ -381,9 +440,17 @@ fn definitions(personality: Personality) -> Command {
 
 /// The same definitions, with the global flags repeated at each client command.
 fn full_definitions(personality: Personality) -> Command {
-    let globals: Vec<Arg> = global::definitions().into_iter().map(|arg| global::for_program(personality, arg)).collect();
-    definitions(personality)
-        .mut_subcommands(|command| if TOOLS.contains(&command.get_name()) { command } else { with_args(command, &globals) })
+    let globals: Vec<Arg> = global::definitions()
+        .into_iter()
+        .map(|arg| global::for_program(personality, arg))
+        .collect();
+    definitions(personality).mut_subcommands(|command| {
+        if TOOLS.contains(&command.get_name()) {
+            command
+        } else {
+            with_args(command, &globals)
+        }
+    })
 }
 
 /// The full definitions with `help`, ready for reading lines that are not run.
@@ -394,13 +461,22 @@ fn help_definitions(personality: Personality) -> Command {
 }
 
 fn with_args(command: Command, args: &[Arg]) -> Command {
-    command.args(args).mut_subcommands(|sub| with_args(sub, args))
+    command
+        .args(args)
+        .mut_subcommands(|sub| with_args(sub, args))
 }
 
 /// The definitions for parsing. Commands of which only the name is known here are hidden.
 fn parser_definitions(personality: Personality) -> Command {
-    let tools = if personality == Personality::Quorate { &TOOLS[..] } else { &[] };
-    let hidden = tools.iter().chain(&["help"]).map(|name| Command::new(name).hide(true));
+    let tools = if personality == Personality::Quorate {
+        &TOOLS[..]
+    } else {
+        &[]
+    };
+    let hidden = tools
+        .iter()
+        .chain(&["help"])
+        .map(|name| Command::new(name).hide(true));
     let mut root = commands(personality).subcommands(hidden);
     root.build();
     root
@@ -409,7 +485,10 @@ fn parser_definitions(personality: Personality) -> Command {
 fn run_verb(verb: Verb, mut context: Context) -> Result<(), CliError> {
     let runtime = runtime()?;
     let result = runtime.block_on(async {
-        if !matches!(verb, Verb::Version(_) | Verb::Options(_) | Verb::Completion(_)) {
+        if !matches!(
+            verb,
+            Verb::Version(_) | Verb::Options(_) | Verb::Completion(_)
+        ) {
             client::discover_endpoints(&mut context.global).await?;
         }
         dispatch(verb, &context).await
@@ -494,20 +573,42 @@ mod tests {
     #[test]
     fn files_are_named_after_the_commands() {
         let root = help_definitions(Personality::Quorate);
-        let commands = root.get_subcommands().map(Command::get_name).chain(["benchmark", "etcdutl"]);
-        let mut expected: Vec<_> = commands.chain(["mod", "support"]).map(|name| name.replace('-', "_")).collect();
+        let commands = root
+            .get_subcommands()
+            .map(Command::get_name)
+            .chain(["benchmark", "etcdutl"]);
+        let mut expected: Vec<_> = commands
+            .chain(["mod", "support"])
+            .map(|name| name.replace('-', "_"))
+            .collect();
         let entries = std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/src/cmd")).unwrap();
-        let mut found: Vec<_> = entries.map(|entry| entry.unwrap().path().file_stem().unwrap().display().to_string()).collect();
+        let mut found: Vec<_> = entries
+            .map(|entry| {
+                entry
+                    .unwrap()
+                    .path()
+                    .file_stem()
+                    .unwrap()
+                    .display()
+                    .to_string()
+            })
+            .collect();
         expected.sort();
         found.sort();
-        assert_eq!(found, expected, "code that commands share belongs in support/");
+        assert_eq!(
+            found, expected,
+            "code that commands share belongs in support/"
+        );
     }
 
     #[test]
     fn every_flag_and_command_has_a_help_text() {
         fn check(command: &Command, path: &str) {
             let path = format!("{path} {}", command.get_name());
-            assert!(command.is_hide_set() || command.get_about().is_some(), "{path}");
+            assert!(
+                command.is_hide_set() || command.get_about().is_some(),
+                "{path}"
+            );
             for arg in command.get_arguments() {
                 assert!(arg.get_help().is_some(), "{path}: {}", arg.get_id());
             }
@@ -520,7 +621,18 @@ mod tests {
     #[test]
     fn tools_can_be_abbreviated_and_get_all_arguments() {
         let args = ["-w", "json", "ben", "put", "--nosuch"].map(OsString::from);
-        let line = command_line::read(&parser_definitions(Personality::Quorate), Personality::Quorate, &args).unwrap();
-        assert_eq!((line.path, line.args), (vec!["bench".to_owned()], ["-w", "json", "put", "--nosuch"].map(Into::into).into()));
+        let line = command_line::read(
+            &parser_definitions(Personality::Quorate),
+            Personality::Quorate,
+            &args,
+        )
+        .unwrap();
+        assert_eq!(
+            (line.path, line.args),
+            (
+                vec!["bench".to_owned()],
+                ["-w", "json", "put", "--nosuch"].map(Into::into).into()
+            )
+        );
     }
 }

@@ -30,8 +30,11 @@ pub(crate) struct Args {
 
 impl Args {
     pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
-        let [target] = &self.args[..] else { return Err(CliError::bad_args("move-leader command needs 1 argument")) };
-        let to = parse_uint(&key::text(target), 16).map_err(|error| CliError::caused(Kind::BadArgs, error))?;
+        let [target] = &self.args[..] else {
+            return Err(CliError::bad_args("move-leader command needs 1 argument"));
+        };
+        let to = parse_uint(&key::text(target), 16)
+            .map_err(|error| CliError::caused(Kind::BadArgs, error))?;
         let output = context.output()?;
         if self.dry_run {
             return member::print_step(context, |view| member::move_leader_plan(view, to)).await;
@@ -44,10 +47,16 @@ impl Args {
             if status.header.unwrap_or_default().member_id == from {
                 let request = MoveLeaderRequest { target_id: to };
                 let reply = call!(client, Idempotent, maintenance.move_leader(request)).await?;
-                return output.print(Reply::MoveLeader { from, to, reply: &reply });
+                return output.print(Reply::MoveLeader {
+                    from,
+                    to,
+                    reply: &reply,
+                });
             }
         }
         let given = context.global.endpoints.join(" ");
-        Err(CliError::bad_args(format!("no leader endpoint given at [{given}]")))
+        Err(CliError::bad_args(format!(
+            "no leader endpoint given at [{given}]"
+        )))
     }
 }

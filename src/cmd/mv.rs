@@ -8,8 +8,9 @@ use super::support::{
 
 /// Rename a key, or all keys below a prefix
 ///
-/// One transaction moves up to 64 keys or 1 MB, so each key always has exactly one of its names. Leases are kept. If another
-/// client changes a key meanwhile, the command stops; run it again to move the rest.
+/// One transaction moves up to 64 keys or 1 MB, so each key always has exactly one of its names.
+/// Leases are kept. If another client changes a key meanwhile, the command stops; run it again to
+/// move the rest.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     #[command(flatten)]

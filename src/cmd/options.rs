@@ -25,5 +25,8 @@ pub(crate) fn print(personality: Personality) -> Result<(), CliError> {
         .help_template("{all-args}")
         .mut_args(|arg| global::for_program(personality, arg));
     let text = command.render_long_help().to_string();
-    output::line(&format!("The following options can be passed to any command:\n\n{}", text.trim_end()))
+    output::line(&format!(
+        "The following options can be passed to any command:\n\n{}",
+        text.trim_end()
+    ))
 }

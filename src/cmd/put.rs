@@ -22,8 +22,8 @@ const NEEDS: &str = "put command needs 1 argument and input from stdin or 2 argu
 
 /// Put a key into the store
 ///
-/// The value is read from standard input when it is not given. A key or value that begins with a dash must follow --
-/// (put -- -key -value).
+/// The value is read from standard input when it is not given. A key or value that begins with a
+/// dash must follow -- (put -- -key -value).
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate put [options] <key> <value>")]
 pub(crate) struct Args {
@@ -72,9 +72,14 @@ impl Args {
             return show_change(&session, request).await;
         }
         if let Some(ttl) = ttl {
-            let grant = call!(session.client, Idempotent, lease.lease_grant(LeaseGrantRequest { ttl, id: 0 }));
-            let granted =
-                grant.await.map_err(|error| CliError::from(error).wrapped(|text| format!("failed to grant lease ({text})")))?;
+            let grant = call!(
+                session.client,
+                Idempotent,
+                lease.lease_grant(LeaseGrantRequest { ttl, id: 0 })
+            );
+            let granted = grant.await.map_err(|error| {
+                CliError::from(error).wrapped(|text| format!("failed to grant lease ({text})"))
+            })?;
             if context.global.output.is_none() {
                 session.output.print(Reply::LeaseGrant(&granted))?;
             }
@@ -83,7 +88,9 @@ impl Args {
         let lease = request.lease;
         match call!(session.client, AtMostOnce, kv.put(request)).await {
             Ok(reply) if ttl.is_some() && context.global.output.is_some() => {
-                let previous = reply.prev_kv.map_or(serde_json::Value::Null.into(), |kv| Cell::Value(kv.value));
+                let previous = reply
+                    .prev_kv
+                    .map_or(serde_json::Value::Null.into(), |kv| Cell::Value(kv.value));
                 let revision = reply.header.unwrap_or_default().revision;
                 session.output.rows(&[row!["id" => Cell::lease(lease), "revision" => revision, "previous" => previous]])
             }
@@ -102,24 +109,33 @@ impl Args {
     ///
     /// # Errors
     /// Wrong arguments: exit code 128.
-    pub(crate) fn request(self, read: impl FnOnce() -> io::Result<Vec<u8>>) -> Result<PutRequest, CliError> {
+    pub(crate) fn request(
+        self,
+        read: impl FnOnce() -> io::Result<Vec<u8>>,
+    ) -> Result<PutRequest, CliError> {
         if self.ttl.is_some() {
             return Err(CliError::bad_args(
                 "put --ttl grants a lease, which a transaction cannot do: grant the lease first, and use --lease",
             ));
         }
         if self.dry_run {
-            return Err(CliError::bad_args("put --dry-run cannot be part of a transaction"));
+            return Err(CliError::bad_args(
+                "put --dry-run cannot be part of a transaction",
+            ));
         }
         let mut args = self.args.into_iter().map(bytes);
         let key = args.next().ok_or_else(|| CliError::bad_args(NEEDS))?;
         let value = match (args.next(), &self.file) {
-            (Some(_), Some(_)) => return Err(CliError::bad_args("put takes a value or --file, not both")),
+            (Some(_), Some(_)) => {
+                return Err(CliError::bad_args("put takes a value or --file, not both"));
+            }
             (None, Some(path)) => Some(fs::read(path).map_err(CliError::of_file(path))?.into()),
             (value, None) => value,
         };
         if self.ignore_value && value.is_some() {
-            return Err(CliError::bad_args("put command needs only 1 argument when 'ignore-value' is set"));
+            return Err(CliError::bad_args(
+                "put command needs only 1 argument when 'ignore-value' is set",
+            ));
         }
         let value = match value {
             Some(value) => value,
@@ -129,25 +145,49 @@ impl Args {
                 _ => return Err(CliError::bad_args(NEEDS)),
             },
         };
-        let lease = parse_int(&self.lease, 16)
-            .map_err(|error| CliError::bad_args(format!("bad lease ID ({error}), expecting ID in Hex")))?;
-        let (prev_kv, ignore_value, ignore_lease) = (self.prev_kv, self.ignore_value, self.ignore_lease);
-        Ok(PutRequest { key, value, lease, prev_kv, ignore_value, ignore_lease })
+        let lease = parse_int(&self.lease, 16).map_err(|error| {
+            CliError::bad_args(format!("bad lease ID ({error}), expecting ID in Hex"))
+        })?;
+        let (prev_kv, ignore_value, ignore_lease) =
+            (self.prev_kv, self.ignore_value, self.ignore_lease);
+        Ok(PutRequest {
+            key,
+            value,
+            lease,
+            prev_kv,
+            ignore_value,
+            ignore_lease,
+        })
     }
 }
 
 async fn show_change(session: &Session, put: PutRequest) -> Result<(), CliError> {
     let (action, old) = match requests::get(&session.client, &put.key, 0).await?.0 {
         Some(kv) => ("would replace", Cell::Value(kv.value)),
-        None if put.ignore_value || put.ignore_lease => return Err(requests::conflict(&session.client, &put.key).await),
+        None if put.ignore_value || put.ignore_lease => {
+            return Err(requests::conflict(&session.client, &put.key).await);
+        }
         None => ("would create", serde_json::Value::Null.into()),
     };
-    let new = if put.ignore_value { old.clone() } else { Cell::Value(put.value) };
-    session.output.rows(&[row!["action" => action, "key" => Cell::Key(put.key), "old" => old, "new" => new]])
+    let new = if put.ignore_value {
+        old.clone()
+    } else {
+        Cell::Value(put.value)
+    };
+    session
+        .output
+        .rows(&[row!["action" => action, "key" => Cell::Key(put.key), "old" => old, "new" => new]])
 }
 
 /// Revokes the lease of a failed put. If that fails too, the lease expires. So does the key, if the
 /// put succeeded and only its response was lost.
 async fn revoke_lease(client: &Client, id: i64) {
-    drop(call!(client, Idempotent, lease.lease_revoke(LeaseRevokeRequest { id })).await);
+    drop(
+        call!(
+            client,
+            Idempotent,
+            lease.lease_revoke(LeaseRevokeRequest { id })
+        )
+        .await,
+    );
 }

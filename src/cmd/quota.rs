@@ -39,21 +39,48 @@ impl Verb {
         let session = context.session()?;
         session.output.check_rows()?;
         let set = async |prefix, keys_max, bytes_max| {
-            let quota = Quota { prefix: key::bytes(prefix), keys_max, bytes_max, ..Quota::default() };
+            let quota = Quota {
+                prefix: key::bytes(prefix),
+                keys_max,
+                bytes_max,
+                ..Quota::default()
+            };
             call!(session.client, AtMostOnce, storage.set_quota(quota)).await
         };
         let reply = match self {
-            Self::Set { prefix, bytes, keys } => set(prefix, keys.unwrap_or(0), bytes.unwrap_or(0)).await,
+            Self::Set {
+                prefix,
+                bytes,
+                keys,
+            } => set(prefix, keys.unwrap_or(0), bytes.unwrap_or(0)).await,
             Self::Remove { prefix } => set(prefix, 0, 0).await,
-            Self::List => call!(session.client, Idempotent, storage.list_quotas(ListQuotasRequest {})).await,
+            Self::List => {
+                call!(
+                    session.client,
+                    Idempotent,
+                    storage.list_quotas(ListQuotasRequest {})
+                )
+                .await
+            }
         };
-        session.output.rows(&reply.map_err(own_call_error)?.quotas.into_iter().map(to_row).collect::<Vec<_>>())
+        session.output.rows(
+            &reply
+                .map_err(own_call_error)?
+                .quotas
+                .into_iter()
+                .map(to_row)
+                .collect::<Vec<_>>(),
+        )
     }
 }
 
 fn parse_size(text: &str) -> Result<i64, String> {
     let bytes = text.parse::<ByteSize>()?.as_u64();
-    bytes.try_into().ok().filter(|bytes| *bytes > 0).ok_or_else(|| "the size must be above 0 and below 8 EiB".to_owned())
+    bytes
+        .try_into()
+        .ok()
+        .filter(|bytes| *bytes > 0)
+        .ok_or_else(|| "the size must be above 0 and below 8 EiB".to_owned())
 }
 
 fn to_row(quota: Quota) -> Row<'static> {

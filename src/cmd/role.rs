@@ -13,8 +13,8 @@ use bytes::Bytes;
 use quorate_proto::{
     authpb::{Permission, permission::Type},
     etcdserverpb::{
-        AuthRoleAddRequest, AuthRoleDeleteRequest, AuthRoleGetRequest, AuthRoleGrantPermissionRequest, AuthRoleListRequest,
-        AuthRoleRevokePermissionRequest,
+        AuthRoleAddRequest, AuthRoleDeleteRequest, AuthRoleGetRequest,
+        AuthRoleGrantPermissionRequest, AuthRoleListRequest, AuthRoleRevokePermissionRequest,
     },
 };
 use std::ffi::OsString;
@@ -51,16 +51,21 @@ pub(crate) enum Verb {
         args: Vec<OsString>,
     },
     /// Grant reading or writing of keys to a role
-    #[command(override_usage = "quorate role grant-permission <role name> <permission type> <key> [endkey] [options]")]
+    #[command(
+        override_usage = "quorate role grant-permission <role name> <permission type> <key> [endkey] [options]"
+    )]
     GrantPermission {
-        /// Role, then read, write or readwrite, then a key, and optionally the end of the range (exclusive)
+        /// Role, then read, write or readwrite, then a key, and optionally the end of the range
+        /// (exclusive)
         #[arg(value_name = "WORD", num_args = 0..)]
         args: Vec<OsString>,
         #[command(flatten)]
         reach: Reach,
     },
     /// Revoke a permission from a role
-    #[command(override_usage = "quorate role revoke-permission <role name> <key> [endkey] [options]")]
+    #[command(
+        override_usage = "quorate role revoke-permission <role name> <key> [endkey] [options]"
+    )]
     RevokePermission {
         /// Role, then the key or the range of the grant
         #[arg(value_name = "WORD", num_args = 0..)]
@@ -83,23 +88,51 @@ pub(crate) struct Reach {
 
 impl Reach {
     /// The key and range end of a request. An empty key with one of the flags means all keys.
-    fn range(self, personality: Personality, words: &[OsString]) -> Result<(Bytes, Bytes), CliError> {
+    fn range(
+        self,
+        personality: Personality,
+        words: &[OsString],
+    ) -> Result<(Bytes, Bytes), CliError> {
         let open = || Bytes::from_static(&[0]);
-        let key = words.first().map(|word| bytes(word.clone())).unwrap_or_default();
+        let key = words
+            .first()
+            .map(|word| bytes(word.clone()))
+            .unwrap_or_default();
         let has_end = words.len() > 1 && !key.is_empty();
         if self.prefix && self.from_key && !has_end {
-            return Err(CliError::bad_args("--from-key and --prefix flags are mutually exclusive"));
+            return Err(CliError::bad_args(
+                "--from-key and --prefix flags are mutually exclusive",
+            ));
         }
         if key.is_empty() {
             if words.len() > 1 {
                 let remedy = "Give the first key of the range, or leave out its end";
-                ignored::report(personality, "the end of a range has no effect after an empty key", remedy)?;
+                ignored::report(
+                    personality,
+                    "the end of a range has no effect after an empty key",
+                    remedy,
+                )?;
             }
-            return Ok((open(), if self.prefix || self.from_key { open() } else { Bytes::new() }));
+            return Ok((
+                open(),
+                if self.prefix || self.from_key {
+                    open()
+                } else {
+                    Bytes::new()
+                },
+            ));
         }
         let range_end = match words.get(1) {
-            Some(_) if self.prefix => return Err(CliError::bad_args("unexpected endkey argument with --prefix flag")),
-            Some(_) if self.from_key => return Err(CliError::bad_args("unexpected endkey argument with --from-key flag")),
+            Some(_) if self.prefix => {
+                return Err(CliError::bad_args(
+                    "unexpected endkey argument with --prefix flag",
+                ));
+            }
+            Some(_) if self.from_key => {
+                return Err(CliError::bad_args(
+                    "unexpected endkey argument with --from-key flag",
+                ));
+            }
             Some(end) => bytes(end.clone()),
             None if self.prefix => prefix_end(&key),
             None if self.from_key => open(),
@@ -116,29 +149,52 @@ impl Verb {
                 let [name] = texts(&args, "role add command requires role name as its argument")?;
                 let session = context.session()?;
                 let request = AuthRoleAddRequest { name: name.clone() };
-                let header = call!(session.client, AtMostOnce, auth.role_add(request)).await?.header;
-                session.output.print(Reply::Auth(AuthReply::Done { text: &format!("Role {name} created"), header: &header }))
+                let header = call!(session.client, AtMostOnce, auth.role_add(request))
+                    .await?
+                    .header;
+                session.output.print(Reply::Auth(AuthReply::Done {
+                    text: &format!("Role {name} created"),
+                    header: &header,
+                }))
             }
             Self::Delete { args } => {
-                let [name] = texts(&args, "role delete command requires role name as its argument")?;
+                let [name] = texts(
+                    &args,
+                    "role delete command requires role name as its argument",
+                )?;
                 let session = context.session()?;
                 let request = AuthRoleDeleteRequest { role: name.clone() };
-                let header = call!(session.client, AtMostOnce, auth.role_delete(request)).await?.header;
-                session.output.print(Reply::Auth(AuthReply::Done { text: &format!("Role {name} deleted"), header: &header }))
+                let header = call!(session.client, AtMostOnce, auth.role_delete(request))
+                    .await?
+                    .header;
+                session.output.print(Reply::Auth(AuthReply::Done {
+                    text: &format!("Role {name} deleted"),
+                    header: &header,
+                }))
             }
             Self::Get { args } => {
                 let [name] = texts(&args, "role get command requires role name as its argument")?;
                 let session = context.session()?;
                 let request = AuthRoleGetRequest { role: name.clone() };
                 let reply = call!(session.client, Idempotent, auth.role_get(request)).await?;
-                session.output.print(Reply::Auth(AuthReply::Role { name: &name, reply: &reply }))
+                session.output.print(Reply::Auth(AuthReply::Role {
+                    name: &name,
+                    reply: &reply,
+                }))
             }
             Self::List { args } => {
                 if !args.is_empty() {
-                    return Err(CliError::bad_args("role list command requires no arguments"));
+                    return Err(CliError::bad_args(
+                        "role list command requires no arguments",
+                    ));
                 }
                 let session = context.session()?;
-                let reply = call!(session.client, Idempotent, auth.role_list(AuthRoleListRequest {})).await?;
+                let reply = call!(
+                    session.client,
+                    Idempotent,
+                    auth.role_list(AuthRoleListRequest {})
+                )
+                .await?;
                 session.output.print(Reply::Auth(AuthReply::Roles(&reply)))
             }
             Self::GrantPermission { args, reach } => grant(context, &args, reach).await,
@@ -159,29 +215,66 @@ async fn grant(context: &Context, args: &[OsString], reach: Reach) -> Result<(),
         .ok_or_else(|| CliError::bad_args(format!("invalid permission type: {kind}")))?;
     let (key, range_end) = reach.range(context.personality, &args[2..])?;
     let session = context.session()?;
-    let perm = Some(Permission { perm_type: perm_type.into(), key, range_end });
-    let request = AuthRoleGrantPermissionRequest { name: name.clone(), perm };
-    let header = call!(session.client, AtMostOnce, auth.role_grant_permission(request)).await?.header;
-    session.output.print(Reply::Auth(AuthReply::Done { text: &format!("Role {name} updated"), header: &header }))
+    let perm = Some(Permission {
+        perm_type: perm_type.into(),
+        key,
+        range_end,
+    });
+    let request = AuthRoleGrantPermissionRequest {
+        name: name.clone(),
+        perm,
+    };
+    let header = call!(
+        session.client,
+        AtMostOnce,
+        auth.role_grant_permission(request)
+    )
+    .await?
+    .header;
+    session.output.print(Reply::Auth(AuthReply::Done {
+        text: &format!("Role {name} updated"),
+        header: &header,
+    }))
 }
 
 async fn revoke(context: &Context, args: &[OsString], reach: Reach) -> Result<(), CliError> {
     let [name, first, ..] = args else {
-        return Err(CliError::bad_args("role revoke-permission command requires role name and key [endkey] as its argument"));
+        return Err(CliError::bad_args(
+            "role revoke-permission command requires role name and key [endkey] as its argument",
+        ));
     };
     let name = key::name(name)?;
     let (key, range_end) = reach.range(context.personality, &args[1..])?;
     let session = context.session()?;
-    let request = AuthRoleRevokePermissionRequest { role: name.clone(), key, range_end: range_end.clone() };
-    let header = call!(session.client, AtMostOnce, auth.role_revoke_permission(request)).await?.header;
+    let request = AuthRoleRevokePermissionRequest {
+        role: name.clone(),
+        key,
+        range_end: range_end.clone(),
+    };
+    let header = call!(
+        session.client,
+        AtMostOnce,
+        auth.role_revoke_permission(request)
+    )
+    .await?
+    .header;
     let text = if range_end.is_empty() {
-        format!("Permission of key {} is revoked from role {name}", text(first))
+        format!(
+            "Permission of key {} is revoked from role {name}",
+            text(first)
+        )
     } else {
         let mut range = Vec::new();
         write_range(&mut range, &bytes(first.clone()), &range_end)?;
-        format!("Permission of range {} is revoked from role {name}", String::from_utf8_lossy(&range))
+        format!(
+            "Permission of range {} is revoked from role {name}",
+            String::from_utf8_lossy(&range)
+        )
     };
-    session.output.print(Reply::Auth(AuthReply::Done { text: &text, header: &header }))
+    session.output.print(Reply::Auth(AuthReply::Done {
+        text: &text,
+        header: &header,
+    }))
 }
 
 #[cfg(test)]
@@ -190,20 +283,36 @@ mod tests {
 
     fn range(words: &[&str], prefix: bool, from_key: bool) -> Result<(Bytes, Bytes), String> {
         let words: Vec<OsString> = words.iter().map(OsString::from).collect();
-        Reach { prefix, from_key }.range(Personality::Etcdctl, &words).map_err(|error| error.to_string())
+        Reach { prefix, from_key }
+            .range(Personality::Etcdctl, &words)
+            .map_err(|error| error.to_string())
     }
 
     #[test]
     fn permission_covers_key_range_prefix_or_everything() {
         assert_eq!(range(&["a"], false, false), Ok(("a".into(), "".into())));
-        assert_eq!(range(&["a", "c"], false, false), Ok(("a".into(), "c".into())));
+        assert_eq!(
+            range(&["a", "c"], false, false),
+            Ok(("a".into(), "c".into()))
+        );
         assert_eq!(range(&["a"], true, false), Ok(("a".into(), "b".into())));
         assert_eq!(range(&["a"], false, true), Ok(("a".into(), "\0".into())));
         assert_eq!(range(&[""], true, false), Ok(("\0".into(), "\0".into())));
         assert_eq!(range(&[""], false, false), Ok(("\0".into(), "".into())));
         assert!(range(&["a", "c"], true, false).is_err());
-        assert!(range(&["a"], true, true).unwrap_err().contains("mutually exclusive"));
-        assert!(range(&["a", "c"], true, true).unwrap_err().contains("unexpected endkey argument with --prefix"));
-        assert_eq!(range(&["a", "c", "more"], false, false), Ok(("a".into(), "c".into())));
+        assert!(
+            range(&["a"], true, true)
+                .unwrap_err()
+                .contains("mutually exclusive")
+        );
+        assert!(
+            range(&["a", "c"], true, true)
+                .unwrap_err()
+                .contains("unexpected endkey argument with --prefix")
+        );
+        assert_eq!(
+            range(&["a", "c", "more"], false, false),
+            Ok(("a".into(), "c".into()))
+        );
     }
 }

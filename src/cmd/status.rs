@@ -43,7 +43,10 @@ pub(crate) struct Args {
 impl Args {
     pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         context.output()?.check_rows()?;
-        let mut context = Context { global: context.global.clone().with_password("Password: ")?, ..context.clone() };
+        let mut context = Context {
+            global: context.global.clone().with_password("Password: ")?,
+            ..context.clone()
+        };
         if self.watch && !context.line.has("command-timeout") {
             context.global.command_timeout = WATCH_TIMEOUT;
         }
@@ -51,7 +54,11 @@ impl Args {
         let view = overview::view(&mut collector).await?;
         if !self.watch {
             print_page(&context, &view, None)?;
-            return if overview::has_quorum(&view) { Ok(()) } else { Err(CliError::already_reported(Kind::General)) };
+            return if overview::has_quorum(&view) {
+                Ok(())
+            } else {
+                Err(CliError::already_reported(Kind::General))
+            };
         }
         let mut signals = Signals::listen()?;
         tokio::select! {
@@ -60,21 +67,35 @@ impl Args {
         }
     }
 
-    async fn follow(&self, context: &Context, mut collector: StatusCollector, first: View) -> Result<(), CliError> {
-        let (interval, is_page) = (self.interval.max(INTERVAL_MIN), !context.output()?.has_layout());
+    async fn follow(
+        &self,
+        context: &Context,
+        mut collector: StatusCollector,
+        first: View,
+    ) -> Result<(), CliError> {
+        let (interval, is_page) = (
+            self.interval.max(INTERVAL_MIN),
+            !context.output()?.has_layout(),
+        );
         let (mut latest, mut before) = (Ok::<_, CliError>(first), None::<(i64, Instant)>);
         loop {
             if is_page {
                 if io::stdout().is_terminal() {
                     output::clear_screen()?;
                 }
-                let title = format!("{}, every {}; Ctrl-C ends", jiff::Zoned::now().strftime("%T"), format_duration(interval));
+                let title = format!(
+                    "{}, every {}; Ctrl-C ends",
+                    jiff::Zoned::now().strftime("%T"),
+                    format_duration(interval)
+                );
                 output::line(&style(title).dim().to_string())?;
             }
             match &latest {
                 Ok(view) => {
                     let now = revision(view);
-                    let rate = before.zip(now).map(|((old, at), new)| (new - old).max(0) as f64 / at.elapsed().as_secs_f64());
+                    let rate = before.zip(now).map(|((old, at), new)| {
+                        (new - old).max(0) as f64 / at.elapsed().as_secs_f64()
+                    });
                     before = now.map(|revision| (revision, Instant::now()));
                     print_page(context, view, rate)?;
                 }
@@ -87,19 +108,33 @@ impl Args {
 }
 
 fn revision(view: &View) -> Option<i64> {
-    view.members.iter().filter_map(|member| Some(member.status()?.revision)).max()
+    view.members
+        .iter()
+        .filter_map(|member| Some(member.status()?.revision))
+        .max()
 }
 
-fn print_page(context: &Context, view: &View, writes_per_second: Option<f64>) -> Result<(), CliError> {
+fn print_page(
+    context: &Context,
+    view: &View,
+    writes_per_second: Option<f64>,
+) -> Result<(), CliError> {
     let output = context.output()?;
     let mut members: Vec<_> = view.members.iter().collect();
     members.sort_by_key(|member| &member.name);
-    let rows: Vec<_> = members.iter().map(|member| member_row(view, member, output.has_layout())).collect();
+    let rows: Vec<_> = members
+        .iter()
+        .map(|member| member_row(view, member, output.has_layout()))
+        .collect();
     if output.has_layout() {
         return output.rows(&rows);
     }
-    let problems = members.iter().filter_map(|member| Some(format!("{}: {}", member.title(), view.problem(member)?)));
-    let alarms = overview::alarms(view).into_iter().map(|(kind, member)| format!("alarm {kind} of member {member}"));
+    let problems = members
+        .iter()
+        .filter_map(|member| Some(format!("{}: {}", member.title(), view.problem(member)?)));
+    let alarms = overview::alarms(view)
+        .into_iter()
+        .map(|(kind, member)| format!("alarm {kind} of member {member}"));
     let problems: Vec<_> = problems.chain(alarms).collect();
     let tally = view.tally();
     let verdict = match (overview::has_quorum(view), problems.is_empty()) {
@@ -107,15 +142,22 @@ fn print_page(context: &Context, view: &View, writes_per_second: Option<f64>) ->
         (true, false) => style("Degraded").yellow(),
         (true, true) => style("Healthy").green(),
     };
-    let revision = revision(view).map(|revision| format!("; revision {revision}")).unwrap_or_default();
-    let rate = writes_per_second.map(|rate| format!(", {rate:.0} writes/s")).unwrap_or_default();
+    let revision = revision(view)
+        .map(|revision| format!("; revision {revision}"))
+        .unwrap_or_default();
+    let rate = writes_per_second
+        .map(|rate| format!(", {rate:.0} writes/s"))
+        .unwrap_or_default();
     output::line(&format!("{}: {tally}{revision}{rate}\n", verdict.bold()))?;
     output.rows(&rows)?;
     overview::etcd_mode(view).map_or(Ok(()), |mode| output::line(&format!("\nIn {mode}.")))?;
     if problems.is_empty() {
         Ok(())
     } else {
-        output::line(&format!("\n{}\nRun `quorate doctor` for remedies.", problems.join("\n")))
+        output::line(&format!(
+            "\n{}\nRun `quorate doctor` for remedies.",
+            problems.join("\n")
+        ))
     }
 }
 

@@ -34,18 +34,27 @@ pub(crate) struct Args {
 impl Args {
     pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         let endpoints = endpoints(context, self.cluster).await?;
-        let clients =
-            endpoints.iter().map(|endpoint| Client::for_endpoint(&context.global, endpoint)).collect::<Result<Vec<_>, _>>()?;
-        let request = ActivityRequest { millis: 1000, depth: self.depth };
+        let clients = endpoints
+            .iter()
+            .map(|endpoint| Client::for_endpoint(&context.global, endpoint))
+            .collect::<Result<Vec<_>, _>>()?;
+        let request = ActivityRequest {
+            millis: 1000,
+            depth: self.depth,
+        };
         let mut is_complete = true;
         for _ in 0..self.count.unwrap_or(u64::MAX) {
             let output = context.output()?;
-            let calls = clients.iter().map(|client| call!(client, Idempotent, storage.activity(request)));
+            let calls = clients
+                .iter()
+                .map(|client| call!(client, Idempotent, storage.activity(request)));
             let (mut replies, mut errors) = (Vec::new(), Vec::new());
             for (endpoint, reply) in endpoints.iter().zip(join_all(calls).await) {
                 match reply {
                     Ok(reply) => replies.push(reply),
-                    Err(error) if errors.len() + 1 == endpoints.len() => return Err(own_call_error(error)),
+                    Err(error) if errors.len() + 1 == endpoints.len() => {
+                        return Err(own_call_error(error));
+                    }
                     Err(error) => errors.push(format!("{endpoint} is not counted: {error}")),
                 }
             }
@@ -54,20 +63,38 @@ impl Args {
             if Term::stdout().is_term() && !output.has_layout() {
                 clear_screen()?;
                 // Two lines of titles, and one for the cursor.
-                rows.truncate(usize::from(Term::stdout().size().0).saturating_sub(3 + errors.len()).max(1));
+                rows.truncate(
+                    usize::from(Term::stdout().size().0)
+                        .saturating_sub(3 + errors.len())
+                        .max(1),
+                );
                 note(format_args!(
                     "{} in the last second. Ctrl-C ends.",
-                    if rows.is_empty() { "No requests" } else { "Requests" }
+                    if rows.is_empty() {
+                        "No requests"
+                    } else {
+                        "Requests"
+                    }
                 ));
             }
             output.rows(&rows)?;
-            errors.iter().for_each(|error| note(format_args!("{error}")));
+            errors
+                .iter()
+                .for_each(|error| note(format_args!("{error}")));
             is_complete &= errors.is_empty();
         }
-        if is_complete { Ok(()) } else { Err(CliError::already_reported(Kind::General)) }
+        if is_complete {
+            Ok(())
+        } else {
+            Err(CliError::already_reported(Kind::General))
+        }
     }
 
-    fn busiest<'a>(&self, kind: &str, of_members: impl Iterator<Item = &'a Traffic>) -> Vec<Row<'static>> {
+    fn busiest<'a>(
+        &self,
+        kind: &str,
+        of_members: impl Iterator<Item = &'a Traffic>,
+    ) -> Vec<Row<'static>> {
         let mut sums = BTreeMap::<_, Traffic>::new();
         for traffic in of_members {
             let sum = sums.entry(&traffic.name).or_default();

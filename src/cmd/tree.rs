@@ -27,10 +27,24 @@ pub(crate) struct Args {
 
 impl Args {
     pub(crate) async fn run(self, Session { client, output }: &Session) -> Result<(), CliError> {
-        let root = Children::of_directory(client, &key::bytes(self.prefix.unwrap_or_default()), self.rev).await?;
-        let name = |name: &[u8]| if name.is_empty() { ".".to_owned() } else { output.decode().for_keys().display(name) };
+        let root = Children::of_directory(
+            client,
+            &key::bytes(self.prefix.unwrap_or_default()),
+            self.rev,
+        )
+        .await?;
+        let name = |name: &[u8]| {
+            if name.is_empty() {
+                ".".to_owned()
+            } else {
+                output.decode().for_keys().display(name)
+            }
+        };
         if !output.has_layout() {
-            output::line(&directory_label(&name(&root.prefix), root.scan.count as i64))?;
+            output::line(&directory_label(
+                &name(&root.prefix),
+                root.scan.count as i64,
+            ))?;
         }
         let (revision, mut list) = (root.scan.revision(), output.list());
         let mut levels = vec![(root, String::new())];
@@ -39,14 +53,21 @@ impl Args {
                 levels.pop();
                 continue;
             };
-            let (branch, below) =
-                if level.scan.peek().await?.is_some() { ("├── ", "│   ") } else { ("└── ", "    ") };
+            let (branch, below) = if level.scan.peek().await?.is_some() {
+                ("├── ", "│   ")
+            } else {
+                ("└── ", "    ")
+            };
             let below = format!("{indent}{below}");
             if output.has_layout() {
                 list.push([child.row(), row!["depth" => levels.len()]].concat())?;
             } else {
                 let name = name(&child.path[level.prefix.len()..]);
-                let label = if child.is_directory { directory_label(&name, child.keys) } else { name };
+                let label = if child.is_directory {
+                    directory_label(&name, child.keys)
+                } else {
+                    name
+                };
                 output::line(&format!("{indent}{branch}{label}"))?;
             }
             if child.is_directory && levels.len() < usize::from(self.depth) {

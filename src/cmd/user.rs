@@ -12,8 +12,9 @@ use super::support::{
 use quorate_proto::{
     authpb::UserAddOptions,
     etcdserverpb::{
-        AuthRoleGetRequest, AuthUserAddRequest, AuthUserChangePasswordRequest, AuthUserDeleteRequest, AuthUserGetRequest,
-        AuthUserGrantRoleRequest, AuthUserListRequest, AuthUserRevokeRoleRequest, ResponseHeader,
+        AuthRoleGetRequest, AuthUserAddRequest, AuthUserChangePasswordRequest,
+        AuthUserDeleteRequest, AuthUserGetRequest, AuthUserGrantRoleRequest, AuthUserListRequest,
+        AuthUserRevokeRoleRequest, ResponseHeader,
     },
 };
 use std::ffi::OsString;
@@ -25,7 +26,10 @@ pub(crate) enum Verb {
     #[command(override_usage = "quorate user add <user name or user:password> [options]")]
     Add {
         /// Name, with or without the password: name[:password]
-        #[expect(rustdoc::broken_intra_doc_links, reason = "the brackets are part of the help text")]
+        #[expect(
+            rustdoc::broken_intra_doc_links,
+            reason = "the brackets are part of the help text"
+        )]
         #[arg(value_name = "USER", num_args = 0..)]
         args: Vec<OsString>,
         /// Ask for the password at the terminal; otherwise it is read from standard input
@@ -33,7 +37,12 @@ pub(crate) enum Verb {
               default_value = "true", default_missing_value = "true", value_parser = super::support::gotext::parse_bool)]
         interactive: bool,
         /// Password of the new user
-        #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
+        #[arg(
+            long,
+            value_name = "TEXT",
+            default_value = "",
+            hide_default_value = true
+        )]
         new_user_password: String,
         /// Add a user without password, authenticated only by a certificate
         #[arg(long)]
@@ -93,54 +102,109 @@ pub(crate) enum Verb {
 impl Verb {
     pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         match self {
-            Self::Add { args, interactive, new_user_password, no_password } => {
-                add(context, &args, interactive, new_user_password, no_password).await
-            }
+            Self::Add {
+                args,
+                interactive,
+                new_user_password,
+                no_password,
+            } => add(context, &args, interactive, new_user_password, no_password).await,
             Self::Get { args, detail } => get(context, &args, detail).await,
             Self::Delete { args } => {
-                let [name] = texts(&args, "user delete command requires user name as its argument")?;
+                let [name] = texts(
+                    &args,
+                    "user delete command requires user name as its argument",
+                )?;
                 let session = context.session()?;
                 let request = AuthUserDeleteRequest { name: name.clone() };
-                let header = call!(session.client, AtMostOnce, auth.user_delete(request)).await?.header;
+                let header = call!(session.client, AtMostOnce, auth.user_delete(request))
+                    .await?
+                    .header;
                 done(&session.output, &format!("User {name} deleted"), &header)
             }
             Self::List { args } => {
                 if !args.is_empty() {
-                    return Err(CliError::bad_args("user list command requires no arguments"));
+                    return Err(CliError::bad_args(
+                        "user list command requires no arguments",
+                    ));
                 }
                 let session = context.session()?;
-                let reply = call!(session.client, Idempotent, auth.user_list(AuthUserListRequest {})).await?;
+                let reply = call!(
+                    session.client,
+                    Idempotent,
+                    auth.user_list(AuthUserListRequest {})
+                )
+                .await?;
                 session.output.print(Reply::Auth(AuthReply::Users(&reply)))
             }
             Self::Passwd { args, interactive } => {
-                let [name] = texts(&args, "user passwd command requires user name as its argument")?;
+                let [name] = texts(
+                    &args,
+                    "user passwd command requires user name as its argument",
+                )?;
                 // The new password is asked for before that of the logged-in user, as in etcdctl.
                 // Scripts rely on that order.
                 let password = new_password(context, &name, interactive)?;
                 let session = context.session()?;
-                let request = AuthUserChangePasswordRequest { name, password, hashed_password: String::new() };
-                let reply = call!(session.client, AtMostOnce, auth.user_change_password(request)).await?;
+                let request = AuthUserChangePasswordRequest {
+                    name,
+                    password,
+                    hashed_password: String::new(),
+                };
+                let reply = call!(
+                    session.client,
+                    AtMostOnce,
+                    auth.user_change_password(request)
+                )
+                .await?;
                 done(&session.output, "Password updated", &reply.header)
             }
             Self::GrantRole { args } => {
-                let [user, role] = texts(&args, "user grant command requires user name and role name as its argument")?;
+                let [user, role] = texts(
+                    &args,
+                    "user grant command requires user name and role name as its argument",
+                )?;
                 let session = context.session()?;
-                let request = AuthUserGrantRoleRequest { user: user.clone(), role: role.clone() };
-                let header = call!(session.client, AtMostOnce, auth.user_grant_role(request)).await?.header;
-                done(&session.output, &format!("Role {role} is granted to user {user}"), &header)
+                let request = AuthUserGrantRoleRequest {
+                    user: user.clone(),
+                    role: role.clone(),
+                };
+                let header = call!(session.client, AtMostOnce, auth.user_grant_role(request))
+                    .await?
+                    .header;
+                done(
+                    &session.output,
+                    &format!("Role {role} is granted to user {user}"),
+                    &header,
+                )
             }
             Self::RevokeRole { args } => {
-                let [user, role] = texts(&args, "user revoke-role requires user name and role name as its argument")?;
+                let [user, role] = texts(
+                    &args,
+                    "user revoke-role requires user name and role name as its argument",
+                )?;
                 let session = context.session()?;
-                let request = AuthUserRevokeRoleRequest { name: user.clone(), role: role.clone() };
-                let header = call!(session.client, AtMostOnce, auth.user_revoke_role(request)).await?.header;
-                done(&session.output, &format!("Role {role} is revoked from user {user}"), &header)
+                let request = AuthUserRevokeRoleRequest {
+                    name: user.clone(),
+                    role: role.clone(),
+                };
+                let header = call!(session.client, AtMostOnce, auth.user_revoke_role(request))
+                    .await?
+                    .header;
+                done(
+                    &session.output,
+                    &format!("Role {role} is revoked from user {user}"),
+                    &header,
+                )
             }
         }
     }
 }
 
-fn done(output: &output::Output, text: &str, header: &Option<ResponseHeader>) -> Result<(), CliError> {
+fn done(
+    output: &output::Output,
+    text: &str,
+    header: &Option<ResponseHeader>,
+) -> Result<(), CliError> {
     output.print(Reply::Auth(AuthReply::Done { text, header }))
 }
 
@@ -164,8 +228,15 @@ async fn add(
     };
     let session = context.session()?;
     let options = Some(UserAddOptions { no_password });
-    let request = AuthUserAddRequest { name: name.clone(), password, options, hashed_password: String::new() };
-    let header = call!(session.client, AtMostOnce, auth.user_add(request)).await?.header;
+    let request = AuthUserAddRequest {
+        name: name.clone(),
+        password,
+        options,
+        hashed_password: String::new(),
+    };
+    let header = call!(session.client, AtMostOnce, auth.user_add(request))
+        .await?
+        .header;
     done(&session.output, &format!("User {name} created"), &header)
 }
 
@@ -175,14 +246,20 @@ async fn get(context: &Context, args: &[OsString], detail: bool) -> Result<(), C
     let request = AuthUserGetRequest { name: name.clone() };
     let reply = call!(session.client, Idempotent, auth.user_get(request)).await?;
     if !detail {
-        return session.output.print(Reply::Auth(AuthReply::User { name: &name, reply: &reply }));
+        return session.output.print(Reply::Auth(AuthReply::User {
+            name: &name,
+            reply: &reply,
+        }));
     }
     session.output.remark(&format!("User: {name}"))?;
     for role in &reply.roles {
         session.output.remark("")?;
         let request = AuthRoleGetRequest { role: role.clone() };
         let reply = call!(session.client, Idempotent, auth.role_get(request)).await?;
-        session.output.print(Reply::Auth(AuthReply::Role { name: role, reply: &reply }))?;
+        session.output.print(Reply::Auth(AuthReply::Role {
+            name: role,
+            reply: &reply,
+        }))?;
     }
     Ok(())
 }
@@ -194,7 +271,9 @@ fn new_password(context: &Context, name: &str, interactive: bool) -> Result<Stri
     }
     let ask = |prompt: String| {
         let asked = terminal::ask_password(&prompt);
-        asked.map_err(|error| CliError::new(Kind::BadArgs, format!("failed to ask password: {error}")))
+        asked.map_err(|error| {
+            CliError::new(Kind::BadArgs, format!("failed to ask password: {error}"))
+        })
     };
     let password = ask(format!("Password of {name}: "))?;
     if password.is_empty() {
@@ -211,10 +290,18 @@ fn password_from_input(context: &Context) -> Result<String, CliError> {
     let line = terminal::line_from_input()?;
     let password = line.split_whitespace().next().unwrap_or_default();
     if password.is_empty() {
-        ignored::report(context.personality, "standard input has no password", "Write it on the first line")?;
+        ignored::report(
+            context.personality,
+            "standard input has no password",
+            "Write it on the first line",
+        )?;
     } else if password != line {
         let problem = "--interactive=false uses only the first word as the password";
-        ignored::report(context.personality, problem, "Leave out that flag, and give the whole line twice")?;
+        ignored::report(
+            context.personality,
+            problem,
+            "Leave out that flag, and give the whole line twice",
+        )?;
     }
     Ok(password.to_owned())
 }

@@ -1,6 +1,9 @@
 //! `version`: prints the version of the program and of the API.
 
-use super::support::{args::unused_args::UnusedArgs, context::Context, error::CliError, output, personality::Personality};
+use super::support::{
+    args::unused_args::UnusedArgs, context::Context, error::CliError, output,
+    personality::Personality,
+};
 use quorate_core::limits::SERVER_VERSION as ETCD_VERSION;
 
 const API_VERSION: &str = "3.7";
@@ -20,14 +23,20 @@ pub(crate) fn print(context: &Context) -> Result<(), CliError> {
         _ => {
             let own = env!("CARGO_PKG_VERSION");
             if context.global.output.is_some() {
-                return context.output()?.rows(&[output::row!["quorate" => own, "etcd" => ETCD_VERSION, "api" => API_VERSION]]);
+                return context.output()?.rows(&[
+                    output::row!["quorate" => own, "etcd" => ETCD_VERSION, "api" => API_VERSION],
+                ]);
             }
-            output::line(&format!("quorate version: {own}\netcd version: {ETCD_VERSION}\nAPI version: {API_VERSION}"))
+            output::line(&format!(
+                "quorate version: {own}\netcd version: {ETCD_VERSION}\nAPI version: {API_VERSION}"
+            ))
         }
     }
 }
 
 /// Prints the version lines of one of etcd's programs.
 pub(crate) fn print_etcd_program(name: &str) -> Result<(), CliError> {
-    output::line(&format!("{name} version: {ETCD_VERSION}\nAPI version: {API_VERSION}"))
+    output::line(&format!(
+        "{name} version: {ETCD_VERSION}\nAPI version: {API_VERSION}"
+    ))
 }

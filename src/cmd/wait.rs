@@ -16,7 +16,8 @@ use std::{ffi::OsString, time::Duration};
 
 /// Wait until a key exists, changes, has a value or is deleted
 ///
-/// Every version is checked, even one that lasts only a moment. Nothing is printed unless --output is given.
+/// Every version is checked, even one that lasts only a moment. Nothing is printed unless --output
+/// is given.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     /// Key to wait for
@@ -37,7 +38,9 @@ impl Args {
         let key = key::bytes(self.name);
         let (first, revision) = read(client, &key).await?;
         let limit = self.timeout.unwrap_or(Duration::MAX);
-        let kv = match tokio::time::timeout(limit, self.until.wait(client, first.clone(), revision)).await {
+        let kv = match tokio::time::timeout(limit, self.until.wait(client, first.clone(), revision))
+            .await
+        {
             Ok(met) => met?,
             // The key is read once more, because the watch may have been at a member that stopped
             // answering.
@@ -46,17 +49,28 @@ impl Args {
         if !self.until.holds(&kv, &first) {
             return Err(CliError::new(
                 Kind::Unmet,
-                format!("{} did not meet the condition within {}", quote(&key), format_duration(limit)),
+                format!(
+                    "{} did not meet the condition within {}",
+                    quote(&key),
+                    format_duration(limit)
+                ),
             ));
         }
         output.result("", key_row(&kv))
     }
 }
 
-/// Reads a key and the store's revision. A missing key has version 0, as in the event of a deletion.
+/// Reads a key and the store's revision. A missing key has version 0, as in the event of a
+/// deletion.
 async fn read(client: &Client, key: &Bytes) -> Result<(KeyValue, i64), CliError> {
     let (kv, revision) = requests::get(client, key, 0).await?;
-    Ok((kv.unwrap_or_else(|| KeyValue { key: key.clone(), ..Default::default() }), revision))
+    Ok((
+        kv.unwrap_or_else(|| KeyValue {
+            key: key.clone(),
+            ..Default::default()
+        }),
+        revision,
+    ))
 }
 
 #[derive(Clone, Debug)]
@@ -78,7 +92,11 @@ impl Condition {
             (_, Some(("value", text))) => Self::Equals(text.into()),
             (_, Some(("value!", text))) => Self::Differs(text.into()),
             (_, Some(("contains", text))) => Self::Contains(text.into()),
-            _ => return Err("use exists, deleted, changed, value=TEXT, value!=TEXT or contains=TEXT"),
+            _ => {
+                return Err(
+                    "use exists, deleted, changed, value=TEXT, value!=TEXT or contains=TEXT",
+                );
+            }
         })
     }
 
@@ -94,7 +112,12 @@ impl Condition {
         }
     }
 
-    async fn wait(&self, client: &Client, first: KeyValue, revision: i64) -> Result<KeyValue, CliError> {
+    async fn wait(
+        &self,
+        client: &Client,
+        first: KeyValue,
+        revision: i64,
+    ) -> Result<KeyValue, CliError> {
         let mut watcher = Watcher::of_key(client, &first.key, revision + 1);
         let mut versions = vec![first.clone()];
         loop {
@@ -110,7 +133,11 @@ impl Condition {
             } else if reply.canceled {
                 return Err(watcher::cancellation(&reply));
             } else {
-                reply.events.into_iter().filter_map(|event| event.kv).collect()
+                reply
+                    .events
+                    .into_iter()
+                    .filter_map(|event| event.kv)
+                    .collect()
             };
         }
     }

@@ -1,4 +1,5 @@
-//! Background work: tasks, low-priority threads for long-running work, and the return of free memory.
+//! Background work: tasks, low-priority threads for long-running work, and the return of free
+//! memory.
 
 use std::{
     cell::Cell,
@@ -24,7 +25,8 @@ pub(crate) const RETURN_INTERVAL: Duration = Duration::from_secs(5);
 
 /// Returns this thread's free memory to the system, unless it has just done so.
 ///
-/// mimalloc looks at the pages of a thread only while that allocates. After a burst, each idle thread would keep up to 10 MB.
+/// mimalloc looks at the pages of a thread only while that allocates. After a burst, each idle
+/// thread would keep up to 10 MB.
 #[expect(unsafe_code, reason = "the allocators have no safe interface to this")]
 pub(crate) fn return_free_memory() {
     thread_local!(static DUE: Cell<Option<Instant>> = const { Cell::new(None) });
@@ -43,7 +45,9 @@ pub(crate) fn return_free_memory() {
 
 /// Runs `work` as a task. The box lets all tasks share tokio's code, which would otherwise be
 /// compiled again for each of them.
-pub(crate) fn spawn_task<T: Send + 'static>(work: impl Future<Output = T> + Send + 'static) -> JoinHandle<T> {
+pub(crate) fn spawn_task<T: Send + 'static>(
+    work: impl Future<Output = T> + Send + 'static,
+) -> JoinHandle<T> {
     tokio::spawn(work.boxed())
 }
 
@@ -60,7 +64,10 @@ pub(crate) fn spawn_background(name: &str, work: impl FnOnce() + Send + 'static)
         lower_priority();
         work();
     };
-    thread::Builder::new().name(name.into()).spawn(body).map(drop)
+    thread::Builder::new()
+        .name(name.into())
+        .spawn(body)
+        .map(drop)
 }
 
 /// Linux has a niceness for each thread. Other systems have one for the process, which must not
@@ -74,7 +81,10 @@ fn lower_priority() {
 
 #[cfg(not(target_os = "linux"))]
 fn lower_priority() {
-    debug!(NICENESS, "background threads have full priority on this system");
+    debug!(
+        NICENESS,
+        "background threads have full priority on this system"
+    );
 }
 
 #[cfg(test)]

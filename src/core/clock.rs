@@ -13,7 +13,10 @@ use std::{
 };
 
 /// Reads the monotonic clock.
-#[expect(clippy::disallowed_methods, reason = "the one place of core that reads the monotonic clock")]
+#[expect(
+    clippy::disallowed_methods,
+    reason = "the one place of core that reads the monotonic clock"
+)]
 pub fn now() -> Instant {
     Instant::now()
 }
@@ -21,10 +24,15 @@ pub fn now() -> Instant {
 /// Returns the wall-clock time in milliseconds since 1970; 0 if the clock is set to an earlier
 /// date.
 pub fn unix_millis() -> u64 {
-    wall_time().duration_since(UNIX_EPOCH).map_or(0, |since| since.as_millis() as u64)
+    wall_time()
+        .duration_since(UNIX_EPOCH)
+        .map_or(0, |since| since.as_millis() as u64)
 }
 
-#[expect(clippy::disallowed_methods, reason = "the one place of core that reads the wall clock")]
+#[expect(
+    clippy::disallowed_methods,
+    reason = "the one place of core that reads the wall clock"
+)]
 pub(crate) fn wall_time() -> SystemTime {
     SystemTime::now()
 }
@@ -43,7 +51,8 @@ pub trait TimeSource: Send + Sync {
     fn now(&self) -> Instant;
     /// Reads the wall clock, in milliseconds since 1970.
     fn unix_millis(&self) -> u64;
-    /// Returns `Ready` if the time has reached `deadline`. Otherwise the task is woken when it does.
+    /// Returns `Ready` if the time has reached `deadline`. Otherwise the task is woken when it
+    /// does.
     fn poll_reached(&self, deadline: Instant, cx: &mut Context<'_>) -> Poll<()>;
 }
 
@@ -83,7 +92,11 @@ impl Clock {
     ///
     /// # Errors
     /// [`Elapsed`] if the limit passes first. `work` is dropped then.
-    pub async fn timeout<T>(&self, limit: Duration, work: impl Future<Output = T>) -> Result<T, Elapsed> {
+    pub async fn timeout<T>(
+        &self,
+        limit: Duration,
+        work: impl Future<Output = T>,
+    ) -> Result<T, Elapsed> {
         let mut work = pin!(work);
         let mut over = pin!(self.sleep(limit));
         poll_fn(|cx| match work.as_mut().poll(cx) {
@@ -96,7 +109,11 @@ impl Clock {
     /// Returns a ticker with this period. The first tick is immediate; a late tick delays the ticks
     /// after it.
     pub(crate) fn ticker(&self, period: Duration) -> Ticker {
-        Ticker { clock: self.clone(), period, next: self.now() }
+        Ticker {
+            clock: self.clone(),
+            period,
+            next: self.now(),
+        }
     }
 }
 
@@ -148,7 +165,10 @@ mod tests {
         assert!(sleep.as_mut().now_or_never().is_none());
         assert_eq!(simulated.next_wake(), Some(origin + second));
         simulated.set(origin + second, 3);
-        assert_eq!((clock.now(), clock.unix_millis(), simulated.next_wake()), (origin + second, 3, None));
+        assert_eq!(
+            (clock.now(), clock.unix_millis(), simulated.next_wake()),
+            (origin + second, 3, None)
+        );
         assert!(sleep.as_mut().now_or_never().is_some());
     }
 
@@ -156,8 +176,16 @@ mod tests {
     fn finished_work_wins_over_an_elapsed_timeout() {
         let simulated = Arc::new(SimulatedClock::new(now(), 0));
         let clock = Clock::Custom(simulated);
-        assert_eq!(clock.timeout(Duration::ZERO, async { 7 }).now_or_never(), Some(Ok(7)));
-        assert_eq!(clock.timeout(Duration::ZERO, std::future::pending::<()>()).now_or_never(), Some(Err(Elapsed)));
+        assert_eq!(
+            clock.timeout(Duration::ZERO, async { 7 }).now_or_never(),
+            Some(Ok(7))
+        );
+        assert_eq!(
+            clock
+                .timeout(Duration::ZERO, std::future::pending::<()>())
+                .now_or_never(),
+            Some(Err(Elapsed))
+        );
     }
 
     #[test]
@@ -171,6 +199,9 @@ mod tests {
         simulated.set(origin + Duration::from_millis(3500), 0);
         assert!(ticker.tick().now_or_never().is_some());
         assert!(ticker.tick().now_or_never().is_none());
-        assert_eq!(simulated.next_wake(), Some(origin + Duration::from_millis(4500)));
+        assert_eq!(
+            simulated.next_wake(),
+            Some(origin + Duration::from_millis(4500))
+        );
     }
 }

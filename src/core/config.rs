@@ -102,7 +102,9 @@ pub struct UserPassword {
 
 impl std::fmt::Debug for UserPassword {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("UserPassword").field("name", &self.name).finish_non_exhaustive()
+        f.debug_struct("UserPassword")
+            .field("name", &self.name)
+            .finish_non_exhaustive()
     }
 }
 
@@ -168,7 +170,8 @@ pub struct ServerConfig {
     pub max_request_bytes: usize,
     pub max_txn_ops: usize,
     pub max_concurrent_streams: u32,
-    /// Limit for response bytes that clients have not read yet; 0 means a quarter of the memory, at most 512 MiB.
+    /// Limit for response bytes that clients have not read yet; 0 means a quarter of the memory, at
+    /// most 512 MiB.
     pub max_unread_bytes: usize,
     /// The space quota in bytes; 0 means the default of 2 GiB, a negative number means no limit.
     pub quota_backend_bytes: i64,
@@ -183,11 +186,13 @@ pub struct ServerConfig {
     pub socket_reuse_port: bool,
     pub strict_reconfig_check: bool,
     pub max_learners: usize,
-    /// Whether the leader replicates the remaining time of leases. `None` turns that on, except in etcd mode.
+    /// Whether the leader replicates the remaining time of leases. `None` turns that on, except in
+    /// etcd mode.
     pub lease_checkpoint: Option<bool>,
     /// Compare the data with the other members before serving clients.
     pub initial_corrupt_check: bool,
-    /// The time within which recent changes are compared with other members. `None` turns that off, and the scrub too.
+    /// The time within which recent changes are compared with other members. `None` turns that off,
+    /// and the scrub too.
     pub hash_check_interval: Option<Duration>,
     /// How often all data is compared; zero for never.
     pub corrupt_check_interval: Duration,
@@ -215,7 +220,10 @@ pub enum BootstrapError {
         .listed.join(","),
         .advertised.join(",")
     )]
-    OtherUrls { listed: Vec<String>, advertised: Vec<String> },
+    OtherUrls {
+        listed: Vec<String>,
+        advertised: Vec<String>,
+    },
     #[error("--initial-cluster lists the URL {url} twice")]
     SharedUrl { url: String },
 }
@@ -223,23 +231,32 @@ pub enum BootstrapError {
 impl ServerConfig {
     /// The space quota in force, in bytes. A negative number means no limit.
     pub(crate) fn quota_bytes(&self) -> i64 {
-        if self.quota_backend_bytes == 0 { limits::QUOTA_BYTES_DEFAULT } else { self.quota_backend_bytes }
+        if self.quota_backend_bytes == 0 {
+            limits::QUOTA_BYTES_DEFAULT
+        } else {
+            self.quota_backend_bytes
+        }
     }
 
-    /// Returns whether a member or an etcd has used the data directory. Then the `initial_*` fields are ignored.
-    /// A database that cannot be read counts as data.
+    /// Returns whether a member or an etcd has used the data directory. Then the `initial_*` fields
+    /// are ignored. A database that cannot be read counts as data.
     pub fn has_data(&self) -> bool {
         data_dir::is_used(&self.data_dir)
-            || data_dir::etcd_files::has_etcd_files(&self.data_dir, self.wal_dir.as_deref()).unwrap_or(true)
+            || data_dir::etcd_files::has_etcd_files(&self.data_dir, self.wal_dir.as_deref())
+                .unwrap_or(true)
     }
 
     /// Returns the peer URLs of the other members in `initial_cluster`.
     pub(crate) fn other_initial_urls(&self) -> Vec<String> {
-        self.initial_cluster.iter().filter(|other| other.name != self.name).flat_map(|other| other.peer_urls.clone()).collect()
+        self.initial_cluster
+            .iter()
+            .filter(|other| other.name != self.name)
+            .flat_map(|other| other.peer_urls.clone())
+            .collect()
     }
 
-    /// Returns the shortest TTL of a lease: 1.5 election timeouts in whole heartbeats, rounded up to
-    /// seconds. Source: etcd 3.7, `server/etcdserver/server.go`.
+    /// Returns the shortest TTL of a lease: 1.5 election timeouts in whole heartbeats, rounded up
+    /// to seconds. Source: etcd 3.7, `server/etcdserver/server.go`.
     pub(crate) fn lease_ttl_secs_min(&self) -> i64 {
         let heartbeat = self.heartbeat_interval.as_millis().max(1);
         let ticks = 3 * (self.election_timeout.as_millis() / heartbeat) / 2;
@@ -252,14 +269,27 @@ impl ServerConfig {
     /// If `initial_cluster` lacks this member or lists a URL twice, or if it gives a founder other
     /// URLs than it advertises.
     pub fn check_bootstrap(&self) -> Result<(), BootstrapError> {
-        let own = self.initial_cluster.iter().find(|member| member.name == self.name);
-        let own = own.ok_or_else(|| BootstrapError::NotListed { name: self.name.clone() })?;
+        let own = self
+            .initial_cluster
+            .iter()
+            .find(|member| member.name == self.name);
+        let own = own.ok_or_else(|| BootstrapError::NotListed {
+            name: self.name.clone(),
+        })?;
         let mut seen = BTreeSet::new();
-        if let Some(url) = self.initial_cluster.iter().flat_map(|member| &member.peer_urls).find(|url| !seen.insert(*url)) {
+        if let Some(url) = self
+            .initial_cluster
+            .iter()
+            .flat_map(|member| &member.peer_urls)
+            .find(|url| !seen.insert(*url))
+        {
             return Err(BootstrapError::SharedUrl { url: url.clone() });
         }
         if !self.join_existing && own.peer_urls != self.initial_advertise_peer_urls {
-            let (listed, advertised) = (own.peer_urls.clone(), self.initial_advertise_peer_urls.clone());
+            let (listed, advertised) = (
+                own.peer_urls.clone(),
+                self.initial_advertise_peer_urls.clone(),
+            );
             return Err(BootstrapError::OtherUrls { listed, advertised });
         }
         Ok(())
@@ -337,7 +367,10 @@ impl Default for ServerConfig {
             advertise_client_urls: vec!["http://localhost:2379".into()],
             initial_advertise_peer_urls: vec!["http://localhost:2380".into()],
             peer_source_address: None,
-            initial_cluster: vec![InitialMember { name: "default".into(), peer_urls: vec!["http://localhost:2380".into()] }],
+            initial_cluster: vec![InitialMember {
+                name: "default".into(),
+                peer_urls: vec!["http://localhost:2380".into()],
+            }],
             cluster_source: ClusterSource::Listed,
             initial_cluster_token: "etcd-cluster".into(),
             join_existing: false,

@@ -1,12 +1,13 @@
 //! The releases of etcd beside which Quorate can be a member.
 //!
-//! Every member applies every entry itself. Some patch releases of etcd have changed which entries are
-//! refused, and Quorate has the newest rules. Beside an older release, a confirmed write could therefore
-//! take effect on some members only.
+//! Every member applies every entry itself. Some patch releases of etcd have changed which entries
+//! are refused, and Quorate has the newest rules. Beside an older release, a confirmed write could
+//! therefore take effect on some members only.
 
 use thiserror::Error;
 
-/// For each line of etcd, the oldest release that applies entries as the newest one does. Oldest first.
+/// For each line of etcd, the oldest release that applies entries as the newest one does. Oldest
+/// first.
 ///
 /// | release | its last change of the rules | source, in etcd's `server/` |
 /// |---|---|---|
@@ -14,12 +15,24 @@ use thiserror::Error;
 /// | 3.6.14 | the NOSPACE alarm also refuses puts in nested transactions | `costTxnReq` in `storage/quota.go` |
 /// | 3.7.1 | the same | the same |
 ///
-/// The sources were compared up to 3.5.37, 3.6.18 and 3.7.5. `docs/internals/migration.md` lists earlier
-/// changes, and says how to check a new release.
+/// The sources were compared up to 3.5.37, 3.6.18 and 3.7.5. `docs/internals/migration.md` lists
+/// earlier changes, and says how to check a new release.
 const OLDEST: [Release; 3] = [
-    Release { major: 3, minor: 5, patch: 36 },
-    Release { major: 3, minor: 6, patch: 14 },
-    Release { major: 3, minor: 7, patch: 1 },
+    Release {
+        major: 3,
+        minor: 5,
+        patch: 36,
+    },
+    Release {
+        major: 3,
+        minor: 6,
+        patch: 14,
+    },
+    Release {
+        major: 3,
+        minor: 7,
+        patch: 1,
+    },
 ];
 
 /// Why Quorate cannot be a member beside an etcd. The text names the problem and the remedy.
@@ -35,7 +48,9 @@ impl UnsupportedEtcd {
     /// Returns the part of a sentence that follows the name and version of etcd.
     pub fn problem(&self) -> &'static str {
         match self.upgrade {
-            Some(_) => "applies some writes by other rules than Quorate, so the members could lose confirmed writes",
+            Some(_) => {
+                "applies some writes by other rules than Quorate, so the members could lose confirmed writes"
+            }
             None => "is unknown to this Quorate",
         }
     }
@@ -58,10 +73,20 @@ impl UnsupportedEtcd {
 /// # Errors
 /// The release is older than the oldest supported one of its line, or its line is not supported.
 pub fn check_etcd_release(version: &str) -> Result<(), UnsupportedEtcd> {
-    let refusal = |upgrade| UnsupportedEtcd { version: version.to_owned(), upgrade };
+    let refusal = |upgrade| UnsupportedEtcd {
+        version: version.to_owned(),
+        upgrade,
+    };
     let release = Release::parse(version).ok_or_else(|| refusal(None))?;
-    let oldest = OLDEST.into_iter().find(|oldest| oldest.line() >= release.line()).ok_or_else(|| refusal(None))?;
-    if release >= oldest { Ok(()) } else { Err(refusal(Some(oldest))) }
+    let oldest = OLDEST
+        .into_iter()
+        .find(|oldest| oldest.line() >= release.line())
+        .ok_or_else(|| refusal(None))?;
+    if release >= oldest {
+        Ok(())
+    } else {
+        Err(refusal(Some(oldest)))
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -72,10 +97,17 @@ struct Release {
 }
 
 impl Release {
-    /// Reads three numbers. A suffix is ignored: distributions add their own, and etcd's previews have the patch number 0.
+    /// Reads three numbers. A suffix is ignored: distributions add their own, and etcd's previews
+    /// have the patch number 0.
     fn parse(version: &str) -> Option<Self> {
-        let mut numbers = version.split(['.', '-', '+']).map(|number| number.parse().ok());
-        Some(Self { major: numbers.next()??, minor: numbers.next()??, patch: numbers.next()?? })
+        let mut numbers = version
+            .split(['.', '-', '+'])
+            .map(|number| number.parse().ok());
+        Some(Self {
+            major: numbers.next()??,
+            minor: numbers.next()??,
+            patch: numbers.next()??,
+        })
     }
 
     fn line(self) -> (u32, u32) {
@@ -96,7 +128,15 @@ mod tests {
 
     #[test]
     fn releases_from_the_oldest_of_each_line_on_are_accepted() {
-        for version in ["3.5.36", "3.5.100", "3.6.14", "3.6.14-k3s1", "3.7.1", "3.7.1+custom", SERVER_VERSION] {
+        for version in [
+            "3.5.36",
+            "3.5.100",
+            "3.6.14",
+            "3.6.14-k3s1",
+            "3.7.1",
+            "3.7.1+custom",
+            SERVER_VERSION,
+        ] {
             assert_eq!(check_etcd_release(version), Ok(()));
         }
     }

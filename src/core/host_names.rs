@@ -49,11 +49,21 @@ pub(crate) async fn look_up(host: &str) -> io::Result<Addresses> {
         return Ok([address].into());
     }
     let (known, mut running) = begin(host, resolve)?;
-    let limit = if known.is_some() { REFRESH_TIMEOUT } else { FIRST_TIMEOUT };
+    let limit = if known.is_some() {
+        REFRESH_TIMEOUT
+    } else {
+        FIRST_TIMEOUT
+    };
     let found = match timeout(limit, running.wait_for(Option::is_some)).await {
-        Ok(Ok(outcome)) => outcome.clone().expect("waited for").map_err(io::Error::other),
+        Ok(Ok(outcome)) => outcome
+            .clone()
+            .expect("waited for")
+            .map_err(io::Error::other),
         Ok(Err(_)) => Err(io::Error::other("the resolver failed")),
-        Err(_) => Err(io::Error::new(io::ErrorKind::TimedOut, format!("no answer from DNS for {host} yet"))),
+        Err(_) => Err(io::Error::new(
+            io::ErrorKind::TimedOut,
+            format!("no answer from DNS for {host} yet"),
+        )),
     };
     match (found, known) {
         (Err(error), Some(known)) => {
@@ -72,7 +82,10 @@ fn begin(
 ) -> io::Result<(Option<Addresses>, watch::Receiver<Outcome>)> {
     let mut hosts = HOSTS.lock();
     if hosts.len() >= HOSTS_MAX && !hosts.contains_key(host) {
-        let idle = hosts.iter().find(|(_, host)| host.running.is_none()).map(|(name, _)| name.clone());
+        let idle = hosts
+            .iter()
+            .find(|(_, host)| host.running.is_none())
+            .map(|(name, _)| name.clone());
         let idle = idle.ok_or_else(|| io::Error::other("too many hosts are being looked up"))?;
         hosts.remove(&idle);
     }
@@ -86,21 +99,30 @@ fn begin(
     let (done, running) = watch::channel(None);
     let name = host.to_owned();
     // A separate thread, because the resolver blocks and may outlive the caller's runtime.
-    thread::Builder::new().name("look-up".into()).spawn(move || {
-        let found = resolve(&name);
-        if let Some(host) = HOSTS.lock().get_mut(&name) {
-            host.running = None;
-            host.known = found.as_ref().ok().cloned().or_else(|| host.known.take());
-        }
-        done.send_replace(Some(found.map_err(|error| error.to_string())));
-    })?;
+    thread::Builder::new()
+        .name("look-up".into())
+        .spawn(move || {
+            let found = resolve(&name);
+            if let Some(host) = HOSTS.lock().get_mut(&name) {
+                host.running = None;
+                host.known = found.as_ref().ok().cloned().or_else(|| host.known.take());
+            }
+            done.send_replace(Some(found.map_err(|error| error.to_string())));
+        })?;
     entry.running = Some(running.clone());
     Ok((entry.known.clone(), running))
 }
 
 fn resolve(host: &str) -> io::Result<Addresses> {
-    let found: Addresses = (host, 0).to_socket_addrs()?.map(|address| address.ip()).collect();
-    if found.is_empty() { Err(io::Error::other("the host has no address")) } else { Ok(found) }
+    let found: Addresses = (host, 0)
+        .to_socket_addrs()?
+        .map(|address| address.ip())
+        .collect();
+    if found.is_empty() {
+        Err(io::Error::other("the host has no address"))
+    } else {
+        Ok(found)
+    }
 }
 
 #[cfg(test)]
@@ -118,8 +140,17 @@ pub(crate) mod tests {
 
     #[tokio::test]
     async fn names_and_addresses_are_looked_up() {
-        assert!(look_up("localhost").await.unwrap().iter().all(IpAddr::is_loopback));
-        assert_eq!(*look_up("::1").await.unwrap(), ["::1".parse::<IpAddr>().unwrap()]);
+        assert!(
+            look_up("localhost")
+                .await
+                .unwrap()
+                .iter()
+                .all(IpAddr::is_loopback)
+        );
+        assert_eq!(
+            *look_up("::1").await.unwrap(),
+            ["::1".parse::<IpAddr>().unwrap()]
+        );
         assert!(look_up("no such host").await.is_err());
     }
 
@@ -135,14 +166,25 @@ pub(crate) mod tests {
         drop(first);
         let (_, mut second) = begin(host, |_| panic!("one is running")).unwrap();
         answer.send(Ok(Arc::clone(&addresses))).unwrap();
-        assert_eq!(*second.wait_for(Option::is_some).await.unwrap(), Some(Ok(Arc::clone(&addresses))));
+        assert_eq!(
+            *second.wait_for(Option::is_some).await.unwrap(),
+            Some(Ok(Arc::clone(&addresses)))
+        );
 
         let (answer, answered) = mpsc::channel::<io::Result<Addresses>>();
         let (known, mut third) = begin(host, move |_| answered.recv().unwrap()).unwrap();
         assert_eq!(known.as_ref(), Some(&addresses));
-        assert_eq!(look_up(host).await.unwrap(), addresses, "while there is no answer");
+        assert_eq!(
+            look_up(host).await.unwrap(),
+            addresses,
+            "while there is no answer"
+        );
         answer.send(Err(io::Error::other("refused"))).unwrap();
         third.wait_for(Option::is_some).await.unwrap();
-        assert_eq!(begin(host, |_| Err(io::Error::other("refused"))).unwrap().0, Some(addresses), "a failure forgets nothing");
+        assert_eq!(
+            begin(host, |_| Err(io::Error::other("refused"))).unwrap().0,
+            Some(addresses),
+            "a failure forgets nothing"
+        );
     }
 }

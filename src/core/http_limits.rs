@@ -44,18 +44,38 @@ pub struct Windows {
 impl Windows {
     /// For commands, and other clients of a cluster. A watch with slow output may queue many small
     /// responses.
-    pub const CLIENT: Self = Self { stream: 2 << 20, connection: 64 << 20, frame: FRAME_BYTES };
+    pub const CLIENT: Self = Self {
+        stream: 2 << 20,
+        connection: 64 << 20,
+        frame: FRAME_BYTES,
+    };
     /// From the gRPC proxy to a member. 1,024 stalled clients are needed to block the others.
-    pub const PROXY: Self = Self { stream: 1 << 20, connection: 1 << 30, frame: FRAME_BYTES };
-    /// Between members: enough for 20 MB/s at 100 ms, and too little to fill a slow line with outdated
-    /// messages. With small frames, a large append would be split into hundreds.
-    pub(crate) const PEER: Self = Self { stream: 2 << 20, connection: 18 << 20, frame: 256 << 10 };
-    /// For the ports of clients. Nearly every request fits, so it need not wait for a window update.
-    const SERVER: Self = Self { stream: 192 << 10, connection: 16 << 20, frame: FRAME_BYTES };
-    const LOAD_GENERATOR: Self = Self { stream: 4 << 20, ..Self::CLIENT };
+    pub const PROXY: Self = Self {
+        stream: 1 << 20,
+        connection: 1 << 30,
+        frame: FRAME_BYTES,
+    };
+    /// Between members: enough for 20 MB/s at 100 ms, and too little to fill a slow line with
+    /// outdated messages. With small frames, a large append would be split into hundreds.
+    pub(crate) const PEER: Self = Self {
+        stream: 2 << 20,
+        connection: 18 << 20,
+        frame: 256 << 10,
+    };
+    /// For the ports of clients. Nearly every request fits, so it need not wait for a window
+    /// update.
+    const SERVER: Self = Self {
+        stream: 192 << 10,
+        connection: 16 << 20,
+        frame: FRAME_BYTES,
+    };
+    const LOAD_GENERATOR: Self = Self {
+        stream: 4 << 20,
+        ..Self::CLIENT
+    };
 
-    /// Whether a stream may be full of messages of this size. h2 adds up `256 - size` for each small
-    /// unread frame, and closes the connection when the sum reaches half of its window.
+    /// Whether a stream may be full of messages of this size. h2 adds up `256 - size` for each
+    /// small unread frame, and closes the connection when the sum reaches half of its window.
     const fn holds_messages_of(self, bytes: u32) -> bool {
         self.stream / bytes * (256 - bytes) <= self.connection / 2
     }
@@ -68,7 +88,10 @@ const _: () = assert!(Windows::PEER.holds_messages_of(50));
 /// Returns the settings for a client's HTTP/1 connection. As in etcd, it may be idle for any time.
 pub fn http1_server() -> http1::Builder {
     let mut builder = http1::Builder::new();
-    builder.header_read_timeout(None).max_buf_size(HEADER_BYTES_MAX as usize).max_headers(HEADER_FIELDS_MAX);
+    builder
+        .header_read_timeout(None)
+        .max_buf_size(HEADER_BYTES_MAX as usize)
+        .max_headers(HEADER_FIELDS_MAX);
     builder
 }
 
@@ -87,7 +110,8 @@ pub(crate) fn h2_server(streams_max: u32) -> h2::server::Builder {
     builder
 }
 
-/// Returns the same settings for the gRPC proxy. As in etcd, a zero interval or timeout turns pings off.
+/// Returns the same settings for the gRPC proxy. As in etcd, a zero interval or timeout turns pings
+/// off.
 pub fn http2_server<E>(
     executor: E,
     streams_max: Option<u32>,
@@ -105,7 +129,9 @@ pub fn http2_server<E>(
         .max_pending_accept_reset_streams(CANCELLED_CALLS_MAX)
         .max_local_error_reset_streams(STREAM_ERRORS_MAX)
         .max_send_buf_size(SEND_BUFFER_BYTES)
-        .keep_alive_interval((!ping_interval.is_zero() && !ping_timeout.is_zero()).then_some(ping_interval))
+        .keep_alive_interval(
+            (!ping_interval.is_zero() && !ping_timeout.is_zero()).then_some(ping_interval),
+        )
         .keep_alive_timeout(ping_timeout);
     builder
 }
@@ -148,6 +174,10 @@ pub fn load_generator() -> h2::client::Builder {
 
 /// Returns the settings for reading a WebSocket whose messages may have `bytes_max`.
 pub(crate) fn websocket(bytes_max: usize) -> WebSocketConfig {
-    let config = WebSocketConfig::default().read_buffer_size(WEBSOCKET_BUFFER_BYTES).write_buffer_size(0);
-    config.max_message_size(Some(bytes_max)).max_frame_size(Some(bytes_max))
+    let config = WebSocketConfig::default()
+        .read_buffer_size(WEBSOCKET_BUFFER_BYTES)
+        .write_buffer_size(0);
+    config
+        .max_message_size(Some(bytes_max))
+        .max_frame_size(Some(bytes_max))
 }

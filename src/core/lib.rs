@@ -30,10 +30,13 @@
 //! ```
 //!
 //! Three crates lie below these: [`quorate_state`] is the replicated state machine,
-//! [`quorate_storage`] has the files, and [`quorate_raft`] is consensus. `ARCHITECTURE.md` follows a
-//! request through all layers.
+//! [`quorate_storage`] has the files, and [`quorate_raft`] is consensus. `ARCHITECTURE.md` follows
+//! a request through all layers.
 
-#![cfg_attr(test, expect(clippy::disallowed_methods, reason = "tests wait with deadlines"))]
+#![cfg_attr(
+    test,
+    expect(clippy::disallowed_methods, reason = "tests wait with deadlines")
+)]
 
 pub mod clock;
 pub mod config;

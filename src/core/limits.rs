@@ -82,12 +82,21 @@ pub(crate) use quorate_state::membership::CLUSTER_VERSION;
 /// The cluster version in etcd mode, if etcd had not decided one.
 pub const OLDEST_ETCD_VERSION: &str = "3.5.0";
 
-/// etcd hashes only all its data, and applies no write meanwhile: for 1 to 2 seconds per GB. Above this size of
-/// its database, it is asked for a hash only if the operator requests that.
+/// etcd hashes only all its data, and applies no write meanwhile: for 1 to 2 seconds per GB. Above
+/// this size of its database, it is asked for a hash only if the operator requests that.
 pub const ETCD_HASH_BYTES_MAX: u64 = 16 << 20;
 
-const _: () = assert!(quorate_state::membership::FORMAT == 3, "PEER_VERSION ends with the format");
+const _: () = assert!(
+    quorate_state::membership::FORMAT == 3,
+    "PEER_VERSION ends with the format"
+);
 const _: () = assert!(GRPC_OVERHEAD_BYTES < REQUEST_BYTES_MAX);
-const _: () = assert!(WRITE_RESPONSE_BYTES_GUARANTEED < TXN_RESPONSE_BYTES_MAX && TXN_RESPONSE_BYTES_MAX < UNREAD_BYTES_MIN);
+const _: () = assert!(
+    WRITE_RESPONSE_BYTES_GUARANTEED < TXN_RESPONSE_BYTES_MAX
+        && TXN_RESPONSE_BYTES_MAX < UNREAD_BYTES_MIN
+);
 const _: () = assert!(WATCH_QUEUE_BYTES <= WATCH_QUEUES_BYTES);
-const _: () = assert!(WATCHERS_BYTES_GUARANTEED < WATCHERS_BYTES_PER_STREAM && WATCHERS_BYTES_PER_STREAM < WATCHERS_BYTES);
+const _: () = assert!(
+    WATCHERS_BYTES_GUARANTEED < WATCHERS_BYTES_PER_STREAM
+        && WATCHERS_BYTES_PER_STREAM < WATCHERS_BYTES
+);

@@ -14,7 +14,8 @@ use std::{collections::BTreeMap, sync::LazyLock};
 use bytes::{Buf, Bytes};
 use prost::{DecodeError, Message, Name};
 use prost_reflect::{
-    DescriptorPool, DeserializeOptions, DynamicMessage, FieldDescriptor, Kind, MessageDescriptor, SerializeOptions,
+    DescriptorPool, DeserializeOptions, DynamicMessage, FieldDescriptor, Kind, MessageDescriptor,
+    SerializeOptions,
 };
 use serde::{Deserialize, Serialize, Serializer};
 use serde_json::{Deserializer, Value, json};
@@ -35,7 +36,8 @@ pub struct JsonMessage {
 
 impl JsonMessage {
     pub fn new<M: Message + Name>(message: &M, style: Style) -> Self {
-        Self::decode(&M::full_name(), message.encode_to_vec().into(), style).expect("a message can be decoded as its own type")
+        Self::decode(&M::full_name(), message.encode_to_vec().into(), style)
+            .expect("a message can be decoded as its own type")
     }
 
     /// Decodes a message of the type `name`, such as `etcdserverpb.PutResponse`.
@@ -71,7 +73,11 @@ impl MessageType {
     /// # Panics
     /// If the client API has no such type.
     pub fn named(name: &str) -> Self {
-        Self(TYPES.get_message_by_name(name).expect("callers name types of the client API"))
+        Self(
+            TYPES
+                .get_message_by_name(name)
+                .expect("callers name types of the client API"),
+        )
     }
 
     pub fn name(&self) -> &str {
@@ -89,9 +95,15 @@ impl MessageType {
         if !schemas.contains_key(name) {
             // Messages may contain themselves.
             schemas.insert(name.to_owned(), Value::Null);
-            let fields: BTreeMap<_, _> =
-                self.0.fields().map(|field| (field.name().to_owned(), field_schema(&field, schemas))).collect();
-            schemas.insert(name.to_owned(), json!({"type": "object", "properties": fields}));
+            let fields: BTreeMap<_, _> = self
+                .0
+                .fields()
+                .map(|field| (field.name().to_owned(), field_schema(&field, schemas)))
+                .collect();
+            schemas.insert(
+                name.to_owned(),
+                json!({"type": "object", "properties": fields}),
+            );
         }
         schema_reference(name)
     }
@@ -101,7 +113,10 @@ impl MessageType {
     /// # Errors
     /// If `encoded` is not a message of this type.
     pub fn decode(&self, encoded: impl Buf, style: Style) -> Result<JsonMessage, DecodeError> {
-        Ok(JsonMessage { message: DynamicMessage::decode(self.0.clone(), encoded)?, style })
+        Ok(JsonMessage {
+            message: DynamicMessage::decode(self.0.clone(), encoded)?,
+            style,
+        })
     }
 
     /// Reads a message from JSON, and appends it encoded to `out`. Text after the first JSON value
@@ -115,17 +130,26 @@ impl MessageType {
     /// The JSON is malformed, or a value does not fit its field.
     pub fn read(&self, json: &[u8], out: &mut Vec<u8>) -> Result<(), serde_json::Error> {
         let options = DeserializeOptions::new().deny_unknown_fields(false);
-        let read = DynamicMessage::deserialize_with_options(self.0.clone(), &mut Deserializer::from_slice(json), &options);
+        let read = DynamicMessage::deserialize_with_options(
+            self.0.clone(),
+            &mut Deserializer::from_slice(json),
+            &options,
+        );
         let message = read.or_else(|error| {
             // Unusual forms are rare, so only they pay for a second pass.
             if json.iter().filter(|byte| b"{[,".contains(byte)).count() > SECOND_PASS_VALUES_MAX {
                 return Err(error);
             }
-            let Ok(mut value) = Value::deserialize(&mut Deserializer::from_slice(json)) else { return Err(error) };
+            let Ok(mut value) = Value::deserialize(&mut Deserializer::from_slice(json)) else {
+                return Err(error);
+            };
             normalize(&mut value, &Kind::Message(self.0.clone()));
-            DynamicMessage::deserialize_with_options(self.0.clone(), value, &options).map_err(|_| error)
+            DynamicMessage::deserialize_with_options(self.0.clone(), value, &options)
+                .map_err(|_| error)
         })?;
-        message.encode(out).expect("a vector has room for every message");
+        message
+            .encode(out)
+            .expect("a vector has room for every message");
         Ok(())
     }
 }
@@ -142,18 +166,24 @@ fn normalize(value: &mut Value, kind: &Kind) {
         (Value::Array(items), _) => return items.iter_mut().for_each(|item| normalize(item, kind)),
         (Value::Object(fields), Kind::Message(message)) => {
             for (name, value) in fields {
-                if let Some(field) = message.get_field_by_name(name).or_else(|| message.get_field_by_json_name(name)) {
+                if let Some(field) = message
+                    .get_field_by_name(name)
+                    .or_else(|| message.get_field_by_json_name(name))
+                {
                     normalize(value, &field.kind());
                 }
             }
             return;
         }
         (Value::String(text), Kind::Bytes) => return text.retain(|c| c != '\r' && c != '\n'),
-        (Value::String(text), Kind::Int32 | Kind::Int64 | Kind::Uint32 | Kind::Uint64) => text.parse::<f64>().ok(),
+        (Value::String(text), Kind::Int32 | Kind::Int64 | Kind::Uint32 | Kind::Uint64) => {
+            text.parse::<f64>().ok()
+        }
         (Value::Number(number), Kind::Enum(_)) => number.as_f64(),
         _ => return,
     };
-    if let Some(number) = number.filter(|number| number.fract() == 0.0 && number.abs() < EXACT_MAX) {
+    if let Some(number) = number.filter(|number| number.fract() == 0.0 && number.abs() < EXACT_MAX)
+    {
         *value = (number as i64).into();
     }
 }
@@ -192,8 +222,13 @@ impl Method {
     /// # Panics
     /// If the client API has no such method.
     pub fn named(service: &str, name: &str) -> Self {
-        let service = TYPES.get_service_by_name(service).expect("callers name services of the client API");
-        let method = service.methods().find(|method| method.name() == name).expect("callers name methods of the client API");
+        let service = TYPES
+            .get_service_by_name(service)
+            .expect("callers name services of the client API");
+        let method = service
+            .methods()
+            .find(|method| method.name() == name)
+            .expect("callers name methods of the client API");
         Self {
             request: MessageType(method.input()),
             response: MessageType(method.output()),
@@ -204,24 +239,33 @@ impl Method {
 }
 
 static TYPES: LazyLock<DescriptorPool> = LazyLock::new(|| {
-    DescriptorPool::decode(quorate_proto::PUBLIC_DESCRIPTORS).expect("the descriptors were made by the compiler")
+    DescriptorPool::decode(quorate_proto::PUBLIC_DESCRIPTORS)
+        .expect("the descriptors were made by the compiler")
 });
 
 /// Returns the OpenAPI schema of a field in [`Style::Gateway`].
 fn field_schema(field: &FieldDescriptor, schemas: &mut BTreeMap<String, Value>) -> Value {
     let schema = match field.kind() {
         Kind::Message(message) => MessageType(message).add_schema(schemas),
-        Kind::Enum(kind) => json!({"type": "string", "enum": kind.values().map(|value| json!(value.name())).collect::<Value>()}),
+        Kind::Enum(kind) => {
+            json!({"type": "string", "enum": kind.values().map(|value| json!(value.name())).collect::<Value>()})
+        }
         Kind::Bytes => json!({"type": "string", "format": "byte"}),
         Kind::String => json!({"type": "string"}),
         Kind::Bool => json!({"type": "boolean"}),
         Kind::Double | Kind::Float => json!({"type": "number"}),
         Kind::Int64 | Kind::Sint64 | Kind::Sfixed64 => json!({"type": "string", "format": "int64"}),
         Kind::Uint64 | Kind::Fixed64 => json!({"type": "string", "format": "uint64"}),
-        Kind::Int32 | Kind::Sint32 | Kind::Sfixed32 => json!({"type": "integer", "format": "int32"}),
+        Kind::Int32 | Kind::Sint32 | Kind::Sfixed32 => {
+            json!({"type": "integer", "format": "int32"})
+        }
         Kind::Uint32 | Kind::Fixed32 => json!({"type": "integer", "format": "uint32"}),
     };
-    if field.is_list() { json!({"type": "array", "items": schema}) } else { schema }
+    if field.is_list() {
+        json!({"type": "array", "items": schema})
+    } else {
+        schema
+    }
 }
 
 pub(crate) fn schema_reference(schema: &str) -> Value {
@@ -233,7 +277,8 @@ mod tests {
     use quorate_proto::{
         authpb::Permission,
         etcdserverpb::{
-            Compare, LeaseGrantRequest, PutRequest, RangeRequest, RequestOp, TxnRequest, WatchCreateRequest, WatchRequest,
+            Compare, LeaseGrantRequest, PutRequest, RangeRequest, RequestOp, TxnRequest,
+            WatchCreateRequest, WatchRequest,
             compare::{CompareResult, CompareTarget, TargetUnion},
             range_request::SortOrder,
             request_op::Request,
@@ -271,9 +316,18 @@ mod tests {
             "TxnResponse",
             r#"{"header":{"revision":"7"},"succeeded":true,"responses":[{"response_put":{"header":{"revision":"7"}}},{"response_range":{"header":{"revision":"7"},"kvs":[{"key":"dA==","create_revision":"7","mod_revision":"7","version":"1","value":"MQ=="}],"count":"1"}}]}"#,
         ),
-        ("LeaseTimeToLiveResponse", r#"{"header":{"revision":"10"},"ID":"77","TTL":"4999","grantedTTL":"5000","keys":["bA=="]}"#),
-        ("LeaseTimeToLiveResponse", r#"{"header":{"revision":"10"},"ID":"1234","TTL":"-1"}"#),
-        ("WatchResponse", r#"{"header":{"revision":"11"},"created":true}"#),
+        (
+            "LeaseTimeToLiveResponse",
+            r#"{"header":{"revision":"10"},"ID":"77","TTL":"4999","grantedTTL":"5000","keys":["bA=="]}"#,
+        ),
+        (
+            "LeaseTimeToLiveResponse",
+            r#"{"header":{"revision":"10"},"ID":"1234","TTL":"-1"}"#,
+        ),
+        (
+            "WatchResponse",
+            r#"{"header":{"revision":"11"},"created":true}"#,
+        ),
         (
             "WatchResponse",
             r#"{"header":{"revision":"11"},"events":[{"type":"DELETE","kv":{"key":"Zm9v","mod_revision":"9"}},{"kv":{"key":"bA=="}}]}"#,
@@ -286,10 +340,22 @@ mod tests {
             "StatusResponse",
             r#"{"header":{"revision":"11"},"version":"3.7.1","dbSize":"20480","leader":"42","raftIndex":"43","raftTerm":"2","raftAppliedIndex":"43","dbSizeInUse":"16384","storageVersion":"3.7.0","dbSizeQuota":"2147483648","downgradeInfo":{}}"#,
         ),
-        ("HashKVResponse", r#"{"header":{"revision":"1"},"hash":1084519789,"compact_revision":"-1","hash_revision":"1"}"#),
-        ("AlarmResponse", r#"{"alarms":[{"memberID":"42","alarm":"NOSPACE"}]}"#),
-        ("AuthRoleGetResponse", r#"{"perm":[{"permType":"READWRITE","key":"Zm9v","range_end":"Zm9w"},{"key":"Zm9v"}]}"#),
-        ("AuthStatusResponse", r#"{"header":{"revision":"14"},"authRevision":"1"}"#),
+        (
+            "HashKVResponse",
+            r#"{"header":{"revision":"1"},"hash":1084519789,"compact_revision":"-1","hash_revision":"1"}"#,
+        ),
+        (
+            "AlarmResponse",
+            r#"{"alarms":[{"memberID":"42","alarm":"NOSPACE"}]}"#,
+        ),
+        (
+            "AuthRoleGetResponse",
+            r#"{"perm":[{"permType":"READWRITE","key":"Zm9v","range_end":"Zm9w"},{"key":"Zm9v"}]}"#,
+        ),
+        (
+            "AuthStatusResponse",
+            r#"{"header":{"revision":"14"},"authRevision":"1"}"#,
+        ),
         ("DefragmentResponse", "{}"),
     ];
 
@@ -298,7 +364,10 @@ mod tests {
     #[test]
     fn recorded_replies_are_read_and_written_unchanged() {
         for (name, json) in REPLIES {
-            let (kind, mut encoded) = (MessageType::named(&format!("etcdserverpb.{name}")), Vec::new());
+            let (kind, mut encoded) = (
+                MessageType::named(&format!("etcdserverpb.{name}")),
+                Vec::new(),
+            );
             kind.read(json.as_bytes(), &mut encoded).unwrap();
             let message = kind.decode(&*encoded, Style::Gateway).unwrap();
             assert_eq!(serde_json::to_string(&message).unwrap(), *json);
@@ -307,30 +376,65 @@ mod tests {
 
     #[test]
     fn etcdctl_has_numbers() {
-        let permission = Permission { perm_type: 2, key: "foo".into(), range_end: Bytes::new() };
+        let permission = Permission {
+            perm_type: 2,
+            key: "foo".into(),
+            range_end: Bytes::new(),
+        };
         let in_style = |style| serde_json::to_value(JsonMessage::new(&permission, style)).unwrap();
-        assert_eq!(in_style(Style::Etcdctl), json!({"permType": 2, "key": "Zm9v"}));
-        assert_eq!(in_style(Style::Gateway), json!({"permType": "READWRITE", "key": "Zm9v"}));
-        let grant = LeaseGrantRequest { ttl: 60, id: i64::MIN };
+        assert_eq!(
+            in_style(Style::Etcdctl),
+            json!({"permType": 2, "key": "Zm9v"})
+        );
+        assert_eq!(
+            in_style(Style::Gateway),
+            json!({"permType": "READWRITE", "key": "Zm9v"})
+        );
+        let grant = LeaseGrantRequest {
+            ttl: 60,
+            id: i64::MIN,
+        };
         let json = serde_json::to_string(&JsonMessage::new(&grant, Style::Etcdctl)).unwrap();
         assert_eq!(json, r#"{"TTL":60,"ID":-9223372036854775808}"#);
     }
 
     #[test]
     fn names_and_values_are_read_in_several_forms() {
-        let put = PutRequest { key: "foo".into(), lease: 1234, prev_kv: true, ..Default::default() };
+        let put = PutRequest {
+            key: "foo".into(),
+            lease: 1234,
+            prev_kv: true,
+            ..Default::default()
+        };
         for json in [
             r#"{"key":"Zm9v","lease":"1234","prev_kv":true}"#,
             r#"{"key":"Zm9v","lease":1234,"prevKv":true,"unknown_field":[1,{"a":2}]}"#,
         ] {
             assert_eq!(read::<PutRequest>(json), put);
         }
-        assert_eq!(read::<PutRequest>(r#"{"key":"_-8","value":""}"#).key, &b"\xff\xef"[..]);
+        assert_eq!(
+            read::<PutRequest>(r#"{"key":"_-8","value":""}"#).key,
+            &b"\xff\xef"[..]
+        );
         // The names of these fields have one form only.
-        assert_eq!(read::<LeaseGrantRequest>(r#"{"ttl":"5000","id":"78"}"#), LeaseGrantRequest::default());
-        assert_eq!(read::<LeaseGrantRequest>(r#"{"TTL":5000,"ID":"77"}"#), LeaseGrantRequest { ttl: 5000, id: 77 });
-        for (order, number) in [(r#""DESCEND""#, SortOrder::Descend as i32), ("2", 2), ("9", 9), (r#""NOSUCH""#, 0)] {
-            assert_eq!(read::<RangeRequest>(&format!(r#"{{"sort_order":{order}}}"#)).sort_order, number);
+        assert_eq!(
+            read::<LeaseGrantRequest>(r#"{"ttl":"5000","id":"78"}"#),
+            LeaseGrantRequest::default()
+        );
+        assert_eq!(
+            read::<LeaseGrantRequest>(r#"{"TTL":5000,"ID":"77"}"#),
+            LeaseGrantRequest { ttl: 5000, id: 77 }
+        );
+        for (order, number) in [
+            (r#""DESCEND""#, SortOrder::Descend as i32),
+            ("2", 2),
+            ("9", 9),
+            (r#""NOSUCH""#, 0),
+        ] {
+            assert_eq!(
+                read::<RangeRequest>(&format!(r#"{{"sort_order":{order}}}"#)).sort_order,
+                number
+            );
         }
     }
 
@@ -343,9 +447,16 @@ mod tests {
             target_union: Some(TargetUnion::CreateRevision(0)),
             ..Default::default()
         };
-        let put = Request::RequestPut(PutRequest { key: "t".into(), value: "1".into(), ..Default::default() });
-        let expected =
-            TxnRequest { compare: vec![compare], success: vec![RequestOp { request: Some(put) }], failure: Vec::new() };
+        let put = Request::RequestPut(PutRequest {
+            key: "t".into(),
+            value: "1".into(),
+            ..Default::default()
+        });
+        let expected = TxnRequest {
+            compare: vec![compare],
+            success: vec![RequestOp { request: Some(put) }],
+            failure: Vec::new(),
+        };
         assert_eq!(read::<TxnRequest>(TXN), expected);
         let create = WatchCreateRequest {
             key: Bytes::from_static(b"\0"),
@@ -354,7 +465,12 @@ mod tests {
             ..Default::default()
         };
         let json = r#"{"createRequest":{"key":"AA==","startRevision":"4","filters":["NODELETE"]}}"#;
-        assert_eq!(read::<WatchRequest>(json), WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) });
+        assert_eq!(
+            read::<WatchRequest>(json),
+            WatchRequest {
+                request_union: Some(RequestUnion::CreateRequest(create))
+            }
+        );
     }
 
     #[test]
@@ -380,7 +496,12 @@ mod tests {
 
     #[test]
     fn no_json_panics() {
-        let good = [TXN, r#"{"success":[{"request_txn":{"failure":[{"request_range":{"limit":5,"sort_order":"NONE"}}]}}]}"#];
-        quorate_testing::mangle::never_panics_on_text(&good, |text| _ = try_read::<TxnRequest>(text));
+        let good = [
+            TXN,
+            r#"{"success":[{"request_txn":{"failure":[{"request_range":{"limit":5,"sort_order":"NONE"}}]}}]}"#,
+        ];
+        quorate_testing::mangle::never_panics_on_text(&good, |text| {
+            _ = try_read::<TxnRequest>(text)
+        });
     }
 }

@@ -20,16 +20,17 @@ pub use crate::{
     },
     offline::recovery::force_new_cluster,
     peer::{
-        EtcdMode, Inbound, LeaderFuture, LeaderLink, SnapshotReceiver, SnapshotSender, StreamDecoder, StreamKind, Transport,
-        message_type,
+        EtcdMode, Inbound, LeaderFuture, LeaderLink, SnapshotReceiver, SnapshotSender,
+        StreamDecoder, StreamKind, Transport, message_type,
     },
     security::users::{
         Authenticator, RandomNumbers,
         passwords::{Hashing, PasswordError, Passwords},
     },
     server::{
-        ApplyTask, Assembly, BackendFiles, BackendSnapshotSource, Defragmentation, Flushing, Identity, NewStateFile, OnDisk,
-        Parts, Progress, RequestLimits, ServerHandle, StoreHistory, SweepProgress, Wake,
+        ApplyTask, Assembly, BackendFiles, BackendSnapshotSource, Defragmentation, Flushing,
+        Identity, NewStateFile, OnDisk, Parts, Progress, RequestLimits, ServerHandle, StoreHistory,
+        SweepProgress, Wake,
         consensus::{
             node_handle::NodeStatus,
             node_loop::{GroupWriter, LoopOptions, Persisted, StartWriter, Turn},

@@ -4,13 +4,15 @@ mod histories;
 mod kubernetes;
 mod new_cluster;
 
-use std::{collections::BTreeMap, fs, io::Write, os::unix::fs::MetadataExt, path::Path, process::Stdio};
+use std::{
+    collections::BTreeMap, fs, io::Write, os::unix::fs::MetadataExt, path::Path, process::Stdio,
+};
 
 use quorate_proto::{
     authpb::permission::Type,
     etcdserverpb::{
-        AuthUserChangePasswordRequest, AuthUserDeleteRequest, AuthenticateRequest, CompactionRequest, DeleteRangeRequest,
-        LeaseGrantRequest, LeaseRevokeRequest, PutRequest,
+        AuthUserChangePasswordRequest, AuthUserDeleteRequest, AuthenticateRequest,
+        CompactionRequest, DeleteRangeRequest, LeaseGrantRequest, LeaseRevokeRequest, PutRequest,
     },
 };
 use rustix::process::Signal;
@@ -33,7 +35,11 @@ async fn hash(clients: &mut Clients, revision: i64) -> (i64, u32) {
 }
 
 async fn restored(backup: &Backup, args: &[&str]) -> (i64, u32) {
-    backup.hash(args).await.map(|hash| (hash.revision, hash.hash)).unwrap()
+    backup
+        .hash(args)
+        .await
+        .map(|hash| (hash.revision, hash.hash))
+        .unwrap()
 }
 
 /// Replaces the data of a member by a moment. Its ids stay the same.
@@ -41,45 +47,98 @@ async fn restore_member(backup: &Backup, member: &mut Member, args: &[&str]) {
     member.kill();
     fs::remove_dir_all(&member.data_dir).unwrap();
     let flags = member.creation_flags(args);
-    backup.run("restore", &flags.iter().map(String::as_str).collect::<Vec<_>>()).await.unwrap();
+    backup
+        .run(
+            "restore",
+            &flags.iter().map(String::as_str).collect::<Vec<_>>(),
+        )
+        .await
+        .unwrap();
     member.restart().await;
 }
 
 #[tokio::test]
 async fn each_revision_and_time_is_restored_exactly() {
-    let (cluster, backup) = (Cluster::start(1, &["--enable-v2"]).await, Backup::local().encrypted());
+    let (cluster, backup) = (
+        Cluster::start(1, &["--enable-v2"]).await,
+        Backup::local().encrypted(),
+    );
     let mut clients = cluster.clients().await;
     let first = put(&mut clients, "early", "secret-value").await;
-    let process = backup.follow(&cluster.endpoints(), &["--snapshot-after=2kB"]).await;
+    let process = backup
+        .follow(&cluster.endpoints(), &["--snapshot-after=2kB"])
+        .await;
     let mut times = BTreeMap::new();
     for round in 0..4 {
-        txn(&mut clients, (0..5).map(|i| put_op(format!("k{i}"), vec![round; 500]))).await.unwrap();
-        clients.kv.delete_range(DeleteRangeRequest { key: "k1".into(), range_end: "k4".into(), prev_kv: false }).await.unwrap();
+        txn(
+            &mut clients,
+            (0..5).map(|i| put_op(format!("k{i}"), vec![round; 500])),
+        )
+        .await
+        .unwrap();
+        clients
+            .kv
+            .delete_range(DeleteRangeRequest {
+                key: "k1".into(),
+                range_end: "k4".into(),
+                prev_kv: false,
+            })
+            .await
+            .unwrap();
         // A new directory is a revision without an event.
-        let request = ::http::Request::put(format!("/v2/keys/d{round}?dir=true")).header("host", "localhost");
-        assert!(http::send(&cluster.endpoints()[0], request.body(String::new()).unwrap()).await.status().is_success());
+        let request =
+            ::http::Request::put(format!("/v2/keys/d{round}?dir=true")).header("host", "localhost");
+        assert!(
+            http::send(
+                &cluster.endpoints()[0],
+                request.body(String::new()).unwrap()
+            )
+            .await
+            .status()
+            .is_success()
+        );
         let revision = hash(&mut clients, 0).await.0;
         times.insert(backup.reaches(revision).await, revision);
     }
     let last = hash(&mut clients, 0).await;
     wait_until("a hash of the last revision is recorded", async || {
-        backup.run("verify", &[]).await.unwrap().contains(&format!("hashes agree, up to revision {}", last.0))
+        backup
+            .run("verify", &[])
+            .await
+            .unwrap()
+            .contains(&format!("hashes agree, up to revision {}", last.0))
     })
     .await;
     process.stop(&backup).await;
 
     for revision in first..=last.0 {
-        assert_eq!(restored(&backup, &[&format!("--rev={revision}")]).await, hash(&mut clients, revision).await);
+        assert_eq!(
+            restored(&backup, &[&format!("--rev={revision}")]).await,
+            hash(&mut clients, revision).await
+        );
     }
     for (time, revision) in times {
-        assert_eq!(restored(&backup, &["--at", &time]).await, hash(&mut clients, revision).await);
+        assert_eq!(
+            restored(&backup, &["--at", &time]).await,
+            hash(&mut clients, revision).await
+        );
     }
-    assert_eq!((restored(&backup, &[]).await, backup.states().await), (last, vec!["complete".into()]));
+    assert_eq!(
+        (restored(&backup, &[]).await, backup.states().await),
+        (last, vec!["complete".into()])
+    );
     assert!(objects(&backup.url, "_snapshot_").len() > 1);
-    assert!(objects(&backup.url, "").iter().all(|file| fs::read(file).unwrap().starts_with(b"age-encryption.org/v1")));
-    for (moment, nearest) in
-        [("--rev=1", first), ("--rev=9999", last.0), ("--at=2001-01-01T00:00Z", first), ("--at=2999-01-01T00:00Z", last.0)]
-    {
+    assert!(objects(&backup.url, "").iter().all(|file| {
+        fs::read(file)
+            .unwrap()
+            .starts_with(b"age-encryption.org/v1")
+    }));
+    for (moment, nearest) in [
+        ("--rev=1", first),
+        ("--rev=9999", last.0),
+        ("--at=2001-01-01T00:00Z", first),
+        ("--at=2999-01-01T00:00Z", last.0),
+    ] {
         let error = backup.hash(&[moment]).await.unwrap_err();
         assert!(
             error.contains(&format!("is not in the backup; the nearest moment that can be restored is revision {nearest} ")),
@@ -90,30 +149,93 @@ async fn each_revision_and_time_is_restored_exactly() {
 
 #[tokio::test]
 async fn leases_users_and_compactions_are_restored() {
-    let (mut cluster, backup) = (Cluster::start(1, &["--bcrypt-cost=4"]).await, Backup::local());
+    let (mut cluster, backup) = (
+        Cluster::start(1, &["--bcrypt-cost=4"]).await,
+        Backup::local(),
+    );
     let mut clients = cluster.clients().await;
-    clients.lease.lease_grant(LeaseGrantRequest { id: 77, ttl: 900 }).await.unwrap();
-    let process = backup.follow(&cluster.endpoints(), &[&format!("--user=root:{}", auth::PASSWORD)]).await;
+    clients
+        .lease
+        .lease_grant(LeaseGrantRequest { id: 77, ttl: 900 })
+        .await
+        .unwrap();
+    let process = backup
+        .follow(
+            &cluster.endpoints(),
+            &[&format!("--user=root:{}", auth::PASSWORD)],
+        )
+        .await;
     write_randomly(&mut clients, 1, 300).await;
-    clients.lease.lease_revoke(LeaseRevokeRequest { id: 77 }).await.unwrap();
+    clients
+        .lease
+        .lease_revoke(LeaseRevokeRequest { id: 77 })
+        .await
+        .unwrap();
     auth::enable(&mut clients, &[(Type::Readwrite, "app/", "app0")]).await;
     let root = auth::log_in(&mut clients, "root").await;
-    let revision = header_revision(&clients.kv.put(with_token(&root, auth::put("mark"))).await.unwrap().into_inner().header);
-    let before = (facts(&cluster.endpoints()[0]).await, past_moment(&backup, revision).await);
+    let revision = header_revision(
+        &clients
+            .kv
+            .put(with_token(&root, auth::put("mark")))
+            .await
+            .unwrap()
+            .into_inner()
+            .header,
+    );
+    let before = (
+        facts(&cluster.endpoints()[0]).await,
+        past_moment(&backup, revision).await,
+    );
 
-    clients.auth.user_delete(with_token(&root, AuthUserDeleteRequest { name: "bob".into() })).await.unwrap();
-    let change = AuthUserChangePasswordRequest { name: "alice".into(), password: "new".into(), ..Default::default() };
-    clients.auth.user_change_password(with_token(&root, change)).await.unwrap();
-    clients.lease.lease_grant(with_token(&root, LeaseGrantRequest { id: 78, ttl: 800 })).await.unwrap();
+    clients
+        .auth
+        .user_delete(with_token(
+            &root,
+            AuthUserDeleteRequest { name: "bob".into() },
+        ))
+        .await
+        .unwrap();
+    let change = AuthUserChangePasswordRequest {
+        name: "alice".into(),
+        password: "new".into(),
+        ..Default::default()
+    };
+    clients
+        .auth
+        .user_change_password(with_token(&root, change))
+        .await
+        .unwrap();
+    clients
+        .lease
+        .lease_grant(with_token(&root, LeaseGrantRequest { id: 78, ttl: 800 }))
+        .await
+        .unwrap();
     let after = facts(&cluster.endpoints()[0]).await;
     past_moment(&backup, revision).await;
     process.stop(&backup).await;
 
-    for (args, expected, password) in [(&[][..], after, "new"), (&["--at", &before.1], before.0, auth::PASSWORD)] {
-        restore_member(&backup, &mut cluster.members[0], &[args, &["--keep-revision"]].concat()).await;
+    for (args, expected, password) in [
+        (&[][..], after, "new"),
+        (&["--at", &before.1], before.0, auth::PASSWORD),
+    ] {
+        restore_member(
+            &backup,
+            &mut cluster.members[0],
+            &[args, &["--keep-revision"]].concat(),
+        )
+        .await;
         assert_eq!(facts(&cluster.endpoints()[0]).await, expected);
-        let login = AuthenticateRequest { name: "alice".into(), password: password.into() };
-        cluster.clients().await.auth.authenticate(login).await.unwrap();
+        let login = AuthenticateRequest {
+            name: "alice".into(),
+            password: password.into(),
+        };
+        cluster
+            .clients()
+            .await
+            .auth
+            .authenticate(login)
+            .await
+            .unwrap();
     }
     assert_eq!(objects(&backup.url, "_snapshot_").len(), 1);
 }
@@ -122,12 +244,17 @@ async fn leases_users_and_compactions_are_restored() {
 async fn past_moment(backup: &Backup, revision: i64) -> String {
     let mut times = vec![format!("{:.3}", jiff::Timestamp::now())];
     while times.len() < 4 {
-        let later = async || Some(backup.reaches(revision).await).filter(|time| Some(time) > times.last());
+        let later =
+            async || Some(backup.reaches(revision).await).filter(|time| Some(time) > times.last());
         times.push(wait_for("the backup advances", later).await);
     }
     wait_until("the passwords are recorded", async || {
         let path = backup.path(&format!("{}.db", rand::random::<u64>()));
-        !backup.run("restore", &["--snapshot-file", text(&path)]).await.unwrap().contains("password")
+        !backup
+            .run("restore", &["--snapshot-file", text(&path)])
+            .await
+            .unwrap()
+            .contains("password")
     })
     .await;
     times.swap_remove(2)
@@ -138,15 +265,45 @@ async fn key_of_a_lease_that_no_poll_has_seen_still_expires() {
     let (mut cluster, backup) = (Cluster::single().await, Backup::local());
     let mut clients = cluster.clients().await;
     put(&mut clients, "a", "1").await;
-    backup.follow(&cluster.endpoints(), &[]).await.stop(&backup).await;
-    clients.lease.lease_grant(LeaseGrantRequest { id: 5, ttl: 900 }).await.unwrap();
-    clients.kv.put(PutRequest { lease: 5, ..auth::put("held") }).await.unwrap();
-    clients.lease.lease_revoke(LeaseRevokeRequest { id: 5 }).await.unwrap();
-    backup.follow(&cluster.endpoints(), &[]).await.stop(&backup).await;
+    backup
+        .follow(&cluster.endpoints(), &[])
+        .await
+        .stop(&backup)
+        .await;
+    clients
+        .lease
+        .lease_grant(LeaseGrantRequest { id: 5, ttl: 900 })
+        .await
+        .unwrap();
+    clients
+        .kv
+        .put(PutRequest {
+            lease: 5,
+            ..auth::put("held")
+        })
+        .await
+        .unwrap();
+    clients
+        .lease
+        .lease_revoke(LeaseRevokeRequest { id: 5 })
+        .await
+        .unwrap();
+    backup
+        .follow(&cluster.endpoints(), &[])
+        .await
+        .stop(&backup)
+        .await;
 
     restore_member(&backup, &mut cluster.members[0], &["--rev=3"]).await;
-    let lease = command::stdout(&mut command::etcdctl(&cluster.endpoints(), &["lease", "timetolive", "5", "--keys"])).await;
-    assert!(lease.contains("TTL(60s)") && lease.contains("[held]"), "{lease}");
+    let lease = command::stdout(&mut command::etcdctl(
+        &cluster.endpoints(),
+        &["lease", "timetolive", "5", "--keys"],
+    ))
+    .await;
+    assert!(
+        lease.contains("TTL(60s)") && lease.contains("[held]"),
+        "{lease}"
+    );
 }
 
 #[tokio::test]
@@ -154,38 +311,88 @@ async fn old_directories_of_the_http_keys_api_do_not_harm_newer_keys() {
     let (mut cluster, backup) = (Cluster::start(1, &["--enable-v2"]).await, Backup::local());
     let endpoint = cluster.endpoints().remove(0);
     let send = async |method: &str, path: &str| {
-        let request = ::http::Request::builder().method(method).uri(format!("/v2/keys/{path}")).header("host", "localhost");
-        assert!(http::send(&endpoint, request.body(String::new()).unwrap()).await.status().is_success(), "{path}");
+        let request = ::http::Request::builder()
+            .method(method)
+            .uri(format!("/v2/keys/{path}"))
+            .header("host", "localhost");
+        assert!(
+            http::send(&endpoint, request.body(String::new()).unwrap())
+                .await
+                .status()
+                .is_success(),
+            "{path}"
+        );
     };
     for path in ["dir?dir=true&ttl=900", "x?dir=true", "lock?value=1&ttl=900"] {
         send("PUT", path).await;
     }
     let process = backup.follow(&cluster.endpoints(), &[]).await;
     send("DELETE", "x?dir=true").await;
-    for path in ["dir?dir=true&prevExist=true&ttl=", "dir/k?value=1", "x?value=1"] {
+    for path in [
+        "dir?dir=true&prevExist=true&ttl=",
+        "dir/k?value=1",
+        "x?value=1",
+    ] {
         send("PUT", path).await;
     }
     process.stop(&backup).await;
     restore_member(&backup, &mut cluster.members[0], &[]).await;
     let (_, root) = http::get(&endpoint, "/v2/keys/?sorted=true").await;
     let nodes = root["node"]["nodes"].as_array().unwrap().iter();
-    let nodes: Vec<_> = nodes.map(|node| (node["key"].as_str().unwrap(), node["dir"] == true, node["ttl"].is_number())).collect();
-    assert_eq!(nodes, [("/dir", true, false), ("/lock", false, true), ("/x", false, false)]);
+    let nodes: Vec<_> = nodes
+        .map(|node| {
+            (
+                node["key"].as_str().unwrap(),
+                node["dir"] == true,
+                node["ttl"].is_number(),
+            )
+        })
+        .collect();
+    assert_eq!(
+        nodes,
+        [
+            ("/dir", true, false),
+            ("/lock", false, true),
+            ("/x", false, false)
+        ]
+    );
 }
 
 #[tokio::test]
 async fn revision_larger_than_any_request_is_restored() {
     let (cluster, backup) = (Cluster::single().await, Backup::local());
     let mut clients = cluster.clients().await;
-    let before = put_all(&clients, (0..600).map(|i| (format!("big/{i}/{}", "k".repeat(10_000)), String::new()))).await;
+    let before = put_all(
+        &clients,
+        (0..600).map(|i| (format!("big/{i}/{}", "k".repeat(10_000)), String::new())),
+    )
+    .await;
     let process = backup.follow(&cluster.endpoints(), &[]).await;
-    clients.kv.delete_range(DeleteRangeRequest { key: "big/".into(), range_end: "big0".into(), prev_kv: false }).await.unwrap();
+    clients
+        .kv
+        .delete_range(DeleteRangeRequest {
+            key: "big/".into(),
+            range_end: "big0".into(),
+            prev_kv: false,
+        })
+        .await
+        .unwrap();
     put(&mut clients, "after", "1").await;
     process.stop(&backup).await;
     // The next process reads that revision again, from the history.
-    assert!(backup.follow(&cluster.endpoints(), &[]).await.stop(&backup).await.contains("the backup continues"));
+    assert!(
+        backup
+            .follow(&cluster.endpoints(), &[])
+            .await
+            .stop(&backup)
+            .await
+            .contains("the backup continues")
+    );
     for revision in before..=before + 2 {
-        assert_eq!(restored(&backup, &[&format!("--rev={revision}")]).await, hash(&mut clients, revision).await);
+        assert_eq!(
+            restored(&backup, &[&format!("--rev={revision}")]).await,
+            hash(&mut clients, revision).await
+        );
     }
 }
 
@@ -196,21 +403,58 @@ async fn restart_leaves_no_gap_unless_a_compaction_overtakes_it() {
     let process = backup.follow(&cluster.endpoints(), &[]).await;
     backup.reaches(put(&mut clients, "a", "1").await).await;
     process.kill().await;
-    let (missed, _) = (put(&mut clients, "a", "2").await, put(&mut clients, "a", "3").await);
+    let (missed, _) = (
+        put(&mut clients, "a", "2").await,
+        put(&mut clients, "a", "3").await,
+    );
     let expected = hash(&mut clients, missed).await;
-    backup.follow(&cluster.endpoints(), &[]).await.stop(&backup).await;
-    assert_eq!(restored(&backup, &[&format!("--rev={missed}")]).await, expected);
+    backup
+        .follow(&cluster.endpoints(), &[])
+        .await
+        .stop(&backup)
+        .await;
+    assert_eq!(
+        restored(&backup, &[&format!("--rev={missed}")]).await,
+        expected
+    );
     assert!(!backup.states().await.contains(&"gap".into()));
 
-    let (lost, _, _) = (put(&mut clients, "a", "4").await, put(&mut clients, "a", "5").await, put(&mut clients, "a", "6").await);
-    clients.kv.compact(CompactionRequest { revision: lost + 2, physical: true }).await.unwrap();
-    backup.follow(&cluster.endpoints(), &[]).await.stop(&backup).await;
+    let (lost, _, _) = (
+        put(&mut clients, "a", "4").await,
+        put(&mut clients, "a", "5").await,
+        put(&mut clients, "a", "6").await,
+    );
+    clients
+        .kv
+        .compact(CompactionRequest {
+            revision: lost + 2,
+            physical: true,
+        })
+        .await
+        .unwrap();
+    backup
+        .follow(&cluster.endpoints(), &[])
+        .await
+        .stop(&backup)
+        .await;
     let rows = backup.list().await;
     let gap = rows.iter().find(|row| row["state"] == "gap").unwrap();
-    assert_eq!((&gap["first_revision"], &gap["last_revision"]), (&(lost - 1).into(), &(lost + 2).into()));
+    assert_eq!(
+        (&gap["first_revision"], &gap["last_revision"]),
+        (&(lost - 1).into(), &(lost + 2).into())
+    );
     let error = backup.hash(&[&format!("--rev={lost}")]).await.unwrap_err();
-    assert!(error.contains(&format!("nearest moment that can be restored is revision {}", lost - 1)), "{error}");
-    assert_eq!(restored(&backup, &["--history=newest"]).await, hash(&mut clients, 0).await);
+    assert!(
+        error.contains(&format!(
+            "nearest moment that can be restored is revision {}",
+            lost - 1
+        )),
+        "{error}"
+    );
+    assert_eq!(
+        restored(&backup, &["--history=newest"]).await,
+        hash(&mut clients, 0).await
+    );
 }
 
 #[tokio::test]
@@ -223,23 +467,47 @@ async fn restored_cluster_begins_another_history() {
     backup.reaches(put(&mut clients, "c", "same").await).await;
     let old = hash(&mut clients, 4).await;
 
-    // The cluster has the same ids and the same last event, and passes the backup's revision unseen.
+    // The cluster has the same ids and the same last event, and passes the backup's revision
+    // unseen.
     process.signal(Signal::STOP);
-    restore_member(&backup, &mut cluster.members[0], &["--rev=2", "--keep-revision"]).await;
+    restore_member(
+        &backup,
+        &mut cluster.members[0],
+        &["--rev=2", "--keep-revision"],
+    )
+    .await;
     let mut clients = cluster.clients().await;
     put(&mut clients, "b", "new").await;
     put(&mut clients, "c", "same").await;
     process.signal(Signal::CONT);
-    process.logs("the cluster has other events up to revision 4").await;
+    process
+        .logs("the cluster has other events up to revision 4")
+        .await;
     process.logs("saved a snapshot of revision 4").await;
     put(&mut clients, "d", "1").await;
     process.stop(&backup).await;
 
-    assert_eq!(restored(&backup, &["--history=newest"]).await, hash(&mut clients, 5).await);
-    assert!(backup.hash(&["--rev=4"]).await.unwrap_err().contains("choose one with --history"));
+    assert_eq!(
+        restored(&backup, &["--history=newest"]).await,
+        hash(&mut clients, 5).await
+    );
+    assert!(
+        backup
+            .hash(&["--rev=4"])
+            .await
+            .unwrap_err()
+            .contains("choose one with --history")
+    );
     let rows = backup.list().await;
     for (row, expected) in [(&rows[0], old), (&rows[2], hash(&mut clients, 4).await)] {
-        assert_eq!(restored(&backup, &["--rev=4", "--history", row["history"].as_str().unwrap()]).await, expected);
+        assert_eq!(
+            restored(
+                &backup,
+                &["--rev=4", "--history", row["history"].as_str().unwrap()]
+            )
+            .await,
+            expected
+        );
     }
     backup.run("verify", &[]).await.unwrap();
 }
@@ -253,15 +521,30 @@ async fn damage_is_named_with_the_nearest_moment() {
         for i in 2..5 {
             // age has chunks of 64 KiB. So a cut object begins with a valid one.
             backup
-                .reaches(put(&mut clients, format!("k{i}"), (0..200_000).map(|_| rand::random()).collect::<Vec<u8>>()).await)
+                .reaches(
+                    put(
+                        &mut clients,
+                        format!("k{i}"),
+                        (0..200_000).map(|_| rand::random()).collect::<Vec<u8>>(),
+                    )
+                    .await,
+                )
                 .await;
         }
         process.kill().await;
-        let [other, segment, snapshot] =
-            ["_segment_2_2_", "_segment_3_3_", "_snapshot_"].map(|part| objects(&backup.url, part).remove(0));
-        for (file, nearest) in [(&segment, "is revision 2 "), (&snapshot, "no moment can be restored")] {
+        let [other, segment, snapshot] = ["_segment_2_2_", "_segment_3_3_", "_snapshot_"]
+            .map(|part| objects(&backup.url, part).remove(0));
+        for (file, nearest) in [
+            (&segment, "is revision 2 "),
+            (&snapshot, "no moment can be restored"),
+        ] {
             let good = fs::read(file).unwrap();
-            let flipped = |at: usize| good.iter().enumerate().map(|(i, byte)| byte ^ u8::from(i == at)).collect();
+            let flipped = |at: usize| {
+                good.iter()
+                    .enumerate()
+                    .map(|(i, byte)| byte ^ u8::from(i == at))
+                    .collect()
+            };
             let mut foreign = fs::read(&other).unwrap();
             foreign.resize(good.len(), 0);
             let changed = [
@@ -275,9 +558,17 @@ async fn damage_is_named_with_the_nearest_moment() {
             for bytes in changed.into_iter().map(Some).chain([None]) {
                 let name = file.file_name().unwrap().to_str().unwrap();
                 let name = if bytes.is_some() { name } else { &name[..25] };
-                bytes.map_or_else(|| fs::remove_file(file), |bytes| fs::write(file, bytes)).unwrap();
-                let error = backup.run("restore", &["--data-dir=new"]).await.unwrap_err();
-                assert!(error.contains(name) && error.contains(nearest) && !backup.path("new").exists(), "{error}");
+                bytes
+                    .map_or_else(|| fs::remove_file(file), |bytes| fs::write(file, bytes))
+                    .unwrap();
+                let error = backup
+                    .run("restore", &["--data-dir=new"])
+                    .await
+                    .unwrap_err();
+                assert!(
+                    error.contains(name) && error.contains(nearest) && !backup.path("new").exists(),
+                    "{error}"
+                );
                 assert!(backup.run("verify", &[]).await.unwrap_err().contains(name));
                 assert_eq!(backup.hash(&["--rev=2"]).await.is_ok(), *file == segment);
             }
@@ -286,7 +577,11 @@ async fn damage_is_named_with_the_nearest_moment() {
         assert_eq!(restored(&backup, &[]).await, hash(&mut clients, 0).await);
         if backup.recipient.is_some() {
             let error = backup.encrypted().hash(&[]).await.unwrap_err();
-            assert!(error.contains(".db.age is encrypted to another key") && error.contains("no moment"), "{error}");
+            assert!(
+                error.contains(".db.age is encrypted to another key")
+                    && error.contains("no moment"),
+                "{error}"
+            );
         }
     }
 }
@@ -294,7 +589,10 @@ async fn damage_is_named_with_the_nearest_moment() {
 #[tokio::test]
 async fn two_processes_that_prune_and_are_killed_keep_the_newest_moments() {
     let (cluster, backup) = (Cluster::single().await, Backup::local());
-    let (mut clients, flags) = (cluster.clients().await, ["--keep=2s", "--snapshot-every=1s"]);
+    let (mut clients, flags) = (
+        cluster.clients().await,
+        ["--keep=2s", "--snapshot-every=1s"],
+    );
     // A new process can continue a history only if that has an event.
     put(&mut clients, "k", "first").await;
     let mut processes = [(); 2].map(|()| backup.start(&cluster.endpoints(), &flags));
@@ -304,8 +602,15 @@ async fn two_processes_that_prune_and_are_killed_keep_the_newest_moments() {
     fs::write(Path::new(&backup.url).join("notes.txt"), "not ours").unwrap();
     let oldest = objects(&backup.url, "_snapshot_").remove(0);
     for round in 0..4 {
-        backup.reaches(put(&mut clients, "k", round.to_string()).await).await;
-        std::mem::replace(&mut processes[round % 2], backup.follow(&cluster.endpoints(), &flags).await).kill().await;
+        backup
+            .reaches(put(&mut clients, "k", round.to_string()).await)
+            .await;
+        std::mem::replace(
+            &mut processes[round % 2],
+            backup.follow(&cluster.endpoints(), &flags).await,
+        )
+        .kill()
+        .await;
     }
     wait_until("old objects are pruned", async || !oldest.exists()).await;
     backup.reaches(put(&mut clients, "k", "last").await).await;
@@ -325,24 +630,49 @@ async fn deleted_snapshot_is_noticed_and_replaced() {
     assert_eq!(snapshot.metadata().unwrap().mode() & 0o777, 0o600);
     fs::remove_file(snapshot).unwrap();
     process.logs("objects of the backup are missing").await;
-    wait_until("a moment can be restored again", async || backup.hash(&[]).await.is_ok()).await;
+    wait_until("a moment can be restored again", async || {
+        backup.hash(&[]).await.is_ok()
+    })
+    .await;
 }
 
 #[tokio::test]
 async fn changes_wait_while_the_store_fails_and_metrics_show_it() {
-    let (cluster, backup, metrics) = (Cluster::single().await, Backup::local(), format!("127.0.0.1:{}", free_ports(1)[0]));
+    let (cluster, backup, metrics) = (
+        Cluster::single().await,
+        Backup::local(),
+        format!("127.0.0.1:{}", free_ports(1)[0]),
+    );
     let mut clients = cluster.clients().await;
-    let mut process = backup.follow(&cluster.endpoints(), &["--metrics-addr", &metrics]).await;
+    let mut process = backup
+        .follow(&cluster.endpoints(), &["--metrics-addr", &metrics])
+        .await;
     let metric = async |name: &str| {
-        let request = ::http::Request::get("/metrics").header("host", "localhost").body(String::new()).unwrap();
-        let page = http_body_util::BodyExt::collect(http::send(&metrics, request).await).await.unwrap().to_bytes();
+        let request = ::http::Request::get("/metrics")
+            .header("host", "localhost")
+            .body(String::new())
+            .unwrap();
+        let page = http_body_util::BodyExt::collect(http::send(&metrics, request).await)
+            .await
+            .unwrap()
+            .to_bytes();
         let page = String::from_utf8(page.into()).unwrap();
-        page.lines().find_map(|line| line.strip_prefix(&format!("quorate_backup_{name} "))?.parse::<f64>().ok()).unwrap()
+        page.lines()
+            .find_map(|line| {
+                line.strip_prefix(&format!("quorate_backup_{name} "))?
+                    .parse::<f64>()
+                    .ok()
+            })
+            .unwrap()
     };
     // The process is stopped for the exchange, because it would make the folder again.
     process.signal(Signal::STOP);
     wait_until("a file replaces the folder", async || {
-        fs::rename(&backup.url, backup.path(&format!("away{}", objects(backup.path(""), "away").len()))).unwrap();
+        fs::rename(
+            &backup.url,
+            backup.path(&format!("away{}", objects(backup.path(""), "away").len())),
+        )
+        .unwrap();
         fs::write(&backup.url, "").is_ok()
     })
     .await;
@@ -358,68 +688,153 @@ async fn changes_wait_while_the_store_fails_and_metrics_show_it() {
         fs::rename(file, Path::new(&backup.url).join(file.file_name().unwrap())).unwrap();
     });
     process.signal(Signal::CONT);
-    wait_until("the metric advances", async || metric("revision").await as i64 == missed).await;
-    assert!(metric("last_upload_timestamp_seconds").await > metric("last_snapshot_timestamp_seconds").await);
-    assert_eq!(restored(&backup, &[&format!("--rev={missed}")]).await, hash(&mut clients, 0).await);
+    wait_until("the metric advances", async || {
+        metric("revision").await as i64 == missed
+    })
+    .await;
+    assert!(
+        metric("last_upload_timestamp_seconds").await
+            > metric("last_snapshot_timestamp_seconds").await
+    );
+    assert_eq!(
+        restored(&backup, &[&format!("--rev={missed}")]).await,
+        hash(&mut clients, 0).await
+    );
 }
 
 #[tokio::test]
 async fn undo_writes_a_prefix_back_and_spares_keys_that_change_meanwhile() {
     let (cluster, backup) = (Cluster::single().await, Backup::local());
     let mut clients = cluster.clients().await;
-    put_all(&clients, (100..400).map(|i| (format!("app/{i}"), "v".repeat(1000)))).await;
-    clients.lease.lease_grant(LeaseGrantRequest { id: 5, ttl: 900 }).await.unwrap();
-    clients.kv.put(PutRequest { lease: 5, ..auth::put("app/held") }).await.unwrap();
+    put_all(
+        &clients,
+        (100..400).map(|i| (format!("app/{i}"), "v".repeat(1000))),
+    )
+    .await;
+    clients
+        .lease
+        .lease_grant(LeaseGrantRequest { id: 5, ttl: 900 })
+        .await
+        .unwrap();
+    clients
+        .kv
+        .put(PutRequest {
+            lease: 5,
+            ..auth::put("app/held")
+        })
+        .await
+        .unwrap();
     let moment = format!("--rev={}", put(&mut clients, "other", "old").await);
-    backup.follow(&cluster.endpoints(), &[]).await.stop(&backup).await;
-    clients.kv.delete_range(DeleteRangeRequest { key: "app/".into(), range_end: "app0".into(), prev_kv: false }).await.unwrap();
-    clients.lease.lease_revoke(LeaseRevokeRequest { id: 5 }).await.unwrap();
-    put_all(&clients, ["other", "app/new", "app/101"].map(|key| (key.into(), "new".into()))).await;
+    backup
+        .follow(&cluster.endpoints(), &[])
+        .await
+        .stop(&backup)
+        .await;
+    clients
+        .kv
+        .delete_range(DeleteRangeRequest {
+            key: "app/".into(),
+            range_end: "app0".into(),
+            prev_kv: false,
+        })
+        .await
+        .unwrap();
+    clients
+        .lease
+        .lease_revoke(LeaseRevokeRequest { id: 5 })
+        .await
+        .unwrap();
+    put_all(
+        &clients,
+        ["other", "app/new", "app/101"].map(|key| (key.into(), "new".into())),
+    )
+    .await;
     compact_all(&mut clients).await;
     let undo = |more: &[&str]| {
         backup.command(
             &cluster.endpoints(),
             "restore",
-            &[&[&moment, "--prefix=app/", "--into-cluster", "--show-values"], more].concat(),
+            &[
+                &[&moment, "--prefix=app/", "--into-cluster", "--show-values"],
+                more,
+            ]
+            .concat(),
         )
     };
 
     let before = hash(&mut clients, 0).await;
     let shown = command::stdout(&mut undo(&["--dry-run"])).await;
     assert!(
-        shown.contains("added app/100\n") && shown.contains("changed app/101\n-new\n") && !shown.contains("app/new"),
+        shown.contains("added app/100\n")
+            && shown.contains("changed app/101\n-new\n")
+            && !shown.contains("app/new"),
         "{shown}"
     );
     assert_eq!(hash(&mut clients, 0).await, before);
 
-    // The differences do not fit into the pipe. So the command has compared, but not written, until they are read.
-    let mut child = undo(&[]).stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+    // The differences do not fit into the pipe. So the command has compared, but not written, until
+    // they are read.
+    let mut child = undo(&[])
+        .stdin(Stdio::null())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped())
+        .spawn()
+        .unwrap();
     child.stdout.as_mut().unwrap().read_u8().await.unwrap();
-    put_all(&clients, ["app/100", "app/101"].map(|key| (key.into(), "meanwhile".into()))).await;
+    put_all(
+        &clients,
+        ["app/100", "app/101"].map(|key| (key.into(), "meanwhile".into())),
+    )
+    .await;
     let output = child.wait_with_output().await.unwrap();
     assert!(
-        output.status.code() == Some(7) && String::from_utf8_lossy(&output.stderr).contains("299 of 301 keys written"),
+        output.status.code() == Some(7)
+            && String::from_utf8_lossy(&output.stderr).contains("299 of 301 keys written"),
         "{output:?}"
     );
-    let all: BTreeMap<_, _> = range_all(&mut clients).await.unwrap().kvs.into_iter().map(|kv| (kv.key.to_vec(), kv)).collect();
-    let values = ["app/100", "app/101", "app/102", "app/new", "other"].map(|key| all[key.as_bytes()].value.clone());
-    assert_eq!(values, ["meanwhile", "meanwhile", &"v".repeat(1000), "new", "new"].map(|value| value.to_owned()));
+    let all: BTreeMap<_, _> = range_all(&mut clients)
+        .await
+        .unwrap()
+        .kvs
+        .into_iter()
+        .map(|kv| (kv.key.to_vec(), kv))
+        .collect();
+    let values = ["app/100", "app/101", "app/102", "app/new", "other"]
+        .map(|key| all[key.as_bytes()].value.clone());
+    assert_eq!(
+        values,
+        ["meanwhile", "meanwhile", &"v".repeat(1000), "new", "new"].map(|value| value.to_owned())
+    );
     let lease = format!("{:x}", all[&b"app/held"[..]].lease);
     assert!(
-        command::stdout(&mut command::etcdctl(&cluster.endpoints(), &["lease", "timetolive", &lease]))
-            .await
-            .contains("TTL(900s)")
+        command::stdout(&mut command::etcdctl(
+            &cluster.endpoints(),
+            &["lease", "timetolive", &lease]
+        ))
+        .await
+        .contains("TTL(900s)")
     );
 
     // The value is the same, but the key would expire.
     clients
         .kv
-        .put(PutRequest { value: all[&b"app/102"[..]].value.clone(), lease: all[&b"app/held"[..]].lease, ..auth::put("app/102") })
+        .put(PutRequest {
+            value: all[&b"app/102"[..]].value.clone(),
+            lease: all[&b"app/held"[..]].lease,
+            ..auth::put("app/102")
+        })
         .await
         .unwrap();
-    assert!(command::stdout(&mut undo(&["--delete-added"])).await.contains("changed app/102"));
+    assert!(
+        command::stdout(&mut undo(&["--delete-added"]))
+            .await
+            .contains("changed app/102")
+    );
     assert_eq!(
-        (command::stdout(&mut undo(&["--delete-added"])).await, range_all(&mut clients).await.unwrap().count),
+        (
+            command::stdout(&mut undo(&["--delete-added"])).await,
+            range_all(&mut clients).await.unwrap().count
+        ),
         (String::new(), 302)
     );
 }
@@ -429,17 +844,41 @@ async fn mistakes_are_refused_before_any_work() {
     let backup = Backup::local();
     for (verb, args, expected) in [
         ("list", &[][..], "No such file or directory"),
-        ("run", &["--recipient=AGE-SECRET-KEY-1"], "needs a public key"),
+        (
+            "run",
+            &["--recipient=AGE-SECRET-KEY-1"],
+            "needs a public key",
+        ),
         ("run", &["--keep=0s"], "at least 1s"),
         ("restore", &["--at=yesterday"], "expected a time"),
         ("restore", &["--prefix=a"], "--into-cluster"),
         ("restore", &["--into-cluster"], "--kubernetes-namespace"),
         ("restore", &["--dry-run"], "--kubernetes-namespace"),
-        ("restore", &["--kubernetes-namespace=a/b"], "lower-case letters"),
-        ("restore", &["--kubernetes-namespace=a", "--data-dir=new"], "cannot be used with"),
-        ("restore", &["--kubernetes-namespace=a", "--into-cluster", "--prefix=a"], "cannot be used with"),
-        ("restore", &["--kubernetes-prefix=a"], "--kubernetes-namespace"),
-        ("restore", &["--snapshot-file=new", "--keep-revision"], "cannot be used with"),
+        (
+            "restore",
+            &["--kubernetes-namespace=a/b"],
+            "lower-case letters",
+        ),
+        (
+            "restore",
+            &["--kubernetes-namespace=a", "--data-dir=new"],
+            "cannot be used with",
+        ),
+        (
+            "restore",
+            &["--kubernetes-namespace=a", "--into-cluster", "--prefix=a"],
+            "cannot be used with",
+        ),
+        (
+            "restore",
+            &["--kubernetes-prefix=a"],
+            "--kubernetes-namespace",
+        ),
+        (
+            "restore",
+            &["--snapshot-file=new", "--keep-revision"],
+            "cannot be used with",
+        ),
         ("restore", &["--history=last"], "hexadecimal id"),
         ("verify", &["--max-age=0s"], "at least 1s"),
         ("remove", &["--yes"], "--history"),
@@ -449,21 +888,51 @@ async fn mistakes_are_refused_before_any_work() {
         ("verify", &["--identity=none"], "age-keygen"),
     ] {
         let error = backup.run(verb, args).await.unwrap_err();
-        assert!(error.contains(expected) && !error.contains("SECRET"), "{verb} {args:?}: {error}");
+        assert!(
+            error.contains(expected) && !error.contains("SECRET"),
+            "{verb} {args:?}: {error}"
+        );
     }
     fs::create_dir(&backup.url).unwrap();
-    assert!(backup.run("verify", &[]).await.unwrap_err().contains("has no backup"));
+    assert!(
+        backup
+            .run("verify", &[])
+            .await
+            .unwrap_err()
+            .contains("has no backup")
+    );
     fs::write(Path::new(&backup.url).join("backup2_0_segment_0"), "").unwrap();
-    assert!(backup.run("list", &[]).await.unwrap_err().contains("written by a newer Quorate"));
+    assert!(
+        backup
+            .run("list", &[])
+            .await
+            .unwrap_err()
+            .contains("written by a newer Quorate")
+    );
     let mut other = backup;
-    for url in ["ftp://host/folder", "s3:/bucket/folder", "s3://key:SECRET@bucket"] {
+    for url in [
+        "ftp://host/folder",
+        "s3:/bucket/folder",
+        "s3://key:SECRET@bucket",
+    ] {
         other.url = url.into();
         let error = other.run("run", &[]).await.unwrap_err();
-        assert!(error.contains("is not a place for backups") && !error.contains("SECRET"), "{error}");
+        assert!(
+            error.contains("is not a place for backups") && !error.contains("SECRET"),
+            "{error}"
+        );
     }
     other.url = "s3://bucket/folder".into();
-    other.env.insert("AWS_ENDPOINT_URL", "ftp://127.0.0.1:1".into());
-    assert!(other.run("list", &[]).await.unwrap_err().contains("AWS_ENDPOINT_URL is no URL"));
+    other
+        .env
+        .insert("AWS_ENDPOINT_URL", "ftp://127.0.0.1:1".into());
+    assert!(
+        other
+            .run("list", &[])
+            .await
+            .unwrap_err()
+            .contains("AWS_ENDPOINT_URL is no URL")
+    );
 }
 
 /// The drill is the only block of `bash` in the document.
@@ -473,11 +942,32 @@ async fn drill_in_the_documentation_works() {
     let process = backup.follow(&cluster.endpoints(), &[]).await;
     put(&mut cluster.clients().await, "a", "1").await;
     process.stop(&backup).await;
-    let drill = include_str!("../../docs/backup.md").split("```bash\n").nth(1).unwrap().split("```").next().unwrap();
+    let drill = include_str!("../../docs/backup.md")
+        .split("```bash\n")
+        .nth(1)
+        .unwrap()
+        .split("```")
+        .next()
+        .unwrap();
     let ports = free_ports(2);
     let mut script = tempfile::NamedTempFile::new().unwrap();
-    script.write_all(drill.replace("32379", &ports[0].to_string()).replace("32380", &ports[1].to_string()).as_bytes()).unwrap();
-    let line = format!("BACKUP={} KEY={} bash {}", backup.url, text(&backup.path("key.txt")), text(script.path()));
+    script
+        .write_all(
+            drill
+                .replace("32379", &ports[0].to_string())
+                .replace("32380", &ports[1].to_string())
+                .as_bytes(),
+        )
+        .unwrap();
+    let line = format!(
+        "BACKUP={} KEY={} bash {}",
+        backup.url,
+        text(&backup.path("key.txt")),
+        text(script.path())
+    );
     let transcript = shell::run(&cluster, &line).await;
-    assert!(transcript.contains("the drill has passed") && !transcript.contains("\n? "), "{transcript}");
+    assert!(
+        transcript.contains("the drill has passed") && !transcript.contains("\n? "),
+        "{transcript}"
+    );
 }

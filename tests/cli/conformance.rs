@@ -35,7 +35,8 @@ const CHEAP_HASHES: &str = "--bcrypt-cost=4";
 
 /// Replays the recording `NAME-SEED` against a new member.
 async fn replay(mode: Mode, name: &str, seed: i64, steps: usize) {
-    let file = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/cli/data/traces/{name}-{seed}.jsonl.gz"));
+    let file = Path::new(env!("CARGO_MANIFEST_DIR"))
+        .join(format!("tests/cli/data/traces/{name}-{seed}.jsonl.gz"));
     let recording = read_recording(&fs::read(&file).expect("the recording is there"));
     let cluster = Cluster::start(1, &[CHEAP_HASHES]).await;
     let mut driver = Driver::new(seed, &cluster.members[0], Some(recording)).await;
@@ -79,7 +80,13 @@ recordings! {
 /// The seeds without a recording.
 fn additional_seeds() -> Vec<i64> {
     let text = env::var("QUORATE_TEST_SEEDS").unwrap_or_else(|_| "101".into());
-    text.split(',').map(|word| word.trim().parse().expect("QUORATE_TEST_SEEDS is numbers with commas between")).collect()
+    text.split(',')
+        .map(|word| {
+            word.trim()
+                .parse()
+                .expect("QUORATE_TEST_SEEDS is numbers with commas between")
+        })
+        .collect()
 }
 
 /// Runs each seed against a reference server and against a single member. Their responses must be
@@ -93,7 +100,11 @@ async fn compare_servers(mode: Mode, steps: usize) {
             None => Cluster::stable(3, &[CHEAP_HASHES]).await,
         };
         // Use a follower of the three members.
-        let index = if reference_command.is_some() { 0 } else { (reference_cluster.leader().await + 1) % 3 };
+        let index = if reference_command.is_some() {
+            0
+        } else {
+            (reference_cluster.leader().await + 1) % 3
+        };
         let mut reference = Driver::new(seed, &reference_cluster.members[index], None).await;
         // Only leaders list the leases in the order in which they expire.
         reference.sorts_leases = reference_command.is_none();
@@ -101,12 +112,18 @@ async fn compare_servers(mode: Mode, steps: usize) {
         let recording = reference.finish("the other server");
 
         // The election timeout determines the minimum TTL of leases.
-        let flags: &[&str] = if reference_command.is_some() { &[] } else { &[CHEAP_HASHES, LONG_ELECTION_TIMEOUT] };
+        let flags: &[&str] = if reference_command.is_some() {
+            &[]
+        } else {
+            &[CHEAP_HASHES, LONG_ELECTION_TIMEOUT]
+        };
         let tested_cluster = Cluster::start(1, flags).await;
         let mut tested = Driver::new(seed, &tested_cluster.members[0], Some(recording)).await;
         tested.sorts_leases = reference_command.is_none();
         tested.run(mode, steps).await;
-        tested.finish(&format!("{mode:?} with seed {seed} against the other server"));
+        tested.finish(&format!(
+            "{mode:?} with seed {seed} against the other server"
+        ));
     }
 }
 

@@ -21,7 +21,8 @@ use rand::{Rng, SeedableRng, rngs::StdRng};
 use tokio::time::{Instant, sleep};
 
 use crate::common::{
-    Clients, Cluster, DEADLINE, ServerCommand, env_number, header_revision, put, put_all, range_all, retry, wait_for,
+    Clients, Cluster, DEADLINE, ServerCommand, env_number, header_revision, put, put_all,
+    range_all, retry, wait_for,
 };
 use history::{Change, read_history};
 use workload::{Observed, Workload};
@@ -79,13 +80,22 @@ async fn member_behind_the_log_receives_a_snapshot() {
         let behind = (cluster.leader().await + 1) % 3;
         cluster.members[behind].kill();
         let mut c = Clients::to(&cluster.members[(behind + 1) % 3].endpoint()).await;
-        let mut revision = put_all(&c, (0..WRITES).map(|i| (format!("key/{}", i % 40), format!("{round}.{i}")))).await;
+        let mut revision = put_all(
+            &c,
+            (0..WRITES).map(|i| (format!("key/{}", i % 40), format!("{round}.{i}"))),
+        )
+        .await;
         // The history that the member missed is compacted too.
-        let compaction = CompactionRequest { revision: revision - 100, physical: true };
+        let compaction = CompactionRequest {
+            revision: revision - 100,
+            physical: true,
+        };
         c.kv.compact(compaction).await.expect("a compaction");
         cluster.members[behind].restart().await;
         let mut restarted = Clients::to(&cluster.members[behind].endpoint()).await;
-        let restarted_keys = range_all(&mut restarted).await.expect("the member serves linearizable reads");
+        let restarted_keys = range_all(&mut restarted)
+            .await
+            .expect("the member serves linearizable reads");
         assert_eq!(
             restarted_keys,
             range_all(&mut c)
@@ -96,24 +106,50 @@ async fn member_behind_the_log_receives_a_snapshot() {
                 })
                 .expect("the other member serves reads")
         );
-        let (one, other) = (c.hash_kv(revision).await.unwrap(), restarted.hash_kv(revision).await.unwrap());
-        assert_eq!((one.hash, one.compact_revision), (other.hash, other.compact_revision));
+        let (one, other) = (
+            c.hash_kv(revision).await.unwrap(),
+            restarted.hash_kv(revision).await.unwrap(),
+        );
+        assert_eq!(
+            (one.hash, one.compact_revision),
+            (other.hash, other.compact_revision)
+        );
         // The member counts for the quorum again: without another member, writes need it.
         let third = (behind + 2) % 3;
         cluster.members[third].kill();
         let what = "writes succeed with the member that caught up";
         retry(what, async || {
-            let request = PutRequest { key: "quorum".into(), ..Default::default() };
+            let request = PutRequest {
+                key: "quorum".into(),
+                ..Default::default()
+            };
             c.kv.put(request).await.ok()
         })
         .await;
         cluster.members[third].restart().await;
         // Later deletes and compactions must also apply to the state from the snapshot.
         for i in (0..40).step_by(2) {
-            let request = DeleteRangeRequest { key: format!("key/{i}").into(), ..Default::default() };
-            revision = header_revision(&c.kv.delete_range(request).await.expect("a delete").into_inner().header);
-            let compaction = CompactionRequest { revision, physical: true };
-            restarted.kv.compact(compaction).await.expect("a compaction");
+            let request = DeleteRangeRequest {
+                key: format!("key/{i}").into(),
+                ..Default::default()
+            };
+            revision = header_revision(
+                &c.kv
+                    .delete_range(request)
+                    .await
+                    .expect("a delete")
+                    .into_inner()
+                    .header,
+            );
+            let compaction = CompactionRequest {
+                revision,
+                physical: true,
+            };
+            restarted
+                .kv
+                .compact(compaction)
+                .await
+                .expect("a compaction");
         }
         let keys = [&mut c, &mut restarted].map(async |clients| {
             let all = range_all(clients).await.expect("all keys can be read");
@@ -131,12 +167,23 @@ async fn crash_loop(size: usize, victims: Victims, is_compacting: bool) {
     println!("QUORATE_TEST_CRASH_SEED={seed}");
     let mut random = StdRng::seed_from_u64(seed);
     let mut cluster = Cluster::start(size, &[]).await;
-    let workload = Workload::start(&cluster.endpoints(), WRITERS, READERS, WATCHERS, is_compacting, seed);
+    let workload = Workload::start(
+        &cluster.endpoints(),
+        WRITERS,
+        READERS,
+        WATCHERS,
+        is_compacting,
+        seed,
+    );
 
-    let end = Instant::now() + Duration::from_secs(env_number("QUORATE_TEST_CRASH_SECS").unwrap_or(CRASH_SECS));
+    let end = Instant::now()
+        + Duration::from_secs(env_number("QUORATE_TEST_CRASH_SECS").unwrap_or(CRASH_SECS));
     let mut kills = 0;
     while Instant::now() < end || kills == 0 || !workload.has_done_enough() {
-        assert!(Instant::now() < end + DEADLINE, "the clients make no progress");
+        assert!(
+            Instant::now() < end + DEADLINE,
+            "the clients make no progress"
+        );
         sleep(Duration::from_millis(random.random_range(200..1500))).await;
         let count = match victims {
             Victims::All => size,
@@ -147,7 +194,10 @@ async fn crash_loop(size: usize, victims: Victims, is_compacting: bool) {
         (1..size).for_each(|i| order.swap(i, random.random_range(0..=i)));
         if victims == Victims::Some && random.random_ratio(1, 4) {
             // A member that is still starting cannot be paused yet.
-            cluster.members[order[0]].ready().await.expect("a killed member becomes ready");
+            cluster.members[order[0]]
+                .ready()
+                .await
+                .expect("a killed member becomes ready");
             cluster.members[order[0]].pause();
             sleep(Duration::from_millis(random.random_range(200..2500))).await;
             cluster.members[order[0]].resume();
@@ -171,16 +221,31 @@ async fn crash_loop(size: usize, victims: Victims, is_compacting: bool) {
         }
     }
     let revision = wait_until_recovered(&cluster).await;
-    let Observed { mut ledger, watched_history } = workload.finish(revision).await;
-    println!("{kills} kills, {} acknowledged, {} unknown, revision {revision}", ledger.acknowledged.len(), ledger.unknown.len());
+    let Observed {
+        mut ledger,
+        watched_history,
+    } = workload.finish(revision).await;
+    println!(
+        "{kills} kills, {} acknowledged, {} unknown, revision {revision}",
+        ledger.acknowledged.len(),
+        ledger.unknown.len()
+    );
 
     // Writes once more above every compaction: the hash at a compact revision was calculated before
     // the compaction.
     let revision = put(&mut cluster.clients().await, "end", "end").await;
     ledger.acknowledge(revision, vec![("end".into(), Some("end".into()))]);
     for member in &cluster.members {
-        let own = range_all(&mut Clients::to(&member.endpoint()).await).await.expect("all keys can be read").header;
-        assert_eq!(header_revision(&own), revision, "{} is not at the revision of the last write", member.name);
+        let own = range_all(&mut Clients::to(&member.endpoint()).await)
+            .await
+            .expect("all keys can be read")
+            .header;
+        assert_eq!(
+            header_revision(&own),
+            revision,
+            "{} is not at the revision of the last write",
+            member.name
+        );
     }
     let watched_history = check_members(&cluster, revision, watched_history).await;
     check_revisions(&watched_history, revision);
@@ -204,35 +269,74 @@ async fn wait_until_recovered(cluster: &Cluster) -> i64 {
 
 /// Compares each member with the history that the watches received: its remaining history, its
 /// current keys and its hash. Returns the whole history up to `revision`.
-async fn check_members(cluster: &Cluster, revision: i64, mut watched_history: Vec<Change>) -> Vec<Change> {
+async fn check_members(
+    cluster: &Cluster,
+    revision: i64,
+    mut watched_history: Vec<Change>,
+) -> Vec<Change> {
     let watched = watched_history.last().map_or(1, |change| change.revision);
     let mut hashes = Vec::new();
     for member in &cluster.members {
         let mut clients = Clients::to(&member.endpoint()).await;
-        let hash = clients.hash_kv(revision).await.unwrap_or_else(|status| panic!("{}: {status}", member.name));
+        let hash = clients
+            .hash_kv(revision)
+            .await
+            .unwrap_or_else(|status| panic!("{}: {status}", member.name));
         hashes.push((hash.hash, hash.compact_revision));
         // Without a compaction this is the whole history.
         let from = hash.compact_revision.max(1);
         let own = read_history(&clients, from, revision).await;
         if member.name == cluster.members[0].name {
-            watched_history.extend(own.iter().filter(|change| change.revision > watched).cloned());
+            watched_history.extend(
+                own.iter()
+                    .filter(|change| change.revision > watched)
+                    .cloned(),
+            );
         }
-        let kept: Vec<Change> = watched_history.iter().filter(|change| change.revision >= from).cloned().collect();
+        let kept: Vec<Change> = watched_history
+            .iter()
+            .filter(|change| change.revision >= from)
+            .cloned()
+            .collect();
         // A watch at the compact revision itself returns only those events that the store still
         // needs.
-        let above = |changes: &[Change]| changes.iter().filter(|change| change.revision > from).cloned().collect::<Vec<_>>();
-        assert_eq!(above(&own), above(&kept), "the history of {} differs from that of the watchers", member.name);
-        let present = range_all(&mut clients).await.expect("all keys can be read").kvs;
+        let above = |changes: &[Change]| {
+            changes
+                .iter()
+                .filter(|change| change.revision > from)
+                .cloned()
+                .collect::<Vec<_>>()
+        };
+        assert_eq!(
+            above(&own),
+            above(&kept),
+            "the history of {} differs from that of the watchers",
+            member.name
+        );
+        let present = range_all(&mut clients)
+            .await
+            .expect("all keys can be read")
+            .kvs;
         let present: BTreeMap<String, (i64, String)> = present
             .into_iter()
             .map(|kv| {
-                let text = |bytes: bytes::Bytes| String::from_utf8(bytes.to_vec()).expect("what was written is text");
+                let text = |bytes: bytes::Bytes| {
+                    String::from_utf8(bytes.to_vec()).expect("what was written is text")
+                };
                 (text(kv.key), (kv.mod_revision, text(kv.value)))
             })
             .collect();
-        assert_eq!(present, apply_history(&watched_history), "the keys of {} do not match its history", member.name);
+        assert_eq!(
+            present,
+            apply_history(&watched_history),
+            "the keys of {} do not match its history",
+            member.name
+        );
     }
-    assert!(hashes.windows(2).all(|pair| pair[0] == pair[1]), "members have different hashes at revision {revision}: {hashes:?}");
+    assert!(
+        hashes.windows(2).all(|pair| pair[0] == pair[1]),
+        "members have different hashes at revision {revision}: {hashes:?}"
+    );
     watched_history
 }
 
@@ -252,7 +356,10 @@ fn apply_history(history: &[Change]) -> BTreeMap<String, (i64, String)> {
 fn check_revisions(history: &[Change], newest: i64) {
     let mut expected = 1;
     for change in history {
-        assert!(change.revision == expected || change.revision == expected + 1, "{change:?} follows revision {expected}");
+        assert!(
+            change.revision == expected || change.revision == expected + 1,
+            "{change:?} follows revision {expected}"
+        );
         expected = change.revision;
     }
     assert_eq!(expected, newest, "the history ends at the newest revision");

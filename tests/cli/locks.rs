@@ -15,7 +15,10 @@ use std::{
 
 use quorate_proto::{
     etcdserverpb::{LeaseGrantRequest, LeaseLeasesRequest, LeaseRevokeRequest},
-    v3electionpb::{CampaignRequest, LeaderKey, LeaderRequest, ProclaimRequest, ResignRequest, election_client::ElectionClient},
+    v3electionpb::{
+        CampaignRequest, LeaderKey, LeaderRequest, ProclaimRequest, ResignRequest,
+        election_client::ElectionClient,
+    },
     v3lockpb::{LockRequest, lock_client::LockClient},
 };
 use tonic::{Code, transport::Endpoint};
@@ -31,7 +34,10 @@ async fn compare(script: impl AsyncFn(&mut RecordingClient), expected: &str) {
         let mut client = RecordingClient::new(&cluster.members[0].endpoint()).await;
         script(&mut client).await;
         let (transcript, expected) = (client.transcript(), expected.trim_start());
-        assert!(transcript == expected, "{command:?} returned\n{transcript}\nexpected\n{expected}");
+        assert!(
+            transcript == expected,
+            "{command:?} returned\n{transcript}\nexpected\n{expected}"
+        );
     }
 }
 
@@ -53,9 +59,13 @@ async fn lock_responses_match_etcd() {
             client.answer("of the next waiter", second).await;
             client.revoke("of a waiter's lease", 0x44).await;
             drop(third);
-            client.wait_for_deletion("key of a cancelled waiter", "a/33").await;
+            client
+                .wait_for_deletion("key of a cancelled waiter", "a/33")
+                .await;
             client.unlock("by its key", "a/22").await;
-            client.answer("of the waiter with the revoked lease", fourth).await;
+            client
+                .answer("of the waiter with the revoked lease", fourth)
+                .await;
             client.answer("of the last waiter", fifth).await;
             client.revoke("of the holder's lease", 0x55).await;
             client.unlock("of a key that does not exist", "a/55").await;
@@ -91,34 +101,58 @@ async fn election_responses_match_etcd() {
             client.leader("without candidates", "e").await;
             client.proclaim("without a leader", None, "x").await;
             client.resign("without a leader", None).await;
-            client.campaign("with an unknown lease", "e", 0x99, "v").await;
+            client
+                .campaign("with an unknown lease", "e", 0x99, "v")
+                .await;
             client.grant(&[0x11, 0x22, 0x33]).await;
             let mut observer = client.observe("e");
-            let first = client.campaign("free", "e", 0x11, "v1").await.expect("the candidate leads");
+            let first = client
+                .campaign("free", "e", 0x11, "v1")
+                .await
+                .expect("the candidate leads");
             client.observed(&mut observer).await;
-            client.campaign("again with the same value", "e", 0x11, "v1").await;
-            client.campaign("again with another value", "e", 0x11, "v2").await;
+            client
+                .campaign("again with the same value", "e", 0x11, "v1")
+                .await;
+            client
+                .campaign("again with another value", "e", 0x11, "v2")
+                .await;
             client.observed(&mut observer).await;
             client.leader("with one candidate", "e").await;
             let second = client.waiting_campaign("e", 0x22, "w").await;
             let third = client.waiting_campaign("e", 0x33, "x").await;
             client.leader("with waiting candidates", "e").await;
-            client.proclaim("by the leader", Some(first.clone()), "v3").await;
+            client
+                .proclaim("by the leader", Some(first.clone()), "v3")
+                .await;
             client.observed(&mut observer).await;
-            let stale = LeaderKey { rev: first.rev - 1, ..first.clone() };
-            client.proclaim("with another revision", Some(stale.clone()), "v4").await;
+            let stale = LeaderKey {
+                rev: first.rev - 1,
+                ..first.clone()
+            };
+            client
+                .proclaim("with another revision", Some(stale.clone()), "v4")
+                .await;
             client.resign("with another revision", Some(stale)).await;
-            client.leader("after requests with another revision", "e").await;
+            client
+                .leader("after requests with another revision", "e")
+                .await;
             drop(third);
-            client.wait_for_deletion("key of a cancelled candidate", "e/33").await;
+            client
+                .wait_for_deletion("key of a cancelled candidate", "e/33")
+                .await;
             client.resign("by the leader", Some(first.clone())).await;
             client.answer("of the next candidate", second).await;
             client.observed(&mut observer).await;
-            client.proclaim("by the former leader", Some(first.clone()), "v5").await;
+            client
+                .proclaim("by the former leader", Some(first.clone()), "v5")
+                .await;
             client.resign("by the former leader", Some(first)).await;
             client.revoke("of the leader's lease", 0x22).await;
             client.leader("after the revocation", "e").await;
-            client.campaign("without other candidates", "e", 0x11, "z").await;
+            client
+                .campaign("without other candidates", "e", 0x11, "z")
+                .await;
             client.observed(&mut observer).await;
             client.keys("at the end").await;
         },
@@ -168,28 +202,48 @@ async fn candidate_with_expired_lease_does_not_lead() {
     let second = client.waiting_campaign("e", 0x22, "w").await;
     client.revoke("of a waiter's lease", 0x22).await;
     client.resign("first", Some(first)).await;
-    let refused = tokio::time::timeout(DEADLINE, second.answer()).await.unwrap().unwrap_err();
-    assert_eq!((refused.code(), refused.message()), (Code::Unknown, "election: session is expired"));
+    let refused = tokio::time::timeout(DEADLINE, second.answer())
+        .await
+        .unwrap()
+        .unwrap_err();
+    assert_eq!(
+        (refused.code(), refused.message()),
+        (Code::Unknown, "election: session is expired")
+    );
 }
 
 #[tokio::test]
 async fn cancelled_lock_request_revokes_its_lease() {
     let cluster = Cluster::single().await;
     let mut client = RecordingClient::new(&cluster.members[0].endpoint()).await;
-    let request = |name: &str| LockRequest { name: name.as_bytes().to_vec().into(), lease: 0 };
+    let request = |name: &str| LockRequest {
+        name: name.as_bytes().to_vec().into(),
+        lease: 0,
+    };
     let held = client.lock.lock(request("a")).await.unwrap().into_inner();
     let key = String::from_utf8(held.key.to_vec()).unwrap();
     let id = i64::from_str_radix(key.strip_prefix("a/").unwrap(), 16).unwrap();
     assert!(id > 0, "{key}");
     let mut lock = client.lock.clone();
     let waiting = tokio::spawn(async move { lock.lock(request("a")).await });
-    wait_until("the second request waits", async || client.all().await.kvs.len() == 2).await;
+    wait_until("the second request waits", async || {
+        client.all().await.kvs.len() == 2
+    })
+    .await;
     waiting.abort();
-    wait_until("its key is deleted", async || client.all().await.kvs.len() == 1).await;
+    wait_until("its key is deleted", async || {
+        client.all().await.kvs.len() == 1
+    })
+    .await;
     if !ServerCommand::is_reference_server() {
         let mut lease = client.clients.lease.clone();
         wait_until("its lease is revoked", async || {
-            let leases = lease.lease_leases(LeaseLeasesRequest {}).await.unwrap().into_inner().leases;
+            let leases = lease
+                .lease_leases(LeaseLeasesRequest {})
+                .await
+                .unwrap()
+                .into_inner()
+                .leases;
             leases.iter().map(|lease| lease.id).collect::<Vec<_>>() == [id]
         })
         .await;
@@ -213,8 +267,15 @@ async fn holder_keeps_its_key_when_it_cancels_a_second_request() {
     let cluster = Cluster::single().await;
     let mut client = RecordingClient::new(&cluster.members[0].endpoint()).await;
     client.grant(&[0x11, 0x22]).await;
-    let lock = LockRequest { name: "a".into(), lease: 0x11 };
-    let campaign = CampaignRequest { name: "e".into(), lease: 0x22, value: "v".into() };
+    let lock = LockRequest {
+        name: "a".into(),
+        lease: 0x11,
+    };
+    let campaign = CampaignRequest {
+        name: "e".into(),
+        lease: 0x22,
+        value: "v".into(),
+    };
     client.lock.lock(lock.clone()).await.unwrap();
     client.election.campaign(campaign.clone()).await.unwrap();
     let held = client.all().await.kvs;
@@ -226,7 +287,11 @@ async fn holder_keeps_its_key_when_it_cancels_a_second_request() {
     }
     client.lock.lock(lock).await.unwrap();
     client.election.campaign(campaign).await.unwrap();
-    assert_eq!(client.all().await.kvs, held, "a key that was deleted and created again has another revision");
+    assert_eq!(
+        client.all().await.kvs,
+        held,
+        "a key that was deleted and created again has another revision"
+    );
 }
 
 #[tokio::test]
@@ -235,12 +300,27 @@ async fn expired_lease_passes_the_lock_on() {
     let mut client = RecordingClient::new(&cluster.members[0].endpoint()).await;
     client.grant(&[0x22]).await;
     let granted = Instant::now();
-    client.clients.lease.lease_grant(LeaseGrantRequest { ttl: SHORT_TTL_SECS, id: 0x11 }).await.unwrap();
+    client
+        .clients
+        .lease
+        .lease_grant(LeaseGrantRequest {
+            ttl: SHORT_TTL_SECS,
+            id: 0x11,
+        })
+        .await
+        .unwrap();
     client.lock("first", "a", 0x11).await;
     let second = client.waiting_lock("a", 0x22).await;
-    let held = tokio::time::timeout(DEADLINE, second.answer()).await.unwrap().unwrap();
+    let held = tokio::time::timeout(DEADLINE, second.answer())
+        .await
+        .unwrap()
+        .unwrap();
     assert!(held.starts_with("a/22 at "), "{held}");
-    assert!(granted.elapsed() >= Duration::from_secs(SHORT_TTL_SECS as u64), "the lease expired early: {:?}", granted.elapsed());
+    assert!(
+        granted.elapsed() >= Duration::from_secs(SHORT_TTL_SECS as u64),
+        "the lease expired early: {:?}",
+        granted.elapsed()
+    );
 }
 
 #[tokio::test]
@@ -255,15 +335,35 @@ async fn broken_connection_cancels_waiting_requests() {
     // had been killed.
     let other = tokio::runtime::Runtime::new().unwrap();
     other.spawn(async move {
-        let channel = Endpoint::from_shared(format!("http://{endpoint}")).unwrap().connect().await.unwrap();
-        let (mut lock, mut election) = (LockClient::new(channel.clone()), ElectionClient::new(channel));
-        let lock_request = LockRequest { name: "a".into(), lease: 0x22 };
-        let campaign_request = CampaignRequest { name: "e".into(), lease: 0x33, value: "w".into() };
+        let channel = Endpoint::from_shared(format!("http://{endpoint}"))
+            .unwrap()
+            .connect()
+            .await
+            .unwrap();
+        let (mut lock, mut election) = (
+            LockClient::new(channel.clone()),
+            ElectionClient::new(channel),
+        );
+        let lock_request = LockRequest {
+            name: "a".into(),
+            lease: 0x22,
+        };
+        let campaign_request = CampaignRequest {
+            name: "e".into(),
+            lease: 0x33,
+            value: "w".into(),
+        };
         let _ = tokio::join!(lock.lock(lock_request), election.campaign(campaign_request));
     });
-    wait_until("both requests wait", async || client.all().await.kvs.len() == 4).await;
+    wait_until("both requests wait", async || {
+        client.all().await.kvs.len() == 4
+    })
+    .await;
     other.shutdown_background();
-    wait_until("both waiting keys are deleted", async || client.all().await.kvs.len() == 2).await;
+    wait_until("both waiting keys are deleted", async || {
+        client.all().await.kvs.len() == 2
+    })
+    .await;
 }
 
 /// Locks are granted in the order of the requests, whichever member received them. A stopping
@@ -284,8 +384,16 @@ async fn lock_queue_is_shared_by_all_members() {
     let (last, stopped) = waiting.pop().unwrap();
     let mut held = 7;
     for (lease, next) in waiting {
-        callers[0].clients.lease.lease_revoke(LeaseRevokeRequest { id: held }).await.unwrap();
-        let answer = tokio::time::timeout(DEADLINE, next.answer()).await.expect("the next waiter gets the lock").unwrap();
+        callers[0]
+            .clients
+            .lease
+            .lease_revoke(LeaseRevokeRequest { id: held })
+            .await
+            .unwrap();
+        let answer = tokio::time::timeout(DEADLINE, next.answer())
+            .await
+            .expect("the next waiter gets the lock")
+            .unwrap();
         assert!(answer.starts_with(&format!("a/{lease} at ")), "{answer}");
         held = lease;
     }
@@ -293,16 +401,31 @@ async fn lock_queue_is_shared_by_all_members() {
     cluster.members[2].terminate().await;
 
     if !ServerCommand::is_reference_server() {
-        let refused = tokio::time::timeout(DEADLINE, stopped.answer()).await.unwrap().unwrap_err();
+        let refused = tokio::time::timeout(DEADLINE, stopped.answer())
+            .await
+            .unwrap()
+            .unwrap_err();
         assert_eq!(refused.code(), Code::Unavailable, "{refused}");
     }
     let mut keys = callers[0].clone();
-    wait_for("only the keys of the holder and the last waiter are left", async || {
-        let left: Vec<_> =
-            keys.try_all().await.ok()?.kvs.into_iter().map(|kv| String::from_utf8_lossy(&kv.key).into_owned()).collect();
-        (left.contains(&format!("a/{held}")) && left.iter().all(|key| [held, last].iter().any(|id| *key == format!("a/{id}"))))
+    wait_for(
+        "only the keys of the holder and the last waiter are left",
+        async || {
+            let left: Vec<_> = keys
+                .try_all()
+                .await
+                .ok()?
+                .kvs
+                .into_iter()
+                .map(|kv| String::from_utf8_lossy(&kv.key).into_owned())
+                .collect();
+            (left.contains(&format!("a/{held}"))
+                && left
+                    .iter()
+                    .all(|key| [held, last].iter().any(|id| *key == format!("a/{id}"))))
             .then_some(())
-    })
+        },
+    )
     .await;
 }
 
@@ -311,18 +434,42 @@ async fn election_with_empty_name_works() {
     let cluster = Cluster::single().await;
     let mut client = RecordingClient::new(&cluster.members[0].endpoint()).await;
     client.grant(&[1]).await;
-    let leader = client.election.leader(LeaderRequest::default()).await.unwrap_err();
+    let leader = client
+        .election
+        .leader(LeaderRequest::default())
+        .await
+        .unwrap_err();
     assert_eq!(leader.message(), "election: no leader");
     let mut observer = client.observe("");
-    let won = client.election.campaign(CampaignRequest { lease: 1, ..Default::default() }).await.unwrap().into_inner();
+    let won = client
+        .election
+        .campaign(CampaignRequest {
+            lease: 1,
+            ..Default::default()
+        })
+        .await
+        .unwrap()
+        .into_inner();
     let leader = won.leader.unwrap();
     assert_eq!(leader.key, "/1");
     let next_leader = async |observer: &mut recording_client::Observer| {
-        tokio::time::timeout(DEADLINE, observer.next()).await.expect("the observer receives a leader").unwrap()
+        tokio::time::timeout(DEADLINE, observer.next())
+            .await
+            .expect("the observer receives a leader")
+            .unwrap()
     };
     assert_eq!(next_leader(&mut observer).await, "/1=\"\" at 2");
-    let proclaimed = ProclaimRequest { leader: Some(leader.clone()), value: "v".into() };
+    let proclaimed = ProclaimRequest {
+        leader: Some(leader.clone()),
+        value: "v".into(),
+    };
     client.election.proclaim(proclaimed).await.unwrap();
     assert_eq!(next_leader(&mut observer).await, "/1=\"v\" at 3");
-    client.election.resign(ResignRequest { leader: Some(leader) }).await.unwrap();
+    client
+        .election
+        .resign(ResignRequest {
+            leader: Some(leader),
+        })
+        .await
+        .unwrap();
 }

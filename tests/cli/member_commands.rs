@@ -16,8 +16,12 @@ use crate::common::{Cluster, DEADLINE, Member, wait_for};
 /// Builds a `quorate` command without configuration from the environment.
 fn quorate(endpoints: &[String], args: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_quorate"));
-    command.args(args).arg(format!("--endpoints={}", endpoints.join(",")));
-    for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("ETCD")) {
+    command
+        .args(args)
+        .arg(format!("--endpoints={}", endpoints.join(",")));
+    for (name, _) in
+        std::env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("ETCD"))
+    {
         command.env_remove(name);
     }
     command.kill_on_drop(true);
@@ -25,8 +29,14 @@ fn quorate(endpoints: &[String], args: &[&str]) -> Command {
 }
 
 async fn output(endpoints: &[String], args: &[&str]) -> Output {
-    let output = timeout(DEADLINE, quorate(endpoints, args).stdin(Stdio::null()).output()).await;
-    output.expect("the command ends in time").expect("the command can be run")
+    let output = timeout(
+        DEADLINE,
+        quorate(endpoints, args).stdin(Stdio::null()).output(),
+    )
+    .await;
+    output
+        .expect("the command ends in time")
+        .expect("the command can be run")
 }
 
 /// Runs a command that must succeed. Returns its stdout and stderr.
@@ -49,11 +59,19 @@ fn text(bytes: &[u8]) -> String {
 }
 
 /// Repeats `member list --detail` until `condition` accepts the members.
-async fn wait_for_details(endpoints: &[String], what: &str, condition: impl Fn(&[Value]) -> bool) -> Vec<Value> {
+async fn wait_for_details(
+    endpoints: &[String],
+    what: &str,
+    condition: impl Fn(&[Value]) -> bool,
+) -> Vec<Value> {
     wait_for(what, async || {
-        let (stdout, _) = expect_success(endpoints, &["member", "list", "--detail", "-w", "json"]).await;
+        let (stdout, _) =
+            expect_success(endpoints, &["member", "list", "--detail", "-w", "json"]).await;
         let list: Value = serde_json::from_str(&stdout).expect("the list is JSON");
-        let members = list["members"].as_array().expect("the list has members").clone();
+        let members = list["members"]
+            .as_array()
+            .expect("the list has members")
+            .clone();
         condition(&members).then_some(members)
     })
     .await
@@ -62,20 +80,33 @@ async fn wait_for_details(endpoints: &[String], what: &str, condition: impl Fn(&
 /// Waits until all members are healthy. The commands refuse risky changes before that.
 async fn all_healthy(endpoints: &[String], size: usize) -> Vec<Value> {
     wait_for_details(endpoints, "all members are healthy", |members| {
-        members.len() == size && members.iter().all(|member| member["health"] == true && member["lag"].is_u64())
+        members.len() == size
+            && members
+                .iter()
+                .all(|member| member["health"] == true && member["lag"].is_u64())
     })
     .await
 }
 
 fn roles(members: &[Value]) -> Vec<(&str, &str)> {
-    let mut roles: Vec<_> =
-        members.iter().map(|member| (member["name"].as_str().unwrap_or_default(), member["role"].as_str().unwrap())).collect();
+    let mut roles: Vec<_> = members
+        .iter()
+        .map(|member| {
+            (
+                member["name"].as_str().unwrap_or_default(),
+                member["role"].as_str().unwrap(),
+            )
+        })
+        .collect();
     roles.sort_unstable();
     roles
 }
 
 fn id_of(members: &[Value], name: &str) -> String {
-    let member = members.iter().find(|member| member["name"] == name).expect("the member is in the list");
+    let member = members
+        .iter()
+        .find(|member| member["name"] == name)
+        .expect("the member is in the list");
     format!("{:x}", member["ID"].as_u64().expect("an id is a number"))
 }
 
@@ -88,7 +119,12 @@ struct GuidedChange {
 impl GuidedChange {
     fn start(endpoints: &[String], args: &[&str]) -> Self {
         let mut command = quorate(endpoints, args);
-        let mut child = command.stdin(Stdio::null()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().unwrap();
+        let mut child = command
+            .stdin(Stdio::null())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .spawn()
+            .unwrap();
         let lines = BufReader::new(child.stdout.take().expect("standard output is a pipe")).lines();
         Self { child, lines }
     }
@@ -97,8 +133,13 @@ impl GuidedChange {
     async fn settings(&mut self) -> String {
         let mut cluster = None;
         loop {
-            let line = timeout(DEADLINE, self.lines.next_line()).await.expect("the settings are printed in time").expect("text");
-            let Some(line) = line else { panic!("no settings: {}", self.stderr().await) };
+            let line = timeout(DEADLINE, self.lines.next_line())
+                .await
+                .expect("the settings are printed in time")
+                .expect("text");
+            let Some(line) = line else {
+                panic!("no settings: {}", self.stderr().await)
+            };
             if let Some(value) = line.strip_prefix("ETCD_INITIAL_CLUSTER=") {
                 cluster = Some(value.trim_matches('"').to_owned());
             }
@@ -111,7 +152,11 @@ impl GuidedChange {
     /// Waits until the command has succeeded. Returns the rest of its output.
     async fn finish(mut self) -> String {
         let mut printed = String::new();
-        while let Some(line) = timeout(DEADLINE, self.lines.next_line()).await.expect("the command ends in time").expect("text") {
+        while let Some(line) = timeout(DEADLINE, self.lines.next_line())
+            .await
+            .expect("the command ends in time")
+            .expect("text")
+        {
             printed.push_str(&line);
             printed.push('\n');
         }
@@ -123,7 +168,13 @@ impl GuidedChange {
 
     async fn stderr(&mut self) -> String {
         let mut stderr = String::new();
-        self.child.stderr.take().expect("a pipe, taken once").read_to_string(&mut stderr).await.expect("text");
+        self.child
+            .stderr
+            .take()
+            .expect("a pipe, taken once")
+            .read_to_string(&mut stderr)
+            .await
+            .expect("text");
         stderr
     }
 
@@ -147,8 +198,14 @@ async fn detailed_list_shows_roles_and_unreachable_members() {
     kinds.sort_unstable();
     assert_eq!(kinds, ["follower", "follower", "leader"]);
     for member in &members {
-        assert!(member["dbSize"].as_u64() > Some(0) && member["dbSizeInUse"].as_u64() > Some(0), "{member}");
-        assert!(member["version"].is_string() && member["raftTerm"].as_u64() > Some(0), "{member}");
+        assert!(
+            member["dbSize"].as_u64() > Some(0) && member["dbSizeInUse"].as_u64() > Some(0),
+            "{member}"
+        );
+        assert!(
+            member["version"].is_string() && member["raftTerm"].as_u64() > Some(0),
+            "{member}"
+        );
         assert_eq!(member["endpoint"], member["clientURLs"][0]);
     }
 
@@ -156,20 +213,47 @@ async fn detailed_list_shows_roles_and_unreachable_members() {
     cluster.members[leader].kill();
     let name = cluster.members[leader].name.clone();
     let members = wait_for_details(&endpoints, "the others have a leader", |members| {
-        members.iter().filter(|member| member["health"] == true).count() == 2
+        members
+            .iter()
+            .filter(|member| member["health"] == true)
+            .count()
+            == 2
     })
     .await;
-    let dead = members.iter().find(|member| member["name"] == name.as_str()).unwrap();
-    assert!(dead["error"].as_str().unwrap().contains("refused"), "{dead}");
-    assert_eq!((&dead["role"], &dead["lag"]), (&Value::from("follower"), &Value::Null));
+    let dead = members
+        .iter()
+        .find(|member| member["name"] == name.as_str())
+        .unwrap();
+    assert!(
+        dead["error"].as_str().unwrap().contains("refused"),
+        "{dead}"
+    );
+    assert_eq!(
+        (&dead["role"], &dead["lag"]),
+        (&Value::from("follower"), &Value::Null)
+    );
 
     // A member that accepts connections but never responds costs at most the command timeout.
     let second = (0..3).find(|&i| i != leader).unwrap();
     cluster.members[second].pause();
     let third = (0..3).find(|&i| i != leader && i != second).unwrap();
     let alone = [cluster.members[third].endpoint()];
-    let (table, stderr) = expect_success(&alone, &["member", "list", "--detail", "-w", "table", "--command-timeout=3s"]).await;
-    assert!(stderr.contains("this list is not confirmed by a quorum"), "{stderr}");
+    let (table, stderr) = expect_success(
+        &alone,
+        &[
+            "member",
+            "list",
+            "--detail",
+            "-w",
+            "table",
+            "--command-timeout=3s",
+        ],
+    )
+    .await;
+    assert!(
+        stderr.contains("this list is not confirmed by a quorum"),
+        "{stderr}"
+    );
     assert!(table.contains("no answer in time"), "{table}");
     assert_eq!(table.matches("unhealthy").count(), 3, "{table}");
 }
@@ -182,29 +266,69 @@ async fn removal_that_loses_quorum_is_refused() {
     let (dead, healthy) = (id_of(&members, "m3"), id_of(&members, "m2"));
     cluster.members[2].kill();
     wait_for_details(&endpoints, "the others have a leader", |members| {
-        members.iter().filter(|member| member["health"] == true).count() == 2
+        members
+            .iter()
+            .filter(|member| member["health"] == true)
+            .count()
+            == 2
     })
     .await;
 
     let arithmetic = "now voters 3, quorum 2, healthy 2; then voters 2, quorum 2, healthy 1";
-    for args in [&["member", "remove", "m2"][..], &["member", "remove", &healthy], &["member", "remove", "m2", "--dry-run"]] {
+    for args in [
+        &["member", "remove", "m2"][..],
+        &["member", "remove", &healthy],
+        &["member", "remove", "m2", "--dry-run"],
+    ] {
         let stderr = expect_failure(&endpoints, args, 1).await;
-        assert!(stderr.contains(&format!("Error: removing m2 ({healthy}) would lose the quorum: {arithmetic}\n")), "{stderr}");
+        assert!(
+            stderr.contains(&format!(
+                "Error: removing m2 ({healthy}) would lose the quorum: {arithmetic}\n"
+            )),
+            "{stderr}"
+        );
         assert!(stderr.contains("Not healthy: m3"), "{stderr}");
     }
-    let (plan, _) = expect_success(&endpoints, &["member", "remove", "m2", "--dry-run", "--even-if-quorum-is-lost"]).await;
-    assert!(plan.contains(&format!("remove m2 ({healthy}): voters 3 → 2, quorum 2 → 2, healthy 2 → 1")), "{plan}");
+    let (plan, _) = expect_success(
+        &endpoints,
+        &[
+            "member",
+            "remove",
+            "m2",
+            "--dry-run",
+            "--even-if-quorum-is-lost",
+        ],
+    )
+    .await;
+    assert!(
+        plan.contains(&format!(
+            "remove m2 ({healthy}): voters 3 → 2, quorum 2 → 2, healthy 2 → 1"
+        )),
+        "{plan}"
+    );
 
     let (printed, stderr) = expect_success(&endpoints, &["member", "remove", &dead]).await;
-    assert!(printed.starts_with(&format!("Member {dead:>16} removed from cluster ")), "{printed}");
-    assert_eq!(stderr, format!("remove m3 ({dead}): voters 3 → 2, quorum 2 → 2, healthy 2 → 2\n"));
+    assert!(
+        printed.starts_with(&format!("Member {dead:>16} removed from cluster ")),
+        "{printed}"
+    );
+    assert_eq!(
+        stderr,
+        format!("remove m3 ({dead}): voters 3 → 2, quorum 2 → 2, healthy 2 → 2\n")
+    );
     // Removing a member that is already gone succeeds.
     let (printed, _) = expect_success(&endpoints, &["member", "remove", &dead]).await;
-    assert!(printed.starts_with(&format!("Member {dead:>16} is not in cluster ")), "{printed}");
+    assert!(
+        printed.starts_with(&format!("Member {dead:>16} is not in cluster ")),
+        "{printed}"
+    );
     let (json, _) = expect_success(&endpoints, &["member", "remove", &dead, "-w", "json"]).await;
     let json: Value = serde_json::from_str(&json).unwrap();
     assert_eq!(json["members"].as_array().map(Vec::len), Some(2));
-    assert_eq!(expect_failure(&endpoints, &["member", "remove", "m3"], 1).await, "Error: no member has the id or name m3\n");
+    assert_eq!(
+        expect_failure(&endpoints, &["member", "remove", "m3"], 1).await,
+        "Error: no member has the id or name m3\n"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -218,9 +342,20 @@ async fn leader_transfers_leadership_before_removal() {
     let (printed, stderr) = expect_success(&through, &["member", "remove", name]).await;
     assert_eq!(printed.lines().count(), 1, "{printed}");
     let stderr: Vec<&str> = stderr.lines().collect();
-    assert!(stderr[0].starts_with(&format!("move leadership from {name} ")), "{stderr:?}");
-    assert!(stderr[1].starts_with(&format!("remove {name} ")), "{stderr:?}");
-    let rest: Vec<String> = cluster.members.iter().filter(|member| member.name != name).map(|member| member.endpoint()).collect();
+    assert!(
+        stderr[0].starts_with(&format!("move leadership from {name} ")),
+        "{stderr:?}"
+    );
+    assert!(
+        stderr[1].starts_with(&format!("remove {name} ")),
+        "{stderr:?}"
+    );
+    let rest: Vec<String> = cluster
+        .members
+        .iter()
+        .filter(|member| member.name != name)
+        .map(|member| member.endpoint())
+        .collect();
     all_healthy(&rest, 2).await;
 }
 
@@ -229,30 +364,91 @@ async fn dry_run_prints_steps_and_changes_nothing() {
     let cluster = Cluster::stable(3, &[]).await;
     let endpoints = cluster.endpoints();
     let members = all_healthy(&endpoints, 3).await;
-    let leader = roles(&members).into_iter().find(|(_, role)| *role == "leader").unwrap().0.to_owned();
-    let (id, other) = (id_of(&members, &leader), id_of(&members, if leader == "m1" { "m2" } else { "m1" }));
+    let leader = roles(&members)
+        .into_iter()
+        .find(|(_, role)| *role == "leader")
+        .unwrap()
+        .0
+        .to_owned();
+    let (id, other) = (
+        id_of(&members, &leader),
+        id_of(&members, if leader == "m1" { "m2" } else { "m1" }),
+    );
     let url = "--peer-urls=http://127.0.0.1:1";
     let before = expect_success(&endpoints, &["member", "list"]).await;
 
-    let (plan, _) = expect_success(&endpoints, &["member", "replace", &leader, "m4", url, "--dry-run"]).await;
-    let kinds: Vec<&str> = plan.lines().map(|line| line.split(' ').nth(1).unwrap()).collect();
-    assert_eq!(kinds, ["add", "wait", "promote", "move", "remove"], "{plan}");
-    assert!(plan.contains("promote m4: voters 3 → 4, quorum 2 → 3, healthy 3 → 4\n"), "{plan}");
-    assert!(plan.ends_with("voters 4 → 3, quorum 3 → 2, healthy 4 → 3\n"), "{plan}");
+    let (plan, _) = expect_success(
+        &endpoints,
+        &["member", "replace", &leader, "m4", url, "--dry-run"],
+    )
+    .await;
+    let kinds: Vec<&str> = plan
+        .lines()
+        .map(|line| line.split(' ').nth(1).unwrap())
+        .collect();
+    assert_eq!(
+        kinds,
+        ["add", "wait", "promote", "move", "remove"],
+        "{plan}"
+    );
+    assert!(
+        plan.contains("promote m4: voters 3 → 4, quorum 2 → 3, healthy 3 → 4\n"),
+        "{plan}"
+    );
+    assert!(
+        plan.ends_with("voters 4 → 3, quorum 3 → 2, healthy 4 → 3\n"),
+        "{plan}"
+    );
 
-    let (json, _) = expect_success(&endpoints, &["member", "add", "m4", url, "--wait", "--dry-run", "-w", "json"]).await;
+    let (json, _) = expect_success(
+        &endpoints,
+        &[
+            "member",
+            "add",
+            "m4",
+            url,
+            "--wait",
+            "--dry-run",
+            "-w",
+            "json",
+        ],
+    )
+    .await;
     let steps: Value = serde_json::from_str(&json).unwrap();
-    let kinds: Vec<&str> = steps["steps"].as_array().unwrap().iter().map(|step| step["step"].as_str().unwrap()).collect();
+    let kinds: Vec<&str> = steps["steps"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(|step| step["step"].as_str().unwrap())
+        .collect();
     assert_eq!(kinds, ["add-learner", "wait-for-start", "promote"]);
-    assert_eq!(steps["steps"][2]["after"], serde_json::json!({"voters": 4, "quorum": 3, "healthy": 4}));
+    assert_eq!(
+        steps["steps"][2]["after"],
+        serde_json::json!({"voters": 4, "quorum": 3, "healthy": 4})
+    );
 
     let (plan, _) = expect_success(&endpoints, &["member", "add", "m4", url, "--dry-run"]).await;
-    assert_eq!(plan, "1. add m4 at http://127.0.0.1:1 as a voter: voters 3 → 4, quorum 2 → 3, healthy 3 → 3\n");
+    assert_eq!(
+        plan,
+        "1. add m4 at http://127.0.0.1:1 as a voter: voters 3 → 4, quorum 2 → 3, healthy 3 → 3\n"
+    );
     let (plan, _) = expect_success(&endpoints, &["member", "update", &id, url, "--dry-run"]).await;
-    assert!(plan.starts_with(&format!("1. change the peer URLs of {leader} ({id}) from http://")), "{plan}");
+    assert!(
+        plan.starts_with(&format!(
+            "1. change the peer URLs of {leader} ({id}) from http://"
+        )),
+        "{plan}"
+    );
     let (plan, _) = expect_success(&endpoints, &["move-leader", &other, "--dry-run"]).await;
-    assert!(plan.starts_with(&format!("1. move leadership from {leader} ({id}) to ")), "{plan}");
-    assert!(expect_failure(&endpoints, &["member", "promote", &id, "--dry-run"], 1).await.contains("votes already"));
+    assert!(
+        plan.starts_with(&format!("1. move leadership from {leader} ({id}) to ")),
+        "{plan}"
+    );
+    assert!(
+        expect_failure(&endpoints, &["member", "promote", &id, "--dry-run"], 1)
+            .await
+            .contains("votes already")
+    );
     let taken = format!("--peer-urls={}", cluster.members[0].peer_url());
     assert!(
         expect_failure(&endpoints, &["member", "add", "m4", &taken, "--dry-run"], 1)
@@ -260,7 +456,10 @@ async fn dry_run_prints_steps_and_changes_nothing() {
             .contains("has these peer URLs already")
     );
 
-    assert_eq!(expect_success(&endpoints, &["member", "list"]).await, before);
+    assert_eq!(
+        expect_success(&endpoints, &["member", "list"]).await,
+        before
+    );
     assert_eq!(roles(&all_healthy(&endpoints, 3).await), roles(&members));
 }
 
@@ -276,13 +475,26 @@ async fn etcdctl_mode_rejects_our_flags() {
         &["etcdctl", "put", "k", "v", "--ttl"],
     ] {
         let flag = args.last().unwrap();
-        assert!(expect_failure(&endpoints, args, 1).await.starts_with(&format!("Error: unknown flag: {flag}")), "{args:?}");
+        assert!(
+            expect_failure(&endpoints, args, 1)
+                .await
+                .starts_with(&format!("Error: unknown flag: {flag}")),
+            "{args:?}"
+        );
     }
     // An unambiguous prefix of a subcommand is enough, as in etcdctl.
-    let stderr = expect_failure(&endpoints, &["etcdctl", "member", "r", "123456789abcdef0"], 1).await;
+    let stderr = expect_failure(
+        &endpoints,
+        &["etcdctl", "member", "r", "123456789abcdef0"],
+        1,
+    )
+    .await;
     assert_eq!(stderr, "Error: etcdserver: member not found\n");
     let (help, _) = expect_success(&endpoints, &["etcdctl", "member", "remove", "--help"]).await;
-    assert!(!help.contains("quorum") && !help.contains("Beyond"), "{help}");
+    assert!(
+        !help.contains("quorum") && !help.contains("Beyond"),
+        "{help}"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -299,7 +511,10 @@ async fn interrupted_add_resumes() {
     first.kill().await;
     // The repeated command prints the same settings, and `--timeout` limits its wait.
     let stderr = expect_failure(&endpoints, &[&add[..], &["--timeout=4s"]].concat(), 1).await;
-    assert!(stderr.contains("not done within 4s: wait until m2 "), "{stderr}");
+    assert!(
+        stderr.contains("not done within 4s: wait until m2 "),
+        "{stderr}"
+    );
     let mut second = GuidedChange::start(&endpoints, &add);
     assert_eq!(second.settings().await, settings);
     start_member(joiner, settings).await;
@@ -308,12 +523,26 @@ async fn interrupted_add_resumes() {
 
     assert_eq!(all_healthy(&endpoints, 2).await.len(), 2);
     let (printed, stderr) = expect_success(&endpoints, &add).await;
-    assert!(printed.contains("is a voting member of cluster"), "{printed}");
+    assert!(
+        printed.contains("is a voting member of cluster"),
+        "{printed}"
+    );
     assert_eq!(stderr, "");
     // The name or the peer URLs of a member cannot be given to another member.
     let stderr = expect_failure(&endpoints, &["member", "add", "m3", &urls, "--wait"], 1).await;
     assert!(stderr.contains("not m3"), "{stderr}");
-    let stderr = expect_failure(&endpoints, &["member", "add", "m2", "--peer-urls=http://127.0.0.1:1", "--wait"], 1).await;
+    let stderr = expect_failure(
+        &endpoints,
+        &[
+            "member",
+            "add",
+            "m2",
+            "--peer-urls=http://127.0.0.1:1",
+            "--wait",
+        ],
+        1,
+    )
+    .await;
     assert!(stderr.contains("the name m2 belongs to member"), "{stderr}");
 }
 
@@ -327,8 +556,14 @@ async fn replaced_leader_leaves_after_new_member_votes() {
     let urls = format!("--peer-urls={}", joiner.peer_url());
     // An unknown member is not mistaken for an interrupted replacement.
     let stderr = expect_failure(&endpoints, &["member", "replace", "m9", "m4", &urls], 1).await;
-    assert!(stderr.contains("no member has the id or name m9") && stderr.contains("the members are m"), "{stderr}");
-    assert!(stderr.contains(&format!("quorate member add m4 {urls} --wait")), "{stderr}");
+    assert!(
+        stderr.contains("no member has the id or name m9") && stderr.contains("the members are m"),
+        "{stderr}"
+    );
+    assert!(
+        stderr.contains(&format!("quorate member add m4 {urls} --wait")),
+        "{stderr}"
+    );
     assert_eq!(all_healthy(&endpoints, 3).await.len(), 3);
     let replace = ["member", "replace", &old, "m4", &urls];
     let mut guided = GuidedChange::start(&endpoints, &replace);
@@ -336,22 +571,47 @@ async fn replaced_leader_leaves_after_new_member_votes() {
     start_member(joiner, settings).await;
     let printed = guided.finish().await;
     let printed: Vec<&str> = printed.lines().collect();
-    assert!(matches!(&printed[..], [promoted, removed] if promoted.contains("promoted in") && removed.contains("removed from")));
+    assert!(
+        matches!(&printed[..], [promoted, removed] if promoted.contains("promoted in") && removed.contains("removed from"))
+    );
 
-    let rest: Vec<String> = cluster.members.iter().filter(|member| member.name != old).map(|member| member.endpoint()).collect();
+    let rest: Vec<String> = cluster
+        .members
+        .iter()
+        .filter(|member| member.name != old)
+        .map(|member| member.endpoint())
+        .collect();
     let members = all_healthy(&rest, 3).await;
-    assert!(!roles(&members).iter().any(|(name, _)| *name == old), "{members:?}");
+    assert!(
+        !roles(&members).iter().any(|(name, _)| *name == old),
+        "{members:?}"
+    );
     let (printed, _) = expect_success(&rest, &replace).await;
-    assert!(printed.contains("is a voting member of cluster"), "{printed}");
+    assert!(
+        printed.contains("is a voting member of cluster"),
+        "{printed}"
+    );
 
     // A replacement that stopped after removing the dead member continues, also by name.
-    let dead = cluster.members.iter_mut().find(|member| member.name != old && member.name != "m4").unwrap();
+    let dead = cluster
+        .members
+        .iter_mut()
+        .find(|member| member.name != old && member.name != "m4")
+        .unwrap();
     dead.kill();
     let name = dead.name.clone();
-    let rest: Vec<String> =
-        cluster.members.iter().filter(|member| ![&old, &name].contains(&&member.name)).map(|member| member.endpoint()).collect();
+    let rest: Vec<String> = cluster
+        .members
+        .iter()
+        .filter(|member| ![&old, &name].contains(&&member.name))
+        .map(|member| member.endpoint())
+        .collect();
     wait_for_details(&rest, "the others have a leader", |members| {
-        members.iter().filter(|member| member["health"] == true).count() == 2
+        members
+            .iter()
+            .filter(|member| member["health"] == true)
+            .count()
+            == 2
     })
     .await;
     expect_success(&rest, &["member", "remove", &id_of(&members, &name)]).await;
@@ -372,13 +632,20 @@ async fn dead_member_is_replaced_under_its_old_name() {
     cluster.members[2].kill();
     std::fs::remove_dir_all(&cluster.members[2].data_dir).unwrap();
     wait_for_details(&endpoints, "the others have a leader", |members| {
-        members.iter().filter(|member| member["health"] == true).count() == 2
+        members
+            .iter()
+            .filter(|member| member["health"] == true)
+            .count()
+            == 2
     })
     .await;
     let urls = format!("--peer-urls={}", cluster.members[2].peer_url());
     // Old and new member would have the same name, so the old one must be given by id.
     let stderr = expect_failure(&endpoints, &["member", "replace", "m3", "m3", &urls], 128).await;
-    assert!(stderr.contains(&format!("quorate member replace {old} m3")), "{stderr}");
+    assert!(
+        stderr.contains(&format!("quorate member replace {old} m3")),
+        "{stderr}"
+    );
 
     let replace = ["member", "replace", &old, "m3", &urls];
     let mut first = GuidedChange::start(&endpoints, &replace);
@@ -391,5 +658,8 @@ async fn dead_member_is_replaced_under_its_old_name() {
     let members = all_healthy(&endpoints, 3).await;
     assert_ne!(id_of(&members, "m3"), old);
     let (printed, _) = expect_success(&endpoints, &replace).await;
-    assert!(printed.contains("is a voting member of cluster"), "{printed}");
+    assert!(
+        printed.contains("is a voting member of cluster"),
+        "{printed}"
+    );
 }

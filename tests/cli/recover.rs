@@ -10,14 +10,17 @@ use std::{
 };
 
 use quorate_proto::etcdserverpb::{
-    LeaseGrantRequest, LeaseTimeToLiveRequest, MemberListRequest, PutRequest, RangeRequest, WatchCreateRequest, WatchRequest,
-    cluster_client::ClusterClient, watch_request::RequestUnion,
+    LeaseGrantRequest, LeaseTimeToLiveRequest, MemberListRequest, PutRequest, RangeRequest,
+    WatchCreateRequest, WatchRequest, cluster_client::ClusterClient, watch_request::RequestUnion,
 };
 use serde_json::Value;
 use tokio::sync::mpsc;
 use tonic::Code;
 
-use crate::common::{Clients, Cluster, DEADLINE, Member, ServerCommand, connect, put, range_all, wait_for, wait_until};
+use crate::common::{
+    Clients, Cluster, DEADLINE, Member, ServerCommand, connect, put, range_all, wait_for,
+    wait_until,
+};
 
 const LEASE: i64 = 4711;
 /// Number of concurrent writers.
@@ -35,15 +38,24 @@ impl Server {
     fn start(log: &Path, flags: &[String]) -> Self {
         let file = fs::File::create(log).unwrap();
         let mut command = ServerCommand::under_test().with(flags);
-        command.stdin(Stdio::null()).stdout(file.try_clone().unwrap()).stderr(file);
-        Self { child: command.spawn().unwrap(), log: log.to_path_buf() }
+        command
+            .stdin(Stdio::null())
+            .stdout(file.try_clone().unwrap())
+            .stderr(file);
+        Self {
+            child: command.spawn().unwrap(),
+            log: log.to_path_buf(),
+        }
     }
 
     async fn wait_for_log(&mut self, text: &str) {
         wait_until(&format!("the server logs {text:?}"), async || {
             let log = fs::read_to_string(&self.log).unwrap_or_default();
             let is_logged = log.contains(text);
-            assert!(is_logged || self.child.try_wait().unwrap().is_none(), "the server exited:\n{log}");
+            assert!(
+                is_logged || self.child.try_wait().unwrap().is_none(),
+                "the server exited:\n{log}"
+            );
             is_logged
         })
         .await;
@@ -59,7 +71,11 @@ impl Drop for Server {
 }
 
 fn quorate(args: &[&str]) -> Output {
-    Command::new(env!("CARGO_BIN_EXE_quorate")).args(args).stdin(Stdio::null()).output().unwrap()
+    Command::new(env!("CARGO_BIN_EXE_quorate"))
+        .args(args)
+        .stdin(Stdio::null())
+        .output()
+        .unwrap()
 }
 
 /// Returns the stdout of a command that must have exited with `code`.
@@ -74,9 +90,22 @@ fn path(path: &Path) -> &str {
 
 /// Returns the flags of a member with some of them replaced.
 fn with_flags(member: &Member, others: &[(&str, &str)]) -> Vec<String> {
-    let replaced = |flag: &String| others.iter().any(|(name, _)| flag.starts_with(&format!("--{name}=")));
-    let kept = member.flags().iter().filter(|flag| !replaced(flag)).cloned();
-    kept.chain(others.iter().map(|(name, value)| format!("--{name}={value}"))).collect()
+    let replaced = |flag: &String| {
+        others
+            .iter()
+            .any(|(name, _)| flag.starts_with(&format!("--{name}=")))
+    };
+    let kept = member
+        .flags()
+        .iter()
+        .filter(|flag| !replaced(flag))
+        .cloned();
+    kept.chain(
+        others
+            .iter()
+            .map(|(name, value)| format!("--{name}={value}")),
+    )
+    .collect()
 }
 
 /// A cluster without quorum, and what its clients know about it.
@@ -100,8 +129,20 @@ async fn lose_two_of_three() -> LostCluster {
     let leader = cluster.leader().await;
     let (survivor, missing) = ((leader + 1) % 3, (leader + 2) % 3);
     let mut clients = Clients::to(&cluster.members[leader].endpoint()).await;
-    clients.lease.lease_grant(LeaseGrantRequest { id: LEASE, ttl: 3600 }).await.unwrap();
-    let held = PutRequest { key: "held".into(), value: "by a lease".into(), lease: LEASE, ..PutRequest::default() };
+    clients
+        .lease
+        .lease_grant(LeaseGrantRequest {
+            id: LEASE,
+            ttl: 3600,
+        })
+        .await
+        .unwrap();
+    let held = PutRequest {
+        key: "held".into(),
+        value: "by a lease".into(),
+        lease: LEASE,
+        ..PutRequest::default()
+    };
     clients.kv.put(held).await.unwrap();
     let revision = put(&mut clients, "seen", "by all").await;
     cluster.members[missing].kill();
@@ -112,9 +153,15 @@ async fn lose_two_of_three() -> LostCluster {
         tokio::spawn(async move {
             for count in 0.. {
                 let (key, value) = (format!("k{writer}-{count}"), format!("v{count}"));
-                let request = PutRequest { key: key.clone().into(), value: value.clone().into(), ..PutRequest::default() };
+                let request = PutRequest {
+                    key: key.clone().into(),
+                    value: value.clone().into(),
+                    ..PutRequest::default()
+                };
                 // The leader was killed.
-                let Ok(_) = clients.kv.put(request).await else { return };
+                let Ok(_) = clients.kv.put(request).await else {
+                    return;
+                };
                 sender.send((key, value)).await.unwrap();
             }
         });
@@ -130,8 +177,17 @@ async fn lose_two_of_three() -> LostCluster {
     }
     assert!(acknowledged.len() >= ACKNOWLEDGED_MIN);
     let identity = fs::read(cluster.members[survivor].data_dir.join("member/identity")).unwrap();
-    let cluster_id = serde_json::from_slice::<Value>(&identity).unwrap()["cluster_id"].as_u64().unwrap();
-    LostCluster { cluster, survivor, leader, acknowledged, cluster_id, revision }
+    let cluster_id = serde_json::from_slice::<Value>(&identity).unwrap()["cluster_id"]
+        .as_u64()
+        .unwrap();
+    LostCluster {
+        cluster,
+        survivor,
+        leader,
+        acknowledged,
+        cluster_id,
+        revision,
+    }
 }
 
 async fn assert_has_all(clients: &mut Clients, acknowledged: &BTreeMap<String, String>) {
@@ -140,71 +196,163 @@ async fn assert_has_all(clients: &mut Clients, acknowledged: &BTreeMap<String, S
         .unwrap()
         .kvs
         .into_iter()
-        .map(|kv| (String::from_utf8(kv.key.to_vec()).unwrap(), String::from_utf8(kv.value.to_vec()).unwrap()))
+        .map(|kv| {
+            (
+                String::from_utf8(kv.key.to_vec()).unwrap(),
+                String::from_utf8(kv.value.to_vec()).unwrap(),
+            )
+        })
         .collect();
-    let lost: Vec<_> = acknowledged.iter().filter(|(key, value)| found.get(*key) != Some(value)).collect();
-    assert!(lost.is_empty(), "{} of {} acknowledged writes are lost: {lost:?}", lost.len(), acknowledged.len());
+    let lost: Vec<_> = acknowledged
+        .iter()
+        .filter(|(key, value)| found.get(*key) != Some(value))
+        .collect();
+    assert!(
+        lost.is_empty(),
+        "{} of {} acknowledged writes are lost: {lost:?}",
+        lost.len(),
+        acknowledged.len()
+    );
     assert_eq!(found.get("held").map(String::as_str), Some("by a lease"));
-    let left = LeaseTimeToLiveRequest { id: LEASE, keys: true };
-    let left = clients.lease.lease_time_to_live(left).await.unwrap().into_inner();
+    let left = LeaseTimeToLiveRequest {
+        id: LEASE,
+        keys: true,
+    };
+    let left = clients
+        .lease
+        .lease_time_to_live(left)
+        .await
+        .unwrap()
+        .into_inner();
     assert_eq!((left.granted_ttl, left.keys), (3600, vec!["held".into()]));
 }
 
 /// Checks that reads and watches from an old revision are refused as compacted.
 async fn assert_old_revisions_are_compacted(clients: &mut Clients, old: i64) {
-    let range = RangeRequest { key: "seen".into(), revision: old, ..RangeRequest::default() };
+    let range = RangeRequest {
+        key: "seen".into(),
+        revision: old,
+        ..RangeRequest::default()
+    };
     let refused = clients.kv.range(range).await.unwrap_err();
-    assert_eq!((refused.code(), refused.message()), (Code::OutOfRange, "etcdserver: mvcc: required revision has been compacted"));
-    let create = WatchCreateRequest { key: "seen".into(), start_revision: old + 1, ..WatchCreateRequest::default() };
-    let request = WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) };
-    let mut answers = clients.watch.watch(tokio_stream::iter([request])).await.unwrap().into_inner();
+    assert_eq!(
+        (refused.code(), refused.message()),
+        (
+            Code::OutOfRange,
+            "etcdserver: mvcc: required revision has been compacted"
+        )
+    );
+    let create = WatchCreateRequest {
+        key: "seen".into(),
+        start_revision: old + 1,
+        ..WatchCreateRequest::default()
+    };
+    let request = WatchRequest {
+        request_union: Some(RequestUnion::CreateRequest(create)),
+    };
+    let mut answers = clients
+        .watch
+        .watch(tokio_stream::iter([request]))
+        .await
+        .unwrap()
+        .into_inner();
     let response = wait_for("the watch is cancelled", async || {
-        let answer = answers.message().await.unwrap().expect("the stream stays open");
+        let answer = answers
+            .message()
+            .await
+            .unwrap()
+            .expect("the stream stays open");
         (answer.compact_revision > 0).then_some(answer)
     })
     .await;
-    assert!(response.canceled && response.compact_revision > old + 1_000_000_000, "{response:?}");
+    assert!(
+        response.canceled && response.compact_revision > old + 1_000_000_000,
+        "{response:?}"
+    );
 }
 
 async fn cluster_id_of(endpoint: &str) -> u64 {
-    Clients::to(endpoint).await.status().await.unwrap().header.unwrap().cluster_id
+    Clients::to(endpoint)
+        .await
+        .status()
+        .await
+        .unwrap()
+        .header
+        .unwrap()
+        .cluster_id
 }
 
 #[tokio::test]
 async fn cluster_is_recovered_from_one_of_three_members() {
-    let LostCluster { mut cluster, survivor, leader, acknowledged, cluster_id, revision } = lose_two_of_three().await;
+    let LostCluster {
+        mut cluster,
+        survivor,
+        leader,
+        acknowledged,
+        cluster_id,
+        revision,
+    } = lose_two_of_three().await;
     let kept = cluster.members[survivor].data_dir.clone();
 
     // Two directories are a quorum, so there is nothing to recover.
     let other = cluster.members[leader].data_dir.clone();
     let found = expect_stdout(&quorate(&["recover", "plan", path(&kept), path(&other)]), 3);
-    assert!(found.contains("2 of 3 voters survive here, 2 are needed") && found.contains("NOT lost"), "{found}");
+    assert!(
+        found.contains("2 of 3 voters survive here, 2 are needed") && found.contains("NOT lost"),
+        "{found}"
+    );
     assert!(found.contains("quorate member remove"), "{found}");
 
     let found = expect_stdout(&quorate(&["recover", "plan", path(&kept), "-w", "json"]), 0);
     let found: Value = serde_json::from_str(&found).unwrap();
-    assert_eq!((found["quorum"]["lost"].as_bool(), found["quorum"]["needed"].as_u64()), (Some(true), Some(2)));
+    assert_eq!(
+        (
+            found["quorum"]["lost"].as_bool(),
+            found["quorum"]["needed"].as_u64()
+        ),
+        (Some(true), Some(2))
+    );
     let text = expect_stdout(&quorate(&["recover", "plan", path(&kept)]), 0);
     let command = found["apply"].as_str().unwrap();
-    assert!(text.contains(command) && text.contains("--initial-cluster-token recovered-"), "{text}");
+    assert!(
+        text.contains(command) && text.contains("--initial-cluster-token recovered-"),
+        "{text}"
+    );
 
     // Run the printed command in a shell, as an operator does.
-    let script = format!("exec {} {} -w json", env!("CARGO_BIN_EXE_quorate"), command.strip_prefix("quorate ").unwrap());
-    let made = expect_stdout(&Command::new("sh").args(["-c", &script]).output().unwrap(), 0);
+    let script = format!(
+        "exec {} {} -w json",
+        env!("CARGO_BIN_EXE_quorate"),
+        command.strip_prefix("quorate ").unwrap()
+    );
+    let made = expect_stdout(
+        &Command::new("sh").args(["-c", &script]).output().unwrap(),
+        0,
+    );
     let made: Value = serde_json::from_str(&made).unwrap();
-    assert!(made["revision"].as_i64().unwrap() > revision + 1_000_000_000, "{made}");
+    assert!(
+        made["revision"].as_i64().unwrap() > revision + 1_000_000_000,
+        "{made}"
+    );
     let serve = made["serve"].as_str().unwrap();
     let recovered = made["dataDir"].as_str().unwrap();
     let member = &cluster.members[survivor];
     let (endpoint, name) = (member.endpoint(), member.name.clone());
     let peer = format!("http://127.0.0.1:{}", member.peer_port);
-    let (alone, token) = (format!("{name}={peer}"), made["token"].as_str().unwrap().to_owned());
+    let (alone, token) = (
+        format!("{name}={peer}"),
+        made["token"].as_str().unwrap().to_owned(),
+    );
     for flag in [recovered, alone.as_str(), token.as_str()] {
         assert!(serve.contains(flag), "{serve}");
     }
     let flags = with_flags(
         member,
-        &[("data-dir", recovered), ("initial-cluster", alone.as_str()), ("initial-cluster-token", token.as_str())],
+        &[
+            ("data-dir", recovered),
+            ("initial-cluster", alone.as_str()),
+            ("initial-cluster-token", token.as_str()),
+        ],
     );
     let mut server = Server::start(&cluster.dir().join("recovered.log"), &flags);
     server.wait_for_log("ready to serve client requests").await;
@@ -219,28 +367,74 @@ async fn cluster_is_recovered_from_one_of_three_members() {
     let after = put(&mut clients, "after", "all").await;
     assert!(after > revision + 1_000_000_000);
     let mut members = ClusterClient::new(connect(&endpoint).await);
-    let list = members.member_list(MemberListRequest { linearizable: true }).await.unwrap().into_inner();
-    assert_eq!(list.members.iter().map(|member| member.name.as_str()).collect::<Vec<_>>(), [name.as_str()]);
-    assert!(!cluster.members[leader].is_ready(), "a member without a quorum is not ready");
+    let list = members
+        .member_list(MemberListRequest { linearizable: true })
+        .await
+        .unwrap()
+        .into_inner();
+    assert_eq!(
+        list.members
+            .iter()
+            .map(|member| member.name.as_str())
+            .collect::<Vec<_>>(),
+        [name.as_str()]
+    );
+    assert!(
+        !cluster.members[leader].is_ready(),
+        "a member without a quorum is not ready"
+    );
 
     // The directory of a running member is in use.
     let refused = quorate(&["recover", "plan", recovered]);
-    assert!(expect_stdout(&refused, 1).contains("used by another process"), "{refused:?}");
+    assert!(
+        expect_stdout(&refused, 1).contains("used by another process"),
+        "{refused:?}"
+    );
 }
 
 /// The other members join as the recovery plan says: with `member add` and an empty directory.
 #[tokio::test]
 async fn members_join_recovered_cluster_with_empty_directories() {
-    let LostCluster { cluster, survivor, leader, acknowledged, revision, .. } = lose_two_of_three().await;
+    let LostCluster {
+        cluster,
+        survivor,
+        leader,
+        acknowledged,
+        revision,
+        ..
+    } = lose_two_of_three().await;
     let (member, late) = (&cluster.members[survivor], &cluster.members[leader]);
     let to = cluster.dir().join("recovered");
     let peer = |member: &Member| format!("http://127.0.0.1:{}", member.peer_port);
-    let (name, urls) = (format!("--name={}", member.name), format!("--initial-advertise-peer-urls={}", peer(member)));
-    let args = ["recover", "apply", "--from", path(&member.data_dir), "--data-dir", path(&to), &name, &urls, "-w", "json"];
+    let (name, urls) = (
+        format!("--name={}", member.name),
+        format!("--initial-advertise-peer-urls={}", peer(member)),
+    );
+    let args = [
+        "recover",
+        "apply",
+        "--from",
+        path(&member.data_dir),
+        "--data-dir",
+        path(&to),
+        &name,
+        &urls,
+        "-w",
+        "json",
+    ];
     let made: Value = serde_json::from_str(&expect_stdout(&quorate(&args), 0)).unwrap();
-    let (alone, token) = (format!("{}={}", member.name, peer(member)), made["token"].as_str().unwrap());
-    let flags =
-        with_flags(member, &[("data-dir", path(&to)), ("initial-cluster", alone.as_str()), ("initial-cluster-token", token)]);
+    let (alone, token) = (
+        format!("{}={}", member.name, peer(member)),
+        made["token"].as_str().unwrap(),
+    );
+    let flags = with_flags(
+        member,
+        &[
+            ("data-dir", path(&to)),
+            ("initial-cluster", alone.as_str()),
+            ("initial-cluster-token", token),
+        ],
+    );
     let mut server = Server::start(&cluster.dir().join("recovered.log"), &flags);
     server.wait_for_log("ready to serve client requests").await;
 
@@ -248,12 +442,23 @@ async fn members_join_recovered_cluster_with_empty_directories() {
     let late_urls = format!("--peer-urls={}", peer(late));
     let added = wait_for("the member is added", async || {
         let output = quorate(&[&endpoints, "member", "add", &late.name, &late_urls]);
-        output.status.success().then(|| String::from_utf8(output.stdout).unwrap())
+        output
+            .status
+            .success()
+            .then(|| String::from_utf8(output.stdout).unwrap())
     })
     .await;
-    let list = added.lines().find_map(|line| line.strip_prefix("ETCD_INITIAL_CLUSTER=")).unwrap().trim_matches('"');
+    let list = added
+        .lines()
+        .find_map(|line| line.strip_prefix("ETCD_INITIAL_CLUSTER="))
+        .unwrap()
+        .trim_matches('"');
     let empty = cluster.dir().join("late");
-    let joining = [("data-dir", path(&empty)), ("initial-cluster", list), ("initial-cluster-state", "existing")];
+    let joining = [
+        ("data-dir", path(&empty)),
+        ("initial-cluster", list),
+        ("initial-cluster-state", "existing"),
+    ];
     let mut joined = Server::start(&cluster.dir().join("late.log"), &with_flags(late, &joining));
     joined.wait_for_log("ready to serve client requests").await;
 
@@ -264,8 +469,15 @@ async fn members_join_recovered_cluster_with_empty_directories() {
     let mut hashes = Vec::new();
     for member in [member, late] {
         let mut clients = Clients::to(&member.endpoint()).await;
-        let hash = wait_for("the member has the last write", async || clients.hash_kv(revision).await.ok()).await;
-        hashes.push((hash.hash, hash.compact_revision, hash.header.unwrap().cluster_id));
+        let hash = wait_for("the member has the last write", async || {
+            clients.hash_kv(revision).await.ok()
+        })
+        .await;
+        hashes.push((
+            hash.hash,
+            hash.compact_revision,
+            hash.header.unwrap().cluster_id,
+        ));
     }
     assert_eq!(hashes[0], hashes[1]);
 }
@@ -274,22 +486,53 @@ async fn members_join_recovered_cluster_with_empty_directories() {
 /// data.
 #[tokio::test]
 async fn three_members_are_recovered_from_one_survivor() {
-    let LostCluster { cluster, survivor, acknowledged, .. } = lose_two_of_three().await;
+    let LostCluster {
+        cluster,
+        survivor,
+        acknowledged,
+        ..
+    } = lose_two_of_three().await;
     let from = cluster.members[survivor].data_dir.clone();
     let peer = |member: &Member| format!("http://127.0.0.1:{}", member.peer_port);
-    let list: Vec<String> = cluster.members.iter().map(|member| format!("{}={}", member.name, peer(member))).collect();
+    let list: Vec<String> = cluster
+        .members
+        .iter()
+        .map(|member| format!("{}={}", member.name, peer(member)))
+        .collect();
     let list = list.join(",");
     let mut servers = Vec::new();
     for member in &cluster.members {
         let to = cluster.dir().join(format!("{}.new", member.name));
-        let (name, urls) = (format!("--name={}", member.name), format!("--initial-advertise-peer-urls={}", peer(member)));
+        let (name, urls) = (
+            format!("--name={}", member.name),
+            format!("--initial-advertise-peer-urls={}", peer(member)),
+        );
         let initial = format!("--initial-cluster={list}");
-        let args = ["recover", "apply", "--from", path(&from), "--data-dir", path(&to), &name, &urls, &initial];
+        let args = [
+            "recover",
+            "apply",
+            "--from",
+            path(&from),
+            "--data-dir",
+            path(&to),
+            &name,
+            &urls,
+            &initial,
+        ];
         let made = expect_stdout(&quorate(&[&args[..], &["-w", "json"]].concat()), 0);
         let made: Value = serde_json::from_str(&made).unwrap();
         let token = made["token"].as_str().unwrap().to_owned();
-        let flags = with_flags(member, &[("data-dir", path(&to)), ("initial-cluster-token", token.as_str())]);
-        servers.push(Server::start(&cluster.dir().join(format!("{}.new.log", member.name)), &flags));
+        let flags = with_flags(
+            member,
+            &[
+                ("data-dir", path(&to)),
+                ("initial-cluster-token", token.as_str()),
+            ],
+        );
+        servers.push(Server::start(
+            &cluster.dir().join(format!("{}.new.log", member.name)),
+            &flags,
+        ));
     }
     for server in &mut servers {
         server.wait_for_log("ready to serve client requests").await;
@@ -300,20 +543,42 @@ async fn three_members_are_recovered_from_one_survivor() {
     let mut hashes = Vec::new();
     for member in &cluster.members {
         let mut clients = Clients::to(&member.endpoint()).await;
-        let hash = wait_for("the member has the last write", async || clients.hash_kv(revision).await.ok()).await;
-        hashes.push((hash.hash, hash.compact_revision, hash.header.unwrap().cluster_id));
+        let hash = wait_for("the member has the last write", async || {
+            clients.hash_kv(revision).await.ok()
+        })
+        .await;
+        hashes.push((
+            hash.hash,
+            hash.compact_revision,
+            hash.header.unwrap().cluster_id,
+        ));
     }
-    assert!(hashes.iter().all(|hash| *hash == hashes[0]) && hashes[0].1 > 1_000_000_000, "{hashes:?}");
+    assert!(
+        hashes.iter().all(|hash| *hash == hashes[0]) && hashes[0].1 > 1_000_000_000,
+        "{hashes:?}"
+    );
 }
 
 #[tokio::test]
 async fn force_new_cluster_keeps_ids_and_log() {
-    let LostCluster { mut cluster, survivor, leader, acknowledged, cluster_id, revision } = lose_two_of_three().await;
+    let LostCluster {
+        mut cluster,
+        survivor,
+        leader,
+        acknowledged,
+        cluster_id,
+        revision,
+    } = lose_two_of_three().await;
     let endpoint = cluster.members[survivor].endpoint();
     let flags = with_flags(&cluster.members[survivor], &[("force-new-cluster", "true")]);
     let members = async || {
         let mut members = ClusterClient::new(connect(&endpoint).await);
-        members.member_list(MemberListRequest { linearizable: true }).await.unwrap().into_inner().members
+        members
+            .member_list(MemberListRequest { linearizable: true })
+            .await
+            .unwrap()
+            .into_inner()
+            .members
     };
     let mut own = 0;
     for start in 0..3 {
@@ -323,21 +588,48 @@ async fn force_new_cluster_keeps_ids_and_log() {
         assert_has_all(&mut clients, &acknowledged).await;
         assert_eq!(cluster_id_of(&endpoint).await, cluster_id);
         let list = members().await;
-        assert!(list.len() == 1 && (own == 0 || own == list[0].id), "{list:?}");
+        assert!(
+            list.len() == 1 && (own == 0 || own == list[0].id),
+            "{list:?}"
+        );
         own = list[0].id;
         // Old revisions remain readable.
-        let range = RangeRequest { key: "seen".into(), revision, ..RangeRequest::default() };
-        assert_eq!(clients.kv.range(range).await.unwrap().into_inner().kvs.len(), 1);
+        let range = RangeRequest {
+            key: "seen".into(),
+            revision,
+            ..RangeRequest::default()
+        };
+        assert_eq!(
+            clients
+                .kv
+                .range(range)
+                .await
+                .unwrap()
+                .into_inner()
+                .kvs
+                .len(),
+            1
+        );
         put(&mut clients, "after", format!("start {start}")).await;
         let log = fs::read_to_string(&server.log).unwrap();
-        assert_eq!(log.contains("removed all other members from the configuration"), start == 0, "{log}");
+        assert_eq!(
+            log.contains("removed all other members from the configuration"),
+            start == 0,
+            "{log}"
+        );
     }
 
     // The old leader starts again, learns of its removal and exits. The single member continues.
-    let mut server = Server::start(&cluster.dir().join("forced.log"), &with_flags(&cluster.members[survivor], &[]));
+    let mut server = Server::start(
+        &cluster.dir().join("forced.log"),
+        &with_flags(&cluster.members[survivor], &[]),
+    );
     server.wait_for_log("ready to serve client requests").await;
     cluster.members[leader].start();
-    wait_until("the old leader exits", async || cluster.members[leader].exited().is_some()).await;
+    wait_until("the old leader exits", async || {
+        cluster.members[leader].exited().is_some()
+    })
+    .await;
     let mut clients = Clients::to(&endpoint).await;
     put(&mut clients, "after", "the old leader").await;
     assert_eq!(members().await.len(), 1);
@@ -356,9 +648,15 @@ async fn unfinished_recovery_is_not_served() {
     ];
     let logs = tempfile::tempdir().unwrap();
     let mut server = Server::start(&logs.path().join("log"), &flags);
-    let status = wait_for("the server exits", async || server.child.try_wait().unwrap()).await;
+    let status = wait_for("the server exits", async || {
+        server.child.try_wait().unwrap()
+    })
+    .await;
     let text = fs::read_to_string(&server.log).unwrap();
-    assert!(status.code() == Some(1) && text.contains("is incomplete") && text.contains("Run it again"), "{text}");
+    assert!(
+        status.code() == Some(1) && text.contains("is incomplete") && text.contains("Run it again"),
+        "{text}"
+    );
 }
 
 /// Whether a stage is reached, judged by the new data directory and its log directory.
@@ -367,9 +665,17 @@ type Stage = fn(data_dir: &Path, log: &Path) -> bool;
 /// The stages of `recover apply`, in order.
 const STAGES: [(&str, Stage); 5] = [
     ("begun", |to, _| to.join("member/unfinished").exists()),
-    ("copying", |to, _| to.join("member/snap/000001.mdb").exists()),
-    ("installed", |to, _| to.join("member/snap/db").metadata().is_ok_and(|file| file.len() > 1 << 20)),
-    ("logging", |_, log| fs::read_dir(log).is_ok_and(|mut files| files.next().is_some())),
+    ("copying", |to, _| {
+        to.join("member/snap/000001.mdb").exists()
+    }),
+    ("installed", |to, _| {
+        to.join("member/snap/db")
+            .metadata()
+            .is_ok_and(|file| file.len() > 1 << 20)
+    }),
+    ("logging", |_, log| {
+        fs::read_dir(log).is_ok_and(|mut files| files.next().is_some())
+    }),
     ("identified", |to, _| to.join("member/identity").exists()),
 ];
 
@@ -383,9 +689,17 @@ fn contents(root: &Path) -> BTreeMap<PathBuf, (SystemTime, Vec<u8>)> {
     while let Some(path) = open.pop() {
         let metadata = path.symlink_metadata().unwrap();
         if metadata.is_dir() {
-            open.extend(fs::read_dir(&path).unwrap().map(|entry| entry.unwrap().path()));
+            open.extend(
+                fs::read_dir(&path)
+                    .unwrap()
+                    .map(|entry| entry.unwrap().path()),
+            );
         }
-        let bytes = if metadata.is_file() { fs::read(&path).unwrap() } else { Vec::new() };
+        let bytes = if metadata.is_file() {
+            fs::read(&path).unwrap()
+        } else {
+            Vec::new()
+        };
         found.insert(path, (metadata.modified().unwrap(), bytes));
     }
     found
@@ -395,7 +709,12 @@ fn contents(root: &Path) -> BTreeMap<PathBuf, (SystemTime, Vec<u8>)> {
 /// finished first.
 fn kill_at(args: &[&str], is_reached: impl Fn() -> bool) -> bool {
     let mut command = Command::new(env!("CARGO_BIN_EXE_quorate"));
-    let mut child = command.args(args).stdin(Stdio::null()).stdout(Stdio::null()).spawn().unwrap();
+    let mut child = command
+        .args(args)
+        .stdin(Stdio::null())
+        .stdout(Stdio::null())
+        .spawn()
+        .unwrap();
     let begun = Instant::now();
     // Poll without a pause: stages last only milliseconds.
     while !is_reached() {
@@ -416,65 +735,134 @@ async fn interrupted_recovery_can_be_repeated() {
     let mut clients = Clients::to(&cluster.members[0].endpoint()).await;
     let mut revision = 0;
     for at in 0..LARGE_VALUES {
-        revision = put(&mut clients, format!("k{at:02}"), vec![u8::try_from(at).unwrap(); LARGE_VALUE_BYTES]).await;
+        revision = put(
+            &mut clients,
+            format!("k{at:02}"),
+            vec![u8::try_from(at).unwrap(); LARGE_VALUE_BYTES],
+        )
+        .await;
     }
     cluster.members[0].kill();
     let (member, from) = (&cluster.members[0], cluster.members[0].data_dir.clone());
     let before = contents(&from);
     let peer = format!("http://127.0.0.1:{}", member.peer_port);
-    let (name, urls) = (format!("--name={}", member.name), format!("--initial-advertise-peer-urls={peer}"));
+    let (name, urls) = (
+        format!("--name={}", member.name),
+        format!("--initial-advertise-peer-urls={peer}"),
+    );
 
     let mut recoveries = Vec::new();
     for (stage, is_reached) in STAGES {
-        let (to, log) = (cluster.dir().join(stage), cluster.dir().join(format!("{stage}-log")));
-        let dirs = ["--from", path(&from), "--data-dir", path(&to), "--wal-dir", path(&log)];
+        let (to, log) = (
+            cluster.dir().join(stage),
+            cluster.dir().join(format!("{stage}-log")),
+        );
+        let dirs = [
+            "--from",
+            path(&from),
+            "--data-dir",
+            path(&to),
+            "--wal-dir",
+            path(&log),
+        ];
         let args = [&["recover", "apply", &name, &urls, "-w", "json"], &dirs[..]].concat();
         // The command can be faster than the kill. At least the first stage must be interrupted.
         let is_interrupted = wait_for("a recovery is interrupted", async || {
-            let is_interrupted = kill_at(&args, || is_reached(&to, &log)) && !to.join("member/identity").exists();
+            let is_interrupted =
+                kill_at(&args, || is_reached(&to, &log)) && !to.join("member/identity").exists();
             if is_interrupted || stage != STAGES[0].0 {
                 return Some(is_interrupted);
             }
-            [&to, &log].into_iter().for_each(|dir| fs::remove_dir_all(dir).unwrap());
+            [&to, &log]
+                .into_iter()
+                .for_each(|dir| fs::remove_dir_all(dir).unwrap());
             None
         })
         .await;
         if is_interrupted {
             let refused = quorate(&["recover", "plan", path(&to), "--wal-dir", path(&log)]);
-            assert!(expect_stdout(&refused, 1).contains("is incomplete"), "{stage}: {refused:?}");
+            assert!(
+                expect_stdout(&refused, 1).contains("is incomplete"),
+                "{stage}: {refused:?}"
+            );
         }
         let made: Value = serde_json::from_str(&expect_stdout(&quorate(&args), 0)).unwrap();
-        assert_eq!(made["revision"].as_i64(), Some(revision + 1_000_000_000), "{stage}: {made}");
+        assert_eq!(
+            made["revision"].as_i64(),
+            Some(revision + 1_000_000_000),
+            "{stage}: {made}"
+        );
         assert!(!to.join("member/unfinished").exists(), "{stage}");
-        assert!(contents(&from) == before, "{stage}: the survivor's directory has changed");
+        assert!(
+            contents(&from) == before,
+            "{stage}: the survivor's directory has changed"
+        );
         // The new directory is complete: its only voter is present, so `plan` exits with 3.
         let found: Value = serde_json::from_str(&expect_stdout(
-            &quorate(&["recover", "plan", path(&to), "--wal-dir", path(&log), "-w", "json"]),
+            &quorate(&[
+                "recover",
+                "plan",
+                path(&to),
+                "--wal-dir",
+                path(&log),
+                "-w",
+                "json",
+            ]),
             3,
         ))
         .unwrap();
         let facts = &found["directories"][0]["facts"];
-        assert_eq!((&facts["revision"], &facts["memberId"]), (&made["revision"], &made["memberId"]), "{stage}");
+        assert_eq!(
+            (&facts["revision"], &facts["memberId"]),
+            (&made["revision"], &made["memberId"]),
+            "{stage}"
+        );
         recoveries.push((stage, to, log, made));
     }
 
-    let ids = |made: &Value| (made["clusterId"].clone(), made["memberId"].clone(), made["token"].clone());
+    let ids = |made: &Value| {
+        (
+            made["clusterId"].clone(),
+            made["memberId"].clone(),
+            made["token"].clone(),
+        )
+    };
     let (_, _, _, first) = &recoveries[0];
-    assert!(recoveries.iter().all(|(_, _, _, made)| ids(made) == ids(first)), "{recoveries:?}");
+    assert!(
+        recoveries
+            .iter()
+            .all(|(_, _, _, made)| ids(made) == ids(first)),
+        "{recoveries:?}"
+    );
 
     let (stage, to, log, made) = &recoveries[1];
-    let (alone, token) = (format!("{}={peer}", member.name), made["token"].as_str().unwrap());
+    let (alone, token) = (
+        format!("{}={peer}", member.name),
+        made["token"].as_str().unwrap(),
+    );
     let flags = with_flags(
         member,
-        &[("data-dir", path(to)), ("wal-dir", path(log)), ("initial-cluster", &alone), ("initial-cluster-token", token)],
+        &[
+            ("data-dir", path(to)),
+            ("wal-dir", path(log)),
+            ("initial-cluster", &alone),
+            ("initial-cluster-token", token),
+        ],
     );
     let mut server = Server::start(&cluster.dir().join("again.log"), &flags);
     server.wait_for_log("ready to serve client requests").await;
     let mut clients = Clients::to(&member.endpoint()).await;
     for at in 0..LARGE_VALUES {
-        let range = RangeRequest { key: format!("k{at:02}").into(), ..RangeRequest::default() };
+        let range = RangeRequest {
+            key: format!("k{at:02}").into(),
+            ..RangeRequest::default()
+        };
         let found = clients.kv.range(range).await.unwrap().into_inner().kvs;
-        assert!(found.len() == 1 && found[0].value == vec![u8::try_from(at).unwrap(); LARGE_VALUE_BYTES], "{stage}: k{at:02}");
+        assert!(
+            found.len() == 1
+                && found[0].value == vec![u8::try_from(at).unwrap(); LARGE_VALUE_BYTES],
+            "{stage}: k{at:02}"
+        );
     }
 }
 
@@ -483,14 +871,28 @@ fn invalid_recovery_arguments_are_refused() {
     let root = tempfile::tempdir().unwrap();
     let (from, to) = (root.path().join("from"), root.path().join("to"));
     let apply = |more: &[&str]| {
-        let args = [&["recover", "apply", "--from", path(&from), "--data-dir", path(&to)], more].concat();
+        let args = [
+            &[
+                "recover",
+                "apply",
+                "--from",
+                path(&from),
+                "--data-dir",
+                path(&to),
+            ],
+            more,
+        ]
+        .concat();
         let output = quorate(&args);
         assert!(!output.status.success() && !to.exists());
         String::from_utf8(output.stderr).unwrap()
     };
     assert!(apply(&[]).contains("No such file"));
     assert!(apply(&["--mark-compacted=false"]).contains("--mark-compacted"));
-    assert!(apply(&["--initial-advertise-peer-urls=here"]).contains("URL scheme must be http, https, unix, or unixs: here"));
+    assert!(
+        apply(&["--initial-advertise-peer-urls=here"])
+            .contains("URL scheme must be http, https, unix, or unixs: here")
+    );
     assert!(apply(&["--bump-revision=-1"]).contains("--bump-revision"));
     fs::create_dir_all(from.join("member/wal")).unwrap();
     fs::write(from.join("member/wal/0-0.wal"), "").unwrap();

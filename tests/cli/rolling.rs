@@ -53,14 +53,25 @@ async fn retrying_clients_see_no_error_in_a_rolling_restart() {
         all.retried += stats.retried;
         all.longest = all.longest.max(stats.longest);
     }
-    println!("{} puts, {} of them retried, the longest took {:?}", all.puts, all.retried, all.longest);
+    println!(
+        "{} puts, {} of them retried, the longest took {:?}",
+        all.puts, all.retried, all.longest
+    );
     let held = range_all(&mut cluster.clients().await).await.unwrap();
-    assert_eq!(held.count.unsigned_abs(), all.puts, "each acknowledged put is stored");
+    assert_eq!(
+        held.count.unsigned_abs(),
+        all.puts,
+        "each acknowledged put is stored"
+    );
 }
 
 /// Writes and reads back in a loop, and switches to another member after each failure. Returns an
 /// error if retries take longer than [`DEADLINE`].
-async fn write(number: usize, endpoints: Vec<String>, stop: Arc<AtomicBool>) -> Result<Stats, String> {
+async fn write(
+    number: usize,
+    endpoints: Vec<String>,
+    stop: Arc<AtomicBool>,
+) -> Result<Stats, String> {
     let mut stats = Stats::default();
     let mut at = number;
     let mut clients: Option<Clients> = None;
@@ -69,13 +80,26 @@ async fn write(number: usize, endpoints: Vec<String>, stop: Arc<AtomicBool>) -> 
         loop {
             // Later attempts wait longer, so that a slow machine finishes too.
             let limit = REQUEST_TIMEOUT + begun.elapsed();
-            match timeout(limit, put_and_get(&mut clients, &endpoints[at % endpoints.len()], number, stats.puts)).await {
+            match timeout(
+                limit,
+                put_and_get(
+                    &mut clients,
+                    &endpoints[at % endpoints.len()],
+                    number,
+                    stats.puts,
+                ),
+            )
+            .await
+            {
                 Ok(Ok(())) => break,
                 Ok(Err(error)) => failed = error,
                 Err(_) => failed = format!("no answer within {limit:?}"),
             }
             if begun.elapsed() > DEADLINE {
-                return Err(format!("client {number} tried for {:?}; last: {failed}", begun.elapsed()));
+                return Err(format!(
+                    "client {number} tried for {:?}; last: {failed}",
+                    begun.elapsed()
+                ));
             }
             clients = None;
             at += 1;
@@ -88,24 +112,48 @@ async fn write(number: usize, endpoints: Vec<String>, stop: Arc<AtomicBool>) -> 
     Ok(stats)
 }
 
-async fn put_and_get(clients: &mut Option<Clients>, endpoint: &str, number: usize, turn: u64) -> Result<(), String> {
+async fn put_and_get(
+    clients: &mut Option<Clients>,
+    endpoint: &str,
+    number: usize,
+    turn: u64,
+) -> Result<(), String> {
     if clients.is_none() {
         *clients = Some(Clients::try_to(endpoint).await.ok_or("no connection")?);
     }
     let clients = clients.as_mut().expect("connected above");
-    // A separate key for each put. The first attempt of a retried put may be applied late, and would
-    // overwrite the value of the next put.
+    // A separate key for each put. The first attempt of a retried put may be applied late, and
+    // would overwrite the value of the next put.
     let key = format!("client/{number}/{turn}");
-    let put = PutRequest { key: key.clone().into(), value: turn.to_string().into(), ..Default::default() };
+    let put = PutRequest {
+        key: key.clone().into(),
+        value: turn.to_string().into(),
+        ..Default::default()
+    };
     let assert_retryable = |status: tonic::Status| {
         // Clients do not retry other errors.
         let lost_connection = status.source().is_some();
-        assert!(lost_connection || status.code() == Code::Unavailable, "{status:?}");
+        assert!(
+            lost_connection || status.code() == Code::Unavailable,
+            "{status:?}"
+        );
         status.to_string()
     };
     clients.kv.put(put).await.map_err(assert_retryable)?;
-    let get = RangeRequest { key: key.into(), ..Default::default() };
-    let found = clients.kv.range(get).await.map_err(assert_retryable)?.into_inner();
-    assert_eq!(found.kvs[0].value, turn.to_string(), "a read returns the acknowledged value");
+    let get = RangeRequest {
+        key: key.into(),
+        ..Default::default()
+    };
+    let found = clients
+        .kv
+        .range(get)
+        .await
+        .map_err(assert_retryable)?
+        .into_inner();
+    assert_eq!(
+        found.kvs[0].value,
+        turn.to_string(),
+        "a read returns the acknowledged value"
+    );
     Ok(())
 }

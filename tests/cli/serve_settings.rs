@@ -109,7 +109,10 @@ pub const DEFAULTS: [(&str, &str); 117] = [
     ("log-level", "info"),
     ("log-format", "json"),
     ("enable-log-rotation", "false"),
-    ("log-rotation-config-json", r#"{"maxsize": 100, "maxage": 0, "maxbackups": 0, "localtime": false, "compress": false}"#),
+    (
+        "log-rotation-config-json",
+        r#"{"maxsize": 100, "maxage": 0, "maxbackups": 0, "localtime": false, "compress": false}"#,
+    ),
     ("warning-unary-request-duration", "300ms"),
     ("warning-apply-duration", "100ms"),
     ("enable-distributed-tracing", "false"),
@@ -148,7 +151,9 @@ impl Exit {
 
     fn messages(&self, level: &str) -> Vec<String> {
         let of_level = self.log().into_iter().filter(|line| line["level"] == level);
-        of_level.map(|line| line["msg"].as_str().unwrap().to_owned()).collect()
+        of_level
+            .map(|line| line["msg"].as_str().unwrap().to_owned())
+            .collect()
     }
 
     /// Returns the last line on stderr, which is written for people.
@@ -158,7 +163,10 @@ impl Exit {
 }
 
 fn log_lines(text: &str) -> Vec<Value> {
-    text.lines().filter(|line| line.starts_with('{')).map(|line| serde_json::from_str(line).unwrap()).collect()
+    text.lines()
+        .filter(|line| line.starts_with('{'))
+        .map(|line| serde_json::from_str(line).unwrap())
+        .collect()
 }
 
 /// Runs `serve` with only these arguments and environment variables.
@@ -167,9 +175,22 @@ fn serve(args: &[&str], variables: &[(&str, &str)]) -> Exit {
     // The checkout may have a data directory from `quorate serve`, on which the server would start.
     let empty = tempfile::tempdir().unwrap();
     command.current_dir(empty.path());
-    command.arg("serve").args(args).env_clear().envs(variables.iter().copied()).stdin(Stdio::null());
-    let Output { status, stdout, stderr } = command.output().unwrap();
-    Exit { code: status.code(), stdout: String::from_utf8(stdout).unwrap(), stderr: String::from_utf8(stderr).unwrap() }
+    command
+        .arg("serve")
+        .args(args)
+        .env_clear()
+        .envs(variables.iter().copied())
+        .stdin(Stdio::null());
+    let Output {
+        status,
+        stdout,
+        stderr,
+    } = command.output().unwrap();
+    Exit {
+        code: status.code(),
+        stdout: String::from_utf8(stdout).unwrap(),
+        stderr: String::from_utf8(stderr).unwrap(),
+    }
 }
 
 fn refused(args: &[&str]) -> Exit {
@@ -204,7 +225,10 @@ fn help_lists_every_flag_on_stdout() {
 
 #[test]
 fn all_flags_accept_their_defaults_in_every_form() {
-    let mut joined: Vec<String> = DEFAULTS.iter().map(|(name, value)| format!("--{name}={value}")).collect();
+    let mut joined: Vec<String> = DEFAULTS
+        .iter()
+        .map(|(name, value)| format!("--{name}={value}"))
+        .collect();
     joined.push("--version".into());
     let single: Vec<String> = joined.iter().map(|arg| arg[1..].to_owned()).collect();
     let mut apart = Vec::new();
@@ -226,7 +250,10 @@ fn all_flags_accept_their_defaults_in_every_form() {
 
 #[test]
 fn explicit_defaults_warn_of_deprecated_and_missing_features() {
-    let mut args: Vec<String> = DEFAULTS.iter().map(|(name, value)| format!("--{name}={value}")).collect();
+    let mut args: Vec<String> = DEFAULTS
+        .iter()
+        .map(|(name, value)| format!("--{name}={value}"))
+        .collect();
     args.push(LAST_ERROR.into());
     let args: Vec<&str> = args.iter().map(String::as_str).collect();
     let exit = refused(&args);
@@ -242,22 +269,51 @@ fn explicit_defaults_warn_of_deprecated_and_missing_features() {
 
 #[test]
 fn last_of_repeated_flags_wins() {
-    assert!(serve(&["--version", "--version=false", "--version=true"], &[]).stdout.starts_with("etcd Version: "));
+    assert!(
+        serve(&["--version", "--version=false", "--version=true"], &[])
+            .stdout
+            .starts_with("etcd Version: ")
+    );
     let exit = refused(&["--heartbeat-interval=0", "--heartbeat-interval=300"]);
-    assert!(exit.last_line().ends_with("--heartbeat-interval=300"), "{}", exit.stderr);
+    assert!(
+        exit.last_line().ends_with("--heartbeat-interval=300"),
+        "{}",
+        exit.stderr
+    );
 }
 
 #[test]
 fn command_line_error_prints_usage_and_exits_2() {
     for (args, text) in [
-        (&["--listen-client-url=http://127.0.0.1:1"][..], "unknown flag --listen-client-url; did you mean --listen-client-urls?"),
-        (&["--nmae", "a"], "unknown flag --nmae; did you mean --name?"),
-        (&["--experimental-corrupt-check-time=7"], "invalid value \"7\" for --experimental-corrupt-check-time"),
+        (
+            &["--listen-client-url=http://127.0.0.1:1"][..],
+            "unknown flag --listen-client-url; did you mean --listen-client-urls?",
+        ),
+        (
+            &["--nmae", "a"],
+            "unknown flag --nmae; did you mean --name?",
+        ),
+        (
+            &["--experimental-corrupt-check-time=7"],
+            "invalid value \"7\" for --experimental-corrupt-check-time",
+        ),
         (&["--name"], "--name needs a value"),
-        (&["--pre-vote=perhaps"], "invalid value \"perhaps\" for --pre-vote: expected true or false"),
-        (&["--grpc-keepalive-interval=7"], "invalid value \"7\" for --grpc-keepalive-interval: expected a duration"),
-        (&["--listen-peer-urls=127.0.0.1:2380"], "URL scheme must be http, https, unix, or unixs: 127.0.0.1:2380"),
-        (&["--initial-cluster-state=maybe"], "invalid value \"maybe\" for --initial-cluster-state: expected one of"),
+        (
+            &["--pre-vote=perhaps"],
+            "invalid value \"perhaps\" for --pre-vote: expected true or false",
+        ),
+        (
+            &["--grpc-keepalive-interval=7"],
+            "invalid value \"7\" for --grpc-keepalive-interval: expected a duration",
+        ),
+        (
+            &["--listen-peer-urls=127.0.0.1:2380"],
+            "URL scheme must be http, https, unix, or unixs: 127.0.0.1:2380",
+        ),
+        (
+            &["--initial-cluster-state=maybe"],
+            "invalid value \"maybe\" for --initial-cluster-state: expected one of",
+        ),
     ] {
         let exit = serve(args, &[]);
         assert_eq!((exit.code, exit.stdout.as_str()), (Some(2), ""), "{args:?}");
@@ -273,7 +329,10 @@ fn configuration_error_logs_one_line_and_exits_1() {
     assert_eq!(exit.last_line(), format!("Error: {text}"));
     let log = exit.log();
     assert_eq!(log.len(), 1, "{}", exit.stderr);
-    assert_eq!((&log[0]["level"], &log[0]["error"]), (&"error".into(), &text.into()));
+    assert_eq!(
+        (&log[0]["level"], &log[0]["error"]),
+        (&"error".into(), &text.into())
+    );
     let stamp = log[0]["ts"].as_str().unwrap();
     assert!(stamp.len() >= 20 && stamp.as_bytes()[10] == b'T', "{stamp}");
     assert!(log[0]["caller"].as_str().unwrap().contains(".rs:"));
@@ -284,45 +343,120 @@ fn configuration_error_logs_one_line_and_exits_1() {
 fn invalid_settings_name_their_flag() {
     for (args, text) in [
         (&["start"][..], "\"start\" is not a flag"),
-        (&["--listen-client-urls=http://127.0.0.1:1"], "--advertise-client-urls is needed when --listen-client-urls is set"),
-        (&["--listen-peer-urls=http://example.com:1"], "--listen-peer-urls: expected an IP address or localhost"),
         (
-            &["--listen-client-urls=https://127.0.0.1:1", "--advertise-client-urls=https://127.0.0.1:1", "--cert-file=c.pem"],
+            &["--listen-client-urls=http://127.0.0.1:1"],
+            "--advertise-client-urls is needed when --listen-client-urls is set",
+        ),
+        (
+            &["--listen-peer-urls=http://example.com:1"],
+            "--listen-peer-urls: expected an IP address or localhost",
+        ),
+        (
+            &[
+                "--listen-client-urls=https://127.0.0.1:1",
+                "--advertise-client-urls=https://127.0.0.1:1",
+                "--cert-file=c.pem",
+            ],
             "--cert-file needs --key-file too",
         ),
-        (&["--election-timeout=50001"], "--election-timeout=50001 is too long"),
-        (&["--heartbeat-interval=0"], "--heartbeat-interval must be greater than 0"),
-        (&["--compact-hash-check-time=0s"], "--compact-hash-check-time must be greater than 0"),
-        (&["--auto-compaction-retention=later"], "--auto-compaction-retention=\"later\""),
-        (&["--feature-gates=Nope=true"], "--feature-gates: there is no feature gate \"Nope\""),
-        (&["--initial-cluster=default"], "--initial-cluster must have the form"),
-        (&["--discovery-token=t"], "--discovery-token needs --discovery-endpoints too"),
-        (&["--discovery-srv=a.example", "--initial-cluster=a=http://h:1"], "both define the initial members"),
+        (
+            &["--election-timeout=50001"],
+            "--election-timeout=50001 is too long",
+        ),
+        (
+            &["--heartbeat-interval=0"],
+            "--heartbeat-interval must be greater than 0",
+        ),
+        (
+            &["--compact-hash-check-time=0s"],
+            "--compact-hash-check-time must be greater than 0",
+        ),
+        (
+            &["--auto-compaction-retention=later"],
+            "--auto-compaction-retention=\"later\"",
+        ),
+        (
+            &["--feature-gates=Nope=true"],
+            "--feature-gates: there is no feature gate \"Nope\"",
+        ),
+        (
+            &["--initial-cluster=default"],
+            "--initial-cluster must have the form",
+        ),
+        (
+            &["--discovery-token=t"],
+            "--discovery-token needs --discovery-endpoints too",
+        ),
+        (
+            &[
+                "--discovery-srv=a.example",
+                "--initial-cluster=a=http://h:1",
+            ],
+            "both define the initial members",
+        ),
         (&[LAST_ERROR], LAST_ERROR_TEXT),
-        (&["--log-outputs=/nonexistent/dir/log"], "can't open the log file /nonexistent/dir/log"),
-        (&["--enable-log-rotation"], "--enable-log-rotation needs exactly one file in --log-outputs"),
-        (&["--max-learners=-1"], "--max-learners=-1 must not be negative"),
+        (
+            &["--log-outputs=/nonexistent/dir/log"],
+            "can't open the log file /nonexistent/dir/log",
+        ),
+        (
+            &["--enable-log-rotation"],
+            "--enable-log-rotation needs exactly one file in --log-outputs",
+        ),
+        (
+            &["--max-learners=-1"],
+            "--max-learners=-1 must not be negative",
+        ),
     ] {
         let exit = refused(args);
-        assert!(exit.last_line().starts_with("Error: ") && exit.last_line().contains(text), "{args:?}: {}", exit.stderr);
+        assert!(
+            exit.last_line().starts_with("Error: ") && exit.last_line().contains(text),
+            "{args:?}: {}",
+            exit.stderr
+        );
     }
 }
 
 #[test]
 fn unsupported_flags_are_refused_by_name() {
-    for flag in ["--proxy=on", "--discovery=https://discovery.example/1", "--experimental-enable-v2v3=/v2"] {
-        let (exit, name) = (refused(&[flag, "--enable-v2"]), flag.split('=').next().unwrap());
-        assert!(exit.last_line().starts_with(&format!("Error: {name} is refused")), "{}", exit.last_line());
+    for flag in [
+        "--proxy=on",
+        "--discovery=https://discovery.example/1",
+        "--experimental-enable-v2v3=/v2",
+    ] {
+        let (exit, name) = (
+            refused(&[flag, "--enable-v2"]),
+            flag.split('=').next().unwrap(),
+        );
+        assert!(
+            exit.last_line()
+                .starts_with(&format!("Error: {name} is refused")),
+            "{}",
+            exit.last_line()
+        );
     }
 }
 
 #[test]
 fn unknown_environment_variables_cause_warnings() {
-    let exit = serve(&[LAST_ERROR], &[("ETCD_VERIFY", "all"), ("ETCD_UNSUPPORTED_ARCH", "arm"), ("ETCD_NAME", "env name")]);
-    assert_eq!(exit.last_line(), "Error: --initial-cluster does not list this member, --name=env name");
+    let exit = serve(
+        &[LAST_ERROR],
+        &[
+            ("ETCD_VERIFY", "all"),
+            ("ETCD_UNSUPPORTED_ARCH", "arm"),
+            ("ETCD_NAME", "env name"),
+        ],
+    );
+    assert_eq!(
+        exit.last_line(),
+        "Error: --initial-cluster does not list this member, --name=env name"
+    );
     assert_eq!(
         exit.messages("warn"),
-        ["unknown environment variable ETCD_UNSUPPORTED_ARCH is ignored", "unknown environment variable ETCD_VERIFY is ignored"]
+        [
+            "unknown environment variable ETCD_UNSUPPORTED_ARCH is ignored",
+            "unknown environment variable ETCD_VERIFY is ignored"
+        ]
     );
 }
 
@@ -330,7 +464,10 @@ fn unknown_environment_variables_cause_warnings() {
 fn setting_in_flag_and_environment_is_refused() {
     let exit = serve(&["--name=a"], &[("ETCD_NAME", "b")]);
     assert_eq!(exit.code, Some(1));
-    assert_eq!(exit.last_line(), "Error: --name and the environment variable ETCD_NAME are both set; remove one of them");
+    assert_eq!(
+        exit.last_line(),
+        "Error: --name and the environment variable ETCD_NAME are both set; remove one of them"
+    );
     assert_eq!(exit.log()[0]["level"], "error");
 }
 
@@ -338,16 +475,31 @@ fn setting_in_flag_and_environment_is_refused() {
 fn invalid_variable_is_refused_and_empty_one_is_ignored() {
     let exit = serve(&[], &[("ETCD_ELECTION_TIMEOUT", "soon")]);
     assert_eq!(exit.code, Some(1));
-    assert!(exit.last_line().contains("invalid value \"soon\" for ETCD_ELECTION_TIMEOUT"), "{}", exit.stderr);
-    let exit = serve(&["--name=a", LAST_ERROR], &[("ETCD_NAME", ""), ("ETCD_ELECTION_TIMEOUT", "")]);
-    assert_eq!(exit.last_line(), "Error: --initial-cluster does not list this member, --name=a");
+    assert!(
+        exit.last_line()
+            .contains("invalid value \"soon\" for ETCD_ELECTION_TIMEOUT"),
+        "{}",
+        exit.stderr
+    );
+    let exit = serve(
+        &["--name=a", LAST_ERROR],
+        &[("ETCD_NAME", ""), ("ETCD_ELECTION_TIMEOUT", "")],
+    );
+    assert_eq!(
+        exit.last_line(),
+        "Error: --initial-cluster does not list this member, --name=a"
+    );
 }
 
 #[test]
 fn configuration_file_overrides_flags_and_environment() {
     let dir = tempfile::tempdir().unwrap();
     let file = dir.path().join("a, b.yaml");
-    fs::write(&file, "name: from-file\nca-file: x\ninitial-cluster: x=http://127.0.0.1:1\n---\nname: second\n").unwrap();
+    fs::write(
+        &file,
+        "name: from-file\nca-file: x\ninitial-cluster: x=http://127.0.0.1:1\n---\nname: second\n",
+    )
+    .unwrap();
     let path = file.to_str().unwrap();
     for (args, variables, ignored) in [
         (
@@ -357,19 +509,25 @@ fn configuration_file_overrides_flags_and_environment() {
         ),
         (
             &["--election-timeout=1"],
-            &[("ETCD_CONFIG_FILE", path), ("ETCD_HEARTBEAT_INTERVAL", "bad")],
+            &[
+                ("ETCD_CONFIG_FILE", path),
+                ("ETCD_HEARTBEAT_INTERVAL", "bad"),
+            ],
             &["ETCD_HEARTBEAT_INTERVAL", "--election-timeout"],
         ),
     ] {
         let exit = serve(args, variables);
-        assert_eq!(exit.last_line(), "Error: --initial-cluster does not list this member, --name=from-file");
+        assert_eq!(
+            exit.last_line(),
+            "Error: --initial-cluster does not list this member, --name=from-file"
+        );
         let mut warnings = vec![
             "unknown key ca-file of the configuration file is ignored".to_owned(),
             "only the first document of the configuration file is read; remove the line --- after it".to_owned(),
         ];
-        warnings.extend(
-            ignored.iter().map(|name| format!("{name} is ignored, because all settings come from the configuration file")),
-        );
+        warnings.extend(ignored.iter().map(|name| {
+            format!("{name} is ignored, because all settings come from the configuration file")
+        }));
         assert_eq!(exit.messages("warn"), warnings);
     }
 }
@@ -380,26 +538,44 @@ fn invalid_configuration_file_is_reported() {
     let file = |text: &str| {
         let path = dir.path().join("c.yaml");
         fs::write(&path, text).unwrap();
-        refused(&["--config-file", path.to_str().unwrap()]).last_line().to_owned()
+        refused(&["--config-file", path.to_str().unwrap()])
+            .last_line()
+            .to_owned()
     };
-    assert!(file("heartbeat-interval: soon").contains("invalid value for heartbeat-interval in the configuration file"));
+    assert!(
+        file("heartbeat-interval: soon")
+            .contains("invalid value for heartbeat-interval in the configuration file")
+    );
     assert!(file("- a").contains("expected a mapping of keys to values"));
     assert!(file("{").contains("can't read the configuration file"));
     let half = "{listen-client-urls: 'https://127.0.0.1:1', advertise-client-urls: 'https://127.0.0.1:1', \
                 client-transport-security: {cert-file: c.pem}}";
     assert!(file(half).contains("--cert-file needs --key-file too"));
-    assert!(refused(&["--config-file=/nonexistent"]).last_line().contains("/nonexistent: No such file"));
+    assert!(
+        refused(&["--config-file=/nonexistent"])
+            .last_line()
+            .contains("/nonexistent: No such file")
+    );
 }
 
 #[test]
 fn console_log_has_columns_and_respects_the_level() {
-    let exit = refused(&["--log-format=console", "--log-level=fatal", "--max-wals=9", LAST_ERROR]);
+    let exit = refused(&[
+        "--log-format=console",
+        "--log-level=fatal",
+        "--max-wals=9",
+        LAST_ERROR,
+    ]);
     let columns: Vec<&str> = exit.stderr.lines().next().unwrap().split('\t').collect();
     assert_eq!(columns[1], "error");
     assert_eq!(columns.len(), 5, "{columns:?}");
     assert_eq!(exit.stderr.lines().count(), 2, "{}", exit.stderr);
     let warned = refused(&["--max-wals=9", LAST_ERROR]);
-    assert!(warned.messages("warn")[0].starts_with("--max-wals has no effect"), "{}", warned.stderr);
+    assert!(
+        warned.messages("warn")[0].starts_with("--max-wals has no effect"),
+        "{}",
+        warned.stderr
+    );
 }
 
 #[test]
@@ -416,5 +592,8 @@ fn errors_go_to_all_log_outputs_and_stderr() {
 #[test]
 fn unwritable_log_is_tolerated() {
     let exit = serve(&["--log-outputs=/dev/full", LAST_ERROR], &[]);
-    assert_eq!((exit.code, exit.stderr), (Some(1), format!("Error: {LAST_ERROR_TEXT}\n")));
+    assert_eq!(
+        (exit.code, exit.stderr),
+        (Some(1), format!("Error: {LAST_ERROR_TEXT}\n"))
+    );
 }

@@ -3,7 +3,9 @@
 use std::{io::Read, path::Path};
 
 use flate2::read::GzDecoder;
-use quorate_proto::etcdserverpb::{CompactionRequest, DeleteRangeRequest, LeaseGrantRequest, LeaseTimeToLiveRequest, PutRequest};
+use quorate_proto::etcdserverpb::{
+    CompactionRequest, DeleteRangeRequest, LeaseGrantRequest, LeaseTimeToLiveRequest, PutRequest,
+};
 
 use crate::common::{
     Clients, Cluster, Member, ServerCommand,
@@ -18,7 +20,10 @@ const LEASE: i64 = 4711;
 pub async fn restored(snapshot: &Path, size: usize) -> Cluster {
     let mut cluster = Cluster::prepare(&ServerCommand::under_test(), size, &[]);
     let command = ["etcdutl", "snapshot", "restore", snapshot.to_str().unwrap()];
-    cluster.members.iter().for_each(|member| make_dir(&command, member));
+    cluster
+        .members
+        .iter()
+        .for_each(|member| make_dir(&command, member));
     cluster.members.iter_mut().for_each(Member::start);
     cluster.all_ready().await.unwrap();
     cluster
@@ -28,26 +33,77 @@ pub async fn restored(snapshot: &Path, size: usize) -> Cluster {
 pub(crate) async fn restored_clusters_have_the_data_of_the_snapshot() {
     let cluster = Cluster::single().await;
     let mut clients = cluster.clients().await;
-    clients.lease.lease_grant(LeaseGrantRequest { id: LEASE, ttl: 3600 }).await.unwrap();
-    let held = PutRequest { key: "held".into(), value: "by a lease".into(), lease: LEASE, ..PutRequest::default() };
+    clients
+        .lease
+        .lease_grant(LeaseGrantRequest {
+            id: LEASE,
+            ttl: 3600,
+        })
+        .await
+        .unwrap();
+    let held = PutRequest {
+        key: "held".into(),
+        value: "by a lease".into(),
+        lease: LEASE,
+        ..PutRequest::default()
+    };
     clients.kv.put(held).await.unwrap();
     for number in 0..300 {
-        put(&mut clients, format!("k{}", number % 100), vec![b'v'; number * 20]).await;
+        put(
+            &mut clients,
+            format!("k{}", number % 100),
+            vec![b'v'; number * 20],
+        )
+        .await;
     }
     put(&mut clients, vec![b'l'; 600], "a long key").await;
-    let deleted = DeleteRangeRequest { key: "k1".into(), range_end: "k2".into(), ..DeleteRangeRequest::default() };
+    let deleted = DeleteRangeRequest {
+        key: "k1".into(),
+        range_end: "k2".into(),
+        ..DeleteRangeRequest::default()
+    };
     clients.kv.delete_range(deleted).await.unwrap();
-    clients.kv.compact(CompactionRequest { revision: 150, physical: false }).await.unwrap();
+    clients
+        .kv
+        .compact(CompactionRequest {
+            revision: 150,
+            physical: false,
+        })
+        .await
+        .unwrap();
     // The last write before the snapshot is in it.
     let revision = put(&mut clients, "last", "write").await;
 
     let path = cluster.dir().join("snapshot.db");
-    let saved = quorate(&["etcdctl", "--endpoints", &cluster.endpoints()[0], "snapshot", "save", path.to_str().unwrap()]);
-    assert_eq!(saved, format!("Snapshot saved at {}\nServer version 3.7.0\n", path.display()));
-    let status: serde_json::Value =
-        serde_json::from_str(&quorate(&["etcdutl", "snapshot", "status", path.to_str().unwrap(), "-w", "json"])).unwrap();
+    let saved = quorate(&[
+        "etcdctl",
+        "--endpoints",
+        &cluster.endpoints()[0],
+        "snapshot",
+        "save",
+        path.to_str().unwrap(),
+    ]);
+    assert_eq!(
+        saved,
+        format!(
+            "Snapshot saved at {}\nServer version 3.7.0\n",
+            path.display()
+        )
+    );
+    let status: serde_json::Value = serde_json::from_str(&quorate(&[
+        "etcdutl",
+        "snapshot",
+        "status",
+        path.to_str().unwrap(),
+        "-w",
+        "json",
+    ]))
+    .unwrap();
     let expected = range_all(&mut clients).await.unwrap();
-    assert_eq!((&status["revision"], &status["totalKey"]), (&revision.into(), &expected.count.into()));
+    assert_eq!(
+        (&status["revision"], &status["totalKey"]),
+        (&revision.into(), &expected.count.into())
+    );
     let hash = clients.hash_kv(0).await.unwrap();
     let of_file = quorate(&["etcdutl", "hashkv", path.to_str().unwrap()]);
     assert_eq!(of_file, format!("{}, {revision}, 150\n", hash.hash));
@@ -57,12 +113,27 @@ pub(crate) async fn restored_clusters_have_the_data_of_the_snapshot() {
         for member in &restored.members {
             let mut clients = Clients::to(&member.endpoint()).await;
             let found = range_all(&mut clients).await.unwrap();
-            assert_eq!((found.kvs, found.count), (expected.kvs.clone(), expected.count));
+            assert_eq!(
+                (found.kvs, found.count),
+                (expected.kvs.clone(), expected.count)
+            );
             assert_eq!(clients.hash_kv(revision).await.unwrap().hash, hash.hash);
         }
         let mut clients = restored.clients().await;
-        let asked = LeaseTimeToLiveRequest { id: LEASE, keys: true };
-        assert_eq!(clients.lease.lease_time_to_live(asked).await.unwrap().into_inner().keys, ["held"]);
+        let asked = LeaseTimeToLiveRequest {
+            id: LEASE,
+            keys: true,
+        };
+        assert_eq!(
+            clients
+                .lease
+                .lease_time_to_live(asked)
+                .await
+                .unwrap()
+                .into_inner()
+                .keys,
+            ["held"]
+        );
         assert_eq!(put(&mut clients, "next", "write").await, revision + 1);
     }
 }
@@ -72,7 +143,9 @@ async fn snapshot_of_etcd_can_be_restored() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("snapshot.db");
     let mut bytes = Vec::new();
-    GzDecoder::new(&include_bytes!("data/etcd/plain-snapshot.db.gz")[..]).read_to_end(&mut bytes).unwrap();
+    GzDecoder::new(&include_bytes!("data/etcd/plain-snapshot.db.gz")[..])
+        .read_to_end(&mut bytes)
+        .unwrap();
     std::fs::write(&path, bytes).unwrap();
     let restored = restored(&path, 1).await;
     let mut clients = restored.clients().await;
@@ -87,36 +160,89 @@ async fn backup_keeps_prefix_quotas_and_a_raised_revision() {
     let revision = put(&mut first.clients().await, "/a/1", "v").await;
     run(&first, "quota set /a/ --keys=2").await.unwrap();
     let path = first.dir().join("first.db");
-    run(&first, &format!("snapshot save {}", path.display())).await.unwrap();
+    run(&first, &format!("snapshot save {}", path.display()))
+        .await
+        .unwrap();
 
     let mut second = Cluster::prepare(&ServerCommand::under_test(), 1, &[]);
-    make_dir(&["snapshot", "restore", path.to_str().unwrap(), "--bump-revision=1000", "--mark-compacted"], &second.members[0]);
+    make_dir(
+        &[
+            "snapshot",
+            "restore",
+            path.to_str().unwrap(),
+            "--bump-revision=1000",
+            "--mark-compacted",
+        ],
+        &second.members[0],
+    );
     second.members[0].restart().await;
     let path = first.dir().join("second.db");
-    run(&second, &format!("snapshot save {}", path.display())).await.unwrap();
-    let status: serde_json::Value =
-        serde_json::from_str(&quorate(&["etcdutl", "snapshot", "status", path.to_str().unwrap(), "-w", "json"])).unwrap();
+    run(&second, &format!("snapshot save {}", path.display()))
+        .await
+        .unwrap();
+    let status: serde_json::Value = serde_json::from_str(&quorate(&[
+        "etcdutl",
+        "snapshot",
+        "status",
+        path.to_str().unwrap(),
+        "-w",
+        "json",
+    ]))
+    .unwrap();
     assert_eq!(status["revision"], revision + 1000);
 
     let third = restored(&path, 1).await;
-    assert_eq!(third.clients().await.hash_kv(0).await.unwrap().hash, second.clients().await.hash_kv(0).await.unwrap().hash);
-    assert_eq!(range_all(&mut third.clients().await).await.unwrap().count, 1);
-    assert!(run(&third, "du -o csv").await.unwrap().contains("(total),1,"));
+    assert_eq!(
+        third.clients().await.hash_kv(0).await.unwrap().hash,
+        second.clients().await.hash_kv(0).await.unwrap().hash
+    );
+    assert_eq!(
+        range_all(&mut third.clients().await).await.unwrap().count,
+        1
+    );
+    assert!(
+        run(&third, "du -o csv")
+            .await
+            .unwrap()
+            .contains("(total),1,")
+    );
     run(&third, "put /a/2 v").await.unwrap();
-    assert!(run(&third, "put /a/3 v").await.unwrap_err().contains("prefix quota exceeded"));
+    assert!(
+        run(&third, "put /a/3 v")
+            .await
+            .unwrap_err()
+            .contains("prefix quota exceeded")
+    );
 }
 
 /// Regression test: the first state file reserved nearly all of the address space.
 #[tokio::test]
 async fn restore_and_defragmentation_work_in_a_limited_address_space() {
-    let limit =
-        |gibibytes: u64| vec!["bash".into(), "-c".into(), format!("ulimit -v {}; exec \"$@\"", gibibytes << 20), "-".into()];
+    let limit = |gibibytes: u64| {
+        vec![
+            "bash".into(),
+            "-c".into(),
+            format!("ulimit -v {}; exec \"$@\"", gibibytes << 20),
+            "-".into(),
+        ]
+    };
     let cluster = Cluster::start_with(&ServerCommand::under_test().behind(limit(20)), 1, &[]).await;
     put(&mut cluster.clients().await, "k", "v").await;
     run(&cluster, "defrag").await.unwrap();
-    let [backup, to] = ["backup.db", "restored"].map(|name| cluster.dir().join(name).display().to_string());
-    run(&cluster, &format!("snapshot save {backup}")).await.unwrap();
+    let [backup, to] =
+        ["backup.db", "restored"].map(|name| cluster.dir().join(name).display().to_string());
+    run(&cluster, &format!("snapshot save {backup}"))
+        .await
+        .unwrap();
     let restore = ServerCommand::from_line(env!("CARGO_BIN_EXE_quorate")).behind(limit(3));
-    let output = restore.with(&["snapshot".into(), "restore".into(), backup, format!("--data-dir={to}")]).output().unwrap();
+    let output = restore
+        .with(&[
+            "snapshot".into(),
+            "restore".into(),
+            backup,
+            format!("--data-dir={to}"),
+        ])
+        .output()
+        .unwrap();
     assert!(output.status.success(), "{output:?}");
 }

@@ -34,21 +34,36 @@ fn record(seed: u64, steps: usize) -> Record {
     let member = run(dir.path(), watch.disk(), seed, steps);
     let allowed = member.tracker.allowed.clone();
     drop(member);
-    Record { base, events: watch.disk().events(), allowed }
+    Record {
+        base,
+        events: watch.disk().events(),
+        allowed,
+    }
 }
 
 /// Opens what a power cut left, replays the log and compares the state. Returns the
 /// record of doing so.
-pub fn open(image: &Image, allowed: &AllowedStates, references: &References) -> Result<Record, String> {
+pub fn open(
+    image: &Image,
+    allowed: &AllowedStates,
+    references: &References,
+) -> Result<Record, String> {
     let dir = scratch();
     image.write(dir.path());
     let watch = Disk::watch(dir.path(), image);
-    let opened = Member::open(dir.path(), Tracker::new(watch.disk().clone(), allowed.clone()));
+    let opened = Member::open(
+        dir.path(),
+        Tracker::new(watch.disk().clone(), allowed.clone()),
+    );
     let mut member = opened?;
     member.finish(references)?;
     let allowed = member.tracker.allowed.clone();
     drop(member);
-    Ok(Record { base: image.clone(), events: watch.disk().events(), allowed })
+    Ok(Record {
+        base: image.clone(),
+        events: watch.disk().events(),
+        allowed,
+    })
 }
 
 /// How thoroughly a record is tested.
@@ -63,7 +78,13 @@ struct Depth {
     levels: usize,
 }
 
-fn cut_everywhere(record: &Record, depth: Depth, seed: u64, references: &References, tally: &mut Tally) {
+fn cut_everywhere(
+    record: &Record,
+    depth: Depth,
+    seed: u64,
+    references: &References,
+    tally: &mut Tally,
+) {
     let mut power = DiskModel::new(&record.base);
     let mut rng = StdRng::seed_from_u64(seed);
     let mut allowed = None;
@@ -77,18 +98,28 @@ fn cut_everywhere(record: &Record, depth: Depth, seed: u64, references: &Referen
             continue;
         }
         tally.points += 1;
-        let losses = [Loss::All, Loss::None].into_iter().chain(std::iter::repeat_n(Loss::Random, depth.random_images));
+        let losses = [Loss::All, Loss::None]
+            .into_iter()
+            .chain(std::iter::repeat_n(Loss::Random, depth.random_images));
         for (number, loss) in losses.enumerate() {
             let image = power.cut(loss, &mut rng);
             tally.images += 1;
             let opened = open(&image, allowed, references);
             let nested = opened.unwrap_or_else(|fault| {
                 keep(&image);
-                panic!("seed {seed}, event {at} ({event}), loss {loss:?} {number}, level {}: {fault}", depth.levels);
+                panic!(
+                    "seed {seed}, event {at} ({event}), loss {loss:?} {number}, level {}: {fault}",
+                    depth.levels
+                );
             });
             if depth.levels > 0 && rng.random_range(0..depth.nested) == 0 {
                 tally.nested += 1;
-                let next = Depth { stride: 1, random_images: 1, nested: depth.nested * 20, levels: depth.levels - 1 };
+                let next = Depth {
+                    stride: 1,
+                    random_images: 1,
+                    nested: depth.nested * 20,
+                    levels: depth.levels - 1,
+                };
                 cut_everywhere(&nested, next, seed, references, tally);
             }
         }
@@ -123,7 +154,11 @@ fn record_matches_the_files() {
     let watch = Disk::watch(dir.path(), &base);
     drop(run(dir.path(), watch.disk(), 1, 150));
     let mut power = DiskModel::new(&base);
-    watch.disk().events().iter().for_each(|event| power.apply(event));
+    watch
+        .disk()
+        .events()
+        .iter()
+        .for_each(|event| power.apply(event));
     drop(watch);
     let without_locks = |mut image: Image| {
         image.files.retain(|path, _| !path.ends_with("-lock"));
@@ -132,14 +167,21 @@ fn record_matches_the_files() {
     let recorded = without_locks(power.cut(Loss::None, &mut StdRng::seed_from_u64(0)));
     let held = without_locks(Image::read(dir.path()));
     assert_eq!(recorded.dirs, held.dirs);
-    assert_eq!(recorded.files.keys().collect::<Vec<_>>(), held.files.keys().collect::<Vec<_>>());
+    assert_eq!(
+        recorded.files.keys().collect::<Vec<_>>(),
+        held.files.keys().collect::<Vec<_>>()
+    );
     for (path, bytes) in &recorded.files {
         assert!(bytes == &held.files[path], "{path} has other contents");
     }
 }
 
 /// Records what a member does in a directory that an earlier run has left.
-fn record_after(seed: u64, steps: usize, act: impl FnOnce(&mut Member) -> Result<(), String>) -> Record {
+fn record_after(
+    seed: u64,
+    steps: usize,
+    act: impl FnOnce(&mut Member) -> Result<(), String>,
+) -> Record {
     let dir = scratch();
     let watch = Disk::watch(dir.path(), &Image::default());
     let member = run(dir.path(), watch.disk(), seed, steps);
@@ -153,20 +195,43 @@ fn record_after(seed: u64, steps: usize, act: impl FnOnce(&mut Member) -> Result
     act(&mut member).unwrap();
     let allowed = member.tracker.allowed.clone();
     drop(member);
-    Record { base, events: watch.disk().events(), allowed }
+    Record {
+        base,
+        events: watch.disk().events(),
+        allowed,
+    }
 }
 
 #[test]
 fn power_cut_loses_nothing_that_was_synced() {
     let mut tally = Tally::default();
     let (asked, depth) = match seeds() {
-        None => (0..factor(), Depth { stride: 5, random_images: 1, nested: 60, levels: 2 }),
-        Some(asked) => (asked, Depth { stride: 1, random_images: 3, nested: 40, levels: 2 }),
+        None => (
+            0..factor(),
+            Depth {
+                stride: 5,
+                random_images: 1,
+                nested: 60,
+                levels: 2,
+            },
+        ),
+        Some(asked) => (
+            asked,
+            Depth {
+                stride: 1,
+                random_images: 3,
+                nested: 40,
+                levels: 2,
+            },
+        ),
     };
     for seed in asked {
         let record = record(seed, 60);
         cut_everywhere(&record, depth, seed, &References::default(), &mut tally);
-        println!("seed {seed}: {} events, so far {tally:?}", record.events.len());
+        println!(
+            "seed {seed}: {} events, so far {tally:?}",
+            record.events.len()
+        );
     }
 }
 
@@ -177,8 +242,19 @@ fn power_cut_loses_nothing_that_was_synced() {
 fn first_start_survives_a_power_cut() {
     let mut tally = Tally::default();
     for seed in seeds().unwrap_or(0..1) {
-        let depth = Depth { stride: 1, random_images: 3, nested: 40, levels: 1 };
-        cut_everywhere(&record(seed, 1), depth, seed, &References::default(), &mut tally);
+        let depth = Depth {
+            stride: 1,
+            random_images: 3,
+            nested: 40,
+            levels: 1,
+        };
+        cut_everywhere(
+            &record(seed, 1),
+            depth,
+            seed,
+            &References::default(),
+            &mut tally,
+        );
     }
     println!("{tally:?}");
 }
@@ -197,7 +273,12 @@ fn crash_during_defragmentation_leaves_one_intact_state() {
             member.flush()?;
             member.defragment()
         });
-        let depth = Depth { stride: 1, random_images: 2, nested: 40, levels: 1 };
+        let depth = Depth {
+            stride: 1,
+            random_images: 2,
+            nested: 40,
+            levels: 1,
+        };
         cut_everywhere(&record, depth, seed, &References::default(), &mut tally);
     }
     println!("{tally:?}");
@@ -207,9 +288,30 @@ fn crash_during_defragmentation_leaves_one_intact_state() {
 #[test]
 fn disk_that_ignores_syncs_is_detected() {
     let mut record = record(0, 30);
-    record.events.retain(|event| !matches!(event, Event::Sync { .. }));
-    let depth = Depth { stride: 1, random_images: 0, nested: 1, levels: 0 };
-    let found = std::panic::catch_unwind(|| cut_everywhere(&record, depth, 0, &References::default(), &mut Tally::default()));
-    let text = found.expect_err("the loss is detected").downcast::<String>().unwrap();
-    assert!(text.contains("WRONG") || text.contains("damaged") || text.contains("restore"), "{text}");
+    record
+        .events
+        .retain(|event| !matches!(event, Event::Sync { .. }));
+    let depth = Depth {
+        stride: 1,
+        random_images: 0,
+        nested: 1,
+        levels: 0,
+    };
+    let found = std::panic::catch_unwind(|| {
+        cut_everywhere(
+            &record,
+            depth,
+            0,
+            &References::default(),
+            &mut Tally::default(),
+        )
+    });
+    let text = found
+        .expect_err("the loss is detected")
+        .downcast::<String>()
+        .unwrap();
+    assert!(
+        text.contains("WRONG") || text.contains("damaged") || text.contains("restore"),
+        "{text}"
+    );
 }

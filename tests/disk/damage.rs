@@ -35,8 +35,16 @@ fn stopped_member(seed: u64, stopped: bool) -> StoppedMember {
     let allowed = member.tracker.allowed_now().lock().unwrap().clone();
     let killed = Image::read(dir.path());
     drop(member);
-    let image = if stopped { Image::read(dir.path()) } else { killed };
-    StoppedMember { image, allowed, references: References::default() }
+    let image = if stopped {
+        Image::read(dir.path())
+    } else {
+        killed
+    };
+    StoppedMember {
+        image,
+        allowed,
+        references: References::default(),
+    }
 }
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -53,12 +61,16 @@ impl StoppedMember {
             Some(bytes) => _ = image.files.insert(path.to_owned(), Arc::new(bytes)),
             None => _ = image.files.remove(path),
         }
-        let opened = std::panic::catch_unwind(AssertUnwindSafe(|| open(&image, &self.allowed, &self.references)));
+        let opened = std::panic::catch_unwind(AssertUnwindSafe(|| {
+            open(&image, &self.allowed, &self.references)
+        }));
         match opened {
             Ok(Ok(_)) => Ok(Verdict::Intact),
             Ok(Err(text)) if text.contains("WRONG") => Err(text),
             Ok(Err(text)) => {
-                let names_location = text.contains("/data/") || text.contains("in table") || text.contains("record of revision");
+                let names_location = text.contains("/data/")
+                    || text.contains("in table")
+                    || text.contains("record of revision");
                 let remedy = text.contains("restore") || text.contains("newer quorate");
                 if names_location && remedy {
                     Ok(Verdict::Refused)
@@ -72,7 +84,8 @@ impl StoppedMember {
 
     fn files(&self, part: &str) -> Vec<(String, Vec<u8>)> {
         let of_part = |(path, bytes): (&String, &Arc<Vec<u8>>)| {
-            (path.contains(part) && !path.ends_with("-lock")).then(|| (path.clone(), (**bytes).clone()))
+            (path.contains(part) && !path.ends_with("-lock"))
+                .then(|| (path.clone(), (**bytes).clone()))
         };
         self.image.files.iter().filter_map(of_part).collect()
     }
@@ -89,12 +102,20 @@ impl Tally {
     }
 
     fn refused(&self, what: &str) -> usize {
-        self.0.get(&(what.to_owned(), Verdict::Refused)).copied().unwrap_or(0)
+        self.0
+            .get(&(what.to_owned(), Verdict::Refused))
+            .copied()
+            .unwrap_or(0)
     }
 }
 
 fn tries(ordinary: usize) -> usize {
-    ordinary * if seeds().is_some() { 80 } else { factor() as usize }
+    ordinary
+        * if seeds().is_some() {
+            80
+        } else {
+            factor() as usize
+        }
 }
 
 /// Page headers, row tables and branch pages have no checksum. The scan when the file is opened
@@ -110,13 +131,26 @@ fn damaged_state_pages_are_refused_or_harmless() {
         let word = |at: usize| usize::from(u16::from_le_bytes([good[at], good[at + 1]]));
         for _ in 0..tries(125) {
             let page = rng.random_range(0..pages) * PAGE_BYTES;
-            let links = if page < 2 * PAGE_BYTES { 152 } else { word(page + 12).clamp(16, PAGE_BYTES) };
-            let at = page + if rng.random_bool(0.7) { rng.random_range(0..links) } else { rng.random_range(0..PAGE_BYTES) };
+            let links = if page < 2 * PAGE_BYTES {
+                152
+            } else {
+                word(page + 12).clamp(16, PAGE_BYTES)
+            };
+            let at = page
+                + if rng.random_bool(0.7) {
+                    rng.random_range(0..links)
+                } else {
+                    rng.random_range(0..PAGE_BYTES)
+                };
             let mut bytes = good.clone();
             bytes[at] ^= 1 << rng.random_range(0..8);
             tally.add(
                 "a flipped bit",
-                &format!("seed {seed}, byte {} of page {}", at % PAGE_BYTES, at / PAGE_BYTES),
+                &format!(
+                    "seed {seed}, byte {} of page {}",
+                    at % PAGE_BYTES,
+                    at / PAGE_BYTES
+                ),
                 member.start(&path, Some(bytes)),
             );
         }
@@ -124,12 +158,20 @@ fn damaged_state_pages_are_refused_or_harmless() {
             let range = page * PAGE_BYTES..(page + 1) * PAGE_BYTES;
             let mut zeroed = good.clone();
             zeroed[range.clone()].fill(0);
-            tally.add("a zeroed page", &format!("seed {seed}, page {page}"), member.start(&path, Some(zeroed)));
+            tally.add(
+                "a zeroed page",
+                &format!("seed {seed}, page {page}"),
+                member.start(&path, Some(zeroed)),
+            );
             let other = rng.random_range(0..pages) * PAGE_BYTES;
             let mut exchanged = good.clone();
             exchanged[range].copy_from_slice(&good[other..other + PAGE_BYTES]);
             let detail = format!("seed {seed}, page {page} holds page {}", other / PAGE_BYTES);
-            tally.add("a page with the contents of another", &detail, member.start(&path, Some(exchanged)));
+            tally.add(
+                "a page with the contents of another",
+                &detail,
+                member.start(&path, Some(exchanged)),
+            );
         }
         for length in (0..good.len()).step_by(PAGE_BYTES / 2 * 3) {
             tally.add(
@@ -139,7 +181,12 @@ fn damaged_state_pages_are_refused_or_harmless() {
             );
         }
         println!("seed {seed}: {pages} pages, {:?}", tally.0);
-        for what in ["a flipped bit", "a zeroed page", "a page with the contents of another", "a shorter file"] {
+        for what in [
+            "a flipped bit",
+            "a zeroed page",
+            "a page with the contents of another",
+            "a shorter file",
+        ] {
             assert!(tally.refused(what) > 0, "{what} was never detected");
         }
     }
@@ -155,9 +202,16 @@ fn damaged_log_is_refused_or_harmless() {
             let files = member.files("/wal/0");
             for _ in 0..tries(20) {
                 let (path, good) = &files[rng.random_range(0..files.len())];
-                let used = good.iter().rposition(|&byte| byte != 0).map_or(0, |at| at + 1);
+                let used = good
+                    .iter()
+                    .rposition(|&byte| byte != 0)
+                    .map_or(0, |at| at + 1);
                 // Often near the end, where a torn record would be.
-                let at = if rng.random() { rng.random_range(0..used) } else { rng.random_range(used.saturating_sub(300)..used) };
+                let at = if rng.random() {
+                    rng.random_range(0..used)
+                } else {
+                    rng.random_range(used.saturating_sub(300)..used)
+                };
                 let mut bytes = good.clone();
                 bytes[at] ^= 1 << rng.random_range(0..8);
                 tally.add(
@@ -182,7 +236,11 @@ fn damaged_log_is_refused_or_harmless() {
             for (path, _) in &files {
                 tally.add("a missing file", path, member.start(path, None));
             }
-            println!("seed {seed}, stopped {stopped}: {} files, {:?}", files.len(), tally.0);
+            println!(
+                "seed {seed}, stopped {stopped}: {} files, {:?}",
+                files.len(),
+                tally.0
+            );
         }
     }
 }
@@ -196,12 +254,24 @@ fn other_damaged_or_missing_files_are_refused_or_harmless() {
             continue;
         }
         tally.add("a missing file", &path, member.start(&path, None));
-        tally.add("an empty file", &path, member.start(&path, Some(Vec::new())));
+        tally.add(
+            "an empty file",
+            &path,
+            member.start(&path, Some(Vec::new())),
+        );
         for at in 0..good.len().min(80) {
             let mut bytes = good.clone();
             bytes[at] ^= 4;
-            tally.add("a flipped bit", &format!("{path}, byte {at}"), member.start(&path, Some(bytes)));
-            tally.add("a shorter file", &format!("{path}, {at} bytes"), member.start(&path, Some(good[..at].to_vec())));
+            tally.add(
+                "a flipped bit",
+                &format!("{path}, byte {at}"),
+                member.start(&path, Some(bytes)),
+            );
+            tally.add(
+                "a shorter file",
+                &format!("{path}, {at} bytes"),
+                member.start(&path, Some(good[..at].to_vec())),
+            );
         }
     }
     println!("{:?}", tally.0);

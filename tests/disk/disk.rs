@@ -24,16 +24,42 @@ use super::{
 
 /// A call of the C library.
 pub enum Call<'a> {
-    Open { path: &'a CStr, flags: c_int },
-    Read { fd: c_int },
-    Write { fd: c_int, offset: Option<off_t>, data: &'a [u8] },
-    Sync { fd: c_int },
-    SetLength { fd: c_int, length: off_t },
-    Allocate { fd: c_int, end: off_t },
-    Rename { from: &'a CStr, to: &'a CStr },
-    Link { to: &'a CStr },
-    Unlink { path: &'a CStr },
-    MakeDir { path: &'a CStr },
+    Open {
+        path: &'a CStr,
+        flags: c_int,
+    },
+    Read {
+        fd: c_int,
+    },
+    Write {
+        fd: c_int,
+        offset: Option<off_t>,
+        data: &'a [u8],
+    },
+    Sync {
+        fd: c_int,
+    },
+    SetLength {
+        fd: c_int,
+        length: off_t,
+    },
+    Allocate {
+        fd: c_int,
+        end: off_t,
+    },
+    Rename {
+        from: &'a CStr,
+        to: &'a CStr,
+    },
+    Link {
+        to: &'a CStr,
+    },
+    Unlink {
+        path: &'a CStr,
+    },
+    MakeDir {
+        path: &'a CStr,
+    },
 }
 
 /// Calls that can fail on request.
@@ -146,7 +172,12 @@ impl std::fmt::Display for Event {
             Self::MakeDir { dir, name } => write!(out, "make directory {dir}/{name}"),
             Self::Rename { dir, from, to } => write!(out, "rename {from} to {to} in {dir}"),
             Self::Unlink { dir, name } => write!(out, "unlink {dir}/{name}"),
-            Self::Write { file, offset, data, durable } => {
+            Self::Write {
+                file,
+                offset,
+                data,
+                durable,
+            } => {
                 let how = if *durable { ", durable" } else { "" };
                 write!(out, "write {} bytes at {offset} of {file}{how}", data.len())
             }
@@ -203,7 +234,10 @@ pub fn watched(call: &Call<'_>) -> Option<Arc<Disk>> {
         }
     };
     let disks = WATCHED.lock().expect("nothing panics while it is held");
-    disks.iter().find(|disk| disk.relative(path).is_some()).map(Arc::clone)
+    disks
+        .iter()
+        .find(|disk| disk.relative(path).is_some())
+        .map(Arc::clone)
 }
 
 impl Disk {
@@ -211,28 +245,45 @@ impl Disk {
     pub fn watch(root: &Path, image: &Image) -> Watch {
         let mut inner = Inner::default();
         for (file, path) in image.files.keys().enumerate() {
-            let full = std::ffi::CString::new(root.join(path).as_os_str().as_bytes()).expect("no zeros in names");
-            inner.files.insert(file_at(&full).expect("the image was written"), file);
+            let full = std::ffi::CString::new(root.join(path).as_os_str().as_bytes())
+                .expect("no zeros in names");
+            inner
+                .files
+                .insert(file_at(&full).expect("the image was written"), file);
         }
         inner.files_made = image.files.len();
-        let disk = Arc::new(Self { root: root.as_os_str().as_bytes().to_vec(), inner: Mutex::new(inner) });
-        WATCHED.lock().expect("nothing panics while it is held").push(Arc::clone(&disk));
+        let disk = Arc::new(Self {
+            root: root.as_os_str().as_bytes().to_vec(),
+            inner: Mutex::new(inner),
+        });
+        WATCHED
+            .lock()
+            .expect("nothing panics while it is held")
+            .push(Arc::clone(&disk));
         WATCHED_COUNT.fetch_add(1, Ordering::AcqRel);
         Watch { disk }
     }
 
     fn relative<'a>(&self, path: &'a [u8]) -> Option<&'a [u8]> {
         let rest = path.strip_prefix(self.root.as_slice())?;
-        if rest.is_empty() { Some(rest) } else { rest.strip_prefix(b"/") }
+        if rest.is_empty() {
+            Some(rest)
+        } else {
+            rest.strip_prefix(b"/")
+        }
     }
 
     fn lock(&self) -> std::sync::MutexGuard<'_, Inner> {
-        self.inner.lock().unwrap_or_else(std::sync::PoisonError::into_inner)
+        self.inner
+            .lock()
+            .unwrap_or_else(std::sync::PoisonError::into_inner)
     }
 
     /// Splits a path into directory and name.
     fn split(&self, path: &[u8]) -> (String, String) {
-        let relative = String::from_utf8(self.relative(path).expect("the path is watched").to_vec()).expect("names are text");
+        let relative =
+            String::from_utf8(self.relative(path).expect("the path is watched").to_vec())
+                .expect("names are text");
         match relative.rsplit_once('/') {
             Some((dir, name)) => (dir.to_owned(), name.to_owned()),
             None => (String::new(), relative),
@@ -268,31 +319,53 @@ impl Disk {
     }
 
     /// Executes and records a call, or lets it fail with an error number.
-    pub fn run(&self, call: &Call<'_>, system: &dyn Fn(usize) -> ssize_t) -> Result<ssize_t, c_int> {
+    pub fn run(
+        &self,
+        call: &Call<'_>,
+        system: &dyn Fn(usize) -> ssize_t,
+    ) -> Result<ssize_t, c_int> {
         let mut inner = self.lock();
         let kind = call.kind();
         let count = inner.counts.entry(kind).or_default();
         let nth = *count;
         *count += 1;
-        let fault = inner.fault.filter(|fault| fault.kind == kind && (fault.nth == nth || fault.lasting && fault.nth < nth));
+        let fault = inner.fault.filter(|fault| {
+            fault.kind == kind && (fault.nth == nth || fault.lasting && fault.nth < nth)
+        });
         inner.faults_injected += usize::from(fault.is_some() && !inner.stopping);
         if let Some(fault) = fault {
             if let (Call::Write { data, .. }, true) = (call, fault.half) {
                 // The next call, which writes the rest, fails as on a full disk.
-                inner.fault = Some(Fault { nth: nth + 1, ..fault });
+                inner.fault = Some(Fault {
+                    nth: nth + 1,
+                    ..fault
+                });
                 return Ok(self.execute(&mut inner, call, system, data.len() / 2));
             }
             if let Call::Sync { fd } = call {
-                let failed = inner.files.get(&file_of(*fd).0).map(|&file| Event::SyncFailed { file });
+                let failed = inner
+                    .files
+                    .get(&file_of(*fd).0)
+                    .map(|&file| Event::SyncFailed { file });
                 inner.events.extend(failed);
             }
             return Err(fault.errno);
         }
-        let length = if let Call::Write { data, .. } = call { data.len() } else { 0 };
+        let length = if let Call::Write { data, .. } = call {
+            data.len()
+        } else {
+            0
+        };
         Ok(self.execute(&mut inner, call, system, length))
     }
 
-    fn execute(&self, inner: &mut Inner, call: &Call<'_>, system: &dyn Fn(usize) -> ssize_t, length: usize) -> ssize_t {
+    fn execute(
+        &self,
+        inner: &mut Inner,
+        call: &Call<'_>,
+        system: &dyn Fn(usize) -> ssize_t,
+        length: usize,
+    ) -> ssize_t {
         match call {
             Call::Open { path, flags } => self.open(inner, path, *flags, system),
             Call::Read { .. } => system(0),
@@ -301,9 +374,15 @@ impl Disk {
                 let written = system(length);
                 if let Ok(count @ 1..) = usize::try_from(written) {
                     let file = inner.file(number);
-                    let durable = descriptor(*fd).expect("the descriptor is open").1 & libc::O_DSYNC != 0;
+                    let durable =
+                        descriptor(*fd).expect("the descriptor is open").1 & libc::O_DSYNC != 0;
                     let data = data[..count].to_vec();
-                    inner.events.push(Event::Write { file, offset: offset.unwrap_or(position) as usize, data, durable });
+                    inner.events.push(Event::Write {
+                        file,
+                        offset: offset.unwrap_or(position) as usize,
+                        data,
+                        durable,
+                    });
                 }
                 written
             }
@@ -313,18 +392,28 @@ impl Disk {
                 let event = match inner.files.get(&number) {
                     Some(&file) => Event::Sync { file },
                     None => Event::SyncDir {
-                        dir: String::from_utf8_lossy(self.relative(&path).expect("the path is watched")).into_owned(),
+                        dir: String::from_utf8_lossy(
+                            self.relative(&path).expect("the path is watched"),
+                        )
+                        .into_owned(),
                     },
                 };
                 inner.events.push(event);
                 0
             }
             Call::SetLength { fd, length } => {
-                inner.run_on_file(*fd, system, |file| Event::SetLength { file, length: *length as usize })
+                inner.run_on_file(*fd, system, |file| Event::SetLength {
+                    file,
+                    length: *length as usize,
+                })
             }
-            Call::Allocate { fd, end } => inner.run_on_file(*fd, system, |file| Event::Grow { file, length: *end as usize }),
+            Call::Allocate { fd, end } => inner.run_on_file(*fd, system, |file| Event::Grow {
+                file,
+                length: *end as usize,
+            }),
             Call::Rename { from, to } => {
-                let ((dir, from), (to_dir, to)) = (self.split(from.to_bytes()), self.split(to.to_bytes()));
+                let ((dir, from), (to_dir, to)) =
+                    (self.split(from.to_bytes()), self.split(to.to_bytes()));
                 assert_eq!(dir, to_dir, "renaming across directories is not simulated");
                 inner.run_and_record(system, Event::Rename { dir, from, to })
             }
@@ -347,7 +436,13 @@ impl Disk {
         }
     }
 
-    fn open(&self, inner: &mut Inner, path: &CStr, flags: c_int, system: &dyn Fn(usize) -> ssize_t) -> ssize_t {
+    fn open(
+        &self,
+        inner: &mut Inner,
+        path: &CStr,
+        flags: c_int,
+        system: &dyn Fn(usize) -> ssize_t,
+    ) -> ssize_t {
         let before = file_at(path);
         let opened = system(0);
         if opened < 0 {
@@ -373,7 +468,10 @@ impl Disk {
 
 impl Inner {
     fn file(&self, number: u64) -> FileId {
-        *self.files.get(&number).expect("every file existed at the start or was created while it was watched")
+        *self
+            .files
+            .get(&number)
+            .expect("every file existed at the start or was created while it was watched")
     }
 
     fn run_and_record(&mut self, system: &dyn Fn(usize) -> ssize_t, event: Event) -> ssize_t {
@@ -384,7 +482,12 @@ impl Inner {
         result
     }
 
-    fn run_on_file(&mut self, fd: c_int, system: &dyn Fn(usize) -> ssize_t, event: impl Fn(FileId) -> Event) -> ssize_t {
+    fn run_on_file(
+        &mut self,
+        fd: c_int,
+        system: &dyn Fn(usize) -> ssize_t,
+        event: impl Fn(FileId) -> Event,
+    ) -> ssize_t {
         let event = event(self.file(file_of(fd).0));
         self.run_and_record(system, event)
     }

@@ -50,7 +50,9 @@ fn run(seed: u64, steps: usize, fault: Option<Fault>, count: &mut BTreeMap<Kind,
     }
     let injected = disk.faults_injected();
     let fault = member.as_ref().err().cloned();
-    let names_path = fault.as_ref().is_some_and(|text| text.contains(dir.path().to_str().unwrap()));
+    let names_path = fault
+        .as_ref()
+        .is_some_and(|text| text.contains(dir.path().to_str().unwrap()));
     drop(member);
     for kind in Kind::ALL {
         count.insert(kind, disk.count(kind));
@@ -61,12 +63,22 @@ fn run(seed: u64, steps: usize, fault: Option<Fault>, count: &mut BTreeMap<Kind,
     let mut power = DiskModel::new(&base);
     disk.events().iter().for_each(|event| power.apply(event));
     let allowed = allowed_now.lock().unwrap().clone();
-    Ended { fault, names_path, faults_injected: injected, allowed, files_at_exit, power }
+    Ended {
+        fault,
+        names_path,
+        faults_injected: injected,
+        allowed,
+        files_at_exit,
+        power,
+    }
 }
 
 /// Whether a failure of this kind must always be reported.
 fn must_be_reported(kind: Kind) -> bool {
-    matches!(kind, Kind::Write | Kind::Sync | Kind::Read | Kind::Rename | Kind::MakeDir)
+    matches!(
+        kind,
+        Kind::Write | Kind::Sync | Kind::Read | Kind::Rename | Kind::MakeDir
+    )
 }
 
 /// Lets each call of these kinds fail, once and permanently. In the permanent case, a write first
@@ -80,8 +92,17 @@ fn fail_each(kinds: &[Kind], stride: usize) {
         assert_eq!(run(seed, steps, None, &mut counts).fault, None);
         for &kind in kinds {
             for nth in (0..counts[&kind]).step_by(stride) {
-                for (errno, half, lasting) in [(libc::EIO, false, false), (libc::ENOSPC, kind == Kind::Write, true)] {
-                    let fault = Fault { kind, nth, errno, half, lasting };
+                for (errno, half, lasting) in [
+                    (libc::EIO, false, false),
+                    (libc::ENOSPC, kind == Kind::Write, true),
+                ] {
+                    let fault = Fault {
+                        kind,
+                        nth,
+                        errno,
+                        half,
+                        lasting,
+                    };
                     let tolerated = fail(seed, steps, fault, &references);
                     let (all, of_these) = tried.entry((kind, lasting)).or_default();
                     *all += 1;
@@ -96,18 +117,27 @@ fn fail_each(kinds: &[Kind], stride: usize) {
 /// Returns whether the member tolerated the failure.
 fn fail(seed: u64, steps: usize, fault: Fault, references: &References) -> bool {
     let what = format!("seed {seed}, {fault:?}");
-    let ended = std::panic::catch_unwind(AssertUnwindSafe(|| run(seed, steps, Some(fault), &mut BTreeMap::new())));
+    let ended = std::panic::catch_unwind(AssertUnwindSafe(|| {
+        run(seed, steps, Some(fault), &mut BTreeMap::new())
+    }));
     let ended = ended.unwrap_or_else(|_| panic!("{what}: panicked"));
     match &ended.fault {
         Some(text) => {
             assert!(!text.contains("WRONG"), "{what}: {text}");
             assert!(ended.names_path, "{what}: {text} does not name the path");
         }
-        None => assert!(ended.faults_injected == 0 || !must_be_reported(fault.kind), "{what}: the failure was not reported"),
+        None => assert!(
+            ended.faults_injected == 0 || !must_be_reported(fault.kind),
+            "{what}: the failure was not reported"
+        ),
     }
     let mut rng = StdRng::seed_from_u64(seed);
     let images = [Loss::All, Loss::None, Loss::Random].map(|loss| ended.power.cut(loss, &mut rng));
-    for (number, image) in [&ended.files_at_exit].into_iter().chain(&images).enumerate() {
+    for (number, image) in [&ended.files_at_exit]
+        .into_iter()
+        .chain(&images)
+        .enumerate()
+    {
         if let Err(fault) = open(image, &ended.allowed, references) {
             panic!("{what}: after {:?}, image {number}: {fault}", ended.fault);
         }
@@ -134,6 +164,13 @@ fn failed_sync_is_reported_and_its_data_counts_as_lost() {
 
 #[test]
 fn other_failed_calls_are_reported_or_harmless() {
-    let kinds = [Kind::Open, Kind::SetLength, Kind::Allocate, Kind::Rename, Kind::Unlink, Kind::MakeDir];
+    let kinds = [
+        Kind::Open,
+        Kind::SetLength,
+        Kind::Allocate,
+        Kind::Rename,
+        Kind::Unlink,
+        Kind::MakeDir,
+    ];
     fail_each(&kinds, 2);
 }

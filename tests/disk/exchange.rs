@@ -26,15 +26,27 @@ use super::{
 const WAL: &str = "0000000000000000-0000000000000000.wal";
 
 fn paths(root: &Path, has_wal_dir: bool) -> DataPaths {
-    DataPaths { data_dir: root.join("data"), wal_dir: has_wal_dir.then(|| root.join("wal")) }
+    DataPaths {
+        data_dir: root.join("data"),
+        wal_dir: has_wal_dir.then(|| root.join("wal")),
+    }
 }
 
 /// Writes the files of a killed etcd 3.7.1, whose last 30 revisions are only in its log.
 fn write_etcds_files(paths: &DataPaths) {
-    let wal = paths.wal_dir.clone().unwrap_or_else(|| paths.data_dir.join("member/wal"));
+    let wal = paths
+        .wal_dir
+        .clone()
+        .unwrap_or_else(|| paths.data_dir.join("member/wal"));
     let files = [
-        (&include_bytes!("../cli/data/etcd/users-killed-db.gz")[..], paths.data_dir.join("member/snap/db")),
-        (include_bytes!("../cli/data/etcd/users-killed-wal.gz"), wal.join(WAL)),
+        (
+            &include_bytes!("../cli/data/etcd/users-killed-db.gz")[..],
+            paths.data_dir.join("member/snap/db"),
+        ),
+        (
+            include_bytes!("../cli/data/etcd/users-killed-wal.gz"),
+            wal.join(WAL),
+        ),
     ];
     for (packed, path) in files {
         let mut bytes = Vec::new();
@@ -49,15 +61,41 @@ fn write_etcds_files(paths: &DataPaths) {
 }
 
 /// Does what a start does. Returns the ids, the log and a digest of the state.
-fn start(paths: &DataPaths) -> ((u64, u64), LogState, Vec<LogEntry>, impl PartialEq + std::fmt::Debug + use<>) {
+fn start(
+    paths: &DataPaths,
+) -> (
+    (u64, u64),
+    LogState,
+    Vec<LogEntry>,
+    impl PartialEq + std::fmt::Debug + use<>,
+) {
     if needs_conversion(paths).unwrap() {
-        convert(EtcdMember::open(&Source::Member(paths.clone())).unwrap(), paths, "m", None, &mut |_, _| {}).unwrap();
+        convert(
+            EtcdMember::open(&Source::Member(paths.clone())).unwrap(),
+            paths,
+            "m",
+            None,
+            &mut |_, _| {},
+        )
+        .unwrap();
     }
-    let config = ServerConfig { data_dir: paths.data_dir.clone(), wal_dir: paths.wal_dir.clone(), ..ServerConfig::default() };
+    let config = ServerConfig {
+        data_dir: paths.data_dir.clone(),
+        wal_dir: paths.wal_dir.clone(),
+        ..ServerConfig::default()
+    };
     let opened = open_member(&config, FileSizes::default()).unwrap();
     let log = opened.log.state().unwrap();
-    let entries = opened.log.entries(log.start.index + 1, log.last.index + 1, u64::MAX).unwrap();
-    ((opened.identity.cluster_id, opened.identity.member_id), log, entries, digest(&*opened.backend.state().durable))
+    let entries = opened
+        .log
+        .entries(log.start.index + 1, log.last.index + 1, u64::MAX)
+        .unwrap();
+    (
+        (opened.identity.cluster_id, opened.identity.member_id),
+        log,
+        entries,
+        digest(&*opened.backend.state().durable),
+    )
 }
 
 /// Records `work` in `root`, and calls `check` with each directory that a power cut may leave.
@@ -68,7 +106,8 @@ fn cut_everywhere(root: &Path, work: impl FnOnce(), check: impl Fn(&Path, &str))
     let events = watch.disk().events();
     drop(watch);
     assert!(events.len() > 10);
-    let (mut power, mut rng, mut seen) = (DiskModel::new(&base), StdRng::seed_from_u64(0), Vec::new());
+    let (mut power, mut rng, mut seen) =
+        (DiskModel::new(&base), StdRng::seed_from_u64(0), Vec::new());
     for event in &events {
         power.apply(event);
         for loss in [Loss::All, Loss::None, Loss::Random] {
@@ -89,7 +128,10 @@ fn conversion_leaves_etcds_directory_or_ours() {
         let (dir, reference) = (scratch(), scratch());
         let [own, other] = [&dir, &reference].map(|dir| paths(dir.path(), has_wal_dir));
         [&own, &other].into_iter().for_each(write_etcds_files);
-        let (database, expected) = (fs::read(own.data_dir.join("member/snap/db")).unwrap(), start(&other));
+        let (database, expected) = (
+            fs::read(own.data_dir.join("member/snap/db")).unwrap(),
+            start(&other),
+        );
         cut_everywhere(
             dir.path(),
             || drop(start(&own)),
@@ -97,8 +139,16 @@ fn conversion_leaves_etcds_directory_or_ours() {
                 let paths = paths(left, has_wal_dir);
                 assert_eq!(start(&paths), expected, "{when}");
                 let kept = kept_etcd_files(&paths.data_dir);
-                assert!(fs::read(kept.join("snap/db")).unwrap() == database, "{when}");
-                assert!(kept.join(if has_wal_dir { "wal-dir" } else { "wal" }).join(WAL).exists(), "{when}");
+                assert!(
+                    fs::read(kept.join("snap/db")).unwrap() == database,
+                    "{when}"
+                );
+                assert!(
+                    kept.join(if has_wal_dir { "wal-dir" } else { "wal" })
+                        .join(WAL)
+                        .exists(),
+                    "{when}"
+                );
             },
         );
     }
@@ -121,7 +171,11 @@ fn export_leaves_our_directory_or_etcds() {
             assert_eq!(start(&paths), expected, "{when}");
             let paths = self::paths(again.path(), true);
             export_in_place(&paths).unwrap();
-            assert!(needs_conversion(&paths).unwrap() && !paths.data_dir.join("member/identity").exists(), "{when}");
+            assert!(
+                needs_conversion(&paths).unwrap()
+                    && !paths.data_dir.join("member/identity").exists(),
+                "{when}"
+            );
         },
     );
 }
@@ -143,9 +197,18 @@ fn files_of_an_earlier_build_are_moved_without_loss() {
     let (expected, root) = (start(&own), &own.data_dir);
     fs::create_dir(root.join("state")).unwrap();
     fs::write(root.join("state/CURRENT"), "000003.mdb").unwrap();
-    for (from, to) in [("snap/db", "state/000003.mdb"), ("wal", "log"), ("identity", "identity"), ("LOCK", "LOCK")] {
+    for (from, to) in [
+        ("snap/db", "state/000003.mdb"),
+        ("wal", "log"),
+        ("identity", "identity"),
+        ("LOCK", "LOCK"),
+    ] {
         fs::rename(root.join("member").join(from), root.join(to)).unwrap();
     }
     fs::remove_dir_all(root.join("member")).unwrap();
-    cut_everywhere(dir.path(), || drop(start(&own)), |left, when| assert_eq!(start(&paths(left, false)), expected, "{when}"));
+    cut_everywhere(
+        dir.path(),
+        || drop(start(&own)),
+        |left, when| assert_eq!(start(&paths(left, false)), expected, "{when}"),
+    );
 }

@@ -15,7 +15,10 @@
 //!   fill that file with random data after a power cut.
 //! - Locks, since they do not concern the disk.
 
-#![expect(unsafe_code, reason = "functions of the C library take raw pointers; each use has a SAFETY comment")]
+#![expect(
+    unsafe_code,
+    reason = "functions of the C library take raw pointers; each use has a SAFETY comment"
+)]
 
 use std::ffi::{CStr, c_char, c_int, c_void};
 
@@ -60,7 +63,11 @@ fn bytes<'a>(buffer: *const c_void, length: size_t) -> &'a [u8] {
 /// Runs a call, through the watched directory if it concerns one. `system` gets the number of bytes
 /// to write.
 fn run(call: Call<'_>, system: impl Fn(usize) -> ssize_t) -> ssize_t {
-    let length = if let Call::Write { data, .. } = call { data.len() } else { 0 };
+    let length = if let Call::Write { data, .. } = call {
+        data.len()
+    } else {
+        0
+    };
     match watched(&call) {
         None => system(length),
         Some(disk) => disk.run(&call, &system).unwrap_or_else(fail),
@@ -102,7 +109,11 @@ positioned!(pwrite pread  pwrite64 pread64);
 // SAFETY: the C library's name, with its signature and meaning.
 #[unsafe(no_mangle)]
 extern "C" fn write(fd: c_int, buffer: *const c_void, length: size_t) -> ssize_t {
-    let call = Call::Write { fd, offset: None, data: bytes(buffer, length) };
+    let call = Call::Write {
+        fd,
+        offset: None,
+        data: bytes(buffer, length),
+    };
     run(call, |length| system!(SYS_write, fd, buffer, length))
 }
 
@@ -117,14 +128,25 @@ fn joined(vectors: *const iovec, count: c_int) -> Vec<u8> {
     // SAFETY: callers of the vectored write functions pass this many vectors, which live
     // for the call.
     let vectors = unsafe { std::slice::from_raw_parts(vectors, count as usize) };
-    vectors.iter().flat_map(|vector| bytes(vector.iov_base, vector.iov_len)).copied().collect()
+    vectors
+        .iter()
+        .flat_map(|vector| bytes(vector.iov_base, vector.iov_len))
+        .copied()
+        .collect()
 }
 
 // SAFETY: the C library's name, with its signature and meaning.
 #[unsafe(no_mangle)]
 extern "C" fn writev(fd: c_int, vectors: *const iovec, count: c_int) -> ssize_t {
     let data = joined(vectors, count);
-    run(Call::Write { fd, offset: None, data: &data }, |length| system!(SYS_write, fd, data.as_ptr(), length))
+    run(
+        Call::Write {
+            fd,
+            offset: None,
+            data: &data,
+        },
+        |length| system!(SYS_write, fd, data.as_ptr(), length),
+    )
 }
 
 macro_rules! positioned_vectors {
@@ -173,26 +195,43 @@ lengths!(ftruncate fallocate  ftruncate64 fallocate64);
 // SAFETY: the C library's name, with its signature and meaning.
 #[unsafe(no_mangle)]
 extern "C" fn rename(from: *const c_char, to: *const c_char) -> c_int {
-    let call = Call::Rename { from: text(from), to: text(to) };
-    run(call, |_| system!(SYS_renameat, libc::AT_FDCWD, from, libc::AT_FDCWD, to)) as c_int
+    let call = Call::Rename {
+        from: text(from),
+        to: text(to),
+    };
+    run(call, |_| {
+        system!(SYS_renameat, libc::AT_FDCWD, from, libc::AT_FDCWD, to)
+    }) as c_int
 }
 
 // SAFETY: the C library's name, with its signature and meaning.
 #[unsafe(no_mangle)]
-extern "C" fn linkat(from_dir: c_int, from: *const c_char, to_dir: c_int, to: *const c_char, flags: c_int) -> c_int {
-    run(Call::Link { to: text(to) }, |_| system!(SYS_linkat, from_dir, from, to_dir, to, flags)) as c_int
+extern "C" fn linkat(
+    from_dir: c_int,
+    from: *const c_char,
+    to_dir: c_int,
+    to: *const c_char,
+    flags: c_int,
+) -> c_int {
+    run(Call::Link { to: text(to) }, |_| {
+        system!(SYS_linkat, from_dir, from, to_dir, to, flags)
+    }) as c_int
 }
 
 // SAFETY: the C library's name, with its signature and meaning.
 #[unsafe(no_mangle)]
 extern "C" fn unlink(path: *const c_char) -> c_int {
-    run(Call::Unlink { path: text(path) }, |_| system!(SYS_unlinkat, libc::AT_FDCWD, path, 0)) as c_int
+    run(Call::Unlink { path: text(path) }, |_| {
+        system!(SYS_unlinkat, libc::AT_FDCWD, path, 0)
+    }) as c_int
 }
 
 // SAFETY: the C library's name, with its signature and meaning.
 #[unsafe(no_mangle)]
 extern "C" fn mkdir(path: *const c_char, mode: mode_t) -> c_int {
-    run(Call::MakeDir { path: text(path) }, |_| system!(SYS_mkdirat, libc::AT_FDCWD, path, mode)) as c_int
+    run(Call::MakeDir { path: text(path) }, |_| {
+        system!(SYS_mkdirat, libc::AT_FDCWD, path, mode)
+    }) as c_int
 }
 
 /// Returns the current path of a descriptor's file, and the flags it was opened with.
@@ -200,7 +239,8 @@ pub fn descriptor(fd: c_int) -> Option<(Vec<u8>, c_int)> {
     let link = format!("/proc/self/fd/{fd}\0");
     let mut path = [0_u8; 512];
     // SAFETY: the name of the link ends with a zero, and the buffer has the given length.
-    let length = unsafe { libc::readlink(link.as_ptr().cast(), path.as_mut_ptr().cast(), path.len()) };
+    let length =
+        unsafe { libc::readlink(link.as_ptr().cast(), path.as_mut_ptr().cast(), path.len()) };
     let path = path[..usize::try_from(length).ok()?].to_vec();
     // SAFETY: reading the flags takes no further argument and changes nothing.
     let flags = unsafe { libc::fcntl(fd, libc::F_GETFL) };

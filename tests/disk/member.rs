@@ -25,7 +25,10 @@ use super::{
 /// The cluster ID and member ID that the first opened member got.
 static IDS: OnceLock<(u64, u64)> = OnceLock::new();
 /// Small, so that log files are often created and removed.
-const LOG_FILES: FileSizes = FileSizes { file_bytes: 16 << 10, purge_above_bytes: 32 << 10 };
+const LOG_FILES: FileSizes = FileSizes {
+    file_bytes: 16 << 10,
+    purge_above_bytes: 32 << 10,
+};
 /// Rows in each step of a compaction.
 const SWEEP_ROWS: usize = 7;
 
@@ -43,16 +46,30 @@ impl LogModel {
         let mut next = self.clone();
         let history = Arc::make_mut(&mut next.history);
         if let Some(point) = write.reset {
-            *history = leader.range(..=point.index).map(|(&index, entry)| (index, entry.clone())).collect();
+            *history = leader
+                .range(..=point.index)
+                .map(|(&index, entry)| (index, entry.clone()))
+                .collect();
             (next.state.start, next.state.last) = (point, point);
         }
         if let (Some(first), Some(last)) = (write.entries.first(), write.entries.last()) {
             history.split_off(&first.index);
-            history.extend(write.entries.iter().map(|entry| (entry.index, entry.clone())));
-            next.state.last = LogPoint { index: last.index, term: last.term };
+            history.extend(
+                write
+                    .entries
+                    .iter()
+                    .map(|entry| (entry.index, entry.clone())),
+            );
+            next.state.last = LogPoint {
+                index: last.index,
+                term: last.term,
+            };
         }
         next.state.hard_state = write.hard_state.unwrap_or(next.state.hard_state);
-        if let Some(point) = write.cut.filter(|point| point.index > next.state.start.index) {
+        if let Some(point) = write
+            .cut
+            .filter(|point| point.index > next.state.start.index)
+        {
             next.state.start = point;
         }
         next
@@ -90,7 +107,11 @@ pub struct Tracker {
 
 impl Tracker {
     pub fn new(disk: Arc<Disk>, first: AllowedStates) -> Self {
-        let mut tracker = Self { disk, allowed: Vec::new(), now: Arc::new(Mutex::new(first.clone())) };
+        let mut tracker = Self {
+            disk,
+            allowed: Vec::new(),
+            now: Arc::new(Mutex::new(first.clone())),
+        };
         tracker.set(first);
         tracker
     }
@@ -132,7 +153,10 @@ pub struct Member {
 }
 
 pub fn config(root: &Path) -> ServerConfig {
-    ServerConfig { data_dir: root.join("data"), ..ServerConfig::default() }
+    ServerConfig {
+        data_dir: root.join("data"),
+        ..ServerConfig::default()
+    }
 }
 
 fn text(error: impl std::fmt::Display) -> String {
@@ -143,7 +167,15 @@ impl Member {
     /// Opens the directory as a start does, and compares the result with the allowed states.
     pub fn open(root: &Path, mut tracker: Tracker) -> Result<Self, String> {
         let opened = open_member(&config(root), LOG_FILES).map_err(text)?;
-        let OpenedMember { dir, backend, state: _, applier, log, identity, seeds: _ } = opened;
+        let OpenedMember {
+            dir,
+            backend,
+            state: _,
+            applier,
+            log,
+            identity,
+            seeds: _,
+        } = opened;
         // All members have the same configuration, so they must get the same IDs.
         let ids = (identity.cluster_id, identity.member_id);
         if *IDS.get_or_init(|| ids) != ids {
@@ -151,31 +183,67 @@ impl Member {
         }
         let found = log.state().map_err(text)?;
         let allowed = tracker.now();
-        let Some(model) = allowed.logs.iter().find(|model| model.state == found).cloned() else {
+        let Some(model) = allowed
+            .logs
+            .iter()
+            .find(|model| model.state == found)
+            .cloned()
+        else {
             let may: Vec<_> = allowed.logs.iter().map(|model| model.state).collect();
-            return Err(format!("WRONG: the log is {found:?}, expected one of {may:?}"));
+            return Err(format!(
+                "WRONG: the log is {found:?}, expected one of {may:?}"
+            ));
         };
         if found.last.index > found.start.index {
-            let entries = log.entries(found.start.index + 1, found.last.index + 1, u64::MAX).map_err(text)?;
-            if !entries.iter().eq(model.history.range(found.start.index + 1..).map(|(_, entry)| entry)) {
+            let entries = log
+                .entries(found.start.index + 1, found.last.index + 1, u64::MAX)
+                .map_err(text)?;
+            if !entries.iter().eq(model
+                .history
+                .range(found.start.index + 1..)
+                .map(|(_, entry)| entry))
+            {
                 return Err("WRONG: entries of the log are not those that were written".into());
             }
         }
         let applied = applier.applied().point();
-        let Some(durable) = allowed.states.iter().find(|state| state.point == applied).cloned() else {
+        let Some(durable) = allowed
+            .states
+            .iter()
+            .find(|state| state.point == applied)
+            .cloned()
+        else {
             let may: Vec<_> = allowed.states.iter().map(|state| state.point).collect();
-            return Err(format!("WRONG: the state is of {applied:?}, expected one of {may:?}"));
+            return Err(format!(
+                "WRONG: the state is of {applied:?}, expected one of {may:?}"
+            ));
         };
-        tracker.set(AllowedStates { logs: vec![model.clone()], states: vec![durable.clone()] });
+        tracker.set(AllowedStates {
+            logs: vec![model.clone()],
+            states: vec![durable.clone()],
+        });
         let machine = Machine::new(backend, applier)?;
-        let mut member = Self { tracker, log, machine, dir, model, durable };
+        let mut member = Self {
+            tracker,
+            log,
+            machine,
+            dir,
+            model,
+            durable,
+        };
         member.recover()?;
         Ok(member)
     }
 
     /// Stops without a last flush and starts again.
     pub fn restart(self, root: &Path) -> Result<Self, String> {
-        let Self { tracker, log, machine, dir, .. } = self;
+        let Self {
+            tracker,
+            log,
+            machine,
+            dir,
+            ..
+        } = self;
         tracker.disk.set_stopping(true);
         drop((log, machine, dir));
         tracker.disk.set_stopping(false);
@@ -190,18 +258,34 @@ impl Member {
         if !fits {
             let old = before.state.hard_state;
             let term = old.term.max(point.term).max(before.state.last.term);
-            let hard_state = Some(HardState { term, vote: old.vote, commit: point.index });
-            let write = LogWrite { reset: Some(point), hard_state, ..LogWrite::default() };
+            let hard_state = Some(HardState {
+                term,
+                vote: old.vote,
+                commit: point.index,
+            });
+            let write = LogWrite {
+                reset: Some(point),
+                hard_state,
+                ..LogWrite::default()
+            };
             self.model = before.after(&write, &self.durable.history);
             self.tracker.logs(vec![before.clone(), self.model.clone()]);
         }
         let state = recover(self.log.as_ref(), self.machine.applier.applied()).map_err(text)?;
         if (state.start, state.last) != (self.model.state.start, self.model.state.last) {
-            return Err(format!("WRONG: recovered to {state:?} instead of {:?}", self.model.state));
+            return Err(format!(
+                "WRONG: recovered to {state:?} instead of {:?}",
+                self.model.state
+            ));
         }
         let (old, new) = (before.state.hard_state, state.hard_state);
-        if new.term < old.term || new.vote != old.vote || new.commit < old.commit.min(state.last.index) {
-            return Err(format!("WRONG: the hard state went from {old:?} to {new:?}"));
+        if new.term < old.term
+            || new.vote != old.vote
+            || new.commit < old.commit.min(state.last.index)
+        {
+            return Err(format!(
+                "WRONG: the hard state went from {old:?} to {new:?}"
+            ));
         }
         if !fits {
             self.tracker.logs(vec![self.model.clone()]);
@@ -218,16 +302,26 @@ impl Member {
             kept_bytes_max: u64::MAX,
             cut_entries_min: 1,
         };
-        drop(Node::new(options, Arc::clone(&self.log) as Arc<dyn LogStore>, &state, self.machine.applier.applied().clone()));
+        drop(Node::new(
+            options,
+            Arc::clone(&self.log) as Arc<dyn LogStore>,
+            &state,
+            self.machine.applier.applied().clone(),
+        ));
         Ok(())
     }
 
     /// Writes to the log. `leader` has the entries up to the point of a reset.
     pub fn write(&mut self, writes: &[LogWrite], leader: &History) -> Result<(), String> {
-        let next = writes.iter().fold(self.model.clone(), |model, write| model.after(write, leader));
+        let next = writes.iter().fold(self.model.clone(), |model, write| {
+            model.after(write, leader)
+        });
         self.tracker.logs(vec![self.model.clone(), next.clone()]);
         if let Err(fault) = self.log.write(writes) {
-            assert!(self.log.write(&[LogWrite::default()]).is_err(), "the log accepted a write after a failed write");
+            assert!(
+                self.log.write(&[LogWrite::default()]).is_err(),
+                "the log accepted a write after a failed write"
+            );
             return Err(text(fault));
         }
         self.model = next;
@@ -245,14 +339,23 @@ impl Member {
 
     /// Flushes once. Returns whether there is more to compact.
     pub fn flush(&mut self) -> Result<bool, String> {
-        let next = StateModel { point: self.machine.applied(), history: Arc::clone(&self.model.history) };
-        self.tracker.states(vec![self.durable.clone(), next.clone()]);
+        let next = StateModel {
+            point: self.machine.applied(),
+            history: Arc::clone(&self.model.history),
+        };
+        self.tracker
+            .states(vec![self.durable.clone(), next.clone()]);
         let more = self.machine.flush(SWEEP_ROWS)?;
         self.durable = next;
         self.tracker.states(vec![self.durable.clone()]);
         // Small steps, so that crashes and other flushes happen between them.
         for _ in 0..3 {
-            self.machine.backend.state().durable.pack(4000).map_err(text)?;
+            self.machine
+                .backend
+                .state()
+                .durable
+                .pack(4000)
+                .map_err(text)?;
         }
         Ok(more)
     }
@@ -260,9 +363,12 @@ impl Member {
     /// Defragments the state file, as the flush thread does.
     pub fn defragment(&mut self) -> Result<(), String> {
         let durable = Arc::clone(&self.machine.backend.state().durable);
-        let mut running = Defragmentation::begin(durable, Arc::clone(&self.dir) as _).map_err(text)?;
+        let mut running =
+            Defragmentation::begin(durable, Arc::clone(&self.dir) as _).map_err(text)?;
         while !running.step(64 << 10).map_err(text)? {}
-        let copy = running.install().map_err(|error| format!("FATAL: {error}"))?;
+        let copy = running
+            .install()
+            .map_err(|error| format!("FATAL: {error}"))?;
         self.machine.backend.exchange(copy);
         Ok(())
     }
@@ -272,18 +378,42 @@ impl Member {
     pub fn install(&mut self, leader: &Arc<History>, point: LogPoint) -> Result<(), String> {
         let path = self.dir.new_state_path();
         let received = self.dir.create_unsynced(&path).map_err(text)?;
-        copy_rows(super::reference::machine(leader, point.index).backend.state().durable.as_ref(), &*received)?;
-        let next = StateModel { point, history: Arc::clone(leader) };
-        self.tracker.states(vec![self.durable.clone(), next.clone()]);
+        copy_rows(
+            super::reference::machine(leader, point.index)
+                .backend
+                .state()
+                .durable
+                .as_ref(),
+            &*received,
+        )?;
+        let next = StateModel {
+            point,
+            history: Arc::clone(leader),
+        };
+        self.tracker
+            .states(vec![self.durable.clone(), next.clone()]);
         let opened = self.dir.seal(&path, received).map_err(text)?;
         self.dir.install_state(&path).map_err(text)?;
         self.durable = next;
         self.tracker.states(vec![self.durable.clone()]);
         self.machine.install(opened)?;
         assert_eq!(self.machine.applied(), point);
-        let hard_state = HardState { commit: point.index, ..self.model.state.hard_state };
-        let hard_state = Some(HardState { term: hard_state.term.max(point.term), ..hard_state });
-        self.write(&[LogWrite { reset: Some(point), hard_state, ..LogWrite::default() }], leader)
+        let hard_state = HardState {
+            commit: point.index,
+            ..self.model.state.hard_state
+        };
+        let hard_state = Some(HardState {
+            term: hard_state.term.max(point.term),
+            ..hard_state
+        });
+        self.write(
+            &[LogWrite {
+                reset: Some(point),
+                hard_state,
+                ..LogWrite::default()
+            }],
+            leader,
+        )
     }
 
     /// Replays the rest of the log, flushes and compacts everything, and compares all rows with
@@ -291,9 +421,15 @@ impl Member {
     pub fn finish(&mut self, references: &References) -> Result<(), String> {
         self.apply(self.model.state.last.index)?;
         while self.flush()? {}
-        let (have, want) = (self.machine.digest()?, references.digest(&self.model.history, self.model.state.last.index));
+        let (have, want) = (
+            self.machine.digest()?,
+            references.digest(&self.model.history, self.model.state.last.index),
+        );
         if have != want {
-            return Err(format!("WRONG: the rows at {:?} are not those of a run without a crash", self.machine.applied()));
+            return Err(format!(
+                "WRONG: the rows at {:?} are not those of a run without a crash",
+                self.machine.applied()
+            ));
         }
         Ok(())
     }
@@ -301,10 +437,16 @@ impl Member {
 
 pub fn copy_rows(from: &dyn Durable, to: &dyn Durable) -> Result<(), String> {
     let mut rows = Vec::new();
-    each_row(from.read().map_err(text)?.as_ref(), |table, key, value| rows.push((table, key.to_vec(), value.to_vec())))?;
+    each_row(from.read().map_err(text)?.as_ref(), |table, key, value| {
+        rows.push((table, key.to_vec(), value.to_vec()))
+    })?;
     // In more than one commit, like a large snapshot.
     for part in rows.chunks(rows.len().div_ceil(2).max(1)) {
-        to.commit(&mut |batch| part.iter().try_for_each(|(table, key, value)| batch.append(*table, key, value))).map_err(text)?;
+        to.commit(&mut |batch| {
+            part.iter()
+                .try_for_each(|(table, key, value)| batch.append(*table, key, value))
+        })
+        .map_err(text)?;
     }
     quorate_storage::backend::index::convert(to).map_err(text)
 }

@@ -25,12 +25,19 @@ impl Image {
     /// Reads a directory. It begins again if the log's thread purges a file meanwhile.
     pub fn read(root: &Path) -> Self {
         let mut image = Self::default();
-        if image.add(root, "") { image } else { Self::read(root) }
+        if image.add(root, "") {
+            image
+        } else {
+            Self::read(root)
+        }
     }
 
     /// Returns whether all listed files were still there.
     fn add(&mut self, path: &Path, relative: &str) -> bool {
-        let mut entries: Vec<_> = std::fs::read_dir(path).unwrap().map(|entry| entry.unwrap().path()).collect();
+        let mut entries: Vec<_> = std::fs::read_dir(path)
+            .unwrap()
+            .map(|entry| entry.unwrap().path())
+            .collect();
         entries.sort();
         entries.into_iter().all(|entry| {
             let name = join(relative, entry.file_name().unwrap().to_str().unwrap());
@@ -46,20 +53,33 @@ impl Image {
 
     /// Writes the image into an empty directory.
     pub fn write(&self, root: &Path) {
-        self.dirs.iter().for_each(|dir| std::fs::create_dir(root.join(dir)).unwrap());
+        self.dirs
+            .iter()
+            .for_each(|dir| std::fs::create_dir(root.join(dir)).unwrap());
         for (path, bytes) in &self.files {
             // Zeros at the end are left as a hole in the file.
-            let last = bytes.chunks(SECTOR_BYTES).rposition(|sector| *sector != [0; SECTOR_BYTES][..sector.len()]);
+            let last = bytes
+                .chunks(SECTOR_BYTES)
+                .rposition(|sector| *sector != [0; SECTOR_BYTES][..sector.len()]);
             let used = last.map_or(0, |sector| bytes.len().min((sector + 1) * SECTOR_BYTES));
             let path = root.join(path);
             std::fs::write(&path, &bytes[..used]).unwrap();
-            std::fs::OpenOptions::new().write(true).open(&path).unwrap().set_len(bytes.len() as u64).unwrap();
+            std::fs::OpenOptions::new()
+                .write(true)
+                .open(&path)
+                .unwrap()
+                .set_len(bytes.len() as u64)
+                .unwrap();
         }
     }
 }
 
 fn join(dir: &str, name: &str) -> String {
-    if dir.is_empty() { name.to_owned() } else { format!("{dir}/{name}") }
+    if dir.is_empty() {
+        name.to_owned()
+    } else {
+        format!("{dir}/{name}")
+    }
 }
 
 /// What happens to data that was not synced.
@@ -87,7 +107,11 @@ struct Contents {
 
 #[derive(Clone)]
 enum Change {
-    Write { offset: usize, data: Vec<u8>, durable: bool },
+    Write {
+        offset: usize,
+        data: Vec<u8>,
+        durable: bool,
+    },
     SetLength(usize),
     Grow(usize),
 }
@@ -114,16 +138,28 @@ enum DirChange {
 impl DiskModel {
     /// Returns the state before the first event.
     pub fn new(image: &Image) -> Self {
-        let mut power = Self { files: Vec::new(), dirs: BTreeMap::from([(String::new(), Directory::default())]) };
+        let mut power = Self {
+            files: Vec::new(),
+            dirs: BTreeMap::from([(String::new(), Directory::default())]),
+        };
         for dir in &image.dirs {
             power.dirs.insert(dir.clone(), Directory::default());
             let (parent, name) = dir.rsplit_once('/').unwrap_or(("", dir));
-            power.dir(parent).durable.insert(name.to_owned(), Entry::Dir);
+            power
+                .dir(parent)
+                .durable
+                .insert(name.to_owned(), Entry::Dir);
         }
         for (file, (path, bytes)) in image.files.iter().enumerate() {
             let (parent, name) = path.rsplit_once('/').unwrap_or(("", path));
-            power.dir(parent).durable.insert(name.to_owned(), Entry::File(file));
-            power.files.push(Contents { durable: (**bytes).clone(), pending: Vec::new() });
+            power
+                .dir(parent)
+                .durable
+                .insert(name.to_owned(), Entry::File(file));
+            power.files.push(Contents {
+                durable: (**bytes).clone(),
+                pending: Vec::new(),
+            });
         }
         power
     }
@@ -136,26 +172,56 @@ impl DiskModel {
     pub fn apply(&mut self, event: &Event) {
         match event {
             Event::Create { dir, name, file } => {
-                assert_eq!(*file, self.files.len(), "files are numbered as they are made");
+                assert_eq!(
+                    *file,
+                    self.files.len(),
+                    "files are numbered as they are made"
+                );
                 self.files.push(Contents::default());
-                self.dir(dir).pending.push(DirChange::Put(name.clone(), Entry::File(*file)));
+                self.dir(dir)
+                    .pending
+                    .push(DirChange::Put(name.clone(), Entry::File(*file)));
             }
-            Event::Link { dir, name, file } => self.dir(dir).pending.push(DirChange::Put(name.clone(), Entry::File(*file))),
+            Event::Link { dir, name, file } => self
+                .dir(dir)
+                .pending
+                .push(DirChange::Put(name.clone(), Entry::File(*file))),
             Event::MakeDir { dir, name } => {
-                self.dir(dir).pending.push(DirChange::Put(name.clone(), Entry::Dir));
+                self.dir(dir)
+                    .pending
+                    .push(DirChange::Put(name.clone(), Entry::Dir));
                 self.dir(&join(dir, name));
             }
-            Event::Rename { dir, from, to } => self.dir(dir).pending.push(DirChange::Rename(from.clone(), to.clone())),
-            Event::Unlink { dir, name } => self.dir(dir).pending.push(DirChange::Remove(name.clone())),
-            Event::Write { file, offset, data, durable } => {
-                let data = data.clone();
-                self.files[*file].pending.push(Change::Write { offset: *offset, data, durable: *durable });
+            Event::Rename { dir, from, to } => self
+                .dir(dir)
+                .pending
+                .push(DirChange::Rename(from.clone(), to.clone())),
+            Event::Unlink { dir, name } => {
+                self.dir(dir).pending.push(DirChange::Remove(name.clone()))
             }
-            Event::SetLength { file, length } => self.files[*file].pending.push(Change::SetLength(*length)),
+            Event::Write {
+                file,
+                offset,
+                data,
+                durable,
+            } => {
+                let data = data.clone();
+                self.files[*file].pending.push(Change::Write {
+                    offset: *offset,
+                    data,
+                    durable: *durable,
+                });
+            }
+            Event::SetLength { file, length } => {
+                self.files[*file].pending.push(Change::SetLength(*length))
+            }
             Event::Grow { file, length } => self.files[*file].pending.push(Change::Grow(*length)),
             Event::Sync { file } => {
                 let contents = &mut self.files[*file];
-                contents.pending.drain(..).for_each(|change| change.apply_to(&mut contents.durable));
+                contents
+                    .pending
+                    .drain(..)
+                    .for_each(|change| change.apply_to(&mut contents.durable));
             }
             // After a failed sync, the kernel treats the pages as clean, whether they were written
             // or not. This model assumes they were not.
@@ -165,7 +231,10 @@ impl DiskModel {
             }
             Event::SyncDir { dir } => {
                 let directory = self.dir(dir);
-                directory.pending.drain(..).for_each(|change| change.apply_to(&mut directory.durable));
+                directory
+                    .pending
+                    .drain(..)
+                    .for_each(|change| change.apply_to(&mut directory.durable));
             }
             Event::Mark(_) => {}
         }
@@ -186,7 +255,9 @@ impl DiskModel {
             Loss::Random => rng.random_range(0..=directory.pending.len()),
         };
         let mut entries = directory.durable.clone();
-        directory.pending[..kept].iter().for_each(|change| change.apply_to(&mut entries));
+        directory.pending[..kept]
+            .iter()
+            .for_each(|change| change.apply_to(&mut entries));
         for (name, entry) in entries {
             let path = join(dir, &name);
             match entry {
@@ -246,7 +317,11 @@ impl Change {
             // The first sectors are written.
             2 => {
                 let end = (offset + rng.random_range(0..=data.len())) / SECTOR_BYTES * SECTOR_BYTES;
-                overwrite(bytes, *offset, &data[..end.saturating_sub(*offset).min(data.len())]);
+                overwrite(
+                    bytes,
+                    *offset,
+                    &data[..end.saturating_sub(*offset).min(data.len())],
+                );
             }
             // Each sector is written or not, at random.
             _ => {

@@ -30,7 +30,12 @@ impl Machine {
     pub fn new(backend: Arc<Backend>, applier: Applier) -> Result<Self, String> {
         let revisions = stored(backend.state().durable.as_ref())?;
         let sweep = SweepProgress::new(revisions.compact, revisions.swept);
-        Ok(Self { backend, applier, sweep, main_on_disk: revisions.current })
+        Ok(Self {
+            backend,
+            applier,
+            sweep,
+            main_on_disk: revisions.current,
+        })
     }
 
     pub fn in_memory() -> Self {
@@ -45,8 +50,16 @@ impl Machine {
             LogKind::Proposal => (EntryKind::Proposal, entry.data.clone()),
             LogKind::ConfChange => (EntryKind::ConfChange, entry.context.clone()),
         };
-        let entry = Committed { index: entry.index, term: entry.term, kind, data };
-        let applied = self.applier.apply(&entry, |_| Reads::NONE).map_err(|error| error.to_string())?;
+        let entry = Committed {
+            index: entry.index,
+            term: entry.term,
+            kind,
+            data,
+        };
+        let applied = self
+            .applier
+            .apply(&entry, |_| Reads::NONE)
+            .map_err(|error| error.to_string())?;
         self.applier.end_batch();
         for effect in applied.effects {
             if let Effect::Compacted { revision, .. } = effect {
@@ -60,9 +73,19 @@ impl Machine {
     /// more to compact.
     pub fn flush(&mut self, rows: usize) -> Result<bool, String> {
         let slice = self.sweep.slice(self.main_on_disk);
-        let closed = self.applier.close_generation().expect("one flush at a time");
-        let ClosedGeneration { generation, state, revision, .. } = closed;
-        let rows = slice.map(|slice| self.sweep.rows(slice, &state, rows.saturating_mul(3), rows)).transpose();
+        let closed = self
+            .applier
+            .close_generation()
+            .expect("one flush at a time");
+        let ClosedGeneration {
+            generation,
+            state,
+            revision,
+            ..
+        } = closed;
+        let rows = slice
+            .map(|slice| self.sweep.rows(slice, &state, rows.saturating_mul(3), rows))
+            .transpose();
         let flush = Flush::new(state, generation, rows.map_err(|error| error.to_string())?);
         flush.commit().map_err(|error| error.to_string())?;
         let swept = flush.finish(&self.backend);
@@ -81,7 +104,9 @@ impl Machine {
     /// Continues with the state of a received snapshot.
     pub fn install(&mut self, durable: Arc<dyn Durable>) -> Result<(), String> {
         let revisions = stored(durable.as_ref())?;
-        self.applier.install(durable).map_err(|error| error.to_string())?;
+        self.applier
+            .install(durable)
+            .map_err(|error| error.to_string())?;
         self.sweep.reset(revisions.compact, revisions.swept);
         self.main_on_disk = revisions.current;
         Ok(())
@@ -105,16 +130,22 @@ fn stored(durable: &dyn Durable) -> Result<StoredRevisions, String> {
 /// Returns a checksum of all rows of all tables.
 pub fn digest(durable: &dyn Durable) -> Result<u32, String> {
     let mut digest = 0;
-    each_row(durable.read().map_err(|error| error.to_string())?.as_ref(), |table, key, value| {
-        digest = [table.name().as_bytes(), key, b"=", value, b";"]
-            .iter()
-            .fold(digest, |digest, part| crc32c::crc32c_append(digest, part));
-    })?;
+    each_row(
+        durable.read().map_err(|error| error.to_string())?.as_ref(),
+        |table, key, value| {
+            digest = [table.name().as_bytes(), key, b"=", value, b";"]
+                .iter()
+                .fold(digest, |digest, part| crc32c::crc32c_append(digest, part));
+        },
+    )?;
     Ok(digest)
 }
 
 /// Calls `each` for every row of every table.
-pub fn each_row(disk: &dyn DurableRead, mut each: impl FnMut(Table, &[u8], &[u8])) -> Result<(), String> {
+pub fn each_row(
+    disk: &dyn DurableRead,
+    mut each: impl FnMut(Table, &[u8], &[u8]),
+) -> Result<(), String> {
     quorate_testing::flat_rows(disk)
         .map_err(|error| error.to_string())?
         .iter()

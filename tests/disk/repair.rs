@@ -1,4 +1,5 @@
-//! Cuts the power after every event of a repair. Either the repair is complete, or it can be repeated.
+//! Cuts the power after every event of a repair. Either the repair is complete, or it can be
+//! repeated.
 
 use std::{path::Path, sync::Arc};
 
@@ -35,7 +36,14 @@ fn repair_if_damaged(root: &Path, source: &Machine) {
 #[test]
 fn repair_survives_a_power_cut() {
     let dir = scratch();
-    let model = run(dir.path(), Disk::watch(dir.path(), &Image::default()).disk(), 5, 60).model.clone();
+    let model = run(
+        dir.path(),
+        Disk::watch(dir.path(), &Image::default()).disk(),
+        5,
+        60,
+    )
+    .model
+    .clone();
     let source = machine(&model.history, model.state.last.index);
     notes::mark_damaged(&config(dir.path()).data_dir, "a test").unwrap();
     let base = Image::read(dir.path());
@@ -53,8 +61,16 @@ fn repair_survives_a_power_cut() {
             repair_if_damaged(left.path(), &source);
             let opened = open_member(&config(left.path()), FileSizes::default()).unwrap();
             let log = opened.log.state().unwrap();
-            assert_eq!((log.start, log.last, log.hard_state.vote), (source.applied(), source.applied(), MEMBER), "{event}");
-            assert_eq!(digest(&*opened.backend.state().durable), source.digest(), "{event}");
+            assert_eq!(
+                (log.start, log.last, log.hard_state.vote),
+                (source.applied(), source.applied(), MEMBER),
+                "{event}"
+            );
+            assert_eq!(
+                digest(&*opened.backend.state().durable),
+                source.digest(),
+                "{event}"
+            );
         }
     }
 }

@@ -1,8 +1,9 @@
-//! Counts the instructions and allocations of a request with Valgrind, so that the server stays fast.
+//! Counts the instructions and allocations of a request with Valgrind, so that the server stays
+//! fast.
 //!
 //! Unlike times, these hardly vary. They are those of the debug build, in the
-//! tasks of connections and in the threads "raft" and "apply". The thread "flush" is left out, because
-//! its work depends on the time.
+//! tasks of connections and in the threads "raft" and "apply". The thread "flush" is left out,
+//! because its work depends on the time.
 
 use std::fs;
 
@@ -11,36 +12,69 @@ use crate::{
     programs::valgrind,
 };
 
-/// The loads, each with its instructions and allocations per request. If a change needs more for a good
-/// reason, or needs fewer, commit the new values.
+/// The loads, each with its instructions and allocations per request. If a change needs more for a
+/// good reason, or needs fewer, commit the new values.
 const COSTS: [(&str, [f64; 2]); 4] = [
     ("range --key-space-size 1000", [468_100.0, 16.4]),
     ("put --val-size 256", [586_500.0, 32.9]),
-    ("txn --txn-ops 10 --val-size 256 --key-space-size 10 --sequential-keys", [1_024_000.0, 77.8]),
+    (
+        "txn --txn-ops 10 --val-size 256 --key-space-size 10 --sequential-keys",
+        [1_024_000.0, 77.8],
+    ),
     ("lease --ttl 3600", [526_500.0, 23.1]),
 ];
 const TOLERANCE: f64 = 0.05;
-/// The functions that allocate, each with its own instructions. Valgrind would also count their calls outside of the measured functions.
-const ALLOCATING: [(&str, f64); 3] = [("::__rust_alloc", 8.0), ("::__rust_alloc_zeroed", 8.0), ("::__rust_realloc", 20.0)];
+/// The functions that allocate, each with its own instructions. Valgrind would also count their
+/// calls outside of the measured functions.
+const ALLOCATING: [(&str, f64); 3] = [
+    ("::__rust_alloc", 8.0),
+    ("::__rust_alloc_zeroed", 8.0),
+    ("::__rust_realloc", 20.0),
+];
 const REQUESTS: u32 = 400;
 /// None of them may call another: Valgrind would stop counting there.
-const MEASURED_FUNCTIONS: [&str; 3] = ["*::WithCalls<*>::run", "*::NodeLoop::turn", "*::ApplyLoop::take"];
+const MEASURED_FUNCTIONS: [&str; 3] = [
+    "*::WithCalls<*>::run",
+    "*::NodeLoop::turn",
+    "*::ApplyLoop::take",
+];
 
 #[tokio::test]
 #[ignore = "Valgrind needs the cores to itself; `.ci/run` runs it alone"]
 async fn requests_cost_what_is_committed() {
-    const { assert!(cfg!(debug_assertions), "the values are those of the debug build") };
-    assert_eq!(std::env::consts::ARCH, "x86_64", "the values are those of x86-64");
+    const {
+        assert!(
+            cfg!(debug_assertions),
+            "the values are those of the debug build"
+        )
+    };
+    assert_eq!(
+        std::env::consts::ARCH,
+        "x86_64",
+        "the values are those of x86-64"
+    );
     // After a restart, all keys are read from the disk.
     let mut cluster = Cluster::start_with(&ServerCommand::under_test(), 1, &[]).await;
     run(&cluster, "quorate bench load --total 1000 --val-size 256 --clients 100 --endpoints $ETCDCTL_ENDPOINTS").await;
     cluster.members[0].terminate().await;
     let counts = cluster.dir().join("counts");
     // Valgrind has less address space than the server would reserve for its file.
-    let mut words = ["sh", "-c", "ulimit -v 30000000; exec \"$@\"", "sh"].map(String::from).to_vec();
-    words.extend([valgrind().await.display().to_string(), format!("--callgrind-out-file={}", counts.display())]);
+    let mut words = ["sh", "-c", "ulimit -v 30000000; exec \"$@\"", "sh"]
+        .map(String::from)
+        .to_vec();
+    words.extend([
+        valgrind().await.display().to_string(),
+        format!("--callgrind-out-file={}", counts.display()),
+    ]);
     // A benchmark reads the metrics before and after its requests.
-    words.extend(["--tool=callgrind", "--compress-strings=no", "--dump-before=*::Metrics::render"].map(String::from));
+    words.extend(
+        [
+            "--tool=callgrind",
+            "--compress-strings=no",
+            "--dump-before=*::Metrics::render",
+        ]
+        .map(String::from),
+    );
     words.extend(MEASURED_FUNCTIONS.map(|function| format!("--toggle-collect={function}")));
     cluster.members[0].wrap_command(words);
     cluster.members[0].restart().await;
@@ -53,19 +87,47 @@ async fn requests_cost_what_is_committed() {
         )
         .await;
         let dump = fs::read_to_string(counts.with_extension((2 * number).to_string())).unwrap();
-        let total: f64 = dump.lines().find_map(|line| line.strip_prefix("totals: ")?.split(' ').next()?.parse().ok()).unwrap();
-        found.push((load, [total, allocations(&dump)].map(|count| count / f64::from(REQUESTS))));
+        let total: f64 = dump
+            .lines()
+            .find_map(|line| {
+                line.strip_prefix("totals: ")?
+                    .split(' ')
+                    .next()?
+                    .parse()
+                    .ok()
+            })
+            .unwrap();
+        found.push((
+            load,
+            [total, allocations(&dump)].map(|count| count / f64::from(REQUESTS)),
+        ));
     }
-    let mut pairs = found.iter().zip(COSTS).flat_map(|((_, now), (_, before))| now.iter().zip(before));
-    assert!(pairs.all(|(now, before)| (now / before - 1.0).abs() <= TOLERANCE), "now: {found:.1?}");
+    let mut pairs = found
+        .iter()
+        .zip(COSTS)
+        .flat_map(|((_, now), (_, before))| now.iter().zip(before));
+    assert!(
+        pairs.all(|(now, before)| (now / before - 1.0).abs() <= TOLERANCE),
+        "now: {found:.1?}"
+    );
 }
 
-/// Counts the allocations in a file of callgrind. The line after `calls=` has the instructions of another function.
+/// Counts the allocations in a file of callgrind. The line after `calls=` has the instructions of
+/// another function.
 fn allocations(dump: &str) -> f64 {
     let of_function = |block: &str| {
-        let (_, each) = ALLOCATING.iter().find(|(name, _)| block.lines().next().unwrap().ends_with(name))?;
-        let own = block.lines().zip(block.lines().skip(1)).filter(|(before, _)| !before.starts_with("calls="));
-        Some(own.filter_map(|(_, line)| line.strip_prefix("0 ")?.parse::<f64>().ok()).sum::<f64>() / each)
+        let (_, each) = ALLOCATING
+            .iter()
+            .find(|(name, _)| block.lines().next().unwrap().ends_with(name))?;
+        let own = block
+            .lines()
+            .zip(block.lines().skip(1))
+            .filter(|(before, _)| !before.starts_with("calls="));
+        Some(
+            own.filter_map(|(_, line)| line.strip_prefix("0 ")?.parse::<f64>().ok())
+                .sum::<f64>()
+                / each,
+        )
     };
     dump.split("\nfn=").filter_map(of_function).sum()
 }

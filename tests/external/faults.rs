@@ -14,8 +14,15 @@ use crate::{
     programs,
 };
 
-const ALL_FAULTS: &[Class] =
-    &[Class::Kill, Class::Kill, Class::Stop, Class::Pause, Class::FullDisk, Class::Partition, Class::Links];
+const ALL_FAULTS: &[Class] = &[
+    Class::Kill,
+    Class::Kill,
+    Class::Stop,
+    Class::Pause,
+    Class::FullDisk,
+    Class::Partition,
+    Class::Links,
+];
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn disks_are_full() {
@@ -34,7 +41,11 @@ async fn five_members_survive_all_faults() {
 
 async fn run_with_go_client(size: usize) {
     let porcupine = Some(programs::go_program("registers").await);
-    run(RunConfig { porcupine, ..RunConfig::new(size, ALL_FAULTS) }).await;
+    run(RunConfig {
+        porcupine,
+        ..RunConfig::new(size, ALL_FAULTS)
+    })
+    .await;
 }
 
 #[tokio::test]
@@ -44,37 +55,61 @@ async fn full_disk_refuses_puts_until_keys_are_deleted() {
     cluster.members[0].wrap_command(disk.command_prefix());
     cluster.members[0].restart().await;
     let mut clients = cluster.clients().await;
-    // Regression: the log was cut only after 256 entries, so large ones filled the disk permanently.
+    // Regression: the log was cut only after 256 entries, so large ones filled the disk
+    // permanently.
     for _ in 0..100 {
-        txn(&mut clients, [put_op("large", vec![0; 1 << 20])]).await.unwrap();
+        txn(&mut clients, [put_op("large", vec![0; 1 << 20])])
+            .await
+            .unwrap();
         compact_all(&mut clients).await;
     }
     let batches = fill(&mut clients).await;
     assert!(batches > 300, "only {batches} batches fit");
-    assert!(storage::run(&cluster, "defrag").await.unwrap_err().contains("not enough disk space"));
-    storage::run(&cluster, &format!("del 0000 {:04}", batches / 2)).await.unwrap();
+    assert!(
+        storage::run(&cluster, "defrag")
+            .await
+            .unwrap_err()
+            .contains("not enough disk space")
+    );
+    storage::run(&cluster, &format!("del 0000 {:04}", batches / 2))
+        .await
+        .unwrap();
     compact_all(&mut clients).await;
-    wait_until("there is space", async || put_batch(&mut clients, batches).await).await;
+    wait_until("there is space", async || {
+        put_batch(&mut clients, batches).await
+    })
+    .await;
 }
 
 /// Regression: a restore demanded space for uncompressed values, which the member had never needed.
 #[tokio::test]
 async fn backup_is_restored_on_the_disk_that_its_member_ran_on() {
     let mut cluster = Cluster::prepare(&ServerCommand::under_test(), 1, &[]);
-    let (data_dir, backup) = (cluster.members[0].data_dir.clone(), cluster.dir().join("backup.db").display().to_string());
+    let (data_dir, backup) = (
+        cluster.members[0].data_dir.clone(),
+        cluster.dir().join("backup.db").display().to_string(),
+    );
     let disk = SmallDisks::mount(std::slice::from_ref(&data_dir), 96);
     cluster.members[0].wrap_command(disk.command_prefix());
     cluster.members[0].restart().await;
     let mut clients = cluster.clients().await;
     for key in 0..80 {
-        txn(&mut clients, [put_op(key.to_string(), vec![0; 1 << 20])]).await.unwrap();
+        txn(&mut clients, [put_op(key.to_string(), vec![0; 1 << 20])])
+            .await
+            .unwrap();
         compact_all(&mut clients).await;
     }
-    storage::run(&cluster, &format!("snapshot save {backup}")).await.unwrap();
+    storage::run(&cluster, &format!("snapshot save {backup}"))
+        .await
+        .unwrap();
     cluster.members[0].kill();
 
     let empty = SmallDisks::mount(&[data_dir], 96);
-    let restore = ServerCommand::from_line(env!("CARGO_BIN_EXE_quorate")).behind(empty.command_prefix());
-    let output = restore.with(&cluster.members[0].creation_flags(&["snapshot", "restore", &backup])).output().unwrap();
+    let restore =
+        ServerCommand::from_line(env!("CARGO_BIN_EXE_quorate")).behind(empty.command_prefix());
+    let output = restore
+        .with(&cluster.members[0].creation_flags(&["snapshot", "restore", &backup]))
+        .output()
+        .unwrap();
     assert!(output.status.success(), "{output:?}");
 }

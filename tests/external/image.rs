@@ -26,23 +26,47 @@ struct Image {
 impl Image {
     async fn build() -> Self {
         require("unshare");
-        let (root, deploy) = (tempfile::tempdir().unwrap(), Path::new(env!("CARGO_MANIFEST_DIR")).join("deploy"));
-        stdout(Command::new(deploy.join("image-files")).arg(env!("CARGO_BIN_EXE_quorate")).arg(root.path())).await;
+        let (root, deploy) = (
+            tempfile::tempdir().unwrap(),
+            Path::new(env!("CARGO_MANIFEST_DIR")).join("deploy"),
+        );
+        stdout(
+            Command::new(deploy.join("image-files"))
+                .arg(env!("CARGO_BIN_EXE_quorate"))
+                .arg(root.path()),
+        )
+        .await;
         fs::create_dir(root.path().join("proc")).unwrap();
         let file = fs::read_to_string(deploy.join("Containerfile")).unwrap();
-        let stage = file.split("\nFROM ").find(|stage| stage.starts_with("scratch AS etcd\n")).unwrap().to_owned();
+        let stage = file
+            .split("\nFROM ")
+            .find(|stage| stage.starts_with("scratch AS etcd\n"))
+            .unwrap()
+            .to_owned();
         Self { root, stage }
     }
 
     fn setting(&self, instruction: &str) -> Option<&str> {
-        self.stage.lines().find_map(|line| line.strip_prefix(instruction)?.strip_prefix(' '))
+        self.stage
+            .lines()
+            .find_map(|line| line.strip_prefix(instruction)?.strip_prefix(' '))
     }
 
     /// Returns the command that a container engine would run for these words.
     fn command(&self, words: &str) -> ServerCommand {
-        assert_eq!((self.setting("ENTRYPOINT"), self.setting("USER")), (None, None), "etcd's images have neither");
-        let (root, dir, path) = (self.root.path().display(), self.setting("WORKDIR").unwrap(), self.setting("ENV").unwrap());
-        ServerCommand::from_line(&format!("env -i {path} unshare --mount-proc --root={root} --wd={dir} {words}"))
+        assert_eq!(
+            (self.setting("ENTRYPOINT"), self.setting("USER")),
+            (None, None),
+            "etcd's images have neither"
+        );
+        let (root, dir, path) = (
+            self.root.path().display(),
+            self.setting("WORKDIR").unwrap(),
+            self.setting("ENV").unwrap(),
+        );
+        ServerCommand::from_line(&format!(
+            "env -i {path} unshare --mount-proc --root={root} --wd={dir} {words}"
+        ))
     }
 
     async fn run(&self, words: &str) -> String {
@@ -54,32 +78,67 @@ impl Image {
 async fn docker_lines_for_etcd_work() {
     let image = Image::build().await;
     let default: Vec<String> = serde_json::from_str(image.setting("CMD").unwrap()).unwrap();
-    let mut cluster = Cluster::start_with(&image.command(&default.join(" ")), 1, &["--data-dir="]).await;
-    let etcdctl = format!("/usr/local/bin/etcdctl --command-timeout=1m --endpoints={}", cluster.members[0].endpoint());
+    let mut cluster =
+        Cluster::start_with(&image.command(&default.join(" ")), 1, &["--data-dir="]).await;
+    let etcdctl = format!(
+        "/usr/local/bin/etcdctl --command-timeout=1m --endpoints={}",
+        cluster.members[0].endpoint()
+    );
     assert_eq!(image.run(&format!("{etcdctl} put key value")).await, "OK\n");
-    image.run(&format!("{etcdctl} snapshot save /tmp/backup.db")).await;
+    image
+        .run(&format!("{etcdctl} snapshot save /tmp/backup.db"))
+        .await;
     assert!(cluster.members[0].terminate().await.success());
     assert!(image.root.path().join("var/lib/etcd/m1.etcd").is_dir());
 
-    image.run("etcdutl snapshot restore /tmp/backup.db --data-dir /etcd-data").await;
+    image
+        .run("etcdutl snapshot restore /tmp/backup.db --data-dir /etcd-data")
+        .await;
     cluster.members[0].add_flags(&["--data-dir=/etcd-data"]);
     cluster.members[0].restart().await;
-    assert_eq!(image.run(&format!("{etcdctl} get key")).await, "key\nvalue\n");
+    assert_eq!(
+        image.run(&format!("{etcdctl} get key")).await,
+        "key\nvalue\n"
+    );
 }
 
 #[tokio::test]
 async fn kubeadm_command_opens_files_that_only_root_may_read() {
     let (image, kit) = (Image::build().await, Kit::new());
-    let (pki, data) = (image.root.path().join("etc/kubernetes/pki/etcd"), image.root.path().join("var/lib/etcd"));
-    fs::DirBuilder::new().mode(0o700).recursive(true).create(&pki).unwrap();
-    for name in ["ca.pem", "server.pem", "server.key", "member.pem", "member.key"] {
+    let (pki, data) = (
+        image.root.path().join("etc/kubernetes/pki/etcd"),
+        image.root.path().join("var/lib/etcd"),
+    );
+    fs::DirBuilder::new()
+        .mode(0o700)
+        .recursive(true)
+        .create(&pki)
+        .unwrap();
+    for name in [
+        "ca.pem",
+        "server.pem",
+        "server.key",
+        "member.pem",
+        "member.key",
+    ] {
         fs::copy(kit.path(name), pki.join(name)).unwrap();
     }
-    assert_eq!(fs::metadata(&data).map(|data| (data.uid(), data.mode() & 0o777)).unwrap(), (0, 0o700));
+    assert_eq!(
+        fs::metadata(&data)
+            .map(|data| (data.uid(), data.mode() & 0o777))
+            .unwrap(),
+        (0, 0o700)
+    );
 
     let mut cluster = Cluster::prepare(&image.command("etcd"), 1, &[]);
-    let (member, probes) = (&mut cluster.members[0], format!("127.0.0.1:{}", free_ports(1)[0]));
-    let (client, peer) = (member.endpoint(), member.peer_url().replace("http:", "https:"));
+    let (member, probes) = (
+        &mut cluster.members[0],
+        format!("127.0.0.1:{}", free_ports(1)[0]),
+    );
+    let (client, peer) = (
+        member.endpoint(),
+        member.peer_url().replace("http:", "https:"),
+    );
     let flags = format!(
         "--advertise-client-urls=https://{client} --cert-file=PKI/server.pem --client-cert-auth=true --data-dir=/var/lib/etcd \
          --experimental-initial-corrupt-check=true --experimental-watch-progress-notify-interval=5s \
@@ -88,16 +147,39 @@ async fn kubeadm_command_opens_files_that_only_root_may_read() {
          --peer-cert-file=PKI/member.pem --peer-client-cert-auth=true --peer-key-file=PKI/member.key \
          --peer-trusted-ca-file=PKI/ca.pem --snapshot-count=10000 --trusted-ca-file=PKI/ca.pem"
     );
-    member.add_flags(&flags.replace("PKI", "/etc/kubernetes/pki/etcd").split(' ').collect::<Vec<_>>());
+    member.add_flags(
+        &flags
+            .replace("PKI", "/etc/kubernetes/pki/etcd")
+            .split(' ')
+            .collect::<Vec<_>>(),
+    );
     member.restart().await;
-    for path in ["/livez", "/readyz", "/health?exclude=NOSPACE&serializable=true"] {
+    for path in [
+        "/livez",
+        "/readyz",
+        "/health?exclude=NOSPACE&serializable=true",
+    ] {
         assert_eq!(get(&probes, path).await.0, 200, "{path}");
     }
 
     // curl offers only HTTP/1.1 in the handshake.
     require("curl");
     let mut curl = Command::new("curl");
-    curl.args(["--silent", "--show-error", "--http1.1", "--noproxy", "*", "--cacert", &kit.text("ca.pem")]);
-    curl.args(["--cert", &kit.text("member.pem"), "--key", &kit.text("member.key"), &format!("{peer}/members")]);
+    curl.args([
+        "--silent",
+        "--show-error",
+        "--http1.1",
+        "--noproxy",
+        "*",
+        "--cacert",
+        &kit.text("ca.pem"),
+    ]);
+    curl.args([
+        "--cert",
+        &kit.text("member.pem"),
+        "--key",
+        &kit.text("member.key"),
+        &format!("{peer}/members"),
+    ]);
     assert!(stdout(&mut curl).await.contains(r#""name":"m1""#));
 }

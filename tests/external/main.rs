@@ -19,14 +19,22 @@
 //!
 //! The helpers and the environment variables are those of `tests/cli`.
 
-#![expect(clippy::disallowed_methods, clippy::unwrap_used, reason = "tests have their own deadlines, and may panic")]
+#![expect(
+    clippy::disallowed_methods,
+    clippy::unwrap_used,
+    reason = "tests have their own deadlines, and may panic"
+)]
 #![expect(unreachable_pub, reason = "a test program exports nothing")]
 
 mod alerts;
 mod backup;
 mod clients;
 #[path = "../cli/common/mod.rs"]
-#[expect(dead_code, unused_imports, reason = "each suite uses only a part of the helpers")]
+#[expect(
+    dead_code,
+    unused_imports,
+    reason = "each suite uses only a part of the helpers"
+)]
 mod common;
 #[path = "../cli/conformance"]
 #[expect(dead_code, reason = "only the generator of requests is used")]

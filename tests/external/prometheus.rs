@@ -44,25 +44,44 @@ impl Prometheus {
             "--web.listen-address",
             &endpoint,
         ]);
-        let process = command.current_dir(dir).stdin(Stdio::null()).kill_on_drop(true).spawn().unwrap();
-        let is_ready = async || TcpStream::connect(&endpoint).await.is_ok() && get(&endpoint, "/-/ready").await.0 == 200;
+        let process = command
+            .current_dir(dir)
+            .stdin(Stdio::null())
+            .kill_on_drop(true)
+            .spawn()
+            .unwrap();
+        let is_ready = async || {
+            TcpStream::connect(&endpoint).await.is_ok() && get(&endpoint, "/-/ready").await.0 == 200
+        };
         wait_until("Prometheus is ready", is_ready).await;
-        Self { endpoint, _process: process }
+        Self {
+            endpoint,
+            _process: process,
+        }
     }
 
     /// Whether an expression has a value that is a number.
     pub async fn has_value(&self, expression: &str) -> bool {
-        let query: String = url::form_urlencoded::byte_serialize(format!("({expression}) >= 0").as_bytes()).collect();
+        let query: String =
+            url::form_urlencoded::byte_serialize(format!("({expression}) >= 0").as_bytes())
+                .collect();
         let (status, answer) = get(&self.endpoint, &format!("/api/v1/query?query={query}")).await;
         assert_eq!(status, 200, "{expression}: {answer}");
         answer["data"]["result"][0].is_object()
     }
 
-    /// Waits until exactly these of the alerts about members fire. Others depend on the machine's speed.
+    /// Waits until exactly these of the alerts about members fire. Others depend on the machine's
+    /// speed.
     async fn wait_for_alerts(&self, expected: &[&str]) {
         for name in ["MemberDown", "PeerUnreachable", "NoQuorum", "NoLeader"] {
-            let (alert, fires) = (format!(r#"ALERTS{{alertname="Quorate{name}"}}"#), expected.contains(&name));
-            wait_until(&format!("{name} fires: {fires}"), async || self.has_value(&alert).await == fires).await;
+            let (alert, fires) = (
+                format!(r#"ALERTS{{alertname="Quorate{name}"}}"#),
+                expected.contains(&name),
+            );
+            wait_until(&format!("{name} fires: {fires}"), async || {
+                self.has_value(&alert).await == fires
+            })
+            .await;
         }
     }
 }
@@ -71,12 +90,20 @@ impl Prometheus {
 async fn real_prometheus_alerts_when_members_are_killed() {
     let mut cluster = Cluster::start(3, &["--metrics=extensive"]).await;
     // The same rules, but they fire at once.
-    let rules = Regex::new(r"for: \w+").unwrap().replace_all(include_str!("../../deploy/alerts.yml"), "for: 0s");
+    let rules = Regex::new(r"for: \w+")
+        .unwrap()
+        .replace_all(include_str!("../../deploy/alerts.yml"), "for: 0s");
     let prometheus = Prometheus::start(&cluster, &rules).await;
     let mut clients = cluster.clients().await;
-    let dashboard = include_str!("../../deploy/dashboard.json").replace("$job", "quorate").replace("$__rate_interval", "1m");
+    let dashboard = include_str!("../../deploy/dashboard.json")
+        .replace("$job", "quorate")
+        .replace("$__rate_interval", "1m");
     let dashboard: Value = serde_json::from_str(&dashboard).unwrap();
-    let panels = dashboard["panels"].as_array().unwrap().iter().map(|panel| panel["targets"][0]["expr"].as_str().unwrap());
+    let panels = dashboard["panels"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(|panel| panel["targets"][0]["expr"].as_str().unwrap());
     for expression in panels {
         wait_until(expression, async || {
             put(&mut clients, "key", "value").await;
@@ -86,23 +113,42 @@ async fn real_prometheus_alerts_when_members_are_killed() {
     }
     prometheus.wait_for_alerts(&[]).await;
     cluster.members[0].kill();
-    prometheus.wait_for_alerts(&["MemberDown", "PeerUnreachable"]).await;
+    prometheus
+        .wait_for_alerts(&["MemberDown", "PeerUnreachable"])
+        .await;
     cluster.members[1].kill();
-    prometheus.wait_for_alerts(&["MemberDown", "PeerUnreachable", "NoQuorum", "NoLeader"]).await;
+    prometheus
+        .wait_for_alerts(&["MemberDown", "PeerUnreachable", "NoQuorum", "NoLeader"])
+        .await;
 }
 
 #[tokio::test]
 async fn real_prometheus_alerts_when_a_backup_is_old() {
-    let (mut cluster, backup, target) = (Cluster::single().await, Backup::local(), format!("127.0.0.1:{}", free_ports(1)[0]));
-    let _process = backup.follow(&cluster.endpoints(), &["--metrics-addr", &target]).await;
-    let rules = include_str!("../../deploy/alerts.yml").replace("for: 3m", "for: 0s").replace("seconds > 120", "seconds > 5");
+    let (mut cluster, backup, target) = (
+        Cluster::single().await,
+        Backup::local(),
+        format!("127.0.0.1:{}", free_ports(1)[0]),
+    );
+    let _process = backup
+        .follow(&cluster.endpoints(), &["--metrics-addr", &target])
+        .await;
+    let rules = include_str!("../../deploy/alerts.yml")
+        .replace("for: 3m", "for: 0s")
+        .replace("seconds > 120", "seconds > 5");
     let prometheus = Prometheus::scrape(cluster.dir(), "backup", &[target], &rules).await;
-    let (mut clients, alert) = (cluster.clients().await, r#"ALERTS{alertname=~"QuorateBackup.*"}"#);
+    let (mut clients, alert) = (
+        cluster.clients().await,
+        r#"ALERTS{alertname=~"QuorateBackup.*"}"#,
+    );
     wait_until("no alert is active", async || {
         put(&mut clients, "key", "value").await;
-        prometheus.has_value("quorate_backup_revision > 1").await && !prometheus.has_value(alert).await
+        prometheus.has_value("quorate_backup_revision > 1").await
+            && !prometheus.has_value(alert).await
     })
     .await;
     cluster.members[0].kill();
-    wait_until("the alert fires", async || prometheus.has_value(alert).await).await;
+    wait_until("the alert fires", async || {
+        prometheus.has_value(alert).await
+    })
+    .await;
 }

@@ -10,9 +10,10 @@ use bytes::Bytes;
 use quorate_proto::{
     authpb::{Permission, permission::Type},
     etcdserverpb::{
-        AuthRoleAddRequest, AuthRoleDeleteRequest, AuthRoleGetRequest, AuthRoleGrantPermissionRequest,
-        AuthRoleRevokePermissionRequest, AuthUserAddRequest, AuthUserChangePasswordRequest, AuthUserDeleteRequest,
-        AuthUserGetRequest, AuthUserGrantRoleRequest, AuthUserRevokeRoleRequest,
+        AuthRoleAddRequest, AuthRoleDeleteRequest, AuthRoleGetRequest,
+        AuthRoleGrantPermissionRequest, AuthRoleRevokePermissionRequest, AuthUserAddRequest,
+        AuthUserChangePasswordRequest, AuthUserDeleteRequest, AuthUserGetRequest,
+        AuthUserGrantRoleRequest, AuthUserRevokeRoleRequest,
     },
 };
 
@@ -52,7 +53,17 @@ impl Administrator {
         number: usize,
     ) -> Self {
         let (jobs, granted, uncertain) = (VecDeque::new(), Vec::new(), BTreeSet::new());
-        let mut administrator = Self { random, credentials, name_count, keys, jobs, granted, uncertain, number, sequence: 0 };
+        let mut administrator = Self {
+            random,
+            credentials,
+            name_count,
+            keys,
+            jobs,
+            granted,
+            uncertain,
+            number,
+            sequence: 0,
+        };
         if number == 0 {
             administrator.set_up();
         }
@@ -67,11 +78,16 @@ impl Administrator {
     fn set_up(&mut self) {
         self.make_root();
         for number in 0..self.name_count {
-            self.jobs.push_back(AuthCall::RoleAdd(AuthRoleAddRequest { name: role(number) }));
+            self.jobs
+                .push_back(AuthCall::RoleAdd(AuthRoleAddRequest { name: role(number) }));
             let add = self.user_add(user(number));
             self.jobs.push_back(add);
             let (user, role) = (user(number), role(number));
-            self.jobs.push_back(AuthCall::UserGrantRole(AuthUserGrantRoleRequest { user, role }));
+            self.jobs
+                .push_back(AuthCall::UserGrantRole(AuthUserGrantRoleRequest {
+                    user,
+                    role,
+                }));
         }
         // Role 0 has all permissions, the others have random ones.
         let everything = self.grant_of(role(0), Type::Readwrite, "k/".into(), "k0".into());
@@ -86,7 +102,10 @@ impl Administrator {
     fn make_root(&mut self) {
         let add = self.user_add(ROOT.into());
         self.jobs.push_back(add);
-        let grant = AuthUserGrantRoleRequest { user: ROOT.into(), role: ROOT.into() };
+        let grant = AuthUserGrantRoleRequest {
+            user: ROOT.into(),
+            role: ROOT.into(),
+        };
         self.jobs.push_back(AuthCall::UserGrantRole(grant));
     }
 
@@ -98,7 +117,9 @@ impl Administrator {
         };
         match &call {
             AuthCall::UserAdd(AuthUserAddRequest { name, password, .. })
-            | AuthCall::UserChangePassword(AuthUserChangePasswordRequest { name, password, .. }) => {
+            | AuthCall::UserChangePassword(AuthUserChangePasswordRequest {
+                name, password, ..
+            }) => {
                 self.credentials.borrow_mut().add_candidate(name, password);
             }
             _ => {}
@@ -116,10 +137,17 @@ impl Administrator {
         }
         match call {
             AuthCall::UserAdd(AuthUserAddRequest { name, password, .. })
-            | AuthCall::UserChangePassword(AuthUserChangePasswordRequest { name, password, .. }) => match outcome {
-                Outcome::Answered(_) => self.credentials.borrow_mut().resolve_candidate(name, password, true),
+            | AuthCall::UserChangePassword(AuthUserChangePasswordRequest {
+                name, password, ..
+            }) => match outcome {
+                Outcome::Answered(_) => self
+                    .credentials
+                    .borrow_mut()
+                    .resolve_candidate(name, password, true),
                 Outcome::Refused(_) if !self.uncertain.contains(password) => {
-                    self.credentials.borrow_mut().resolve_candidate(name, password, false);
+                    self.credentials
+                        .borrow_mut()
+                        .resolve_candidate(name, password, false);
                 }
                 Outcome::Unknown(_) => _ = self.uncertain.insert(password.clone()),
                 Outcome::Refused(_) | Outcome::Failed(_) => {}
@@ -150,7 +178,10 @@ impl Administrator {
     }
 
     fn change(&mut self) -> AuthCall {
-        let (some_user, some_role) = (user(self.random.below(self.name_count)), role(self.random.below(self.name_count)));
+        let (some_user, some_role) = (
+            user(self.random.below(self.name_count)),
+            role(self.random.below(self.name_count)),
+        );
         let weights = [
             (26, 0),
             (14, 1),
@@ -173,12 +204,26 @@ impl Administrator {
         match self.random.weighted(&weights) {
             0 => self.grant(some_role),
             1 => self.revoke(),
-            2 => AuthCall::UserGrantRole(AuthUserGrantRoleRequest { user: some_user, role: some_role }),
-            3 => AuthCall::UserRevokeRole(AuthUserRevokeRoleRequest { name: some_user, role: some_role }),
+            2 => AuthCall::UserGrantRole(AuthUserGrantRoleRequest {
+                user: some_user,
+                role: some_role,
+            }),
+            3 => AuthCall::UserRevokeRole(AuthUserRevokeRoleRequest {
+                name: some_user,
+                role: some_role,
+            }),
             4 => {
-                let name = if self.random.percent(20) { ROOT.into() } else { some_user };
+                let name = if self.random.percent(20) {
+                    ROOT.into()
+                } else {
+                    some_user
+                };
                 let password = self.password();
-                let change = AuthUserChangePasswordRequest { name, password, ..AuthUserChangePasswordRequest::default() };
+                let change = AuthUserChangePasswordRequest {
+                    name,
+                    password,
+                    ..AuthUserChangePasswordRequest::default()
+                };
                 AuthCall::UserChangePassword(change)
             }
             5 => self.user_add(some_user),
@@ -195,7 +240,10 @@ impl Administrator {
             // Refused while authentication is on.
             _ => match self.random.below(2) {
                 0 => AuthCall::UserDelete(AuthUserDeleteRequest { name: ROOT.into() }),
-                _ => AuthCall::UserRevokeRole(AuthUserRevokeRoleRequest { name: ROOT.into(), role: ROOT.into() }),
+                _ => AuthCall::UserRevokeRole(AuthUserRevokeRoleRequest {
+                    name: ROOT.into(),
+                    role: ROOT.into(),
+                }),
             },
         }
     }
@@ -207,7 +255,11 @@ impl Administrator {
 
     fn user_add(&mut self, name: String) -> AuthCall {
         let password = self.password();
-        AuthCall::UserAdd(AuthUserAddRequest { name, password, ..AuthUserAddRequest::default() })
+        AuthCall::UserAdd(AuthUserAddRequest {
+            name,
+            password,
+            ..AuthUserAddRequest::default()
+        })
     }
 
     fn key(&mut self) -> Bytes {
@@ -217,7 +269,9 @@ impl Administrator {
     /// Grants a permission on a single key, a range (perhaps an empty one), all keys of clients,
     /// all keys from one on, or all keys.
     fn grant(&mut self, role: String) -> AuthCall {
-        let kind = self.random.pick(&[Type::Read, Type::Write, Type::Readwrite, Type::Readwrite]);
+        let kind = self
+            .random
+            .pick(&[Type::Read, Type::Write, Type::Readwrite, Type::Readwrite]);
         let (key, range_end) = match self.random.below(10) {
             0..=2 => (self.key(), Bytes::new()),
             3..=5 => (self.key(), self.key()),
@@ -232,8 +286,13 @@ impl Administrator {
         if self.granted.len() >= GRANTED_MAX {
             self.granted.remove(0);
         }
-        self.granted.push((role.clone(), key.clone(), range_end.clone()));
-        let perm = Some(Permission { perm_type: kind.into(), key, range_end });
+        self.granted
+            .push((role.clone(), key.clone(), range_end.clone()));
+        let perm = Some(Permission {
+            perm_type: kind.into(),
+            key,
+            range_end,
+        });
         AuthCall::RoleGrantPermission(AuthRoleGrantPermissionRequest { name: role, perm })
     }
 
@@ -242,6 +301,10 @@ impl Administrator {
             0 => (role(0), self.key(), Bytes::new()),
             count => self.granted.remove(self.random.below(count)),
         };
-        AuthCall::RoleRevokePermission(AuthRoleRevokePermissionRequest { role, key, range_end })
+        AuthCall::RoleRevokePermission(AuthRoleRevokePermissionRequest {
+            role,
+            key,
+            range_end,
+        })
     }
 }

@@ -40,15 +40,25 @@ impl AppliedLog {
             return;
         }
         let (by, decision) = self.decision(entry);
-        self.entries.push(AppliedEntry { index: entry.index, applied: now, by, decision });
+        self.entries.push(AppliedEntry {
+            index: entry.index,
+            applied: now,
+            by,
+            decision,
+        });
     }
 
     fn decision(&mut self, entry: &LogEntry) -> (EntryAuthor, LoggedCommand) {
         if entry.kind == LogKind::ConfChange || entry.data.is_empty() {
             return (EntryAuthor::default(), LoggedCommand::Nothing);
         }
-        let Proposal { author, command, .. } = Proposal::decode(entry.data.clone()).expect("what was applied can be read");
-        let by = EntryAuthor { user: author.user, revision: author.revision };
+        let Proposal {
+            author, command, ..
+        } = Proposal::decode(entry.data.clone()).expect("what was applied can be read");
+        let by = EntryAuthor {
+            user: author.user,
+            revision: author.revision,
+        };
         let decision = match command {
             Command::Put(request) => LoggedCommand::Call(Call::Put(request)),
             Command::DeleteRange(request) => LoggedCommand::Call(Call::DeleteRange(request)),
@@ -57,7 +67,9 @@ impl AppliedLog {
             Command::LeaseGrant(request) => LoggedCommand::Call(Call::LeaseGrant(request)),
             Command::LeaseRevoke(request) => LoggedCommand::Call(Call::LeaseRevoke(request)),
             // An expiry that an earlier leader proposed has no effect.
-            Command::LeaseExpire(expiry) if expiry.term == entry.term => LoggedCommand::LeaseEnds(expiry.id),
+            Command::LeaseExpire(expiry) if expiry.term == entry.term => {
+                LoggedCommand::LeaseEnds(expiry.id)
+            }
             Command::Auth(change) => self.auth_decision(change, entry.index),
             // There are no HTTP requests in the simulator.
             Command::Tree(_)
@@ -100,12 +112,24 @@ impl AppliedLog {
             AuthCommand::Login(_) => unreachable!("simulated clusters in etcd mode have no users"),
             AuthCommand::TokenIssue(issue) => {
                 self.tokens.insert(issue.digest, index);
-                let over =
-                    issue.expired.iter().filter_map(|over| Some((*self.tokens.get(&over.digest)?, over.renewed))).collect();
-                return LoggedCommand::Login { user: issue.user, revision: issue.revision, over };
+                let over = issue
+                    .expired
+                    .iter()
+                    .filter_map(|over| Some((*self.tokens.get(&over.digest)?, over.renewed)))
+                    .collect();
+                return LoggedCommand::Login {
+                    user: issue.user,
+                    revision: issue.revision,
+                    over,
+                };
             }
             AuthCommand::TokenRenew(renewal) => {
-                let tokens = renewal.digests.iter().filter_map(|digest| self.tokens.get(digest)).copied().collect();
+                let tokens = renewal
+                    .digests
+                    .iter()
+                    .filter_map(|digest| self.tokens.get(digest))
+                    .copied()
+                    .collect();
                 return LoggedCommand::Renewal { tokens };
             }
         }))
@@ -113,8 +137,12 @@ impl AppliedLog {
 }
 
 fn password_of(hashed: &str) -> String {
-    let hash = BASE64_STANDARD.decode(hashed).expect("a hash travels in base64");
-    simulated_password(&hash).expect("members of the simulator make such hashes").to_owned()
+    let hash = BASE64_STANDARD
+        .decode(hashed)
+        .expect("a hash travels in base64");
+    simulated_password(&hash)
+        .expect("members of the simulator make such hashes")
+        .to_owned()
 }
 
 /// Returns the users, roles and tokens that a member knows.
@@ -122,15 +150,33 @@ pub(crate) fn users_seen(member: &Member) -> Option<ObservedUsers> {
     let server = &member.process.as_ref()?.assembly.server;
     let store = server.state.auth.read();
     let user = |user: &quorate_state::auth::User| {
-        let password = simulated_password(user.password_hash()).unwrap_or_default().to_owned();
-        (user.name().to_owned(), (password, user.roles().iter().cloned().collect::<BTreeSet<_>>()))
+        let password = simulated_password(user.password_hash())
+            .unwrap_or_default()
+            .to_owned();
+        (
+            user.name().to_owned(),
+            (
+                password,
+                user.roles().iter().cloned().collect::<BTreeSet<_>>(),
+            ),
+        )
     };
     let granted = |held: &Permission| (held.key.to_vec(), held.range_end.to_vec(), held.perm_type);
     let role = |name: &str| {
-        let permissions = store.role(name).map(|role| role.key_permission.iter().map(granted).collect());
+        let permissions = store
+            .role(name)
+            .map(|role| role.key_permission.iter().map(granted).collect());
         (name.to_owned(), permissions.unwrap_or_default())
     };
-    let token = |token: &quorate_state::auth::Token| (token.index, Token { user: token.user.clone(), renewed: token.renewed });
+    let token = |token: &quorate_state::auth::Token| {
+        (
+            token.index,
+            Token {
+                user: token.user.clone(),
+                renewed: token.renewed,
+            },
+        )
+    };
     Some(ObservedUsers {
         member: member.id,
         applied: server.progress.index(),

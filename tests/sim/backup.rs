@@ -19,13 +19,29 @@ pub(crate) fn check_backup(state: Arc<dyn Durable>) -> Result<(), Box<dyn Error>
     let bytes = measure(|file| export(disk.as_ref(), file))?;
     write(&mut file, bytes, |file| export(disk.as_ref(), file))?;
     let restored = Arc::new(MemoryStore::default());
-    import(&Database::open(file.as_slice())?, restored.as_ref(), &mut |_| {})?;
+    import(
+        &Database::open(file.as_slice())?,
+        restored.as_ref(),
+        &mut |_| {},
+    )?;
     let (before, after) = (summary(state)?, summary(restored)?);
-    if before == after { Ok(()) } else { Err(format!("{before} is restored as {after}").into()) }
+    if before == after {
+        Ok(())
+    } else {
+        Err(format!("{before} is restored as {after}").into())
+    }
 }
 
 fn summary(state: Arc<dyn Durable>) -> Result<String, Box<dyn Error>> {
     let state = SharedState::load(Arc::new(Backend::open(state)?))?;
-    let leases: Vec<_> = state.lessor.read().iter().map(|(id, lease)| (id, lease.seconds_left(), lease.keys())).collect();
-    Ok(format!("{:?}", (hash_kv(&state.store, 0)?, leases, state.auth.revision())))
+    let leases: Vec<_> = state
+        .lessor
+        .read()
+        .iter()
+        .map(|(id, lease)| (id, lease.seconds_left(), lease.keys()))
+        .collect();
+    Ok(format!(
+        "{:?}",
+        (hash_kv(&state.store, 0)?, leases, state.auth.revision())
+    ))
 }

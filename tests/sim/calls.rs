@@ -9,7 +9,8 @@ use tonic::{Code, Request, Response, Status, metadata::MetadataMap};
 
 use super::planted::{Bug, RequestBugs};
 use quorate_core::parts::{
-    ApiError, AuthService, LeaseService, PREFIX_QUOTA_EXCEEDED, RequestCredentials, ServerHandle, local_range,
+    ApiError, AuthService, LeaseService, PREFIX_QUOTA_EXCEEDED, RequestCredentials, ServerHandle,
+    local_range,
 };
 use quorate_verify::{
     history::{Answer, Call, Outcome},
@@ -28,43 +29,72 @@ pub(crate) struct Services {
 impl Services {
     /// Serves a request with this token, as the client port would.
     pub(crate) async fn answer(self, token: Option<String>, mut call: Call) -> Outcome {
-        let Self { server, lease, auth, bug, request_bugs } = self;
+        let Self {
+            server,
+            lease,
+            auth,
+            bug,
+            request_bugs,
+        } = self;
         if server.is_learner() && !matches!(call, Call::Range(_)) {
             return outcome(&ApiError::NotForLearner.into());
         }
         let mut metadata = MetadataMap::new();
         if let Some(token) = token {
-            metadata.insert("token", token.parse().expect("tokens are letters and digits"));
+            metadata.insert(
+                "token",
+                token.parse().expect("tokens are letters and digits"),
+            );
         }
         let mut credentials = match &call {
             // The credentials of a stream are checked with each of its messages.
-            Call::LeaseKeepAlive(_) => RequestCredentials::of_stream(metadata.as_ref(), &Extensions::new()),
+            Call::LeaseKeepAlive(_) => {
+                RequestCredentials::of_stream(metadata.as_ref(), &Extensions::new())
+            }
             _ => RequestCredentials::of(&server, metadata.as_ref(), &Extensions::new()),
         };
-        match request_bugs.intercept(bug, &server, &mut credentials, &mut call).await {
+        match request_bugs
+            .intercept(bug, &server, &mut credentials, &mut call)
+            .await
+        {
             Ok(None) => {}
             Ok(Some(answer)) => return Outcome::Answered(answer),
             Err(status) => return outcome(&status),
         }
         let answer = match call {
-            Call::Range(request) => local_range(server, credentials, request).await.map(|reply| Answer::Range(reencode(&reply))),
-            Call::Put(request) => {
-                quorate_core::parts::put(server, credentials, request).await.map(|reply| Answer::Put(reencode(&reply)))
-            }
-            Call::DeleteRange(request) => quorate_core::parts::delete_range(server, credentials, request)
+            Call::Range(request) => local_range(server, credentials, request)
                 .await
-                .map(|reply| Answer::DeleteRange(reencode(&reply))),
-            Call::Txn(request) => {
-                quorate_core::parts::local_txn(server, credentials, request).await.map(|reply| Answer::Txn(reencode(&reply)))
+                .map(|reply| Answer::Range(reencode(&reply))),
+            Call::Put(request) => quorate_core::parts::put(server, credentials, request)
+                .await
+                .map(|reply| Answer::Put(reencode(&reply))),
+            Call::DeleteRange(request) => {
+                quorate_core::parts::delete_range(server, credentials, request)
+                    .await
+                    .map(|reply| Answer::DeleteRange(reencode(&reply)))
             }
-            Call::Compact(request) => quorate_core::parts::compact(server, credentials, request).await.map(Answer::Compact),
-            Call::LeaseGrant(request) => lease.grant(&credentials, request).await.map(Answer::LeaseGrant),
-            Call::LeaseRevoke(request) => lease.revoke(&credentials, request).await.map(Answer::LeaseRevoke),
+            Call::Txn(request) => quorate_core::parts::local_txn(server, credentials, request)
+                .await
+                .map(|reply| Answer::Txn(reencode(&reply))),
+            Call::Compact(request) => quorate_core::parts::compact(server, credentials, request)
+                .await
+                .map(Answer::Compact),
+            Call::LeaseGrant(request) => lease
+                .grant(&credentials, request)
+                .await
+                .map(Answer::LeaseGrant),
+            Call::LeaseRevoke(request) => lease
+                .revoke(&credentials, request)
+                .await
+                .map(Answer::LeaseRevoke),
             Call::LeaseKeepAlive(wire::LeaseKeepAliveRequest { id }) => {
                 let renewed = lease.keep_alive(&credentials, &[id]).await;
                 renewed.map(|mut answers| Answer::LeaseKeepAlive(answers.remove(0)))
             }
-            Call::LeaseTimeToLive(request) => lease.time_to_live(&credentials, request).await.map(Answer::LeaseTimeToLive),
+            Call::LeaseTimeToLive(request) => lease
+                .time_to_live(&credentials, request)
+                .await
+                .map(Answer::LeaseTimeToLive),
             Call::Auth(call) => ask(&auth, &metadata, call).await.map(Answer::Auth),
         };
         answer.map_or_else(|status| outcome(&status), Outcome::Answered)
@@ -72,32 +102,56 @@ impl Services {
 }
 
 /// Calls the Auth service.
-async fn ask(auth: &AuthService, metadata: &MetadataMap, call: AuthCall) -> Result<AuthAnswer, Status> {
+async fn ask(
+    auth: &AuthService,
+    metadata: &MetadataMap,
+    call: AuthCall,
+) -> Result<AuthAnswer, Status> {
     // Each response has a header. Some also have a result.
     macro_rules! ask {
         ($method:ident, $request:expr) => {
             ask!($method, $request, |_| AuthResult::Done)
         };
         ($method:ident, $request:expr, $result:expr) => {{
-            let answer = auth.$method(with(metadata, $request)).await.map(Response::into_inner)?;
+            let answer = auth
+                .$method(with(metadata, $request))
+                .await
+                .map(Response::into_inner)?;
             (answer.header, $result(answer))
         }};
     }
     let (header, result) = match call {
         AuthCall::Enable => ask!(auth_enable, wire::AuthEnableRequest {}),
         AuthCall::Disable => ask!(auth_disable, wire::AuthDisableRequest {}),
-        AuthCall::Status => ask!(auth_status, wire::AuthStatusRequest {}, |answer: wire::AuthStatusResponse| {
-            AuthResult::Status { enabled: answer.enabled, revision: answer.auth_revision }
-        }),
+        AuthCall::Status => ask!(
+            auth_status,
+            wire::AuthStatusRequest {},
+            |answer: wire::AuthStatusResponse| {
+                AuthResult::Status {
+                    enabled: answer.enabled,
+                    revision: answer.auth_revision,
+                }
+            }
+        ),
         AuthCall::Authenticate(request) => {
-            ask!(authenticate, request, |answer: wire::AuthenticateResponse| AuthResult::Token(answer.token))
+            ask!(
+                authenticate,
+                request,
+                |answer: wire::AuthenticateResponse| AuthResult::Token(answer.token)
+            )
         }
         AuthCall::UserAdd(request) => ask!(user_add, request),
         AuthCall::UserGet(request) => {
-            ask!(user_get, request, |answer: wire::AuthUserGetResponse| AuthResult::Names(answer.roles))
+            ask!(user_get, request, |answer: wire::AuthUserGetResponse| {
+                AuthResult::Names(answer.roles)
+            })
         }
         AuthCall::UserList => {
-            ask!(user_list, wire::AuthUserListRequest {}, |answer: wire::AuthUserListResponse| AuthResult::Names(answer.users))
+            ask!(
+                user_list,
+                wire::AuthUserListRequest {},
+                |answer: wire::AuthUserListResponse| AuthResult::Names(answer.users)
+            )
         }
         AuthCall::UserDelete(request) => ask!(user_delete, request),
         AuthCall::UserChangePassword(request) => ask!(user_change_password, request),
@@ -105,10 +159,16 @@ async fn ask(auth: &AuthService, metadata: &MetadataMap, call: AuthCall) -> Resu
         AuthCall::UserRevokeRole(request) => ask!(user_revoke_role, request),
         AuthCall::RoleAdd(request) => ask!(role_add, request),
         AuthCall::RoleGet(request) => {
-            ask!(role_get, request, |answer: wire::AuthRoleGetResponse| AuthResult::Permissions(answer.perm))
+            ask!(role_get, request, |answer: wire::AuthRoleGetResponse| {
+                AuthResult::Permissions(answer.perm)
+            })
         }
         AuthCall::RoleList => {
-            ask!(role_list, wire::AuthRoleListRequest {}, |answer: wire::AuthRoleListResponse| AuthResult::Names(answer.roles))
+            ask!(
+                role_list,
+                wire::AuthRoleListRequest {},
+                |answer: wire::AuthRoleListResponse| AuthResult::Names(answer.roles)
+            )
         }
         AuthCall::RoleDelete(request) => ask!(role_delete, request),
         AuthCall::RoleGrantPermission(request) => ask!(role_grant_permission, request),

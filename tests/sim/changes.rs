@@ -1,8 +1,8 @@
 //! Membership changes, as an operator requests them through the service of the client port.
 
 use quorate_proto::etcdserverpb::{
-    Member, MemberAddRequest, MemberListRequest, MemberPromoteRequest, MemberRemoveRequest, MemberUpdateRequest,
-    cluster_server::Cluster as _,
+    Member, MemberAddRequest, MemberListRequest, MemberPromoteRequest, MemberRemoveRequest,
+    MemberUpdateRequest, cluster_server::Cluster as _,
 };
 use tonic::{Code, Request, Status};
 
@@ -63,24 +63,36 @@ impl Change {
         }
         ChangeOutcome::of(match self {
             Self::Add { peer_url, learner } => {
-                let request = MemberAddRequest { peer_ur_ls: vec![peer_url], is_learner: learner };
+                let request = MemberAddRequest {
+                    peer_ur_ls: vec![peer_url],
+                    is_learner: learner,
+                };
                 cluster
                     .add(&RequestCredentials::default(), request)
                     .await
                     .map(|reply| (reply.member.map_or(0, |member| member.id), reply.members))
             }
-            Self::Promote(id) => {
-                cluster.promote(&RequestCredentials::default(), MemberPromoteRequest { id }).await.map(|reply| (0, reply.members))
-            }
-            Self::Remove(id) => {
-                cluster.remove(&RequestCredentials::default(), MemberRemoveRequest { id }).await.map(|reply| (0, reply.members))
-            }
+            Self::Promote(id) => cluster
+                .promote(&RequestCredentials::default(), MemberPromoteRequest { id })
+                .await
+                .map(|reply| (0, reply.members)),
+            Self::Remove(id) => cluster
+                .remove(&RequestCredentials::default(), MemberRemoveRequest { id })
+                .await
+                .map(|reply| (0, reply.members)),
             Self::Update { id, peer_urls } => {
-                let updated = cluster.member_update(Request::new(MemberUpdateRequest { id, peer_ur_ls: peer_urls })).await;
+                let updated = cluster
+                    .member_update(Request::new(MemberUpdateRequest {
+                        id,
+                        peer_ur_ls: peer_urls,
+                    }))
+                    .await;
                 updated.map(|reply| (0, reply.into_inner().members))
             }
             Self::List => {
-                let listed = cluster.member_list(Request::new(MemberListRequest { linearizable: true })).await;
+                let listed = cluster
+                    .member_list(Request::new(MemberListRequest { linearizable: true }))
+                    .await;
                 listed.map(|reply| (0, reply.into_inner().members))
             }
         })
@@ -98,9 +110,13 @@ impl ChangeOutcome {
             text if text == message_of(ApiError::PeerUrlExists) => RefusalReason::UrlTaken,
             text if text == message_of(ApiError::MemberNotFound) => RefusalReason::NotFound,
             text if text == message_of(ApiError::MemberNotLearner) => RefusalReason::NotLearner,
-            text if [ApiError::Unhealthy, ApiError::TooManyRequests, ApiError::NotEnoughStarted]
-                .map(message_of)
-                .contains(&text) =>
+            text if [
+                ApiError::Unhealthy,
+                ApiError::TooManyRequests,
+                ApiError::NotEnoughStarted,
+            ]
+            .map(message_of)
+            .contains(&text) =>
             {
                 RefusalReason::NotNow
             }

@@ -38,12 +38,16 @@ impl Newest {
     pub(crate) fn check_change(&self, change: &Change, added: u64) -> Option<String> {
         let missing = match change {
             Change::Add { .. } => self.get(added).is_none() && !self.removed.contains(&added),
-            Change::Promote(id) => self.get(*id).is_none_or(|member| member.is_learner) && !self.removed.contains(id),
+            Change::Promote(id) => {
+                self.get(*id).is_none_or(|member| member.is_learner) && !self.removed.contains(id)
+            }
             Change::Remove(id) => !self.removed.contains(id),
             // Peer URLs are no part of the configuration. They are checked at the end of the run.
             Change::Update { .. } | Change::List => false,
         };
-        missing.then(|| format!("{change:?} (member {added:x}) was answered as done, and did not happen"))
+        missing.then(|| {
+            format!("{change:?} (member {added:x}) was answered as done, and did not happen")
+        })
     }
 }
 
@@ -67,25 +71,46 @@ impl Configurations {
         }
         let &entry = self.entries.range(..=applied.index).next_back()?;
         let configuration = applied.configuration.clone();
-        let known_to_member = std::mem::replace(&mut process.configuration_checked, (applied.index, entry)).1 == entry;
+        let known_to_member =
+            std::mem::replace(&mut process.configuration_checked, (applied.index, entry)).1
+                == entry;
         drop(applier);
         if known_to_member {
             return None;
         }
-        let (known, by) = self.after.entry(entry).or_insert_with(|| (configuration.clone(), id));
+        let (known, by) = self
+            .after
+            .entry(entry)
+            .or_insert_with(|| (configuration.clone(), id));
         if *known != configuration {
             return Some(format!(
                 "after the change at {entry} member {id:x} has the configuration {configuration:?}, and member {by:x} has {known:?}"
             ));
         }
         let members = process.assembly.server.state.members.read();
-        let ids = |is_learner| members.iter().filter(|member| member.is_learner == is_learner).map(|member| member.id).collect();
-        let listed = Configuration { voters: ids(false), learners: ids(true), ..Configuration::default() };
+        let ids = |is_learner| {
+            members
+                .iter()
+                .filter(|member| member.is_learner == is_learner)
+                .map(|member| member.id)
+                .collect()
+        };
+        let listed = Configuration {
+            voters: ids(false),
+            learners: ids(true),
+            ..Configuration::default()
+        };
         if listed != configuration {
-            return Some(format!("member {id:x} lists {listed:?} as members, but its configuration is {configuration:?}"));
+            return Some(format!(
+                "member {id:x} lists {listed:?} as members, but its configuration is {configuration:?}"
+            ));
         }
         if entry >= self.newest.entry {
-            self.newest = Newest { entry, members: members.iter().cloned().collect(), removed: members.removed().collect() };
+            self.newest = Newest {
+                entry,
+                members: members.iter().cloned().collect(),
+                removed: members.removed().collect(),
+            };
         }
         None
     }

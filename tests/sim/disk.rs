@@ -47,7 +47,11 @@ impl Disk {
         let states = BTreeMap::from([(first.clone(), Arc::default())]);
         Arc::new(Self {
             log: MemoryLog::default(),
-            files: Mutex::new(Files { states, current: first, created: 0 }),
+            files: Mutex::new(Files {
+                states,
+                current: first,
+                created: 0,
+            }),
             log_writes_left: AtomicUsize::new(usize::MAX),
             log_failed: AtomicBool::new(false),
             commits_fail: AtomicBool::new(false),
@@ -58,7 +62,10 @@ impl Disk {
     pub(crate) fn open_state(self: &Arc<Self>) -> Arc<dyn Durable> {
         let files = self.files.lock();
         let store = Arc::clone(&files.states[&files.current]);
-        Arc::new(Store { store, disk: Arc::clone(self) })
+        Arc::new(Store {
+            store,
+            disk: Arc::clone(self),
+        })
     }
 
     /// Lets the log fail after this number of writes.
@@ -97,12 +104,22 @@ impl LogStore for Disk {
         self.log.state()
     }
 
-    fn entries(&self, low: u64, high: u64, bytes_max: u64) -> std::result::Result<Vec<LogEntry>, LogFault> {
+    fn entries(
+        &self,
+        low: u64,
+        high: u64,
+        bytes_max: u64,
+    ) -> std::result::Result<Vec<LogEntry>, LogFault> {
         self.log.entries(low, high, bytes_max)
     }
 
     fn write(&self, writes: &[LogWrite]) -> std::result::Result<(), LogFault> {
-        let failed = |detail: &str| Err(LogFault::Io { place: self.place(), detail: detail.into() });
+        let failed = |detail: &str| {
+            Err(LogFault::Io {
+                place: self.place(),
+                detail: detail.into(),
+            })
+        };
         if self.log_failed.load(Ordering::Relaxed) {
             return failed("failed before");
         }
@@ -133,13 +150,25 @@ impl BackendFiles for DiskFiles {
     }
 
     fn open(&self, path: &Path) -> Result<Arc<dyn Durable>> {
-        let store = Arc::clone(self.disk.files.lock().states.entry(path.to_owned()).or_default());
-        Ok(Arc::new(Store { store, disk: Arc::clone(&self.disk) }))
+        let store = Arc::clone(
+            self.disk
+                .files
+                .lock()
+                .states
+                .entry(path.to_owned())
+                .or_default(),
+        );
+        Ok(Arc::new(Store {
+            store,
+            disk: Arc::clone(&self.disk),
+        }))
     }
 
     fn install(&self, path: &Path) -> std::result::Result<(), String> {
         let mut files = self.disk.files.lock();
-        let Some(installed) = files.states.get(path) else { return Err(format!("{} is not there", path.display())) };
+        let Some(installed) = files.states.get(path) else {
+            return Err(format!("{} is not there", path.display()));
+        };
         planted::damage_snapshot(self.bug, &*files.states[&files.current], &**installed);
         // Other files stay: a snapshot may be arriving while a defragmented copy is installed.
         let old = std::mem::replace(&mut files.current, path.to_owned());
@@ -166,7 +195,10 @@ impl Store {
     fn check(&self) -> Result<()> {
         if self.disk.commits_fail.load(Ordering::Relaxed) {
             let source = std::io::Error::from(std::io::ErrorKind::StorageFull);
-            return Err(BackendError::Io { path: "the state".into(), source });
+            return Err(BackendError::Io {
+                path: "the state".into(),
+                source,
+            });
         }
         Ok(())
     }
@@ -218,7 +250,11 @@ impl WriteQueue {
 
     /// Returns the newest entry that is not synced yet.
     pub(crate) fn last_entry(&self) -> Option<LogEntry> {
-        self.waiting.lock().iter().rev().find_map(|write| write.entries.last().cloned())
+        self.waiting
+            .lock()
+            .iter()
+            .rev()
+            .find_map(|write| write.entries.last().cloned())
     }
 
     /// Syncs the first writes, at most `count`, and reports them as durable.
@@ -227,10 +263,14 @@ impl WriteQueue {
         let count = count.min(waiting.len());
         let group: Vec<_> = waiting.drain(..count).collect();
         drop(waiting);
-        let Some(last) = group.last().map(|write| write.number) else { return };
+        let Some(last) = group.last().map(|write| write.number) else {
+            return;
+        };
         let result = disk.write(&group).map(|()| last);
         let persisted = self.persisted.lock();
-        persisted.as_ref().expect("a writer was started before it was given anything")(result);
+        persisted
+            .as_ref()
+            .expect("a writer was started before it was given anything")(result);
     }
 
     /// Simulates a crash: a random number of the first unsynced writes survives.

@@ -120,7 +120,10 @@ impl Cli {
         let limit = self.time.map(Duration::from_secs);
         let (reports, finished) = mpsc::sync_channel(jobs * 2);
         let bar = ProgressBar::new(self.seeds);
-        bar.set_style(ProgressStyle::with_template("{pos}/{len} runs {wide_bar} {eta}").expect("a valid template"));
+        bar.set_style(
+            ProgressStyle::with_template("{pos}/{len} runs {wide_bar} {eta}")
+                .expect("a valid template"),
+        );
         let mut totals = Totals::default();
         let mut bad = Vec::new();
         thread::scope(|scope| {
@@ -128,7 +131,9 @@ impl Cli {
                 let (reports, next, stop) = (reports.clone(), &next, &stop);
                 scope.spawn(move || {
                     let simulator = Simulator::default();
-                    while !stop.load(Ordering::Relaxed) && limit.is_none_or(|limit| begun.elapsed() < limit) {
+                    while !stop.load(Ordering::Relaxed)
+                        && limit.is_none_or(|limit| begun.elapsed() < limit)
+                    {
                         let seed = next.fetch_add(1, Ordering::Relaxed);
                         if seed >= last {
                             return;

@@ -27,8 +27,9 @@ use super::{
 use quorate_core::{
     clock::Clock,
     parts::{
-        Assembly, AuthService, Authenticator, ClusterService, Flushing, Identity, LeaseService, LoopOptions, Metrics, OnDisk,
-        Parts, RequestLimits, ServerHandle, Transport, Turn, Wake, first_proposal_id, peers_of, publish, run_background_jobs,
+        Assembly, AuthService, Authenticator, ClusterService, Flushing, Identity, LeaseService,
+        LoopOptions, Metrics, OnDisk, Parts, RequestLimits, ServerHandle, Transport, Turn, Wake,
+        first_proposal_id, peers_of, publish, run_background_jobs,
     },
 };
 use quorate_raft::{LogStore, NodeOptions, bootstrap};
@@ -164,7 +165,8 @@ impl MemberTime {
 
     /// Converts a time of the member's monotonic clock to simulated time, rounded up.
     fn true_time(self, local: Nanos) -> Nanos {
-        let run = (u128::from(local) * 1_000_000 / (1_000_000 + i128::from(self.drift_ppm)) as u128) as u64;
+        let run = (u128::from(local) * 1_000_000 / (1_000_000 + i128::from(self.drift_ppm)) as u128)
+            as u64;
         run + self.suspended + 1
     }
 }
@@ -180,12 +182,19 @@ pub(crate) fn peer_url(at: usize) -> String {
 /// Returns the machine's peer URLs after update `number`. The first one identifies the machine and
 /// stays.
 pub(crate) fn updated_urls(at: usize, number: u64) -> Vec<String> {
-    vec![peer_url(at), format!("http://m{}:{}", at + 1, 3000 + number % 6000)]
+    vec![
+        peer_url(at),
+        format!("http://m{}:{}", at + 1, 3000 + number % 6000),
+    ]
 }
 
 /// Returns the position of the machine with this peer URL.
 pub(crate) fn position_of(url: &str) -> Option<usize> {
-    let number: usize = url.strip_prefix("http://m")?.strip_suffix(":2380")?.parse().ok()?;
+    let number: usize = url
+        .strip_prefix("http://m")?
+        .strip_suffix(":2380")?
+        .parse()
+        .ok()?;
     number.checked_sub(1)
 }
 
@@ -208,7 +217,11 @@ fn request_limits(options: &MemberOptions) -> RequestLimits {
 impl Member {
     /// A machine without a member.
     pub(crate) fn spare() -> Self {
-        let time = MemberTime { drift_ppm: 0, suspended: 0, wall_ahead_millis: 0 };
+        let time = MemberTime {
+            drift_ppm: 0,
+            suspended: 0,
+            wall_ahead_millis: 0,
+        };
         Self {
             id: 0,
             state: MachineState::Spare,
@@ -259,7 +272,12 @@ impl Member {
             (id, Bytes::from(member.encode()))
         });
         bootstrap(&*disk, members.collect()).expect("a new disk takes the first entries");
-        Self { id, state: MachineState::Member, disk, ..Self::spare() }
+        Self {
+            id,
+            state: MachineState::Member,
+            disk,
+            ..Self::spare()
+        }
     }
 
     /// Starts the process.
@@ -291,7 +309,10 @@ impl Member {
         let revision_checked = state.store.current_revision();
         let applied_checked = applier.applied().index;
         let assembly = Assembly::new(Parts {
-            identity: Identity { cluster_id: CLUSTER, member_id: self.id },
+            identity: Identity {
+                cluster_id: CLUSTER,
+                member_id: self.id,
+            },
             options: self.loop_options(options, unix_millis, random),
             limits: request_limits(options),
             slow_apply: Duration::from_secs(3600),
@@ -300,7 +321,10 @@ impl Member {
             applier,
             log: Arc::clone(&self.disk) as Arc<dyn LogStore>,
             start_writer: writes.start_writer(),
-            files: Arc::new(DiskFiles { disk: Arc::clone(&self.disk), bug: options.bug }),
+            files: Arc::new(DiskFiles {
+                disk: Arc::clone(&self.disk),
+                bug: options.bug,
+            }),
             transport: Arc::clone(&transport) as _,
             metrics: Arc::clone(metrics),
             clock: crate::clock::member_clock(&clock),
@@ -338,7 +362,11 @@ impl Member {
             assembly,
             transport,
         };
-        process.assembly.raft.begin().map_err(|error| text(&error))?;
+        process
+            .assembly
+            .raft
+            .begin()
+            .map_err(|error| text(&error))?;
         self.incarnation += 1;
         self.process = Some(process);
         Ok(())
@@ -350,7 +378,12 @@ impl Member {
         Ok((state.clone(), Applier::open(state)?))
     }
 
-    fn loop_options(&self, options: &MemberOptions, unix_millis: u64, random: &mut Random) -> LoopOptions {
+    fn loop_options(
+        &self,
+        options: &MemberOptions,
+        unix_millis: u64,
+        random: &mut Random,
+    ) -> LoopOptions {
         LoopOptions {
             node: NodeOptions {
                 id: self.id,
@@ -375,7 +408,11 @@ impl Member {
     fn spawn_jobs(&self, server: &ServerHandle, serves_clients: &Rc<Cell<bool>>) -> Pool {
         let mut pool = Pool::new();
         pool.spawn(run_background_jobs(server.clone()));
-        let (server, name, serves_clients) = (server.clone(), format!("m{:x}", self.id), Rc::clone(serves_clients));
+        let (server, name, serves_clients) = (
+            server.clone(),
+            format!("m{:x}", self.id),
+            Rc::clone(serves_clients),
+        );
         pool.spawn(async move {
             publish(&server, name, Vec::new()).await;
             serves_clients.set(true);
@@ -385,14 +422,23 @@ impl Member {
 
     /// Creates the member's authenticator. Each incarnation draws its own random numbers.
     fn authenticator(&self, options: &MemberOptions, clock: Clock) -> Arc<Authenticator> {
-        let Some(users) = options.users else { return Arc::default() };
+        let Some(users) = options.users else {
+            return Arc::default();
+        };
         let random = Mutex::new(Random::new(users.seed ^ (self.id << 32) ^ self.incarnation));
-        Arc::new(planted::authenticator(options.bug, users.token_ttl, clock, Box::new(move || random.lock().number())))
+        Arc::new(planted::authenticator(
+            options.bug,
+            users.token_ttl,
+            clock,
+            Box::new(move || random.lock().number()),
+        ))
     }
 
     /// Kills the process. Of the writes not yet synced, at most the first few survive.
     pub(crate) fn crash(&mut self, now: Nanos, random: &mut Random) {
-        let Some(process) = self.process.take() else { return };
+        let Some(process) = self.process.take() else {
+            return;
+        };
         // A restarted machine is awake.
         self.time.suspended -= self.asleep_until.saturating_sub(now);
         self.asleep_until = self.asleep_until.min(now);
@@ -402,7 +448,10 @@ impl Member {
     fn clocks(&self, options: &MemberOptions, now: Nanos) -> (Instant, u64) {
         let local = self.time.local(now);
         let wall = WALL_ORIGIN_MILLIS + (now / 1_000_000) as i64 + self.time.wall_ahead_millis;
-        (options.origin + Duration::from_nanos(local), wall.max(0).cast_unsigned())
+        (
+            options.origin + Duration::from_nanos(local),
+            wall.max(0).cast_unsigned(),
+        )
     }
 
     /// Returns the member's monotonic clock in nanoseconds.
@@ -427,7 +476,10 @@ impl Member {
     pub(crate) fn next_timer(&self, options: &MemberOptions) -> Option<Nanos> {
         let process = self.process.as_ref()?;
         let tick = process.assembly.raft.next_turn();
-        let at = process.clock.next_wake().map_or(tick, |wake| wake.min(tick));
+        let at = process
+            .clock
+            .next_wake()
+            .map_or(tick, |wake| wake.min(tick));
         Some(self.time.true_time((at - options.origin).as_nanos() as u64))
     }
 }
@@ -441,7 +493,11 @@ impl Process {
     /// # Errors
     /// The fault for which the member stops.
     pub(crate) fn raft(&mut self) -> Result<bool, String> {
-        let turn = self.assembly.raft.turn().map_err(|fault| fault.to_string())?;
+        let turn = self
+            .assembly
+            .raft
+            .turn()
+            .map_err(|fault| fault.to_string())?;
         planted::acknowledge_early(self.bug, self);
         Ok(turn == Turn::Continue)
     }
@@ -452,7 +508,10 @@ impl Process {
     /// # Errors
     /// The fault for which the member stops.
     pub(crate) fn apply(&mut self) -> Result<bool, String> {
-        let installed = self.apply_bugs.step(self.bug, &mut self.assembly).map_err(|fault| fault.to_string())?;
+        let installed = self
+            .apply_bugs
+            .step(self.bug, &mut self.assembly)
+            .map_err(|fault| fault.to_string())?;
         if installed {
             self.revision_checked = self.assembly.server.state.store.current_revision();
             self.applied_checked = self.assembly.server.progress.index();
@@ -471,15 +530,23 @@ impl Process {
     /// Proposes a command whose outcome does not matter.
     pub(crate) fn propose(&mut self, command: Command) {
         let server = self.assembly.server.clone();
-        self.pool.spawn(async move { drop(server.propose(command).await) });
+        self.pool
+            .spawn(async move { drop(server.propose(command).await) });
     }
 
     pub(crate) fn watch(&mut self) -> StepResult {
-        self.assembly.watch_loop.turn().map_err(|fault| fault.to_string())
+        self.assembly
+            .watch_loop
+            .turn()
+            .map_err(|fault| fault.to_string())
     }
 
     pub(crate) fn hash(&mut self) -> StepResult {
-        self.assembly.hash_jobs.step().map(drop).map_err(|fault| fault.to_string())
+        self.assembly
+            .hash_jobs
+            .step()
+            .map(drop)
+            .map_err(|fault| fault.to_string())
     }
 
     /// Runs the next of the three phases of a flush: begin, commit, finish. Returns whether there
@@ -499,8 +566,12 @@ impl Process {
                 if flusher.defragment_step(STEP_BYTES).map_err(text)? {
                     flusher.signal.now();
                 }
-                planted::damage_history(self.bug, &self.assembly.server.state.store).map_err(text)?;
-                self.flushing = flusher.begin(&self.on_disk).map_err(text)?.map(|flushing| (flushing, false));
+                planted::damage_history(self.bug, &self.assembly.server.state.store)
+                    .map_err(text)?;
+                self.flushing = flusher
+                    .begin(&self.on_disk)
+                    .map_err(text)?
+                    .map(|flushing| (flushing, false));
             }
             Some((flushing, false)) => {
                 flusher.commit(&flushing).map_err(text)?;
@@ -542,7 +613,11 @@ impl Process {
 
     /// Serves an operator's request. Its outcome is added to `changes_done` under `number`.
     pub(crate) fn change(&mut self, number: u64, change: Change) {
-        let (server, cluster, done) = (self.assembly.server.clone(), self.cluster.clone(), Rc::clone(&self.changes_done));
+        let (server, cluster, done) = (
+            self.assembly.server.clone(),
+            self.cluster.clone(),
+            Rc::clone(&self.changes_done),
+        );
         self.pool.spawn(async move {
             let changed = change.send(server, cluster).await;
             done.borrow_mut().push((number, changed));
@@ -552,8 +627,18 @@ impl Process {
     /// Serves a client's request with this token. Its outcome is added to `done` under `number`.
     pub(crate) fn serve(&mut self, number: usize, token: Option<String>, call: Call) {
         let done = Rc::clone(&self.done);
-        let (server, lease, auth) = (self.assembly.server.clone(), self.lease.clone(), self.auth.clone());
-        let services = Services { server, lease, auth, bug: self.bug, request_bugs: Rc::clone(&self.request_bugs) };
+        let (server, lease, auth) = (
+            self.assembly.server.clone(),
+            self.lease.clone(),
+            self.auth.clone(),
+        );
+        let services = Services {
+            server,
+            lease,
+            auth,
+            bug: self.bug,
+            request_bugs: Rc::clone(&self.request_bugs),
+        };
         self.pool.spawn(async move {
             let outcome = services.answer(token, call).await;
             done.borrow_mut().push((number, outcome));

@@ -20,7 +20,12 @@ pub(crate) struct Network {
 
 impl Network {
     pub(crate) fn new(delay: Range<Nanos>) -> Self {
-        Self { cut: BTreeSet::new(), delay, lost_permille: 0, doubled_permille: 0 }
+        Self {
+            cut: BTreeSet::new(),
+            delay,
+            lost_permille: 0,
+            doubled_permille: 0,
+        }
     }
 
     /// Cuts the link in this direction.

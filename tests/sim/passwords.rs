@@ -21,10 +21,15 @@ const HASH_MILLIS_MAX: u64 = 120;
 const HASH_SLOTS: usize = 4;
 
 /// Returns the authenticator of a simulated member. Its tokens and salts come from `numbers`.
-pub(crate) fn authenticator(config: &AuthConfig, clock: Clock, numbers: RandomNumbers) -> Authenticator {
+pub(crate) fn authenticator(
+    config: &AuthConfig,
+    clock: Clock,
+    numbers: RandomNumbers,
+) -> Authenticator {
     let hashing = Arc::new(SimulatedHashing { clock, numbers });
     let passwords = Passwords::with(hashing.clone(), HASH_SLOTS);
-    let authenticator = Authenticator::new(config).expect("simulated members have no files of keys and no audit log");
+    let authenticator = Authenticator::new(config)
+        .expect("simulated members have no files of keys and no audit log");
     authenticator.with_sources(passwords, Box::new(move || (hashing.numbers)()))
 }
 
@@ -40,7 +45,8 @@ impl Hashing for SimulatedHashing {
     }
 
     fn is_right(&self, password: &[u8], hash: Option<&[u8]>) -> bool {
-        hash.and_then(simulated_password).is_some_and(|right| right.as_bytes() == password)
+        hash.and_then(simulated_password)
+            .is_some_and(|right| right.as_bytes() == password)
     }
 
     fn start(&self, work: Box<dyn FnOnce() + Send>) -> BoxFuture<'_, Result<(), PasswordError>> {
@@ -51,7 +57,10 @@ impl Hashing for SimulatedHashing {
 
 /// Returns the password that a simulated hash contains.
 pub(crate) fn simulated_password(hash: &[u8]) -> Option<&str> {
-    let (_, password) = std::str::from_utf8(hash).ok()?.strip_prefix(MARK)?.split_once('$')?;
+    let (_, password) = std::str::from_utf8(hash)
+        .ok()?
+        .strip_prefix(MARK)?
+        .split_once('$')?;
     Some(password)
 }
 
@@ -64,11 +73,19 @@ mod tests {
     #[test]
     fn simulated_hashes_are_salted_and_contain_the_password() {
         let last = AtomicU64::new(0);
-        let simulated =
-            SimulatedHashing { clock: Clock::System, numbers: Box::new(move || last.fetch_add(1, Ordering::Relaxed)) };
-        let (one, other) = (simulated.hash("a$b").unwrap(), simulated.hash("a$b").unwrap());
+        let simulated = SimulatedHashing {
+            clock: Clock::System,
+            numbers: Box::new(move || last.fetch_add(1, Ordering::Relaxed)),
+        };
+        let (one, other) = (
+            simulated.hash("a$b").unwrap(),
+            simulated.hash("a$b").unwrap(),
+        );
         assert_ne!(one, other);
-        assert_eq!((simulated_password(&one), simulated_password(&other)), (Some("a$b"), Some("a$b")));
+        assert_eq!(
+            (simulated_password(&one), simulated_password(&other)),
+            (Some("a$b"), Some("a$b"))
+        );
         assert_eq!(simulated_password(b"$2b$04$aaaaaaaaaaaaaaaaaaaaaa"), None);
     }
 }

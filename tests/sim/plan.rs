@@ -32,7 +32,10 @@ pub struct Options {
 impl Options {
     /// Options for a run with this seed and no other settings.
     pub fn seed(seed: u64) -> Self {
-        Self { seed, ..Self::default() }
+        Self {
+            seed,
+            ..Self::default()
+        }
     }
 
     /// Returns the command that repeats this run.
@@ -43,13 +46,19 @@ impl Options {
                 command.push_str(&format!(" --{flag} {value}"));
             }
         };
-        add("scenario", self.scenario.map(|scenario| scenario.name().to_owned()));
+        add(
+            "scenario",
+            self.scenario.map(|scenario| scenario.name().to_owned()),
+        );
         add("members", self.members.map(|members| members.to_string()));
         add("fault-secs", self.fault_secs.map(|secs| secs.to_string()));
         let without: Vec<_> = self.without.iter().map(|kind| kind.name()).collect();
         add("without", (!without.is_empty()).then(|| without.join(",")));
         add("faults", self.faults_max.map(|faults| faults.to_string()));
-        add("clients", self.clients_max.map(|clients| clients.to_string()));
+        add(
+            "clients",
+            self.clients_max.map(|clients| clients.to_string()),
+        );
         command
     }
 }

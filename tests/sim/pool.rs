@@ -30,7 +30,11 @@ impl Wake for Woken {
 impl Pool {
     pub(crate) fn new() -> Self {
         let woken = Arc::<Woken>::default();
-        Self { running: FuturesUnordered::new(), waker: Arc::clone(&woken).into(), woken }
+        Self {
+            running: FuturesUnordered::new(),
+            waker: Arc::clone(&woken).into(),
+            woken,
+        }
     }
 
     /// Adds a task. It starts at the next [`Self::run`].
@@ -49,7 +53,9 @@ impl Pool {
         while self.woken.0.swap(false, Ordering::Relaxed) {
             let mut cx = Context::from_waker(&self.waker);
             // A completed task may have woken others.
-            while let Poll::Ready(Some(())) = std::pin::Pin::new(&mut self.running).poll_next(&mut cx) {}
+            while let Poll::Ready(Some(())) =
+                std::pin::Pin::new(&mut self.running).poll_next(&mut cx)
+            {}
         }
     }
 }

@@ -6,7 +6,9 @@ use std::collections::BTreeMap;
 use prost::Message;
 use quorate_proto::mvccpb::{Event, KeyValue, event::EventType};
 
-use super::{applied_log::AppliedLog, configurations::Configurations, member::Member, network::Nanos};
+use super::{
+    applied_log::AppliedLog, configurations::Configurations, member::Member, network::Nanos,
+};
 use quorate_raft::{LogEntry, LogKind, LogStore, Role};
 use quorate_state::etcd::to_etcd_entry;
 use quorate_state::mvcc::{ChangeKind, RevisionChanges};
@@ -38,31 +40,44 @@ pub(crate) struct Recorder {
 impl Recorder {
     /// `applied_log` is set in runs with users.
     pub(crate) fn new(applied_log: Option<AppliedLog>) -> Self {
-        Self { applied_log, ..Self::default() }
+        Self {
+            applied_log,
+            ..Self::default()
+        }
     }
 
     /// Compares a member with the others after one of its steps.
     pub(crate) fn check_member(&mut self, member: &mut Member, now: Nanos) {
         let id = member.id;
-        let Some(process) = &mut member.process else { return };
+        let Some(process) = &mut member.process else {
+            return;
+        };
         let status = process.assembly.server.node.status();
         if status.role == Role::Leader {
             let leaders = self.leaders.len();
             let first = *self.leaders.entry(status.term).or_insert(id);
             self.elections += (self.leaders.len() - leaders) as u64;
             if first != id {
-                self.findings.push(format!("members {first} and {id} both led in term {}", status.term));
+                self.findings.push(format!(
+                    "members {first} and {id} both led in term {}",
+                    status.term
+                ));
             }
         }
         let applied = process.assembly.server.progress.index();
         if applied > process.applied_checked {
             self.check_entries(&*member.disk, id, process.applied_checked + 1, applied, now);
             process.applied_checked = applied;
-            self.last_applied = self.last_applied.max((applied, process.assembly.server.progress.term()));
+            self.last_applied = self
+                .last_applied
+                .max((applied, process.assembly.server.progress.term()));
         }
         self.findings.extend(self.configurations.check(id, process));
         if Configurations::leads_without_vote(id, process) {
-            self.findings.push(format!("member {id:x} leads in term {}, and has no vote", status.term));
+            self.findings.push(format!(
+                "member {id:x} leads in term {}, and has no vote",
+                status.term
+            ));
         }
         let store = &process.assembly.server.state.store;
         let current = store.current_revision();
@@ -71,19 +86,28 @@ impl Recorder {
         }
         while process.revision_checked < current {
             let next = process.revision_checked + 1;
-            let read = store.history(next, current, BYTES_PER_READ).expect("memory can be read");
+            let read = store
+                .history(next, current, BYTES_PER_READ)
+                .expect("memory can be read");
             let Some(last) = read.last().map(|last| last.revision) else {
-                self.findings.push(format!("member {id} has nothing at revision {next}, though it is at {current}"));
+                self.findings.push(format!(
+                    "member {id} has nothing at revision {next}, though it is at {current}"
+                ));
                 break;
             };
-            read.iter().for_each(|changes| self.check_changes(id, changes));
+            read.iter()
+                .for_each(|changes| self.check_changes(id, changes));
             process.revision_checked = last;
         }
         process.revision_checked = current;
     }
 
     fn check_changes(&mut self, id: u64, changes: &RevisionChanges) {
-        let events: Vec<Event> = changes.changes.iter().map(|change| event(change.kind, &change.record)).collect();
+        let events: Vec<Event> = changes
+            .changes
+            .iter()
+            .map(|change| event(change.kind, &change.record))
+            .collect();
         let at = (changes.revision - 2) as usize;
         match self.ledger.revisions.get(at) {
             Some(known) if known.events == events => {}
@@ -101,12 +125,19 @@ impl Recorder {
     fn check_entries(&mut self, log: &dyn LogStore, id: u64, from: u64, to: u64, now: Nanos) {
         // Entries that are not durable here yet, or came with a snapshot, are checked on another
         // member.
-        let Ok(entries) = log.entries(from, to + 1, u64::MAX) else { return };
+        let Ok(entries) = log.entries(from, to + 1, u64::MAX) else {
+            return;
+        };
         for entry in entries {
             if entry.kind == LogKind::ConfChange {
                 self.configurations.add_entry(entry.index);
             }
-            if self.first_own.as_ref().is_none_or(|first| entry.index < first.index) && to_etcd_entry(entry.clone()).is_none() {
+            if self
+                .first_own
+                .as_ref()
+                .is_none_or(|first| entry.index < first.index)
+                && to_etcd_entry(entry.clone()).is_none()
+            {
                 self.first_own = Some(entry.clone());
             }
             if let Some(applied_log) = &mut self.applied_log {
@@ -128,10 +159,20 @@ impl Recorder {
         for member in members {
             for entry in member.disk.log_entries() {
                 let fact = (entry.term, crc32c::crc32c(&entry.data));
-                let applied = member.process.as_ref().map_or(0, |process| process.assembly.server.progress.index());
-                if entry.index <= applied && self.decided.get(&entry.index).is_some_and(|decided| *decided != fact) {
-                    self.findings
-                        .push(format!("the log of member {} has another entry {} than was applied", member.id, entry.index));
+                let applied = member
+                    .process
+                    .as_ref()
+                    .map_or(0, |process| process.assembly.server.progress.index());
+                if entry.index <= applied
+                    && self
+                        .decided
+                        .get(&entry.index)
+                        .is_some_and(|decided| *decided != fact)
+                {
+                    self.findings.push(format!(
+                        "the log of member {} has another entry {} than was applied",
+                        member.id, entry.index
+                    ));
                 }
             }
         }
@@ -144,5 +185,9 @@ fn event(kind: ChangeKind, record: &[u8]) -> Event {
         ChangeKind::Put => EventType::Put,
         ChangeKind::Delete => EventType::Delete,
     };
-    Event { r#type: r#type.into(), kv: Some(kv), prev_kv: None }
+    Event {
+        r#type: r#type.into(),
+        kv: Some(kv),
+        prev_kv: None,
+    }
 }

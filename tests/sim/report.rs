@@ -54,14 +54,20 @@ pub struct Simulator {
 
 impl Default for Simulator {
     fn default() -> Self {
-        Self { metrics: Arc::new(Metrics::new(&[], false)), bug: None }
+        Self {
+            metrics: Arc::new(Metrics::new(&[], false)),
+            bug: None,
+        }
     }
 }
 
 impl Simulator {
     /// A simulator of members with this bug.
     pub fn with_bug(bug: Bug) -> Self {
-        Self { bug: Some(bug), ..Self::default() }
+        Self {
+            bug: Some(bug),
+            ..Self::default()
+        }
     }
 
     /// Runs a simulation and all checkers.
@@ -74,9 +80,16 @@ impl Simulator {
         match ran {
             Ok((record, judged)) => report(options, record, &judged),
             Err(panic) => {
-                let text = panic.downcast_ref::<String>().map(String::as_str).or_else(|| panic.downcast_ref::<&str>().copied());
+                let text = panic
+                    .downcast_ref::<String>()
+                    .map(String::as_str)
+                    .or_else(|| panic.downcast_ref::<&str>().copied());
                 let findings = vec![format!("panic: {}", text.unwrap_or("without words"))];
-                Report { options: options.clone(), findings, ..Report::default() }
+                Report {
+                    options: options.clone(),
+                    findings,
+                    ..Report::default()
+                }
             }
         }
     }
@@ -98,10 +111,16 @@ impl Simulator {
             }
             still
         };
-        let mut shorter = best.simulated_nanos.div_ceil(SECONDS).min(best.options.fault_secs.unwrap_or(16));
+        let mut shorter = best
+            .simulated_nanos
+            .div_ceil(SECONDS)
+            .min(best.options.fault_secs.unwrap_or(16));
         while shorter > 1 {
             shorter /= 2;
-            let smaller = Options { fault_secs: Some(shorter.max(1)), ..best.options.clone() };
+            let smaller = Options {
+                fault_secs: Some(shorter.max(1)),
+                ..best.options.clone()
+            };
             try_smaller(smaller, &mut best, &mut left);
         }
         for kind in Kind::ALL {
@@ -112,13 +131,19 @@ impl Simulator {
         let mut faults = best.faults.len();
         while faults > 0 {
             faults /= 2;
-            let smaller = Options { faults_max: Some(faults), ..best.options.clone() };
+            let smaller = Options {
+                faults_max: Some(faults),
+                ..best.options.clone()
+            };
             if !try_smaller(smaller, &mut best, &mut left) {
                 break;
             }
         }
         for clients in 1..4 {
-            let smaller = Options { clients_max: Some(clients), ..best.options.clone() };
+            let smaller = Options {
+                clients_max: Some(clients),
+                ..best.options.clone()
+            };
             if try_smaller(smaller, &mut best, &mut left) {
                 break;
             }
@@ -132,14 +157,33 @@ impl Simulator {
 const LEASE_GRACE: Nanos = 5 * SECONDS;
 
 fn check_options(record: &RunRecord) -> check::Options {
-    let quiet = record.quiet_since.map(|from| check::Quiet { from, until: record.now, grace: LEASE_GRACE });
+    let quiet = record.quiet_since.map(|from| check::Quiet {
+        from,
+        until: record.now,
+        grace: LEASE_GRACE,
+    });
     // Largest error of the clocks.
     let clock_error_permille = record.plan.drift_ppm_max.cast_unsigned().div_ceil(1000) + 1;
-    check::Options { clock_error_permille, quiet, ..check::Options::default() }
+    check::Options {
+        clock_error_permille,
+        quiet,
+        ..check::Options::default()
+    }
 }
 
 fn report(options: &Options, record: RunRecord, judged: &check::Report) -> Report {
-    let RunRecord { now, history, trace, mut findings, faults, elections, installs, starts, plan, quiet_since: _ } = record;
+    let RunRecord {
+        now,
+        history,
+        trace,
+        mut findings,
+        faults,
+        elections,
+        installs,
+        starts,
+        plan,
+        quiet_since: _,
+    } = record;
     findings.extend(judged.findings.iter().map(ToString::to_string));
 
     Report {

@@ -61,9 +61,11 @@ pub enum Scenario {
     /// Permissions change while members leave, pause and fall behind (etcd issues 14571, 14648 and
     /// others). etcd's robustness tests have no users.
     Users,
-    /// Not an etcd bug: members are repaired, and so forget their votes and logs, while leaders change.
+    /// Not an etcd bug: members are repaired, and so forget their votes and logs, while leaders
+    /// change.
     Repairs,
-    /// Not an etcd bug: a prefix quota refuses writes while members crash, catch up and are repaired.
+    /// Not an etcd bug: a prefix quota refuses writes while members crash, catch up and are
+    /// repaired.
     PrefixQuotas,
     /// Not an etcd bug: the cluster is in etcd mode, which ends while members crash and catch up.
     EtcdMode,
@@ -166,18 +168,38 @@ impl Scenario {
                 plan.flush_pause = MILLIS..50 * MILLIS;
             }
             Self::PrefixQuotas => {
-                plan.weights =
-                    vec![(6, Kind::Quota), (2, Kind::Crash), (1, Kind::Partition), (1, Kind::Defragment), (1, Kind::Repair)];
+                plan.weights = vec![
+                    (6, Kind::Quota),
+                    (2, Kind::Crash),
+                    (1, Kind::Partition),
+                    (1, Kind::Defragment),
+                    (1, Kind::Repair),
+                ];
             }
             Self::EtcdMode => {
-                plan.weights =
-                    vec![(1, Kind::Finish), (3, Kind::Quota), (3, Kind::Crash), (2, Kind::Partition), (1, Kind::Pause)];
-                (plan.begins_in_etcd_mode, plan.users, plan.administrators, plan.operators) = (true, 0, 0, 0);
+                plan.weights = vec![
+                    (1, Kind::Finish),
+                    (3, Kind::Quota),
+                    (3, Kind::Crash),
+                    (2, Kind::Partition),
+                    (1, Kind::Pause),
+                ];
+                (
+                    plan.begins_in_etcd_mode,
+                    plan.users,
+                    plan.administrators,
+                    plan.operators,
+                ) = (true, 0, 0, 0);
             }
             Self::Repairs => {
                 plan.members = plan.members.max(3);
-                plan.weights =
-                    vec![(4, Kind::Repair), (2, Kind::Partition), (1, Kind::Crash), (1, Kind::Transfer), (1, Kind::Delay)];
+                plan.weights = vec![
+                    (4, Kind::Repair),
+                    (2, Kind::Partition),
+                    (1, Kind::Crash),
+                    (1, Kind::Transfer),
+                    (1, Kind::Delay),
+                ];
                 plan.fault_pause = 200 * MILLIS..3 * SECONDS;
                 plan.flush_pause = MILLIS..50 * MILLIS;
             }
@@ -190,20 +212,32 @@ impl Scenario {
                 plan.flush = MILLIS..100 * MILLIS;
             }
             Self::Issue15220 => {
-                *watching = Watching { slow_percent: 70, progress_percent: 90, act: 100 * MILLIS, ..*watching };
+                *watching = Watching {
+                    slow_percent: 70,
+                    progress_percent: 90,
+                    act: 100 * MILLIS,
+                    ..*watching
+                };
                 plan.turn = 10_000..5 * MILLIS;
             }
             Self::Issue15271 => {
                 plan.weights = vec![(4, Kind::Partition), (1, Kind::Pause), (1, Kind::Crash)];
                 plan.members = plan.members.max(3);
-                *watching = Watching { act: 400 * MILLIS, progress_percent: 10, ..*watching };
+                *watching = Watching {
+                    act: 400 * MILLIS,
+                    progress_percent: 10,
+                    ..*watching
+                };
             }
             Self::Issue17247 => plan.traffic = Traffic::Mixed,
             Self::Issue17529 => {
                 plan.value_bytes = 40_000;
                 plan.traffic = Traffic::Writes;
                 plan.fault_time = 6 * SECONDS;
-                *watching = Watching { slow_percent: 100, ..*watching };
+                *watching = Watching {
+                    slow_percent: 100,
+                    ..*watching
+                };
             }
             Self::Issue17780 => {
                 plan.traffic = Traffic::Deletes;
@@ -220,13 +254,23 @@ impl Scenario {
                 plan.traffic = Traffic::Writes;
                 plan.think_time = MILLIS..20 * MILLIS;
                 plan.network_delay = 50_000..60 * MILLIS;
-                plan.weights = vec![(3, Kind::Partition), (1, Kind::Crash), (1, Kind::Pause), (1, Kind::Loss)];
+                plan.weights = vec![
+                    (3, Kind::Partition),
+                    (1, Kind::Crash),
+                    (1, Kind::Pause),
+                    (1, Kind::Loss),
+                ];
                 plan.fault_pause = 20 * MILLIS..2 * SECONDS;
             }
             Self::Issue18089 | Self::Issue19179 => {
                 plan.traffic = Traffic::Deletes;
                 plan.compact_permille = 60;
-                *watching = Watching { compacted_percent: 90, act: 200 * MILLIS, progress_percent: 10, ..*watching };
+                *watching = Watching {
+                    compacted_percent: 90,
+                    act: 200 * MILLIS,
+                    progress_percent: 10,
+                    ..*watching
+                };
             }
             Self::Issue18667 => {
                 plan.compact_permille = 60;
@@ -236,7 +280,12 @@ impl Scenario {
             Self::Issue20221 => {
                 plan.members = plan.members.max(3);
                 plan.apply = 5_000..60 * MILLIS;
-                *watching = Watching { future_percent: 90, act: 200 * MILLIS, progress_percent: 40, ..*watching };
+                *watching = Watching {
+                    future_percent: 90,
+                    act: 200 * MILLIS,
+                    progress_percent: 40,
+                    ..*watching
+                };
             }
             Self::Issue20418 => {
                 plan.members = plan.members.max(3);
@@ -291,7 +340,12 @@ impl Scenario {
                 plan.keys = 100;
                 plan.value_bytes = 500;
                 plan.network_delay = 5 * MILLIS..60 * MILLIS;
-                plan.weights = vec![(6, Kind::Defragment), (4, Kind::Partition), (2, Kind::Crash), (1, Kind::Loss)];
+                plan.weights = vec![
+                    (6, Kind::Defragment),
+                    (4, Kind::Partition),
+                    (2, Kind::Crash),
+                    (1, Kind::Loss),
+                ];
                 plan.fault_pause = 20 * MILLIS..400 * MILLIS;
                 plan.restart = MILLIS..SECONDS;
                 plan.fault_time = plan.fault_time.max(12 * SECONDS);
@@ -348,9 +402,15 @@ impl FromStr for Scenario {
     type Err = String;
 
     fn from_str(text: &str) -> Result<Self, String> {
-        Self::ALL.into_iter().find(|scenario| scenario.name() == text).ok_or_else(|| {
-            let names: Vec<_> = Self::ALL.iter().map(|scenario| scenario.name()).collect();
-            format!("no scenario is called {text:?}; there are {}", names.join(", "))
-        })
+        Self::ALL
+            .into_iter()
+            .find(|scenario| scenario.name() == text)
+            .ok_or_else(|| {
+                let names: Vec<_> = Self::ALL.iter().map(|scenario| scenario.name()).collect();
+                format!(
+                    "no scenario is called {text:?}; there are {}",
+                    names.join(", ")
+                )
+            })
     }
 }

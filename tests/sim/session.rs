@@ -7,7 +7,9 @@ use std::{
     rc::Rc,
 };
 
-use quorate_proto::etcdserverpb::{AuthRoleGetRequest, AuthUserAddRequest, AuthUserGetRequest, AuthenticateRequest};
+use quorate_proto::etcdserverpb::{
+    AuthRoleGetRequest, AuthUserAddRequest, AuthUserGetRequest, AuthenticateRequest,
+};
 
 use super::random::Random;
 use quorate_verify::{
@@ -72,21 +74,48 @@ pub(crate) struct Session {
 
 impl Session {
     /// A session that changes its user from time to time.
-    pub(crate) fn changing_user(random: Random, credentials: Rc<RefCell<KnownCredentials>>, user_count: usize) -> Self {
-        let mut session =
-            Self { random, credentials, user_count, user: String::new(), is_root: false, token: None, login_pause: 0 };
+    pub(crate) fn changing_user(
+        random: Random,
+        credentials: Rc<RefCell<KnownCredentials>>,
+        user_count: usize,
+    ) -> Self {
+        let mut session = Self {
+            random,
+            credentials,
+            user_count,
+            user: String::new(),
+            is_root: false,
+            token: None,
+            login_pause: 0,
+        };
         session.choose_user();
         session
     }
 
     /// A session of an administrator.
-    pub(crate) fn root_user(random: Random, credentials: Rc<RefCell<KnownCredentials>>, user_count: usize) -> Self {
-        Self { random, credentials, user_count, user: ROOT.into(), is_root: true, token: None, login_pause: 0 }
+    pub(crate) fn root_user(
+        random: Random,
+        credentials: Rc<RefCell<KnownCredentials>>,
+        user_count: usize,
+    ) -> Self {
+        Self {
+            random,
+            credentials,
+            user_count,
+            user: ROOT.into(),
+            is_root: true,
+            token: None,
+            login_pause: 0,
+        }
     }
 
     fn choose_user(&mut self) {
         if !self.is_root {
-            self.user = if self.random.percent(20) { ROOT.into() } else { user(self.random.below(self.user_count)) };
+            self.user = if self.random.percent(20) {
+                ROOT.into()
+            } else {
+                user(self.random.below(self.user_count))
+            };
             self.token = None;
         }
     }
@@ -95,29 +124,55 @@ impl Session {
     pub(crate) fn next(&mut self) -> Option<Call> {
         self.login_pause = self.login_pause.saturating_sub(1);
         if self.token.is_none() && self.login_pause == 0 {
-            let known = self.credentials.borrow().passwords.get(&self.user).cloned().unwrap_or_default();
+            let known = self
+                .credentials
+                .borrow()
+                .passwords
+                .get(&self.user)
+                .cloned()
+                .unwrap_or_default();
             // Use a wrong password, or one that may be outdated.
             let guessed = known.is_empty() || self.random.percent(2);
-            let password = if guessed { "guess".to_owned() } else { known[self.random.below(known.len())].clone() };
+            let password = if guessed {
+                "guess".to_owned()
+            } else {
+                known[self.random.below(known.len())].clone()
+            };
             // A user without known passwords probably does not exist yet.
             if known.is_empty() && self.random.percent(70) {
                 self.login_pause = LOGIN_PAUSE;
                 self.choose_user();
                 return None;
             }
-            return Some(Call::Auth(AuthCall::Authenticate(AuthenticateRequest { name: self.user.clone(), password })));
+            return Some(Call::Auth(AuthCall::Authenticate(AuthenticateRequest {
+                name: self.user.clone(),
+                password,
+            })));
         }
         if self.is_root || !self.random.percent(3) {
             return None;
         }
         Some(Call::Auth(match self.random.below(4) {
-            0 => AuthCall::UserGet(AuthUserGetRequest { name: self.user.clone() }),
-            1 => AuthCall::UserGet(AuthUserGetRequest { name: user(self.random.below(self.user_count)) }),
-            2 => AuthCall::RoleGet(AuthRoleGetRequest { role: role(self.random.below(self.user_count)) }),
+            0 => AuthCall::UserGet(AuthUserGetRequest {
+                name: self.user.clone(),
+            }),
+            1 => AuthCall::UserGet(AuthUserGetRequest {
+                name: user(self.random.below(self.user_count)),
+            }),
+            2 => AuthCall::RoleGet(AuthRoleGetRequest {
+                role: role(self.random.below(self.user_count)),
+            }),
             // Only administrators may do this.
             _ => {
-                let (name, password) = (user(self.random.below(self.user_count)), format!("own.{}", self.random.number()));
-                AuthCall::UserAdd(AuthUserAddRequest { name, password, ..AuthUserAddRequest::default() })
+                let (name, password) = (
+                    user(self.random.below(self.user_count)),
+                    format!("own.{}", self.random.number()),
+                );
+                AuthCall::UserAdd(AuthUserAddRequest {
+                    name,
+                    password,
+                    ..AuthUserAddRequest::default()
+                })
             }
         }))
     }
@@ -139,9 +194,19 @@ impl Session {
     pub(crate) fn observe(&mut self, call: &Call, used_token: Option<&String>, outcome: &Outcome) {
         match (call, outcome) {
             (Call::Auth(AuthCall::UserAdd(request)), Outcome::Answered(_)) => {
-                self.credentials.borrow_mut().resolve_candidate(&request.name, &request.password, true);
+                self.credentials.borrow_mut().resolve_candidate(
+                    &request.name,
+                    &request.password,
+                    true,
+                );
             }
-            (_, Outcome::Answered(Answer::Auth(AuthAnswer { result: AuthResult::Token(token), .. }))) => {
+            (
+                _,
+                Outcome::Answered(Answer::Auth(AuthAnswer {
+                    result: AuthResult::Token(token),
+                    ..
+                })),
+            ) => {
                 self.credentials.borrow_mut().add_token(token);
                 self.token = Some(token.clone());
             }
@@ -151,11 +216,19 @@ impl Session {
                     self.choose_user();
                 }
             }
-            (Call::Auth(AuthCall::Authenticate(_)), Outcome::Failed(_) | Outcome::Unknown(_)) => self.login_pause = 2,
-            (_, Outcome::Refused(text)) if text == refusal::INVALID_TOKEN && used_token == self.token.as_ref() => {
+            (Call::Auth(AuthCall::Authenticate(_)), Outcome::Failed(_) | Outcome::Unknown(_)) => {
+                self.login_pause = 2
+            }
+            (_, Outcome::Refused(text))
+                if text == refusal::INVALID_TOKEN && used_token == self.token.as_ref() =>
+            {
                 self.token = None;
             }
-            (_, Outcome::Refused(text)) if text == refusal::PERMISSION_DENIED && self.random.percent(10) => self.choose_user(),
+            (_, Outcome::Refused(text))
+                if text == refusal::PERMISSION_DENIED && self.random.percent(10) =>
+            {
+                self.choose_user()
+            }
             _ => {}
         }
     }

@@ -23,7 +23,10 @@ fn seeds(first: u64, count: u64) -> Range<u64> {
 }
 
 /// Calls `check` with each case, on all cores. Otherwise a long test ends alone on one core.
-pub(crate) fn on_all_cores<T>(cases: impl IntoIterator<Item = T, IntoIter: Send>, check: impl Fn(T) + Sync) {
+pub(crate) fn on_all_cores<T>(
+    cases: impl IntoIterator<Item = T, IntoIter: Send>,
+    check: impl Fn(T) + Sync,
+) {
     let cases = Mutex::new(cases.into_iter());
     let next = || cases.lock().next();
     thread::scope(|scope| {
@@ -35,11 +38,17 @@ pub(crate) fn on_all_cores<T>(cases: impl IntoIterator<Item = T, IntoIter: Send>
 
 /// `QUORATE_SIM_SCENARIO=members` sets the scenario for [`random_runs_have_no_findings`].
 fn scenario() -> Option<Scenario> {
-    std::env::var("QUORATE_SIM_SCENARIO").ok().map(|name| name.parse().unwrap())
+    std::env::var("QUORATE_SIM_SCENARIO")
+        .ok()
+        .map(|name| name.parse().unwrap())
 }
 
 fn describe(report: &Report) -> String {
-    format!("{}\n{}", report.options.command(), report.findings.join("\n"))
+    format!(
+        "{}\n{}",
+        report.options.command(),
+        report.findings.join("\n")
+    )
 }
 
 /// Runs all seeds. Fails with the commands that repeat the runs with findings.
@@ -49,18 +58,32 @@ fn assert_no_findings(seeds: Range<u64>, scenario: Option<Scenario>) {
     let trace = std::env::var_os("QUORATE_SIM_TRACE").is_some();
     let (mut undecided, mut found, runs) = (0, Vec::new(), seeds.end - seeds.start);
     for seed in seeds {
-        let report = simulator.run(&Options { scenario, trace, ..Options::seed(seed) });
+        let report = simulator.run(&Options {
+            scenario,
+            trace,
+            ..Options::seed(seed)
+        });
         print!("{}", report.trace.as_deref().unwrap_or_default());
         if !report.findings.is_empty() {
             println!("{}", describe(&report));
             found.push(seed);
             continue;
         }
-        assert!(report.operations > 20 && report.revisions > 5, "seed {seed} does next to nothing");
+        assert!(
+            report.operations > 20 && report.revisions > 5,
+            "seed {seed} does next to nothing"
+        );
         undecided += u64::from(!report.undecided.is_empty());
     }
-    assert!(found.is_empty(), "something is wrong in {} of {runs} runs: seeds {found:?}, as was printed", found.len());
-    assert!(undecided * 10 <= runs.max(10), "{undecided} of {runs} runs have keys without a second opinion");
+    assert!(
+        found.is_empty(),
+        "something is wrong in {} of {runs} runs: seeds {found:?}, as was printed",
+        found.len()
+    );
+    assert!(
+        undecided * 10 <= runs.max(10),
+        "{undecided} of {runs} runs have keys without a second opinion"
+    );
 }
 
 // Several tests, so that they run in parallel.
@@ -89,29 +112,52 @@ fn runs_with_users_have_no_findings() {
 #[test]
 fn runs_with_users_cover_every_auth_request() {
     const RUNS_MIN: usize = 6;
-    let required_events = ["snapshot with users", "token of another member", "denied", "users changed"];
+    let required_events = [
+        "snapshot with users",
+        "token of another member",
+        "denied",
+        "users changed",
+    ];
     let simulator = Simulator::default();
     let mut reports = Vec::new();
     // What happens with a seed changes with each change of the members' code. A snapshot with users
     // is the rarest.
     for seed in 100..160 {
-        reports.push(simulator.run(&Options { scenario: Some(Scenario::Users), ..Options::seed(seed) }));
-        let occurs = |event: &str| reports.iter().any(|report| report.counts.get(event).is_some_and(|count| *count > 0));
+        reports.push(simulator.run(&Options {
+            scenario: Some(Scenario::Users),
+            ..Options::seed(seed)
+        }));
+        let occurs = |event: &str| {
+            reports
+                .iter()
+                .any(|report| report.counts.get(event).is_some_and(|count| *count > 0))
+        };
         if reports.len() >= RUNS_MIN && required_events.into_iter().all(occurs) {
             break;
         }
     }
     for event in required_events {
-        let count: u64 = reports.iter().filter_map(|report| report.counts.get(event)).sum();
+        let count: u64 = reports
+            .iter()
+            .filter_map(|report| report.counts.get(event))
+            .sum();
         assert!(count > 0, "no {event}");
     }
     let mut outcomes = BTreeMap::<String, [u32; 2]>::new();
     for report in &reports {
         assert!(report.findings.is_empty(), "{}", describe(report));
         let users = report.history.users.as_ref().expect("there are users");
-        assert!(users.log_incomplete_since.is_none() && users.seen.len() >= 3, "seed {}", report.options.seed);
+        assert!(
+            users.log_incomplete_since.is_none() && users.seen.len() >= 3,
+            "seed {}",
+            report.options.seed
+        );
         for operation in &report.history.operations {
-            let kind = format!("{:?}", operation.call).split(['(', ')', ' ']).take(2).collect::<Vec<_>>().join(" ");
+            let kind = format!("{:?}", operation.call)
+                .split(['(', ')', ' '])
+                .take(2)
+                .collect::<Vec<_>>()
+                .join(" ");
             let counts = outcomes.entry(kind).or_default();
             match operation.outcome {
                 Outcome::Answered(_) => counts[0] += 1,
@@ -121,9 +167,15 @@ fn runs_with_users_cover_every_auth_request() {
         }
     }
     println!("answered and refused: {outcomes:?}");
-    let auth_requests: Vec<_> = outcomes.iter().filter(|(kind, _)| kind.starts_with("Auth ")).collect();
+    let auth_requests: Vec<_> = outcomes
+        .iter()
+        .filter(|(kind, _)| kind.starts_with("Auth "))
+        .collect();
     assert_eq!(auth_requests.len(), 17, "of each kind: {auth_requests:?}");
-    assert!(auth_requests.iter().all(|(_, [answered, _])| *answered > 0), "{auth_requests:?}");
+    assert!(
+        auth_requests.iter().all(|(_, [answered, _])| *answered > 0),
+        "{auth_requests:?}"
+    );
 }
 
 #[test]
@@ -131,39 +183,67 @@ fn runs_of_one_seed_are_identical() {
     let runs = factor().div_ceil(8);
     let with_users = (0..runs).map(|seed| (seed, Some(Scenario::Users)));
     for (seed, scenario) in (0..2 * runs).map(|seed| (seed, None)).chain(with_users) {
-        let run = || Simulator::default().run(&Options { scenario, ..Options::seed(seed) });
+        let run = || {
+            Simulator::default().run(&Options {
+                scenario,
+                ..Options::seed(seed)
+            })
+        };
         let (one, other) = (run(), run());
-        assert_eq!((one.trace_hash, one.events), (other.trace_hash, other.events), "seed {seed} {scenario:?}");
+        assert_eq!(
+            (one.trace_hash, one.events),
+            (other.trace_hash, other.events),
+            "seed {seed} {scenario:?}"
+        );
     }
 }
 
-/// Runs each scenario, with one seed for every 4 of the [`factor`]. Also checks that an event occurs
-/// on which the bug depends.
+/// Runs each scenario, with one seed for every 4 of the [`factor`]. Also checks that an event
+/// occurs on which the bug depends.
 #[test]
 fn scenarios_have_no_findings() {
     let runs = factor().div_ceil(4);
     on_all_cores(Scenario::ALL, |scenario| {
         let simulator = Simulator::default();
         let mut occurrences = 0;
-        // More seeds only if the event is rare. Seed 0 comes late, because its runs are among the longest.
+        // More seeds only if the event is rare. Seed 0 comes late, because its runs are among the
+        // longest.
         for (done, seed) in (0..).zip((1..=runs).chain([0]).chain(runs + 1..runs + 60)) {
             if done >= runs && occurrences > 0 {
                 break;
             }
-            let report = simulator.run(&Options { scenario: Some(scenario), ..Options::seed(seed) });
-            occurrences += scenario.required_events().iter().filter_map(|event| report.counts.get(event)).sum::<u64>();
+            let report = simulator.run(&Options {
+                scenario: Some(scenario),
+                ..Options::seed(seed)
+            });
+            occurrences += scenario
+                .required_events()
+                .iter()
+                .filter_map(|event| report.counts.get(event))
+                .sum::<u64>();
             assert!(report.findings.is_empty(), "{}", describe(&report));
         }
-        assert!(occurrences > 0, "{}: none of {:?}", scenario.name(), scenario.required_events());
+        assert!(
+            occurrences > 0,
+            "{}: none of {:?}",
+            scenario.name(),
+            scenario.required_events()
+        );
     });
 }
 
 /// Repeats the runs in which the simulator has found bugs of the server.
 #[test]
 fn fixed_bugs_stay_fixed() {
-    let once = |seed, scenario| Options { scenario, ..Options::seed(seed) };
+    let once = |seed, scenario| Options {
+        scenario,
+        ..Options::seed(seed)
+    };
     // Found before membership changes and users were simulated. Without them the run is the same.
-    let same_members = |seed, scenario| Options { without: BTreeSet::from([Kind::Members, Kind::Users]), ..once(seed, scenario) };
+    let same_members = |seed, scenario| Options {
+        without: BTreeSet::from([Kind::Members, Kind::Users]),
+        ..once(seed, scenario)
+    };
     let found = [
         // A leader that had not applied the grant of a lease replied that the lease did not exist.
         same_members(48, None),

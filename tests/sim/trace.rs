@@ -17,7 +17,12 @@ pub(crate) struct Trace {
 impl Trace {
     /// `lines` keeps the text of each event.
     pub(crate) fn new(lines: bool) -> Self {
-        Self { hash: 0xcbf2_9ce4_8422_2325, counts: BTreeMap::new(), events: 0, lines: lines.then(String::new) }
+        Self {
+            hash: 0xcbf2_9ce4_8422_2325,
+            counts: BTreeMap::new(),
+            events: 0,
+            lines: lines.then(String::new),
+        }
     }
 
     /// Records an event.
@@ -40,7 +45,9 @@ impl Trace {
     }
 
     pub(crate) fn fold(&mut self, number: u64) {
-        self.hash = (self.hash ^ number).wrapping_mul(0x0000_0100_0000_01b3).rotate_left(23);
+        self.hash = (self.hash ^ number)
+            .wrapping_mul(0x0000_0100_0000_01b3)
+            .rotate_left(23);
     }
 
     pub(crate) fn hash(&self) -> u64 {

@@ -45,8 +45,15 @@ pub(crate) struct LeaderCall {
 /// unreachable.
 pub(crate) enum LeaderRequest {
     RenewLeases(Vec<i64>, oneshot::Sender<Result<Vec<i64>, tonic::Status>>),
-    PromoteMember(u64, oneshot::Sender<Result<wire::PromoteVerdict, tonic::Status>>),
-    LeaseTimeToLive(i64, bool, oneshot::Sender<Result<wire::LeaseTimeToLiveReply, tonic::Status>>),
+    PromoteMember(
+        u64,
+        oneshot::Sender<Result<wire::PromoteVerdict, tonic::Status>>,
+    ),
+    LeaseTimeToLive(
+        i64,
+        bool,
+        oneshot::Sender<Result<wire::LeaseTimeToLiveReply, tonic::Status>>,
+    ),
 }
 
 impl SimulatedTransport {
@@ -77,9 +84,16 @@ impl SimulatedTransport {
     ) -> LeaderFuture<T> {
         let (reply, answer) = oneshot::channel();
         if self.links.lock().peers.contains(&leader) {
-            self.leader_calls.lock().push(LeaderCall { leader, request: request(reply) });
+            self.leader_calls.lock().push(LeaderCall {
+                leader,
+                request: request(reply),
+            });
         }
-        Box::pin(async move { answer.await.unwrap_or_else(|_| Err(tonic::Status::unavailable("out of reach"))) })
+        Box::pin(async move {
+            answer
+                .await
+                .unwrap_or_else(|_| Err(tonic::Status::unavailable("out of reach")))
+        })
     }
 }
 
@@ -87,7 +101,9 @@ impl Transport for SimulatedTransport {
     fn send(&self, messages: Vec<wire::Message>) {
         let links = self.links.lock();
         let is_known = |id| links.peers.contains(&id) || links.callers.contains(&id);
-        self.messages.lock().extend(messages.into_iter().filter(|message| is_known(message.to)));
+        self.messages
+            .lock()
+            .extend(messages.into_iter().filter(|message| is_known(message.to)));
     }
 
     fn set_peers(&self, peers: Vec<(u64, Vec<String>)>) {
@@ -96,11 +112,19 @@ impl Transport for SimulatedTransport {
 
     fn active_since(&self, member: u64) -> Option<Instant> {
         let links = self.links.lock();
-        links.connected.get(&member).copied().filter(|_| links.peers.contains(&member))
+        links
+            .connected
+            .get(&member)
+            .copied()
+            .filter(|_| links.peers.contains(&member))
     }
 
     fn version_of(&self, member: u64) -> Option<String> {
-        self.links.lock().ever_connected.contains(&member).then(|| limits::PEER_VERSION.to_owned())
+        self.links
+            .lock()
+            .ever_connected
+            .contains(&member)
+            .then(|| limits::PEER_VERSION.to_owned())
     }
 }
 
@@ -109,11 +133,23 @@ impl LeaderLink for SimulatedTransport {
         self.call(leader, |reply| LeaderRequest::RenewLeases(ids, reply))
     }
 
-    fn lease_time_to_live(&self, leader: u64, id: i64, keys: bool) -> LeaderFuture<wire::LeaseTimeToLiveReply> {
-        self.call(leader, |reply| LeaderRequest::LeaseTimeToLive(id, keys, reply))
+    fn lease_time_to_live(
+        &self,
+        leader: u64,
+        id: i64,
+        keys: bool,
+    ) -> LeaderFuture<wire::LeaseTimeToLiveReply> {
+        self.call(leader, |reply| {
+            LeaderRequest::LeaseTimeToLive(id, keys, reply)
+        })
     }
 
-    fn promote_member(&self, leader: u64, id: u64, _: Option<String>) -> LeaderFuture<wire::PromoteVerdict> {
+    fn promote_member(
+        &self,
+        leader: u64,
+        id: u64,
+        _: Option<String>,
+    ) -> LeaderFuture<wire::PromoteVerdict> {
         self.call(leader, |reply| LeaderRequest::PromoteMember(id, reply))
     }
 }

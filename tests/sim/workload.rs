@@ -5,8 +5,9 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use quorate_proto::{
     etcdserverpb::{
-        CompactionRequest, Compare, DeleteRangeRequest, LeaseGrantRequest, LeaseKeepAliveRequest, LeaseRevokeRequest,
-        LeaseTimeToLiveRequest, PutRequest, RangeRequest, RequestOp, ResponseHeader, TxnRequest,
+        CompactionRequest, Compare, DeleteRangeRequest, LeaseGrantRequest, LeaseKeepAliveRequest,
+        LeaseRevokeRequest, LeaseTimeToLiveRequest, PutRequest, RangeRequest, RequestOp,
+        ResponseHeader, TxnRequest,
         compare::{CompareResult, CompareTarget, TargetUnion},
         request_op::Request,
         response_op::Response,
@@ -102,7 +103,10 @@ impl Client {
                     Traffic::Leases => [20, 5, 10, 10, 55],
                     Traffic::Mixed | Traffic::Kubernetes => [25, 8, 35, 20, 12],
                 };
-                match self.random.weighted(&[0, 1, 2, 3, 4].map(|kind| (weights[kind], kind))) {
+                match self
+                    .random
+                    .weighted(&[0, 1, 2, 3, 4].map(|kind| (weights[kind], kind)))
+                {
                     0 => Call::Put(self.put()),
                     1 => Call::DeleteRange(self.delete()),
                     2 => Call::Range(self.range()),
@@ -155,7 +159,11 @@ impl Client {
             }
             (Call::Txn(request), Answer::Txn(reply)) => {
                 let revision = self.record_revision(reply.header);
-                let taken = if reply.succeeded { &request.success } else { &request.failure };
+                let taken = if reply.succeeded {
+                    &request.success
+                } else {
+                    &request.failure
+                };
                 for (op, response) in taken.iter().zip(&reply.responses) {
                     match (&op.request, &response.response) {
                         (Some(Request::RequestPut(put)), _) => {
@@ -181,7 +189,9 @@ impl Client {
             }
             (_, Answer::LeaseGrant(reply)) => self.leases.push(reply.id),
             (Call::LeaseRevoke(request), _) => self.leases.retain(|held| *held != request.id),
-            (_, Answer::LeaseKeepAlive(reply)) if reply.ttl <= 0 => self.leases.retain(|held| *held != reply.id),
+            (_, Answer::LeaseKeepAlive(reply)) if reply.ttl <= 0 => {
+                self.leases.retain(|held| *held != reply.id)
+            }
             _ => {}
         }
     }
@@ -204,7 +214,11 @@ impl Client {
 
     fn value(&mut self) -> Bytes {
         self.sequence += 1;
-        let filling = if self.random.percent(3) { self.random.below(400) } else { self.value_bytes };
+        let filling = if self.random.percent(3) {
+            self.random.below(400)
+        } else {
+            self.value_bytes
+        };
         format!("{}.{}{}", self.id, self.sequence, "-".repeat(filling)).into()
     }
 
@@ -223,8 +237,17 @@ impl Client {
     }
 
     fn put(&mut self) -> PutRequest {
-        let lease = if self.random.percent(25) { self.any_lease() } else { 0 };
-        let mut put = PutRequest { key: self.key(), value: self.value(), lease, ..PutRequest::default() };
+        let lease = if self.random.percent(25) {
+            self.any_lease()
+        } else {
+            0
+        };
+        let mut put = PutRequest {
+            key: self.key(),
+            value: self.value(),
+            lease,
+            ..PutRequest::default()
+        };
         put.prev_kv = self.random.percent(30);
         if self.random.percent(3) {
             put.ignore_lease = true;
@@ -234,17 +257,33 @@ impl Client {
     }
 
     fn any_lease(&mut self) -> i64 {
-        if self.leases.is_empty() { 0 } else { self.random.pick(&self.leases.clone()) }
+        if self.leases.is_empty() {
+            0
+        } else {
+            self.random.pick(&self.leases.clone())
+        }
     }
 
     fn delete(&mut self) -> DeleteRangeRequest {
-        let (key, range_end) = if self.random.percent(85) { (self.key(), Bytes::new()) } else { self.range_of_keys() };
-        DeleteRangeRequest { key, range_end, prev_kv: self.random.percent(40) }
+        let (key, range_end) = if self.random.percent(85) {
+            (self.key(), Bytes::new())
+        } else {
+            self.range_of_keys()
+        };
+        DeleteRangeRequest {
+            key,
+            range_end,
+            prev_kv: self.random.percent(40),
+        }
     }
 
     fn range(&mut self) -> RangeRequest {
         let (key, range_end) = self.range_of_keys();
-        let mut range = RangeRequest { key, range_end, ..RangeRequest::default() };
+        let mut range = RangeRequest {
+            key,
+            range_end,
+            ..RangeRequest::default()
+        };
         range.serializable = self.random.percent(25);
         range.limit = self.random.pick(&[0, 0, 0, 1, 2, 5]);
         range.keys_only = self.random.percent(10) && self.may_ask_for_keys_only;
@@ -267,7 +306,11 @@ impl Client {
         let mut keys: Vec<usize> = (0..self.keys).collect();
         let success = self.ops(depth, &mut keys);
         let failure = self.ops(depth, &mut keys);
-        TxnRequest { compare, success, failure }
+        TxnRequest {
+            compare,
+            success,
+            failure,
+        }
     }
 
     fn ops(&mut self, depth: usize, keys: &mut Vec<usize>) -> Vec<RequestOp> {
@@ -297,9 +340,14 @@ impl Client {
                     };
                     Request::RequestTxn(nested)
                 }
-                _ => Request::RequestRange(RangeRequest { serializable: false, ..self.range() }),
+                _ => Request::RequestRange(RangeRequest {
+                    serializable: false,
+                    ..self.range()
+                }),
             };
-            ops.push(RequestOp { request: Some(request) });
+            ops.push(RequestOp {
+                request: Some(request),
+            });
         }
         ops
     }
@@ -308,12 +356,34 @@ impl Client {
         let key = self.key();
         let seen = self.seen.get(&key).copied().unwrap_or(0);
         let (target, union, result) = match self.random.below(6) {
-            0..=2 => (CompareTarget::Mod, TargetUnion::ModRevision(seen), CompareResult::Equal),
-            3 => (CompareTarget::Version, TargetUnion::Version(0), CompareResult::Greater),
-            4 => (CompareTarget::Create, TargetUnion::CreateRevision(self.revision), CompareResult::Less),
-            _ => (CompareTarget::Lease, TargetUnion::Lease(0), CompareResult::NotEqual),
+            0..=2 => (
+                CompareTarget::Mod,
+                TargetUnion::ModRevision(seen),
+                CompareResult::Equal,
+            ),
+            3 => (
+                CompareTarget::Version,
+                TargetUnion::Version(0),
+                CompareResult::Greater,
+            ),
+            4 => (
+                CompareTarget::Create,
+                TargetUnion::CreateRevision(self.revision),
+                CompareResult::Less,
+            ),
+            _ => (
+                CompareTarget::Lease,
+                TargetUnion::Lease(0),
+                CompareResult::NotEqual,
+            ),
         };
-        Compare { result: result.into(), target: target.into(), key, range_end: Bytes::new(), target_union: Some(union) }
+        Compare {
+            result: result.into(),
+            target: target.into(),
+            key,
+            range_end: Bytes::new(),
+            target_union: Some(union),
+        }
     }
 
     fn compact(&mut self) -> Call {
@@ -322,26 +392,38 @@ impl Client {
             Some(&deletion) if self.random.percent(40) => deletion,
             _ => self.past_revision(),
         };
-        Call::Compact(CompactionRequest { revision, physical: self.random.percent(30) })
+        Call::Compact(CompactionRequest {
+            revision,
+            physical: self.random.percent(30),
+        })
     }
 
     fn lease(&mut self) -> Call {
         if self.leases.is_empty() || (self.leases.len() < LEASES_MAX && self.random.percent(20)) {
             self.sequence += 1;
             let id = i64::from(self.id + 1) * 1_000_000 + self.sequence as i64;
-            return Call::LeaseGrant(LeaseGrantRequest { ttl: self.random.within(1..6) as i64, id });
+            return Call::LeaseGrant(LeaseGrantRequest {
+                ttl: self.random.within(1..6) as i64,
+                id,
+            });
         }
         let id = self.any_lease();
         match self.random.below(10) {
             0 => Call::LeaseRevoke(LeaseRevokeRequest { id }),
-            1 => Call::LeaseTimeToLive(LeaseTimeToLiveRequest { id, keys: self.random.percent(50) }),
+            1 => Call::LeaseTimeToLive(LeaseTimeToLiveRequest {
+                id,
+                keys: self.random.percent(50),
+            }),
             2..=5 => Call::LeaseKeepAlive(LeaseKeepAliveRequest { id }),
             6 => {
                 // Abandon the lease: it is not renewed any more.
                 self.leases.retain(|held| *held != id);
                 Call::Range(self.range())
             }
-            _ => Call::Put(PutRequest { lease: id, ..self.put() }),
+            _ => Call::Put(PutRequest {
+                lease: id,
+                ..self.put()
+            }),
         }
     }
 
@@ -349,8 +431,13 @@ impl Client {
         let key = self.key();
         let seen = self.seen.get(&key).copied().unwrap_or(0);
         let get = |key: &Bytes| {
-            let range = RangeRequest { key: key.clone(), ..RangeRequest::default() };
-            vec![RequestOp { request: Some(Request::RequestRange(range)) }]
+            let range = RangeRequest {
+                key: key.clone(),
+                ..RangeRequest::default()
+            };
+            vec![RequestOp {
+                request: Some(Request::RequestRange(range)),
+            }]
         };
         let unchanged = |key: &Bytes, revision: i64| Compare {
             result: CompareResult::Equal.into(),
@@ -361,20 +448,47 @@ impl Client {
         };
         match self.random.below(20) {
             0..=8 => {
-                let put = PutRequest { key: key.clone(), value: self.value(), ..PutRequest::default() };
-                let success = vec![RequestOp { request: Some(Request::RequestPut(put)) }];
+                let put = PutRequest {
+                    key: key.clone(),
+                    value: self.value(),
+                    ..PutRequest::default()
+                };
+                let success = vec![RequestOp {
+                    request: Some(Request::RequestPut(put)),
+                }];
                 // A create has no request for the failure branch.
                 let failure = if seen == 0 { Vec::new() } else { get(&key) };
-                Call::Txn(TxnRequest { compare: vec![unchanged(&key, seen)], success, failure })
+                Call::Txn(TxnRequest {
+                    compare: vec![unchanged(&key, seen)],
+                    success,
+                    failure,
+                })
             }
             9..=11 => {
-                let delete = DeleteRangeRequest { key: key.clone(), ..DeleteRangeRequest::default() };
-                let success = vec![RequestOp { request: Some(Request::RequestDeleteRange(delete)) }];
-                Call::Txn(TxnRequest { compare: vec![unchanged(&key, seen)], success, failure: get(&key) })
+                let delete = DeleteRangeRequest {
+                    key: key.clone(),
+                    ..DeleteRangeRequest::default()
+                };
+                let success = vec![RequestOp {
+                    request: Some(Request::RequestDeleteRange(delete)),
+                }];
+                Call::Txn(TxnRequest {
+                    compare: vec![unchanged(&key, seen)],
+                    success,
+                    failure: get(&key),
+                })
             }
-            12..=14 => Call::Range(RangeRequest { key, ..RangeRequest::default() }),
+            12..=14 => Call::Range(RangeRequest {
+                key,
+                ..RangeRequest::default()
+            }),
             15..=17 => {
-                let mut list = RangeRequest { key: "k/".into(), range_end: "k0".into(), limit: 3, ..RangeRequest::default() };
+                let mut list = RangeRequest {
+                    key: "k/".into(),
+                    range_end: "k0".into(),
+                    limit: 3,
+                    ..RangeRequest::default()
+                };
                 if self.random.percent(50) {
                     (list.key, list.revision) = (key, self.past_revision());
                 }
@@ -389,9 +503,19 @@ impl Client {
                     range_end: Bytes::new(),
                     target_union: Some(TargetUnion::Version(self.compact_version)),
                 };
-                let put = PutRequest { key: key.clone(), value: self.value(), ..PutRequest::default() };
-                let success = vec![RequestOp { request: Some(Request::RequestPut(put)) }];
-                Call::Txn(TxnRequest { compare: vec![version], success, failure: get(&key) })
+                let put = PutRequest {
+                    key: key.clone(),
+                    value: self.value(),
+                    ..PutRequest::default()
+                };
+                let success = vec![RequestOp {
+                    request: Some(Request::RequestPut(put)),
+                }];
+                Call::Txn(TxnRequest {
+                    compare: vec![version],
+                    success,
+                    failure: get(&key),
+                })
             }
             _ => self.compact(),
         }

@@ -23,8 +23,15 @@ struct Simulated {
 
 impl SimulatedClock {
     pub fn new(now: Instant, unix_millis: u64) -> Self {
-        let state = Simulated { now, unix_millis, sleepers: BTreeMap::new(), next_sleeper: 0 };
-        Self { state: Mutex::new(state) }
+        let state = Simulated {
+            now,
+            unix_millis,
+            sleepers: BTreeMap::new(),
+            next_sleeper: 0,
+        };
+        Self {
+            state: Mutex::new(state),
+        }
     }
 
     /// Reads the monotonic time.
@@ -54,10 +61,15 @@ impl SimulatedClock {
 
     /// Returns the earliest deadline of a sleeper.
     pub fn next_wake(&self) -> Option<Instant> {
-        self.state.lock().sleepers.first_key_value().map(|((when, _), _)| *when)
+        self.state
+            .lock()
+            .sleepers
+            .first_key_value()
+            .map(|((when, _), _)| *when)
     }
 
-    /// Returns `Ready` if the time has reached `deadline`. Otherwise the task is woken when it does.
+    /// Returns `Ready` if the time has reached `deadline`. Otherwise the task is woken when it
+    /// does.
     pub fn poll_reached(&self, deadline: Instant, cx: &mut Context<'_>) -> Poll<()> {
         let mut state = self.state.lock();
         if state.now >= deadline {
@@ -65,7 +77,9 @@ impl SimulatedClock {
         }
         let number = state.next_sleeper;
         state.next_sleeper += 1;
-        state.sleepers.insert((deadline, number), cx.waker().clone());
+        state
+            .sleepers
+            .insert((deadline, number), cx.waker().clone());
         Poll::Pending
     }
 }

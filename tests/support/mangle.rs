@@ -56,7 +56,8 @@ fn change() -> impl Strategy<Value = Change> {
         at().prop_map(Change::CutOff),
         (at(), 1..32usize).prop_map(|(at, count)| Change::Remove(at, count)),
         (at(), vec(any::<u8>(), 1..24)).prop_map(|(at, bytes)| Change::Insert(at, bytes)),
-        (at(), 1..48usize, 2..200usize).prop_map(|(at, length, times)| Change::Repeat(at, length, times)),
+        (at(), 1..48usize, 2..200usize)
+            .prop_map(|(at, length, times)| Change::Repeat(at, length, times)),
         (at(), at(), at()).prop_map(|(at, other, from)| Change::Splice(at, other, from)),
     ]
 }
@@ -115,14 +116,27 @@ pub fn never_panics_with_cases(cases: u32, good: &[Vec<u8>], reader: impl Fn(&[u
     for piece in good {
         reader(piece);
     }
-    let number = |name, otherwise| std::env::var(name).map_or(otherwise, |text| text.parse().expect("a number"));
-    let config = Config { cases: number("QUORATE_MANGLE_CASES", cases), failure_persistence: None, ..Config::default() };
+    let number = |name, otherwise| {
+        std::env::var(name).map_or(otherwise, |text| text.parse().expect("a number"))
+    };
+    let config = Config {
+        cases: number("QUORATE_MANGLE_CASES", cases),
+        failure_persistence: None,
+        ..Config::default()
+    };
     let mut seed = [0; 32];
     seed[..4].copy_from_slice(&number("QUORATE_MANGLE_SEED", 0).to_le_bytes());
-    let mut runner = TestRunner::new_with_rng(config, TestRng::from_seed(RngAlgorithm::ChaCha, &seed));
+    let mut runner =
+        TestRunner::new_with_rng(config, TestRng::from_seed(RngAlgorithm::ChaCha, &seed));
     let mangled = (any::<Index>(), vec(change(), 1..CHANGES_MAX)).prop_map(|(which, changes)| {
-        let mut bytes = if good.is_empty() { Vec::new() } else { which.get(good).clone() };
-        changes.iter().for_each(|change| change.make(&mut bytes, good));
+        let mut bytes = if good.is_empty() {
+            Vec::new()
+        } else {
+            which.get(good).clone()
+        };
+        changes
+            .iter()
+            .for_each(|change| change.make(&mut bytes, good));
         bytes
     });
     let pieces = prop_oneof![9 => mangled, 1 => vec(any::<u8>(), 0..256)];
@@ -131,7 +145,10 @@ pub fn never_panics_with_cases(cases: u32, good: &[Vec<u8>], reader: impl Fn(&[u
         Ok(())
     });
     if let Err(TestError::Fail(reason, bytes)) = run {
-        panic!("{reason}, from {bytes:02x?} ({:?})", String::from_utf8_lossy(&bytes));
+        panic!(
+            "{reason}, from {bytes:02x?} ({:?})",
+            String::from_utf8_lossy(&bytes)
+        );
     } else {
         run.expect("the pieces can be made");
     }
@@ -146,5 +163,7 @@ pub fn never_panics_on_text(good: &[&str], reader: impl Fn(&str)) {
 #[test]
 #[should_panic = "from [2a]"]
 fn panics_are_found_and_reduced() {
-    never_panics(&[b"good bytes".to_vec()], |bytes| assert!(!bytes.contains(&b'*')));
+    never_panics(&[b"good bytes".to_vec()], |bytes| {
+        assert!(!bytes.contains(&b'*'))
+    });
 }

@@ -36,7 +36,12 @@ impl MemoryLog {
 
 impl Stored {
     fn last(&self) -> LogPoint {
-        self.entries.last_key_value().map_or(self.start, |(&index, entry)| LogPoint { index, term: entry.term })
+        self.entries
+            .last_key_value()
+            .map_or(self.start, |(&index, entry)| LogPoint {
+                index,
+                term: entry.term,
+            })
     }
 
     fn take(&mut self, write: &LogWrite) {
@@ -46,12 +51,23 @@ impl Stored {
         }
         if let Some(first) = write.entries.first() {
             let last = self.last();
-            assert!(first.index > self.start.index && first.index <= last.index + 1, "no hole and no rewriting of the forgotten");
+            assert!(
+                first.index > self.start.index && first.index <= last.index + 1,
+                "no hole and no rewriting of the forgotten"
+            );
             self.entries.split_off(&first.index);
-            self.entries.extend(write.entries.iter().map(|entry| (entry.index, entry.clone())));
+            self.entries.extend(
+                write
+                    .entries
+                    .iter()
+                    .map(|entry| (entry.index, entry.clone())),
+            );
         }
         if let Some(hard_state) = write.hard_state {
-            assert!(hard_state.term >= self.hard_state.term, "terms never go back");
+            assert!(
+                hard_state.term >= self.hard_state.term,
+                "terms never go back"
+            );
             self.hard_state = hard_state;
         }
         if let Some(point) = write.cut
@@ -70,14 +86,24 @@ impl LogStore for MemoryLog {
 
     fn state(&self) -> Result<LogState, LogFault> {
         let stored = self.stored.lock();
-        Ok(LogState { start: stored.start, last: stored.last(), hard_state: stored.hard_state })
+        Ok(LogState {
+            start: stored.start,
+            last: stored.last(),
+            hard_state: stored.hard_state,
+        })
     }
 
     fn entries(&self, low: u64, high: u64, bytes_max: u64) -> Result<Vec<LogEntry>, LogFault> {
         let stored = self.stored.lock();
         let last = stored.last().index;
         if low <= stored.start.index || high > last + 1 {
-            return Err(LogFault::Missing { place: self.place(), low, high, start: stored.start.index, last });
+            return Err(LogFault::Missing {
+                place: self.place(),
+                low,
+                high,
+                start: stored.start.index,
+                last,
+            });
         }
         let mut bytes = 0;
         Ok(stored
@@ -96,7 +122,10 @@ impl LogStore for MemoryLog {
     fn write(&self, writes: &[LogWrite]) -> Result<(), LogFault> {
         let mut stored = self.stored.lock();
         if stored.fail_writes {
-            return Err(LogFault::Io { place: self.place(), detail: "told to fail".into() });
+            return Err(LogFault::Io {
+                place: self.place(),
+                detail: "told to fail".into(),
+            });
         }
         for write in writes {
             stored.take(write);

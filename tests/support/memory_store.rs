@@ -5,7 +5,9 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use parking_lot::RwLock;
 
-use quorate_storage::backend::{Batch, Dictionaries, Durable, DurableRead, NodeCache, Result, Row, Rows, Sizes, Table};
+use quorate_storage::backend::{
+    Batch, Dictionaries, Durable, DurableRead, NodeCache, Result, Row, Rows, Sizes, Table,
+};
 
 type Tables = [BTreeMap<Vec<u8>, Vec<u8>>; Table::ALL.len()];
 
@@ -17,13 +19,18 @@ pub struct MemoryStore {
 
 impl Clone for MemoryStore {
     fn clone(&self) -> Self {
-        Self { tables: RwLock::new(Arc::clone(&self.tables.read())) }
+        Self {
+            tables: RwLock::new(Arc::clone(&self.tables.read())),
+        }
     }
 }
 
 impl Durable for MemoryStore {
     fn read(&self) -> Result<Box<dyn DurableRead>> {
-        Ok(Box::new(MemoryRead(Arc::clone(&self.tables.read()), Dictionaries::default())))
+        Ok(Box::new(MemoryRead(
+            Arc::clone(&self.tables.read()),
+            Dictionaries::default(),
+        )))
     }
 
     fn commit(&self, fill: &mut dyn FnMut(&mut dyn Batch) -> Result<()>) -> Result<()> {
@@ -35,8 +42,17 @@ impl Durable for MemoryStore {
 
     fn sizes(&self) -> Result<Sizes> {
         let tables = self.tables.read();
-        let bytes = tables.0.iter().flatten().map(|(key, value)| (key.len() + value.len()) as u64).sum();
-        Ok(Sizes { allocated: bytes, in_use: bytes, charged: bytes })
+        let bytes = tables
+            .0
+            .iter()
+            .flatten()
+            .map(|(key, value)| (key.len() + value.len()) as u64)
+            .sum();
+        Ok(Sizes {
+            allocated: bytes,
+            in_use: bytes,
+            charged: bytes,
+        })
     }
 }
 
@@ -48,7 +64,11 @@ impl DurableRead for MemoryRead {
     }
 
     fn scan(&self, table: Table, from: &[u8]) -> Result<Rows<'_>> {
-        Ok(Box::new(self.0.0[table as usize].range(from.to_vec()..).map(|(k, v)| Ok((k.as_slice(), v.as_slice())))))
+        Ok(Box::new(
+            self.0.0[table as usize]
+                .range(from.to_vec()..)
+                .map(|(k, v)| Ok((k.as_slice(), v.as_slice()))),
+        ))
     }
 
     fn dictionaries(&self) -> &Dictionaries {
@@ -60,7 +80,9 @@ impl DurableRead for MemoryRead {
     }
 
     fn last(&self, table: Table) -> Result<Option<Row<'_>>> {
-        Ok(self.0.0[table as usize].last_key_value().map(|(k, v)| (k.as_slice(), v.as_slice())))
+        Ok(self.0.0[table as usize]
+            .last_key_value()
+            .map(|(k, v)| (k.as_slice(), v.as_slice())))
     }
 }
 

@@ -1,7 +1,9 @@
 //! `alarm disarm`: deactivates all alarms, one by one.
 
 use super::alarms;
-use crate::cmd::support::{args::unused_args::UnusedArgs, client::call, context::Context, error::CliError, output::Reply};
+use crate::cmd::support::{
+    args::unused_args::UnusedArgs, client::call, context::Context, error::CliError, output::Reply,
+};
 use quorate_proto::etcdserverpb::{AlarmRequest, AlarmResponse, alarm_request::AlarmAction};
 
 /// Disarm all alarms
@@ -15,15 +17,26 @@ pub(crate) struct Args {
 impl Args {
     pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         if !self.unused.args.is_empty() {
-            return Err(CliError::bad_args("alarm disarm command accepts no arguments"));
+            return Err(CliError::bad_args(
+                "alarm disarm command accepts no arguments",
+            ));
         }
         let session = context.session()?;
         let deadline = session.client.deadline();
         // The combined reply has no header, because it stands for several replies.
         let mut disarmed = AlarmResponse::default();
         for alarm in alarms(&session.client, deadline).await?.alarms {
-            let request = AlarmRequest { action: AlarmAction::Deactivate.into(), member_id: alarm.member_id, alarm: alarm.alarm };
-            let rpc = call!(session.client, Idempotent, maintenance.alarm(request), until = Some(deadline));
+            let request = AlarmRequest {
+                action: AlarmAction::Deactivate.into(),
+                member_id: alarm.member_id,
+                alarm: alarm.alarm,
+            };
+            let rpc = call!(
+                session.client,
+                Idempotent,
+                maintenance.alarm(request),
+                until = Some(deadline)
+            );
             disarmed.alarms.extend(rpc.await?.alarms);
         }
         session.output.print(Reply::Alarm(&disarmed))

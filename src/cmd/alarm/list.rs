@@ -7,7 +7,9 @@ use crate::cmd::support::{
     error::CliError,
     output::Reply,
 };
-use quorate_proto::etcdserverpb::{AlarmRequest, AlarmResponse, AlarmType, alarm_request::AlarmAction};
+use quorate_proto::etcdserverpb::{
+    AlarmRequest, AlarmResponse, AlarmType, alarm_request::AlarmAction,
+};
 use tokio::time::Instant;
 
 /// List all alarms
@@ -21,15 +23,29 @@ pub(crate) struct Args {
 impl Args {
     pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         if !self.unused.args.is_empty() {
-            return Err(CliError::bad_args("alarm list command accepts no arguments"));
+            return Err(CliError::bad_args(
+                "alarm list command accepts no arguments",
+            ));
         }
         let session = context.session()?;
-        session.output.print(Reply::Alarm(&alarms(&session.client, session.client.deadline()).await?))
+        session.output.print(Reply::Alarm(
+            &alarms(&session.client, session.client.deadline()).await?,
+        ))
     }
 }
 
 /// Fetches the alarms of all members.
 pub(crate) async fn alarms(client: &Client, deadline: Instant) -> Result<AlarmResponse, RpcError> {
-    let request = AlarmRequest { action: AlarmAction::Get.into(), member_id: 0, alarm: AlarmType::None.into() };
-    call!(client, Idempotent, maintenance.alarm(request), until = Some(deadline)).await
+    let request = AlarmRequest {
+        action: AlarmAction::Get.into(),
+        member_id: 0,
+        alarm: AlarmType::None.into(),
+    };
+    call!(
+        client,
+        Idempotent,
+        maintenance.alarm(request),
+        until = Some(deadline)
+    )
+    .await
 }

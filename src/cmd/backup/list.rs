@@ -11,8 +11,9 @@ use crate::cmd::support::{
 
 /// List the moments that can be restored, and the gaps between them
 ///
-/// A row in the state "complete" has each revision and each time between its ends. A row "no-times" has only the revisions,
-/// because no backup process was running. The list is made from the names of the objects; `backup verify` reads them.
+/// A row in the state "complete" has each revision and each time between its ends. A row "no-times"
+/// has only the revisions, because no backup process was running. The list is made from the names
+/// of the objects; `backup verify` reads them.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     /// The backup: a local folder, or a URL that begins with s3://, gs:// or az://
@@ -34,7 +35,10 @@ impl Args {
         if rows.is_empty() {
             return Err(CliError::new(
                 Kind::General,
-                format!("{} has no complete snapshot, so no moment can be restored", self.url),
+                format!(
+                    "{} has no complete snapshot, so no moment can be restored",
+                    self.url
+                ),
             ));
         }
         output.rows(&rows)

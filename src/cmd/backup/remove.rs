@@ -12,13 +12,15 @@ use crate::cmd::support::{
     terminal::confirm,
 };
 
-/// A history may still be written if its last moment is younger. `backup run` saves one at least every 30 s.
+/// A history may still be written if its last moment is younger. `backup run` saves one at least
+/// every 30 s.
 const RUNNING_MILLIS: i64 = 60_000;
 
 /// Delete all objects of one history
 ///
-/// A new history begins when a cluster is restored or replaced. `backup run` never deletes the last moment of the old one,
-/// because it may be the only copy of the data. Remove it when you are sure that you do not need it.
+/// A new history begins when a cluster is restored or replaced. `backup run` never deletes the last
+/// moment of the old one, because it may be the only copy of the data. Remove it when you are sure
+/// that you do not need it.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     /// The backup: a local folder, or a URL that begins with s3://, gs:// or az://
@@ -44,7 +46,10 @@ impl Args {
         let store = open_store(&self.url, false)?;
         let catalog = Catalog::read(&store).await?;
         let histories = catalog.histories();
-        let history = histories.iter().find(|history| history.id == self.history).ok_or(Error::NoHistory(self.history))?;
+        let history = histories
+            .iter()
+            .find(|history| history.id == self.history)
+            .ok_or(Error::NoHistory(self.history))?;
         let count = if self.dead_ends {
             self.remove_dead_ends(&store, &catalog, history).await?
         } else {
@@ -54,18 +59,33 @@ impl Args {
             store.remove_history(&catalog, history.id).await?
         };
         let id = format!("{:x}", history.id);
-        output.result(&format!("Deleted {count} objects of history {id}"), row!["history" => id.clone(), "objects" => count])
+        output.result(
+            &format!("Deleted {count} objects of history {id}"),
+            row!["history" => id.clone(), "objects" => count],
+        )
     }
 
-    async fn remove_dead_ends(&self, store: &Store, catalog: &Catalog, history: &History) -> Result<usize, CliError> {
+    async fn remove_dead_ends(
+        &self,
+        store: &Store,
+        catalog: &Catalog,
+        history: &History,
+    ) -> Result<usize, CliError> {
         let mut ends = catalog.dead_ends(history);
         ends.retain(|end| catalog.can_release(history, end));
         if ends.is_empty() {
-            let error = CliError::new(Kind::Unmet, "this history has no dead end, or other moments still need its snapshots");
+            let error = CliError::new(
+                Kind::Unmet,
+                "this history has no dead end, or other moments still need its snapshots",
+            );
             return Err(error.hint("Run the command again when the dead end is older than --keep and --snapshot-every together."));
         }
         for end in &ends {
-            note(format_args!("dead end at revision {} of {}", end.last, format_time(end.ended)));
+            note(format_args!(
+                "dead end at revision {} of {}",
+                end.last,
+                format_time(end.ended)
+            ));
         }
         self.ask()?;
         Ok(store.remove_dead_ends(catalog, &ends).await?)
@@ -80,15 +100,29 @@ impl Args {
 }
 
 /// Refuses the only history that can be restored, and the one that is being written.
-fn check_is_spare(catalog: &Catalog, histories: &[History], history: &History) -> Result<(), CliError> {
+fn check_is_spare(
+    catalog: &Catalog,
+    histories: &[History],
+    history: &History,
+) -> Result<(), CliError> {
     let stretches = catalog.stretches();
-    if !stretches.iter().any(|stretch| stretch.kind == StretchKind::Complete && stretch.history != history.id) {
-        let error = CliError::new(Kind::Unmet, "no other history can be restored, so nothing was deleted");
-        return Err(error.hint("Wait until `quorate backup run` has saved a snapshot of the present cluster."));
+    if !stretches
+        .iter()
+        .any(|stretch| stretch.kind == StretchKind::Complete && stretch.history != history.id)
+    {
+        let error = CliError::new(
+            Kind::Unmet,
+            "no other history can be restored, so nothing was deleted",
+        );
+        return Err(error
+            .hint("Wait until `quorate backup run` has saved a snapshot of the present cluster."));
     }
     let is_recent = |other: &&History| (now() - other.times[1]).abs() < RUNNING_MILLIS;
     if histories.iter().rfind(is_recent) == Some(history) {
-        let error = CliError::new(Kind::Unmet, "`quorate backup run` may still write this history, so nothing was deleted");
+        let error = CliError::new(
+            Kind::Unmet,
+            "`quorate backup run` may still write this history, so nothing was deleted",
+        );
         return Err(error.hint("Stop that process, and run this command again after a minute."));
     }
     Ok(())

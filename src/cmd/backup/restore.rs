@@ -38,12 +38,15 @@ const OF_DIRECTORY: [&str; 9] = [
     "keep_revision",
 ];
 
-/// Restore a moment as a data directory or a snapshot, or bring back a prefix or a Kubernetes namespace
+/// Restore a moment as a data directory or a snapshot, or bring back a prefix or a Kubernetes
+/// namespace
 ///
-/// Without --at and --rev it takes the newest moment. If several histories could be meant, it lists them and asks for --history.
+/// Without --at and --rev it takes the newest moment. If several histories could be meant, it lists
+/// them and asks for --history.
 ///
-/// For a cluster of several members, make one snapshot with --snapshot-file, and restore that for each member. A data directory
-/// gets a revision above all that clients have seen, so that their watches end and they read again.
+/// For a cluster of several members, make one snapshot with --snapshot-file, and restore that for
+/// each member. A data directory gets a revision above all that clients have seen, so that their
+/// watches end and they read again.
 #[derive(Debug, clap::Args)]
 #[command(group = clap::ArgGroup::new("selection").conflicts_with("snapshot_file").conflicts_with_all(OF_DIRECTORY))]
 pub(crate) struct Args {
@@ -70,15 +73,26 @@ pub(crate) struct Args {
     into_cluster: bool,
 
     /// The keys to write back
-    #[arg(long, value_name = "PREFIX", group = "selection", requires = "into_cluster")]
+    #[arg(
+        long,
+        value_name = "PREFIX",
+        group = "selection",
+        requires = "into_cluster"
+    )]
     prefix: Option<OsString>,
 
-    /// Write this namespace and its objects back into the running cluster; by default as they were before its deletion
+    /// Write this namespace and its objects back into the running cluster; by default as they were
+    /// before its deletion
     #[arg(long, value_name = "NAME", group = "selection", value_parser = parse_name)]
     kubernetes_namespace: Option<String>,
 
     /// The prefix of the keys of Kubernetes, which is --etcd-prefix of its API server
-    #[arg(long, value_name = "PREFIX", default_value = "/registry", requires = "selection")]
+    #[arg(
+        long,
+        value_name = "PREFIX",
+        default_value = "/registry",
+        requires = "selection"
+    )]
     kubernetes_prefix: String,
 
     /// Also delete the keys of the prefix or namespace that did not exist at that moment
@@ -107,20 +121,38 @@ impl Args {
         // Mistakes are reported before the download.
         match &self.snapshot_file {
             Some(path) if path.symlink_metadata().is_ok() => {
-                return Err(CliError::new(Kind::Io, format!("{} exists; remove it, or choose another name", path.display())));
+                return Err(CliError::new(
+                    Kind::Io,
+                    format!(
+                        "{} exists; remove it, or choose another name",
+                        path.display()
+                    ),
+                ));
             }
             Some(path) if !folder_of(path).is_dir() => {
-                return Err(CliError::new(Kind::Io, format!("{} is no local folder", folder_of(path).display())));
+                return Err(CliError::new(
+                    Kind::Io,
+                    format!("{} is no local folder", folder_of(path).display()),
+                ));
             }
             Some(_) => output.check_rows()?,
             None => self.target.check_for_moment()?,
         }
         let moment = self.named_moment().unwrap_or(Moment::Newest);
-        let rebuilt = self.source.read(async |backup| Ok(backup.rebuild(moment).await?)).await?;
+        let rebuilt = self
+            .source
+            .read(async |backup| Ok(backup.rebuild(moment).await?))
+            .await?;
         report(&rebuilt);
         match &self.snapshot_file {
             Some(path) => write_snapshot(rebuilt, path, &output),
-            None => self.target.fill(&output, RestoreSource::Backup { path: path_of(&rebuilt.file), skip_hash_check: true }),
+            None => self.target.fill(
+                &output,
+                RestoreSource::Backup {
+                    path: path_of(&rebuilt.file),
+                    skip_hash_check: true,
+                },
+            ),
         }
     }
 
@@ -135,7 +167,9 @@ impl Args {
             let moment = match (self.named_moment(), &selection) {
                 (Some(moment), _) => moment,
                 (None, Selection::Namespace(namespace)) => {
-                    namespace.moment_before_deletion(&mut backup, present_namespace.as_ref()).await?
+                    namespace
+                        .moment_before_deletion(&mut backup, present_namespace.as_ref())
+                        .await?
                 }
                 (None, Selection::Prefix(_)) => Moment::Newest,
             };
@@ -160,25 +194,48 @@ impl Args {
 
     /// The keys to write back into the cluster, if that is the target.
     fn selection(&self) -> Option<Selection> {
-        let namespace = self.kubernetes_namespace.clone().map(|name| Namespace::new(name, parse_root(&self.kubernetes_prefix)));
+        let namespace = self
+            .kubernetes_namespace
+            .clone()
+            .map(|name| Namespace::new(name, parse_root(&self.kubernetes_prefix)));
         let prefix = self.prefix.clone().map(key::bytes);
-        namespace.map(Selection::Namespace).or(prefix.map(Selection::Prefix))
+        namespace
+            .map(Selection::Namespace)
+            .or(prefix.map(Selection::Prefix))
     }
 }
 
-fn report(Rebuilt { revision, time, history, .. }: &Rebuilt) {
-    note(format_args!("read revision {revision} as of {}, from history {history:x}", format_time(*time)));
+fn report(
+    Rebuilt {
+        revision,
+        time,
+        history,
+        ..
+    }: &Rebuilt,
+) {
+    note(format_args!(
+        "read revision {revision} as of {}, from history {history:x}",
+        format_time(*time)
+    ));
 }
 
 /// Writes the file, which gets its name when it is complete and on disk.
 fn write_snapshot(
-    Rebuilt { mut file, revision, time, raise, .. }: Rebuilt,
+    Rebuilt {
+        mut file,
+        revision,
+        time,
+        raise,
+        ..
+    }: Rebuilt,
     path: &Path,
     output: &Output,
 ) -> Result<(), CliError> {
     let folder = folder_of(path);
     let mut write = || {
-        let mut part = tempfile::Builder::new().suffix(".part").tempfile_in(folder)?;
+        let mut part = tempfile::Builder::new()
+            .suffix(".part")
+            .tempfile_in(folder)?;
         file.rewind()?;
         io::copy(&mut file, part.as_file_mut())?;
         part.as_file().sync_all()?;
@@ -192,19 +249,30 @@ fn write_snapshot(
          etcd's etcdutl needs --bump-revision {bump} --mark-compacted for that.",
         raise.seen
     ));
-    let row =
-        row!["file" => path.to_string_lossy(), "revision" => revision, "time" => format_time(time), "bump_revision" => bump];
+    let row = row!["file" => path.to_string_lossy(), "revision" => revision, "time" => format_time(time), "bump_revision" => bump];
     output.result(&format!("Snapshot saved at {}", path.display()), row)
 }
 
 fn folder_of(path: &Path) -> &Path {
-    path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."))
+    path.parent()
+        .filter(|folder| !folder.as_os_str().is_empty())
+        .unwrap_or(Path::new("."))
 }
 
 fn parse_time(text: &str) -> Result<Millis, String> {
     // A local time that a change of the clocks repeats or skips is refused.
-    let local = || TimeZone::system().to_ambiguous_timestamp(text.parse::<DateTime>()?).unambiguous();
+    let local = || {
+        TimeZone::system()
+            .to_ambiguous_timestamp(text.parse::<DateTime>()?)
+            .unambiguous()
+    };
     let time = text.parse::<Timestamp>().or_else(|_| local());
-    let time = time.map(Timestamp::as_millisecond).ok().filter(|time| *time > 0);
-    time.ok_or_else(|| "expected a time after 1970, such as 2026-03-01T14:02:59Z or 2026-03-01T15:02:59+01:00".into())
+    let time = time
+        .map(Timestamp::as_millisecond)
+        .ok()
+        .filter(|time| *time > 0);
+    time.ok_or_else(|| {
+        "expected a time after 1970, such as 2026-03-01T14:02:59Z or 2026-03-01T15:02:59+01:00"
+            .into()
+    })
 }

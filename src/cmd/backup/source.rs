@@ -15,7 +15,8 @@ pub(crate) struct Source {
     #[arg(value_name = "URL")]
     url: String,
 
-    /// Decrypt with the secret keys in this file, as `age-keygen` writes it, and refuse plain objects; may be repeated
+    /// Decrypt with the secret keys in this file, as `age-keygen` writes it, and refuse plain
+    /// objects; may be repeated
     #[arg(long, value_name = "FILE")]
     identity: Vec<PathBuf>,
 
@@ -26,8 +27,15 @@ pub(crate) struct Source {
 
 impl Source {
     /// Opens the backup, and shows a progress bar while `work` reads it.
-    pub(crate) async fn read<T>(&self, work: impl AsyncFnOnce(Backup<'_>) -> Result<T, CliError>) -> Result<T, CliError> {
-        let (keys, store, bar) = (SecretKeys::read(&self.identity)?, open_store(&self.url, false)?, progress_bar("Downloading"));
+    pub(crate) async fn read<T>(
+        &self,
+        work: impl AsyncFnOnce(Backup<'_>) -> Result<T, CliError>,
+    ) -> Result<T, CliError> {
+        let (keys, store, bar) = (
+            SecretKeys::read(&self.identity)?,
+            open_store(&self.url, false)?,
+            progress_bar("Downloading"),
+        );
         let warn = |text| bar.suspend(|| note(format_args!("Warning: {text}")));
         let progress = |bytes, total| {
             bar.set_length(total);
@@ -44,10 +52,15 @@ impl Source {
 }
 
 fn parse_history(text: &str) -> Result<HistoryChoice, String> {
-    if text == "newest" { Ok(HistoryChoice::Newest) } else { parse_history_id(text).map(HistoryChoice::Id) }
+    if text == "newest" {
+        Ok(HistoryChoice::Newest)
+    } else {
+        parse_history_id(text).map(HistoryChoice::Id)
+    }
 }
 
 pub(super) fn parse_history_id(text: &str) -> Result<u64, String> {
-    u64::from_str_radix(text, 16)
-        .map_err(|_| "expected the hexadecimal id of a history, as `quorate backup list` shows it".into())
+    u64::from_str_radix(text, 16).map_err(|_| {
+        "expected the hexadecimal id of a history, as `quorate backup list` shows it".into()
+    })
 }

@@ -14,13 +14,15 @@ use crate::cmd::support::{
 
 /// Read a whole backup, compare it with the hashes of the cluster, and print its age
 ///
-/// It exits with 1 if an object is missing or damaged, a hash differs, or the newest moment is older than --max-age.
+/// It exits with 1 if an object is missing or damaged, a hash differs, or the newest moment is
+/// older than --max-age.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     #[command(flatten)]
     source: Source,
 
-    /// Fail if the newest moment is older than this, such as 5m or 1d; an idle cluster gets a new moment every 30s
+    /// Fail if the newest moment is older than this, such as 5m or 1d; an idle cluster gets a new
+    /// moment every 30s
     #[arg(long, value_name = "DURATION", value_parser = parse_period)]
     max_age: Option<Duration>,
 }
@@ -29,26 +31,47 @@ impl Args {
     pub(crate) async fn run(self, output: &Output) -> Result<(), CliError> {
         output.check_rows()?;
         // The age is that at the listing. Reading the objects can take long.
-        let (listed_at, verified) =
-            self.source.read(async |backup| Ok((now(), backup.verify().await.map_err(with_hint)?))).await?;
+        let (listed_at, verified) = self
+            .source
+            .read(async |backup| Ok((now(), backup.verify().await.map_err(with_hint)?)))
+            .await?;
         let age_millis = listed_at - verified.newest.times[1];
         print(output, &verified, age_millis)?;
         if !verified.problems.is_empty() {
-            let error = CliError::new(Kind::General, format!("the backup is damaged:\n{}", verified.problems.join("\n")));
+            let error = CliError::new(
+                Kind::General,
+                format!("the backup is damaged:\n{}", verified.problems.join("\n")),
+            );
             return Err(error.hint(
                 "Put the objects back. A restart of `quorate backup run` saves a new snapshot, for the moments from then on.",
             ));
         }
-        self.max_age.map_or(Ok(()), |max_age| check_age(age_millis, max_age))
+        self.max_age
+            .map_or(Ok(()), |max_age| check_age(age_millis, max_age))
     }
 }
 
 fn print(output: &Output, verified: &Verified, age_millis: i64) -> Result<(), CliError> {
-    let Verified { objects, bytes, hashes, hashed_revision, newest, ended, problems } = verified;
+    let Verified {
+        objects,
+        bytes,
+        hashes,
+        hashed_revision,
+        newest,
+        ended,
+        problems,
+    } = verified;
     for history in ended {
-        note(format_args!("Warning: the backup also has the ended history {history}"));
+        note(format_args!(
+            "Warning: the backup also has the ended history {history}"
+        ));
     }
-    let History { id, revisions: [_, revision], times: [_, time], .. } = *newest;
+    let History {
+        id,
+        revisions: [_, revision],
+        times: [_, time],
+        ..
+    } = *newest;
     let age = whole_seconds(age_millis);
     let compared = match hashes {
         0 => "no hash of the cluster was compared".into(),
@@ -76,13 +99,21 @@ fn print(output: &Output, verified: &Verified, age_millis: i64) -> Result<(), Cl
 
 fn check_age(age_millis: i64, max_age: Duration) -> Result<(), CliError> {
     if age_millis < -CLOCK_SKEW_MILLIS_MAX {
-        let error = CliError::new(Kind::General, "the newest moment is in the future, so its age is unknown");
-        return Err(error.hint("Check the clocks of this machine and of the one with `quorate backup run`."));
+        let error = CliError::new(
+            Kind::General,
+            "the newest moment is in the future, so its age is unknown",
+        );
+        return Err(error
+            .hint("Check the clocks of this machine and of the one with `quorate backup run`."));
     }
     if age_millis > max_age.as_millis() as i64 {
         let age = format_duration(whole_seconds(age_millis));
-        let text = format!("the newest moment is {age} old, and --max-age allows {}", format_duration(max_age));
-        return Err(CliError::new(Kind::General, text).hint("Check that `quorate backup run` is running, and read its log."));
+        let text = format!(
+            "the newest moment is {age} old, and --max-age allows {}",
+            format_duration(max_age)
+        );
+        return Err(CliError::new(Kind::General, text)
+            .hint("Check that `quorate backup run` is running, and read its log."));
     }
     Ok(())
 }

@@ -5,7 +5,10 @@ use std::{convert::Infallible, time::Duration};
 use futures_util::future::LocalBoxFuture;
 use quorate_proto::etcdserverpb::{CompactionRequest, RangeResponse};
 
-use super::{failure::Failure, flags::parse_duration, method, pool::Pool, report::Report, requests, tally::Tally};
+use super::{
+    failure::Failure, flags::parse_duration, method, pool::Pool, report::Report, requests,
+    tally::Tally,
+};
 use crate::cmd::support::rpc_error::REQUIRED_COMPACTED;
 
 #[derive(clap::Args, Clone, Debug)]
@@ -20,7 +23,11 @@ pub(crate) struct CompactArgs {
 
 impl CompactArgs {
     /// Compacts until `run` ends. Failed compactions are added to the errors of its report.
-    pub(crate) async fn during(&self, pool: &Pool, run: LocalBoxFuture<'_, anyhow::Result<Report>>) -> anyhow::Result<Report> {
+    pub(crate) async fn during(
+        &self,
+        pool: &Pool,
+        run: LocalBoxFuture<'_, anyhow::Result<Report>>,
+    ) -> anyhow::Result<Report> {
         let mut failures = Tally::default();
         let mut report = tokio::select! {
             report = run => report?,
@@ -38,16 +45,28 @@ impl CompactArgs {
                 Ok(()) => {}
                 // There was no write since the last compaction.
                 Err(Failure::Status { message, .. }) if message == REQUIRED_COMPACTED => {}
-                Err(failure) => failures.add_error(Failure::Other(format!("compaction: {failure}"))),
+                Err(failure) => {
+                    failures.add_error(Failure::Other(format!("compaction: {failure}")))
+                }
             }
         }
     }
 
     async fn compact(&self, pool: &Pool) -> Result<(), Failure> {
-        let now: RangeResponse = pool.call(0, method::RANGE, &requests::one_key("foo".into())).await?;
+        let now: RangeResponse = pool
+            .call(0, method::RANGE, &requests::one_key("foo".into()))
+            .await?;
         let revision = requests::revision(&now.header) - i64::from(self.compact_index_delta);
         if revision > 0 {
-            pool.send(0, method::COMPACT, &CompactionRequest { revision, physical: false }).await?;
+            pool.send(
+                0,
+                method::COMPACT,
+                &CompactionRequest {
+                    revision,
+                    physical: false,
+                },
+            )
+            .await?;
         }
         Ok(())
     }

@@ -47,14 +47,24 @@ pub(crate) trait Operation {
 ///
 /// # Errors
 /// No timer can be created, or a server process to measure does not exist.
-pub(crate) async fn measure(name: &str, pool: &Pool, load: &Load, operation: impl Operation) -> anyhow::Result<Report> {
+pub(crate) async fn measure(
+    name: &str,
+    pool: &Pool,
+    load: &Load,
+    operation: impl Operation,
+) -> anyhow::Result<Report> {
     let meter = Meter::start(pool, load).await?;
     let run = drive(pool, load, &RefCell::new(operation)).await?;
     Ok(Report::new(name, pool, load, &run, meter.used().await?))
 }
 
 /// Like [`measure`], for requests of several steps.
-pub(crate) async fn measure_steps(name: &str, pool: &Pool, load: &Load, steps: &Steps<'_>) -> anyhow::Result<Report> {
+pub(crate) async fn measure_steps(
+    name: &str,
+    pool: &Pool,
+    load: &Load,
+    steps: &Steps<'_>,
+) -> anyhow::Result<Report> {
     let meter = Meter::start(pool, load).await?;
     let run = drive_steps(load.pace, load.clients, &load.progress, steps).await?;
     Ok(Report::new(name, pool, load, &run, meter.used().await?))
@@ -64,9 +74,15 @@ pub(crate) async fn measure_steps(name: &str, pool: &Pool, load: &Load, steps: &
 ///
 /// # Errors
 /// No timer can be created.
-pub(crate) async fn drive(pool: &Pool, load: &Load, operation: &RefCell<dyn Operation + '_>) -> anyhow::Result<Run> {
+pub(crate) async fn drive(
+    pool: &Pool,
+    load: &Load,
+    operation: &RefCell<dyn Operation + '_>,
+) -> anyhow::Result<Run> {
     let path = operation.borrow().path();
-    let callers = (0..load.clients).map(|n| (n, pool.caller(n, path))).collect();
+    let callers = (0..load.clients)
+        .map(|n| (n, pool.caller(n, path)))
+        .collect();
     let request = async |(n, caller): &mut (usize, MethodClient), ticket: Ticket| {
         let message = operation.borrow_mut().message(*n, &ticket);
         let outcome = caller.call(message).await;
@@ -77,8 +93,19 @@ pub(crate) async fn drive(pool: &Pool, load: &Load, operation: &RefCell<dyn Oper
 }
 
 /// Like [`drive`], for requests of several steps.
-pub(crate) async fn drive_steps(pace: Pace, clients: usize, progress: &Progress, steps: &Steps<'_>) -> anyhow::Result<Run> {
-    drive_clients(pace, (0..clients).collect(), progress, async |n: &mut usize, ticket: Ticket| steps(*n, ticket).await).await
+pub(crate) async fn drive_steps(
+    pace: Pace,
+    clients: usize,
+    progress: &Progress,
+    steps: &Steps<'_>,
+) -> anyhow::Result<Run> {
+    drive_clients(
+        pace,
+        (0..clients).collect(),
+        progress,
+        async |n: &mut usize, ticket: Ticket| steps(*n, ticket).await,
+    )
+    .await
 }
 
 async fn drive_clients<C>(
@@ -89,18 +116,27 @@ async fn drive_clients<C>(
 ) -> anyhow::Result<Run> {
     let tally = RefCell::new(Tally::default());
     let sent_late = RefCell::new(pace.is_open_loop().then(Tally::default));
-    // Listening begins before the first request, so that the caller can clean up after any interrupt.
+    // Listening begins before the first request, so that the caller can clean up after any
+    // interrupt.
     let mut interrupts = Signals::listen()?;
     let schedule = Schedule::start(pace)?;
-    let mut clients: FuturesUnordered<_> =
-        clients.into_iter().map(|client| run_client(client, &request, &schedule, &tally, &sent_late)).collect();
+    let mut clients: FuturesUnordered<_> = clients
+        .into_iter()
+        .map(|client| run_client(client, &request, &schedule, &tally, &sent_late))
+        .collect();
     let all_done = async { while clients.next().await.is_some() {} };
     let interrupt = async {
         interrupts.wait().await;
         schedule.stop();
         std::future::pending().await
     };
-    run_with_helpers(all_done, schedule.wake_sleepers(), progress.follow(&tally), interrupt).await?;
+    run_with_helpers(
+        all_done,
+        schedule.wake_sleepers(),
+        progress.follow(&tally),
+        interrupt,
+    )
+    .await?;
     let elapsed = schedule.started().elapsed();
     drop(clients);
     Ok(Run {

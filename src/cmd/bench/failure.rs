@@ -32,7 +32,9 @@ impl Failure {
     /// Returns the text that etcd's client has for this failure.
     pub(crate) fn etcd_text(&self) -> String {
         match self {
-            Self::Status { code, message } => rpc_error::text(&tonic::Status::new(i32::from(*code).into(), message)),
+            Self::Status { code, message } => {
+                rpc_error::text(&tonic::Status::new(i32::from(*code).into(), message))
+            }
             Self::Timeout(_) => "context deadline exceeded".to_owned(),
             other => other.to_string(),
         }
@@ -60,5 +62,8 @@ fn code_name(code: u16) -> &'static str {
         "DATA_LOSS",
         "UNAUTHENTICATED",
     ];
-    NAMES.get(usize::from(code)).copied().unwrap_or("unknown code")
+    NAMES
+        .get(usize::from(code))
+        .copied()
+        .unwrap_or("unknown code")
 }

@@ -34,17 +34,37 @@ pub(crate) struct Figures {
 impl Figures {
     pub(crate) fn write(&self, title: &str, unit: &str, out: &mut String) {
         writeln!(out, "\n{title}:").expect("a string takes all");
-        line(out, "Total", &format!("{} {unit} in {:.4} s, {} failed", self.requests, self.seconds, self.errors));
+        line(
+            out,
+            "Total",
+            &format!(
+                "{} {unit} in {:.4} s, {} failed",
+                self.requests, self.seconds, self.errors
+            ),
+        );
         let unit = unit[..1].to_uppercase() + &unit[1..];
-        line(out, &format!("{unit}/sec"), &format!("{:.1}", self.requests_per_second));
+        line(
+            out,
+            &format!("{unit}/sec"),
+            &format!("{:.1}", self.requests_per_second),
+        );
         line(out, "Latency (µs)", &self.latency_us.text());
     }
 }
 
 impl LatencyUs {
     pub(crate) fn text(&self) -> String {
-        let LatencyUs { p50, p90, p99, p999, max, mean } = self;
-        format!("p50 {p50:.1}, p90 {p90:.1}, p99 {p99:.1}, p99.9 {p999:.1}, max {max:.1}, mean {mean:.1}")
+        let LatencyUs {
+            p50,
+            p90,
+            p99,
+            p999,
+            max,
+            mean,
+        } = self;
+        format!(
+            "p50 {p50:.1}, p90 {p90:.1}, p99 {p99:.1}, p99.9 {p999:.1}, max {max:.1}, mean {mean:.1}"
+        )
     }
 }
 

@@ -34,7 +34,12 @@ pub(crate) struct Shared {
     #[arg(skip)]
     pub as_benchmark: bool,
     /// Servers to send to; connections are spread over them in turn
-    #[arg(long, global = true, value_delimiter = ',', default_value = "127.0.0.1:2379")]
+    #[arg(
+        long,
+        global = true,
+        value_delimiter = ',',
+        default_value = "127.0.0.1:2379"
+    )]
     pub endpoints: Vec<Endpoint>,
     /// Send only to the endpoint that is the leader
     #[arg(long, global = true)]
@@ -48,13 +53,15 @@ pub(crate) struct Shared {
     /// Clients, each with one request in flight
     #[arg(long, global = true, default_value_t = 1)]
     pub clients: usize,
-    /// Requests to send, by default 10000 (watch, watch-latency: 1000; mvcc: 100) unless --duration is given
+    /// Requests to send, by default 10000 (watch, watch-latency: 1000; mvcc: 100) unless --duration
+    /// is given
     #[arg(long, global = true)]
     pub total: Option<u64>,
     /// Send for this long, such as 10s or 1m30s
     #[arg(long, global = true, value_parser = parse_duration)]
     pub duration: Option<Duration>,
-    /// Requests per second, with latency measured from the scheduled time; 0 means as fast as the server answers
+    /// Requests per second, with latency measured from the scheduled time; 0 means as fast as the
+    /// server answers
     #[arg(long, global = true, default_value_t = 0.0)]
     pub rate: f64,
     /// How requests are spread at a rate; by default even, and limited under the name benchmark
@@ -79,11 +86,20 @@ pub(crate) struct Shared {
     #[arg(long, global = true)]
     pub insecure_skip_tls_verify: bool,
     /// User to log in as: name[:password]; a missing password is asked for
-    #[expect(rustdoc::broken_intra_doc_links, reason = "the brackets are part of the help text")]
+    #[expect(
+        rustdoc::broken_intra_doc_links,
+        reason = "the brackets are part of the help text"
+    )]
     #[arg(long, global = true, default_value = "", hide_default_value = true)]
     pub user: String,
     /// Password of the user
-    #[arg(long, global = true, value_name = "TEXT", default_value = "", hide_default_value = true)]
+    #[arg(
+        long,
+        global = true,
+        value_name = "TEXT",
+        default_value = "",
+        hide_default_value = true
+    )]
     pub password: String,
     /// Format of the results; by default text, and benchmark under that name
     #[arg(short, long, global = true, value_enum)]
@@ -103,14 +119,22 @@ pub(crate) struct Shared {
     /// Seed for random keys and values
     #[arg(long, global = true, default_value_t = 1)]
     pub seed: u64,
-    /// Read processor time and memory from these local processes, instead of /metrics of the endpoints
+    /// Read processor time and memory from these local processes, instead of /metrics of the
+    /// endpoints
     #[arg(long, global = true, value_delimiter = ',', value_name = "PID")]
     pub server_pid: Vec<u32>,
-    /// Compare with these endpoints in alternating rounds; for suite, the command that starts the other server
+    /// Compare with these endpoints in alternating rounds; for suite, the command that starts the
+    /// other server
     #[arg(long, global = true, value_name = "ENDPOINTS|COMMAND")]
     pub vs: Vec<String>,
     /// Processes of the servers to compare with
-    #[arg(long, global = true, value_delimiter = ',', value_name = "PID", requires = "vs")]
+    #[arg(
+        long,
+        global = true,
+        value_delimiter = ',',
+        value_name = "PID",
+        requires = "vs"
+    )]
     pub vs_pid: Vec<u32>,
     /// Rounds on each side of a comparison
     #[arg(long, global = true, default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=1000))]
@@ -184,12 +208,25 @@ impl Shared {
         if self.timeout.is_zero() || self.duration.is_some_and(|d| d.is_zero()) {
             bail!("--timeout and --duration must be above zero");
         }
-        let total = self.total.or(if self.duration.is_none() { Some(total_default) } else { None });
+        let total = self.total.or(if self.duration.is_none() {
+            Some(total_default)
+        } else {
+            None
+        });
         if total == Some(0) {
             bail!("--total must be above zero");
         }
-        let arrivals = self.arrivals.unwrap_or(if self.as_benchmark { Arrivals::Limited } else { Arrivals::Even });
-        let pace = Pace { total, arrivals, duration: self.duration, rate: Some(self.rate).filter(|&rate| rate > 0.0) };
+        let arrivals = self.arrivals.unwrap_or(if self.as_benchmark {
+            Arrivals::Limited
+        } else {
+            Arrivals::Even
+        });
+        let pace = Pace {
+            total,
+            arrivals,
+            duration: self.duration,
+            rate: Some(self.rate).filter(|&rate| rate > 0.0),
+        };
         Ok(Load {
             as_benchmark: self.as_benchmark,
             target_leader: self.target_leader,
@@ -199,7 +236,11 @@ impl Shared {
             connections: self.connections,
             pace,
             timeout: self.timeout,
-            dial_timeout: if self.dial_timeout.is_zero() { self.timeout } else { self.dial_timeout },
+            dial_timeout: if self.dial_timeout.is_zero() {
+                self.timeout
+            } else {
+                self.dial_timeout
+            },
             tls: self.tls()?,
             seed: self.seed,
             server_pids: server_pids.to_vec(),
@@ -208,23 +249,39 @@ impl Shared {
     }
 
     pub(crate) fn output(&self) -> ReportFormat {
-        self.output.unwrap_or(if self.as_benchmark || self.sample || self.precise {
-            ReportFormat::Benchmark
-        } else {
-            ReportFormat::Text
-        })
+        self.output
+            .unwrap_or(if self.as_benchmark || self.sample || self.precise {
+                ReportFormat::Benchmark
+            } else {
+                ReportFormat::Text
+            })
     }
 
     pub(crate) fn vs_endpoints(&self) -> anyhow::Result<Vec<Endpoint>> {
-        self.vs.iter().flat_map(|list| list.split(',')).map(|endpoint| endpoint.parse::<Endpoint>().context("--vs")).collect()
+        self.vs
+            .iter()
+            .flat_map(|list| list.split(','))
+            .map(|endpoint| endpoint.parse::<Endpoint>().context("--vs"))
+            .collect()
     }
 
     pub(super) fn tls(&self) -> anyhow::Result<Option<Arc<ClientTls>>> {
-        let is_asked_for = self.cacert.is_some() || self.cert.is_some() || self.insecure_skip_tls_verify;
-        if !is_asked_for && !self.endpoints.iter().chain(&self.vs_endpoints()?).any(Endpoint::needs_tls) {
+        let is_asked_for =
+            self.cacert.is_some() || self.cert.is_some() || self.insecure_skip_tls_verify;
+        if !is_asked_for
+            && !self
+                .endpoints
+                .iter()
+                .chain(&self.vs_endpoints()?)
+                .any(Endpoint::needs_tls)
+        {
             return Ok(None);
         }
-        let identity = self.cert.clone().zip(self.tls_key.clone()).map(|(cert, key)| IdentityFiles { cert, key });
+        let identity = self
+            .cert
+            .clone()
+            .zip(self.tls_key.clone())
+            .map(|(cert, key)| IdentityFiles { cert, key });
         let settings = ClientTlsSettings {
             identity,
             ca: self.cacert.clone(),
@@ -238,14 +295,19 @@ impl Shared {
 impl Load {
     /// Returns `keys` keys of `key_bytes` each.
     pub(crate) fn key_space(&self, keys: u64, key_bytes: usize) -> anyhow::Result<KeySpace> {
-        if self.as_benchmark { KeySpace::binary(keys, key_bytes) } else { KeySpace::new(keys, key_bytes) }
+        if self.as_benchmark {
+            KeySpace::binary(keys, key_bytes)
+        } else {
+            KeySpace::new(keys, key_bytes)
+        }
     }
 }
 
 /// Asks for the password if there is a user without one.
 pub(crate) fn complete_password(user: &str, password: &mut String) -> anyhow::Result<()> {
     if !user.is_empty() && !user.contains(':') && password.is_empty() {
-        *password = terminal::ask_password("Password: ").context("failed to ask for the password")?;
+        *password =
+            terminal::ask_password("Password: ").context("failed to ask for the password")?;
     }
     Ok(())
 }
@@ -285,7 +347,11 @@ impl KeyArgs {
 
     /// The order in which keys are used.
     pub(crate) fn order(&self, seed: u64) -> Order {
-        if self.sequential_keys { Order::Sequential } else { Order::random(seed) }
+        if self.sequential_keys {
+            Order::Sequential
+        } else {
+            Order::random(seed)
+        }
     }
 }
 
@@ -293,9 +359,13 @@ impl KeyArgs {
 pub(crate) fn parse_duration(text: &str) -> anyhow::Result<Duration> {
     let duration = match text.parse::<f64>() {
         Ok(seconds) => Duration::try_from_secs_f64(seconds).ok(),
-        Err(_) => parse_nanos(text).ok().and_then(|nanos| u64::try_from(nanos).ok()).map(Duration::from_nanos),
+        Err(_) => parse_nanos(text)
+            .ok()
+            .and_then(|nanos| u64::try_from(nanos).ok())
+            .map(Duration::from_nanos),
     };
-    let duration = duration.with_context(|| format!("{text:?} is not a duration: give a number with ms, s, m or h"))?;
+    let duration = duration
+        .with_context(|| format!("{text:?} is not a duration: give a number with ms, s, m or h"))?;
     if duration > DURATION_MAX {
         bail!("{text:?} is more than a year");
     }
@@ -304,8 +374,14 @@ pub(crate) fn parse_duration(text: &str) -> anyhow::Result<Duration> {
 
 /// Returns the login for the flags `--user` and `--password`, if there is a user.
 pub(crate) fn login_request(user: &str, password: &str) -> Option<AuthenticateRequest> {
-    let (name, password) = user.split_once(':').filter(|_| password.is_empty()).unwrap_or((user, password));
-    (!name.is_empty()).then(|| AuthenticateRequest { name: name.to_owned(), password: password.to_owned() })
+    let (name, password) = user
+        .split_once(':')
+        .filter(|_| password.is_empty())
+        .unwrap_or((user, password));
+    (!name.is_empty()).then(|| AuthenticateRequest {
+        name: name.to_owned(),
+        password: password.to_owned(),
+    })
 }
 
 #[cfg(test)]
@@ -314,11 +390,33 @@ mod tests {
 
     #[test]
     fn durations_are_written_as_etcd_writes_them_or_as_seconds() {
-        for (text, millis) in [("10s", 10_000), ("250ms", 250), ("1m30s", 90_000), ("1.5s", 1500), ("2", 2000), ("1h", 3_600_000)]
-        {
-            assert_eq!(parse_duration(text).unwrap(), Duration::from_millis(millis), "{text}");
+        for (text, millis) in [
+            ("10s", 10_000),
+            ("250ms", 250),
+            ("1m30s", 90_000),
+            ("1.5s", 1500),
+            ("2", 2000),
+            ("1h", 3_600_000),
+        ] {
+            assert_eq!(
+                parse_duration(text).unwrap(),
+                Duration::from_millis(millis),
+                "{text}"
+            );
         }
-        for text in ["", "s", "10x", "-1s", "-1", "1..2s", "nan", "s10", "1e15", "9000h", "99999999999999h"] {
+        for text in [
+            "",
+            "s",
+            "10x",
+            "-1s",
+            "-1",
+            "1..2s",
+            "nan",
+            "s10",
+            "1e15",
+            "9000h",
+            "99999999999999h",
+        ] {
             assert!(parse_duration(text).is_err(), "{text:?}");
         }
     }

@@ -1,4 +1,5 @@
-//! Rounds of the suite whose requests come from etcd's tool `benchmark`, and so from etcd's Go client.
+//! Rounds of the suite whose requests come from etcd's tool `benchmark`, and so from etcd's Go
+//! client.
 
 use std::{ffi::OsString, path::PathBuf, time::Duration};
 
@@ -16,7 +17,8 @@ use super::{
 
 /// Requests in a round, unless `--total` is given. The tool cannot stop after a time.
 const TOTAL_DEFAULT: u64 = 50_000;
-/// The tool would wait forever for a server that has ended. It gets `--timeout`, and this time for each request.
+/// The tool would wait forever for a server that has ended. It gets `--timeout`, and this time for
+/// each request.
 const TIME_PER_REQUEST: Duration = Duration::from_millis(5);
 
 /// A command line of the tool, without the endpoint and the number of requests.
@@ -27,42 +29,102 @@ pub(crate) struct GoClient {
 }
 
 impl GoClient {
-    /// Adds the certificate of `shared` to `arguments`, which are separated by spaces. It also names the
-    /// user. With a password, the client would log in again for each stream.
+    /// Adds the certificate of `shared` to `arguments`, which are separated by spaces. It also
+    /// names the user. With a password, the client would log in again for each stream.
     pub(crate) fn new(program: PathBuf, arguments: &str, shared: &Shared) -> Self {
-        let mut arguments: Vec<_> = arguments.split(' ').chain(["--precise"]).map(OsString::from).collect();
-        for (flag, file) in [("--cacert", &shared.cacert), ("--cert", &shared.cert), ("--key", &shared.tls_key)] {
+        let mut arguments: Vec<_> = arguments
+            .split(' ')
+            .chain(["--precise"])
+            .map(OsString::from)
+            .collect();
+        for (flag, file) in [
+            ("--cacert", &shared.cacert),
+            ("--cert", &shared.cert),
+            ("--key", &shared.tls_key),
+        ] {
             arguments.extend(file.iter().flat_map(|file| [flag.into(), file.into()]));
         }
         Self { program, arguments }
     }
 
-    /// Runs the tool with one connection to the first endpoint. Its own processor time is not measured.
+    /// Runs the tool with one connection to the first endpoint. Its own processor time is not
+    /// measured.
     pub(crate) async fn run(&self, pool: &Pool, load: &Load) -> anyhow::Result<Report> {
-        let (total, url) = (load.pace.total.unwrap_or(TOTAL_DEFAULT), pool.endpoints()[0].url(load.tls.as_ref()));
+        let (total, url) = (
+            load.pace.total.unwrap_or(TOTAL_DEFAULT),
+            pool.endpoints()[0].url(load.tls.as_ref()),
+        );
         let (name, mut command) = (self.program.display(), Command::new(&self.program));
-        command.args(&self.arguments).args(["--endpoints", &url, "--total", &total.to_string()]).kill_on_drop(true);
-        let (meter, limit) = (Meter::start(pool, load).await?, load.timeout + TIME_PER_REQUEST.mul_f64(total as f64));
-        let output = timeout(limit, command.output()).await.with_context(|| format!("{name} has not ended after {limit:?}"))?;
+        command
+            .args(&self.arguments)
+            .args(["--endpoints", &url, "--total", &total.to_string()])
+            .kill_on_drop(true);
+        let (meter, limit) = (
+            Meter::start(pool, load).await?,
+            load.timeout + TIME_PER_REQUEST.mul_f64(total as f64),
+        );
+        let output = timeout(limit, command.output())
+            .await
+            .with_context(|| format!("{name} has not ended after {limit:?}"))?;
         let output = output.with_context(|| format!("cannot run {name}"))?;
-        let [text, log] = [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
-        ensure!(output.status.success() && !text.contains("Error distribution"), "{name} has failed:\n{text}{log}");
-        let figures =
-            parse_summary(&text, total).with_context(|| format!("{name} has not printed the summary of etcd's benchmark"))?;
-        let mut report =
-            Report { figures, connections: 1, ..Report::new("go-client", pool, load, &Run::default(), ResourceUse::default()) };
-        report.set_usage(ResourceUse { generator: Duration::ZERO, ..meter.used().await? });
+        let [text, log] =
+            [&output.stdout, &output.stderr].map(|bytes| String::from_utf8_lossy(bytes));
+        ensure!(
+            output.status.success() && !text.contains("Error distribution"),
+            "{name} has failed:\n{text}{log}"
+        );
+        let figures = parse_summary(&text, total)
+            .with_context(|| format!("{name} has not printed the summary of etcd's benchmark"))?;
+        let mut report = Report {
+            figures,
+            connections: 1,
+            ..Report::new(
+                "go-client",
+                pool,
+                load,
+                &Run::default(),
+                ResourceUse::default(),
+            )
+        };
+        report.set_usage(ResourceUse {
+            generator: Duration::ZERO,
+            ..meter.used().await?
+        });
         Ok(report)
     }
 }
 
-/// Reads the figures. The tool omits a percentile if there are too few requests; the slowest one stands for it.
+/// Reads the figures. The tool omits a percentile if there are too few requests; the slowest one
+/// stands for it.
 fn parse_summary(text: &str, requests: u64) -> Option<Figures> {
-    let number =
-        |label| text.lines().find_map(|line| line.trim().strip_prefix(label)?.split_whitespace().next()?.parse::<f64>().ok());
+    let number = |label| {
+        text.lines().find_map(|line| {
+            line.trim()
+                .strip_prefix(label)?
+                .split_whitespace()
+                .next()?
+                .parse::<f64>()
+                .ok()
+        })
+    };
     let slowest = number("Slowest:")?;
-    let [p50, p90, p99, p999, max, mean] = ["50% in", "90% in", "99% in", "99.9% in", "Slowest:", "Average:"]
-        .map(|label| rounded(number(label).unwrap_or(slowest) * 1e6, 1));
-    let latency_us = LatencyUs { p50, p90, p99, p999, max, mean };
-    Some(Figures { requests, errors: 0, seconds: number("Total:")?, requests_per_second: number("Requests/sec:")?, latency_us })
+    let [p50, p90, p99, p999, max, mean] = [
+        "50% in", "90% in", "99% in", "99.9% in", "Slowest:", "Average:",
+    ]
+    .map(|label| rounded(number(label).unwrap_or(slowest) * 1e6, 1));
+    let latency_us = LatencyUs {
+        p50,
+        p90,
+        p99,
+        p999,
+        max,
+        mean,
+    };
+    Some(Figures {
+        requests,
+        errors: 0,
+        seconds: number("Total:")?,
+        requests_per_second: number("Requests/sec:")?,
+        latency_us,
+    })
 }

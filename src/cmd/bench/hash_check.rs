@@ -19,16 +19,29 @@ impl HashCheck {
     pub(crate) async fn measure(pool: &Pool) -> anyhow::Result<HashCheck> {
         let endpoint = pool.endpoints()[0].to_string();
         let started = Instant::now();
-        let hashed: HashKvResponse =
-            pool.call(0, method::HASH_KV, &HashKvRequest::default()).await.context("cannot get the hash")?;
+        let hashed: HashKvResponse = pool
+            .call(0, method::HASH_KV, &HashKvRequest::default())
+            .await
+            .context("cannot get the hash")?;
         let seconds = started.elapsed().as_secs_f64();
-        let status: StatusResponse = pool.call(0, method::STATUS, &StatusRequest {}).await.context("cannot get the status")?;
-        Ok(HashCheck { hash: hashed.hash, endpoint, seconds, db_bytes: status.db_size as u64 })
+        let status: StatusResponse = pool
+            .call(0, method::STATUS, &StatusRequest {})
+            .await
+            .context("cannot get the status")?;
+        Ok(HashCheck {
+            hash: hashed.hash,
+            endpoint,
+            seconds,
+            db_bytes: status.db_size as u64,
+        })
     }
 
     pub(crate) fn text(&self) -> String {
         let HashCheck { hash, endpoint, .. } = self;
-        let (took, size) = (format_duration(Duration::from_secs_f64(self.seconds)), human_bytes(self.db_bytes));
+        let (took, size) = (
+            format_duration(Duration::from_secs_f64(self.seconds)),
+            human_bytes(self.db_bytes),
+        );
         format!(
             "HashKV Summary:\n\tHashKV: {hash}\n\tEndpoint: {endpoint}\n\tTime taken to get hashkv: {took}\n\tDB size: {size}\n"
         )

@@ -26,26 +26,46 @@ pub(crate) struct KeySpace {
 }
 
 impl KeySpace {
-    /// Creates a key space. Fails if `keys` is 0, or if the numbers need more than `key_bytes` digits.
+    /// Creates a key space. Fails if `keys` is 0, or if the numbers need more than `key_bytes`
+    /// digits.
     pub(crate) fn new(keys: u64, key_bytes: usize) -> anyhow::Result<KeySpace> {
-        KeySpace { keys, key_bytes, is_binary: false }.checked()
+        KeySpace {
+            keys,
+            key_bytes,
+            is_binary: false,
+        }
+        .checked()
     }
 
     /// Returns the keys of etcd's tools: the number as a signed varint, followed by zero bytes.
     pub(crate) fn binary(keys: u64, key_bytes: usize) -> anyhow::Result<KeySpace> {
-        KeySpace { keys, key_bytes, is_binary: true }.checked()
+        KeySpace {
+            keys,
+            key_bytes,
+            is_binary: true,
+        }
+        .checked()
     }
 
     fn checked(self) -> anyhow::Result<KeySpace> {
-        let KeySpace { keys, key_bytes, is_binary } = self;
+        let KeySpace {
+            keys,
+            key_bytes,
+            is_binary,
+        } = self;
         if keys == 0 {
             bail!("a key space needs at least one key: give --key-space-size of 1 or more");
         }
         let last = keys - 1;
-        let digits =
-            if is_binary { encoded_len_varint(last.saturating_mul(2)) } else { last.checked_ilog10().unwrap_or(0) as usize + 1 };
+        let digits = if is_binary {
+            encoded_len_varint(last.saturating_mul(2))
+        } else {
+            last.checked_ilog10().unwrap_or(0) as usize + 1
+        };
         if key_bytes < digits {
-            bail!("{keys} different keys need {digits} bytes each: raise --key-size, now {key_bytes}");
+            bail!(
+                "{keys} different keys need {digits} bytes each: raise --key-size, now {key_bytes}"
+            );
         }
         Ok(self)
     }
@@ -159,7 +179,11 @@ impl Template {
     pub(crate) fn new<M: Message>(slot_bytes: usize, make: impl Fn(Bytes) -> M) -> Template {
         let framed = frame(&make(vec![0x00; slot_bytes].into()));
         let other = frame(&make(vec![0xff; slot_bytes].into()));
-        assert_eq!(framed.len(), other.len(), "fillers of one length give messages of one length");
+        assert_eq!(
+            framed.len(),
+            other.len(),
+            "fillers of one length give messages of one length"
+        );
         let mut slots = Vec::new();
         let mut at = 0;
         while at < framed.len() {
@@ -170,12 +194,20 @@ impl Template {
                 at += slot_bytes;
             }
         }
-        Template { framed, slots, slot_bytes }
+        Template {
+            framed,
+            slots,
+            slot_bytes,
+        }
     }
 
     /// A message without slots.
     pub(crate) fn fixed(message: &impl Message) -> Template {
-        Template { framed: frame(message), slots: Vec::new(), slot_bytes: 0 }
+        Template {
+            framed: frame(message),
+            slots: Vec::new(),
+            slot_bytes: 0,
+        }
     }
 
     /// Returns the message with its slots unchanged.
@@ -222,7 +254,10 @@ mod tests {
     fn a_key_space_that_does_not_fit_its_key_size_is_refused() {
         assert!(KeySpace::new(10, 1).is_ok());
         let refusal = KeySpace::new(11, 1).unwrap_err().to_string();
-        assert_eq!(refusal, "11 different keys need 2 bytes each: raise --key-size, now 1");
+        assert_eq!(
+            refusal,
+            "11 different keys need 2 bytes each: raise --key-size, now 1"
+        );
         assert!(KeySpace::new(0, 8).is_err());
         assert!(KeySpace::new(1, 0).is_err());
     }
@@ -233,9 +268,18 @@ mod tests {
             let space = KeySpace::new(keys, 8).unwrap();
             let mut order = Order::Shuffled { seed: 7 };
             let numbers: Vec<u64> = (0..keys).map(|step| order.number(step, space)).collect();
-            assert_eq!(numbers.iter().copied().collect::<BTreeSet<_>>(), (0..keys).collect());
-            let steps_up = numbers.windows(2).filter(|pair| pair[1] == pair[0] + 1).count() as u64;
-            assert!(keys < 1000 || steps_up < keys / 20, "{steps_up} of {keys} in order");
+            assert_eq!(
+                numbers.iter().copied().collect::<BTreeSet<_>>(),
+                (0..keys).collect()
+            );
+            let steps_up = numbers
+                .windows(2)
+                .filter(|pair| pair[1] == pair[0] + 1)
+                .count() as u64;
+            assert!(
+                keys < 1000 || steps_up < keys / 20,
+                "{steps_up} of {keys} in order"
+            );
         }
     }
 
@@ -244,7 +288,9 @@ mod tests {
         let space = KeySpace::new(1 << 40, 16).unwrap();
         let draw = |seed| {
             let mut order = Order::random(seed);
-            (0..20).map(|step| order.number(step, space)).collect::<Vec<_>>()
+            (0..20)
+                .map(|step| order.number(step, space))
+                .collect::<Vec<_>>()
         };
         assert_eq!(draw(1), draw(1));
         assert_ne!(draw(1), draw(2));

@@ -44,19 +44,33 @@ struct KeepAlives {
 
 impl LeaseArgs {
     pub(crate) async fn run(&self, pool: &Pool, load: &Load) -> anyhow::Result<Report> {
-        let request = frame(&LeaseGrantRequest { ttl: self.ttl, id: 0 });
+        let request = frame(&LeaseGrantRequest {
+            ttl: self.ttl,
+            id: 0,
+        });
         if self.grant {
-            return Ok(Report { variant: Some("grant"), ..measure("lease", pool, load, Grants { request }).await? });
+            return Ok(Report {
+                variant: Some("grant"),
+                ..measure("lease", pool, load, Grants { request }).await?
+            });
         }
         let granting = stream::iter(0..load.clients).map(|client| {
             let request = request.clone();
             async move {
-                let lease: LeaseGrantResponse = pool.caller(client, method::GRANT).call_for(request).await?;
+                let lease: LeaseGrantResponse =
+                    pool.caller(client, method::GRANT).call_for(request).await?;
                 Ok::<_, Failure>(frame(&LeaseKeepAliveRequest { id: lease.id }))
             }
         });
-        let requests = granting.buffered(GRANTS_AT_ONCE).try_collect().await.context("cannot grant the leases")?;
-        Ok(Report { variant: Some("keep-alive"), ..measure("lease", pool, load, KeepAlives { requests }).await? })
+        let requests = granting
+            .buffered(GRANTS_AT_ONCE)
+            .try_collect()
+            .await
+            .context("cannot grant the leases")?;
+        Ok(Report {
+            variant: Some("keep-alive"),
+            ..measure("lease", pool, load, KeepAlives { requests }).await?
+        })
     }
 }
 

@@ -26,10 +26,17 @@ struct Logins {
 }
 
 pub(crate) async fn run(pool: &Pool, load: &Load) -> anyhow::Result<Report> {
-    let request = frame(load.user.as_ref().context("login needs a user: give --user NAME:PASSWORD")?);
+    let request = frame(
+        load.user
+            .as_ref()
+            .context("login needs a user: give --user NAME:PASSWORD")?,
+    );
     for connection in 0..load.connections {
         let mut caller = pool.caller(connection, AUTHENTICATE);
-        let answer: AuthenticateResponse = caller.call_for(request.clone()).await.context("cannot log in")?;
+        let answer: AuthenticateResponse = caller
+            .call_for(request.clone())
+            .await
+            .context("cannot log in")?;
         if answer.token.is_empty() {
             bail!("the server returned no token");
         }

@@ -80,7 +80,11 @@ use report::Report;
 /// Works against Quorate and etcd. Latency is measured at the client. With --rate it counts from
 /// the scheduled time of a request, so that it includes pauses of the server.
 #[derive(Parser, Clone, Debug)]
-#[command(name = "bench", subcommand_required = true, arg_required_else_help = true)]
+#[command(
+    name = "bench",
+    subcommand_required = true,
+    arg_required_else_help = true
+)]
 pub(crate) struct Cli {
     #[command(flatten)]
     pub shared: Shared,
@@ -101,10 +105,22 @@ pub(super) fn add_environment(line: &mut super::support::args::command_line::Lin
     if line.has("endpoints") || line.path == ["suite"] || line.path == ["mvcc", "put"] {
         return;
     }
-    for flag in ["endpoints", "cacert", "cert", "key", "insecure-skip-tls-verify", "password", "user"] {
+    for flag in [
+        "endpoints",
+        "cacert",
+        "cert",
+        "key",
+        "insecure-skip-tls-verify",
+        "password",
+        "user",
+    ] {
         let is_given = line.has(flag) || flag == "password" && line.has("user");
         let value = std::env::var_os(format!("ETCDCTL_{}", flag.to_uppercase().replace('-', "_")));
-        line.flags.extend(value.filter(|value| !is_given && !value.is_empty()).map(|value| (flag.to_owned(), value)));
+        line.flags.extend(
+            value
+                .filter(|value| !is_given && !value.is_empty())
+                .map(|value| (flag.to_owned(), value)),
+        );
     }
 }
 
@@ -114,7 +130,8 @@ impl Cli {
     /// Single failed requests are only part of the report, except for `load`.
     ///
     /// # Errors
-    /// The flags are wrong, a connection fails or is lost, or every request has failed: exit code 1.
+    /// The flags are wrong, a connection fails or is lost, or every request has failed: exit
+    /// code 1.
     pub(crate) fn run(self) -> Result<ExitCode, CliError> {
         execute(self).map_err(|error| CliError::caused(Kind::General, error))
     }
@@ -124,11 +141,17 @@ fn execute(mut cli: Cli) -> anyhow::Result<ExitCode> {
     flags::complete_password(&cli.shared.user, &mut cli.shared.password)?;
     let shared = &cli.shared;
     let is_suite = matches!(cli.verb, Verb::Suite(_));
-    let report_path = shared.report.clone().or_else(|| is_suite.then(|| suite::REPORT_DEFAULT.into()));
+    let report_path = shared
+        .report
+        .clone()
+        .or_else(|| is_suite.then(|| suite::REPORT_DEFAULT.into()));
     if let Some(path) = &report_path {
         formats::check_directory(path)?;
     }
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().context("cannot start the runtime")?;
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()
+        .context("cannot start the runtime")?;
     let results = runtime.block_on(measure(&cli))?;
     match io::stdout().write_all(results.render(shared)?.as_bytes()) {
         // A closed standard output is no error.
@@ -138,12 +161,21 @@ fn execute(mut cli: Cli) -> anyhow::Result<ExitCode> {
     if let Some(path) = &report_path {
         results.write_html(path)?;
     }
-    if let Results::Suite(suite::Suite { incomplete: Some(reason), .. }) = &results {
+    if let Results::Suite(suite::Suite {
+        incomplete: Some(reason),
+        ..
+    }) = &results
+    {
         bail!("{reason}");
     }
     // Failed requests do not change the exit code of etcd's tool.
-    match results.reports().into_iter().find_map(|report| if shared.as_benchmark { report.lost.clone() } else { verdict(report) })
-    {
+    match results.reports().into_iter().find_map(|report| {
+        if shared.as_benchmark {
+            report.lost.clone()
+        } else {
+            verdict(report)
+        }
+    }) {
         Some(failure) => bail!(failure),
         None => Ok(ExitCode::SUCCESS),
     }
@@ -157,7 +189,11 @@ async fn measure(cli: &Cli) -> anyhow::Result<Results> {
     };
     let load = || shared.load(&shared.server_pid, operation.total_default());
     let report = match operation {
-        _ if !shared.vs.is_empty() => return Ok(Results::Comparison(Box::new(versus::compare(shared, operation).await?))),
+        _ if !shared.vs.is_empty() => {
+            return Ok(Results::Comparison(Box::new(
+                versus::compare(shared, operation).await?,
+            )));
+        }
         OperationArgs::Mvcc(args) => args.run(&load()?).await?,
         _ => operation.round(&shared.endpoints, load()?, "").await?,
     };
@@ -168,7 +204,10 @@ async fn measure(cli: &Cli) -> anyhow::Result<Results> {
 fn verdict(report: &Report) -> Option<String> {
     match &report.lost {
         Some(lost) => Some(lost.clone()),
-        None if report.all_failed() => Some(format!("every request to {} has failed", report.endpoints.join(","))),
+        None if report.all_failed() => Some(format!(
+            "every request to {} has failed",
+            report.endpoints.join(",")
+        )),
         // Its purpose is the data, not the measurement.
         None if report.operation == "load" && (report.interrupted || report.figures.errors > 0) => {
             Some("the store has only a part of the keys; run the command again".to_owned())

@@ -6,8 +6,8 @@ use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use quorate_proto::{
     etcdserverpb::{
-        LeaseGrantRequest, LeaseGrantResponse, LeaseKeepAliveRequest, LeaseRevokeRequest, RangeRequest, RangeResponse,
-        TxnRequest, TxnResponse, WatchCreateRequest,
+        LeaseGrantRequest, LeaseGrantResponse, LeaseKeepAliveRequest, LeaseRevokeRequest,
+        RangeRequest, RangeResponse, TxnRequest, TxnResponse, WatchCreateRequest,
         range_request::{SortOrder, SortTarget},
     },
     v3lockpb::{LockRequest, UnlockRequest},
@@ -30,11 +30,27 @@ pub(crate) struct Mutex<'a> {
 
 impl<'a> Mutex<'a> {
     /// Grants the leases. With `uses_service`, the server waits for the lock instead of the client.
-    pub(crate) async fn new(pool: &'a Pool, clients: usize, uses_service: bool) -> Result<Self, Failure> {
-        let request = LeaseGrantRequest { ttl: TTL_SECONDS, id: 0 };
-        let grants = stream::iter(0..clients).map(|client| pool.call::<LeaseGrantResponse>(client, method::GRANT, &request));
-        let leases = grants.buffered(LEASES_AT_ONCE).map_ok(|lease| lease.id).try_collect().await?;
-        Ok(Mutex { pool, leases, uses_service })
+    pub(crate) async fn new(
+        pool: &'a Pool,
+        clients: usize,
+        uses_service: bool,
+    ) -> Result<Self, Failure> {
+        let request = LeaseGrantRequest {
+            ttl: TTL_SECONDS,
+            id: 0,
+        };
+        let grants = stream::iter(0..clients)
+            .map(|client| pool.call::<LeaseGrantResponse>(client, method::GRANT, &request));
+        let leases = grants
+            .buffered(LEASES_AT_ONCE)
+            .map_ok(|lease| lease.id)
+            .try_collect()
+            .await?;
+        Ok(Mutex {
+            pool,
+            leases,
+            uses_service,
+        })
     }
 
     /// Renews the leases until that fails.
@@ -42,7 +58,11 @@ impl<'a> Mutex<'a> {
         loop {
             tokio::time::sleep(RENEWAL_INTERVAL).await;
             for &id in &self.leases {
-                if let Err(failure) = self.pool.send(0, method::KEEP_ALIVE, &LeaseKeepAliveRequest { id }).await {
+                if let Err(failure) = self
+                    .pool
+                    .send(0, method::KEEP_ALIVE, &LeaseKeepAliveRequest { id })
+                    .await
+                {
                     return failure;
                 }
             }
@@ -51,23 +71,44 @@ impl<'a> Mutex<'a> {
 
     /// Revokes the leases.
     pub(crate) async fn close(&self) -> Result<(), Failure> {
-        let revoke = |id| async move { self.pool.send(0, method::REVOKE, &LeaseRevokeRequest { id }).await };
-        stream::iter(self.leases.iter().copied()).map(revoke).buffered(LEASES_AT_ONCE).try_collect().await
+        let revoke = |id| async move {
+            self.pool
+                .send(0, method::REVOKE, &LeaseRevokeRequest { id })
+                .await
+        };
+        stream::iter(self.leases.iter().copied())
+            .map(revoke)
+            .buffered(LEASES_AT_ONCE)
+            .try_collect()
+            .await
     }
 
     /// Runs `work` while `client` holds the lock.
-    pub(crate) async fn around(&self, client: usize, work: impl Future<Output = Result<(), Failure>>) -> Result<(), Failure> {
+    pub(crate) async fn around(
+        &self,
+        client: usize,
+        work: impl Future<Output = Result<(), Failure>>,
+    ) -> Result<(), Failure> {
         let key = Bytes::from(format!("{NAME}/{:x}", self.leases[client]));
-        let outcome = match tokio::time::timeout(self.pool.timeout, self.lock(client, key.clone())).await {
-            Ok(Ok(())) => work.await,
-            Ok(failed) => failed,
-            Err(_) => Err(Failure::Timeout(self.pool.timeout)),
-        };
+        let outcome =
+            match tokio::time::timeout(self.pool.timeout, self.lock(client, key.clone())).await {
+                Ok(Ok(())) => work.await,
+                Ok(failed) => failed,
+                Err(_) => Err(Failure::Timeout(self.pool.timeout)),
+            };
         // The key is removed after a failure too, or it would block all other clients.
         let unlocked = if self.uses_service {
-            self.pool.send(client, method::UNLOCK, &UnlockRequest { key }).await
+            self.pool
+                .send(client, method::UNLOCK, &UnlockRequest { key })
+                .await
         } else {
-            self.pool.send(client, method::DELETE, &requests::deletion(requests::one_key(key))).await
+            self.pool
+                .send(
+                    client,
+                    method::DELETE,
+                    &requests::deletion(requests::one_key(key)),
+                )
+                .await
         };
         outcome.and(unlocked)
     }
@@ -75,7 +116,16 @@ impl<'a> Mutex<'a> {
     async fn lock(&self, client: usize, key: Bytes) -> Result<(), Failure> {
         let (pool, lease) = (self.pool, self.leases[client]);
         if self.uses_service {
-            return pool.send(client, method::LOCK, &LockRequest { name: NAME.into(), lease }).await;
+            return pool
+                .send(
+                    client,
+                    method::LOCK,
+                    &LockRequest {
+                        name: NAME.into(),
+                        lease,
+                    },
+                )
+                .await;
         }
         // A put moves a key to the end of the queue, even if it is left from a failed unlock.
         let newest = |max_mod_revision| RangeRequest {
@@ -85,17 +135,43 @@ impl<'a> Mutex<'a> {
             sort_order: SortOrder::Descend.into(),
             ..requests::with_prefix(&format!("{NAME}/"))
         };
-        let success = vec![requests::get(newest(0)), requests::put(key, Bytes::new(), lease)];
-        let queued: TxnResponse = pool.call(client, method::TXN, &TxnRequest { success, ..TxnRequest::default() }).await?;
+        let success = vec![
+            requests::get(newest(0)),
+            requests::put(key, Bytes::new(), lease),
+        ];
+        let queued: TxnResponse = pool
+            .call(
+                client,
+                method::TXN,
+                &TxnRequest {
+                    success,
+                    ..TxnRequest::default()
+                },
+            )
+            .await?;
         if requests::ranges(&queued).all(|others| others.kvs.is_empty()) {
             return Ok(());
         }
         loop {
-            let ahead: RangeResponse = pool.call(client, method::RANGE, &newest(requests::revision(&queued.header) - 1)).await?;
-            let Some(previous) = ahead.kvs.first() else { return Ok(()) };
+            let ahead: RangeResponse = pool
+                .call(
+                    client,
+                    method::RANGE,
+                    &newest(requests::revision(&queued.header) - 1),
+                )
+                .await?;
+            let Some(previous) = ahead.kvs.first() else {
+                return Ok(());
+            };
             let start_revision = requests::revision(&ahead.header) + 1;
             let mut stream = WatchStream::open(pool, client).await?;
-            stream.create(WatchCreateRequest { key: previous.key.clone(), start_revision, ..Default::default() }).await?;
+            stream
+                .create(WatchCreateRequest {
+                    key: previous.key.clone(),
+                    start_revision,
+                    ..Default::default()
+                })
+                .await?;
             stream.receive_events(1).await?;
         }
     }

@@ -76,7 +76,8 @@ impl MvccArgs {
         check_sizes(put.key_size, put.value_size)?;
         check("--txn-ops", put.txn_ops, TXN_OPS_MAX)?;
         let mut interrupts = Signals::listen()?;
-        let directory = tempfile::TempDir::with_prefix_in("mvcc-bench-", ".").context("cannot create the store")?;
+        let directory = tempfile::TempDir::with_prefix_in("mvcc-bench-", ".")
+            .context("cannot create the store")?;
         let mut store = ScratchStore::create(directory.path())?;
 
         let (mut tally, started, cpu) = (Tally::default(), Instant::now(), own_cpu());
@@ -94,28 +95,48 @@ impl MvccArgs {
             interrupted,
             ..Report::default()
         };
-        report.set_usage(ResourceUse { generator: own_cpu().saturating_sub(cpu), ..ResourceUse::default() });
+        report.set_usage(ResourceUse {
+            generator: own_cpu().saturating_sub(cpu),
+            ..ResourceUse::default()
+        });
         Ok(report)
     }
 
-    async fn write(&self, put: &MvccPutArgs, load: &Load, store: &mut ScratchStore, tally: &mut Tally) -> anyhow::Result<()> {
+    async fn write(
+        &self,
+        put: &MvccPutArgs,
+        load: &Load,
+        store: &mut ScratchStore,
+        tally: &mut Tally,
+    ) -> anyhow::Result<()> {
         let ops = if put.txn { put.txn_ops } else { 1 };
         let mut seeds = (0..u64::MAX).map(|step| draw(load.seed, step));
         let started = Instant::now();
         let (mut unflushed, mut flushed_at) = (0, started);
         for _ in 0..load.pace.total.unwrap_or(u64::MAX) {
-            let pair = |seed: u64| (random_value(put.key_size, seed), random_value(put.value_size, !seed));
+            let pair = |seed: u64| {
+                (
+                    random_value(put.key_size, seed),
+                    random_value(put.value_size, !seed),
+                )
+            };
             let pairs: Vec<_> = seeds.by_ref().take(ops).map(pair).collect();
             let begun = Instant::now();
             store.put(&pairs)?;
             unflushed += ops;
-            if unflushed >= self.batch_limit || flushed_at.elapsed() >= Duration::from_millis(self.batch_interval) {
+            if unflushed >= self.batch_limit
+                || flushed_at.elapsed() >= Duration::from_millis(self.batch_interval)
+            {
                 store.flush()?;
                 (unflushed, flushed_at) = (0, Instant::now());
             }
             let latency = begun.elapsed() / ops as u32;
             (0..ops).for_each(|_| tally.add_at(begun, latency, Ok(())));
-            if load.pace.duration.is_some_and(|duration| started.elapsed() >= duration) {
+            if load
+                .pace
+                .duration
+                .is_some_and(|duration| started.elapsed() >= duration)
+            {
                 break;
             }
             // Lets the runtime notice an interrupt.

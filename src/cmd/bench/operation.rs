@@ -56,7 +56,12 @@ impl OperationArgs {
     }
 
     /// Connects and runs the operation once. `title` is shown with the progress bar.
-    pub(crate) async fn round(&self, endpoints: &[wire::Endpoint], mut load: Load, title: &str) -> anyhow::Result<Report> {
+    pub(crate) async fn round(
+        &self,
+        endpoints: &[wire::Endpoint],
+        mut load: Load,
+        title: &str,
+    ) -> anyhow::Result<Report> {
         match self {
             OperationArgs::Watch(args) => args.adjust(&mut load)?,
             OperationArgs::WatchLatency(args) => args.adjust(&mut load)?,

@@ -88,7 +88,10 @@ impl Schedule {
     /// # Errors
     /// No timer can be created.
     pub(crate) fn start(pace: Pace) -> io::Result<Schedule> {
-        assert!(pace.total.is_some() || pace.duration.is_some(), "the flags give a run an end");
+        assert!(
+            pace.total.is_some() || pace.duration.is_some(),
+            "the flags give a run an end"
+        );
         Ok(Schedule {
             pace,
             start: Instant::now(),
@@ -137,8 +140,16 @@ impl Schedule {
             Some(_) => now.max(self.start + self.next_due.get()),
             None => now,
         };
-        let over = |at: Instant| self.pace.duration.is_some_and(|duration| at.duration_since(self.start) >= duration);
-        if self.stopped.get() || self.pace.total.is_some_and(|total| step >= total) || over(intended) || over(now) {
+        let over = |at: Instant| {
+            self.pace
+                .duration
+                .is_some_and(|duration| at.duration_since(self.start) >= duration)
+        };
+        if self.stopped.get()
+            || self.pace.total.is_some_and(|total| step >= total)
+            || over(intended)
+            || over(now)
+        {
             return None;
         }
         self.next.set(step + 1);
@@ -146,7 +157,9 @@ impl Schedule {
             let intervals = |count: f64| Duration::from_secs_f64(count / rate);
             self.next_due.set(match self.pace.arrivals {
                 Arrivals::Even => intervals((step + 1) as f64),
-                Arrivals::Poisson => self.next_due.get() + intervals((1.0 - fraction(0, step)).ln().abs()),
+                Arrivals::Poisson => {
+                    self.next_due.get() + intervals((1.0 - fraction(0, step)).ln().abs())
+                }
                 Arrivals::Limited => intended.duration_since(self.start) + intervals(1.0),
             });
         }
@@ -155,16 +168,23 @@ impl Schedule {
 
     /// Requests that were due within the duration but never sent, because all clients were busy.
     pub(crate) fn unsent(&self) -> u64 {
-        let (Some(rate), Some(duration), false) = (self.pace.rate, self.pace.duration, self.stopped.get()) else {
+        let (Some(rate), Some(duration), false) =
+            (self.pace.rate, self.pace.duration, self.stopped.get())
+        else {
             return 0;
         };
         let due_within = |time: Duration| (time.as_secs_f64() * rate).ceil() as u64;
         let due = match self.pace.arrivals {
             Arrivals::Even => due_within(duration),
-            Arrivals::Poisson => self.next.get() + due_within(duration.saturating_sub(self.next_due.get())),
+            Arrivals::Poisson => {
+                self.next.get() + due_within(duration.saturating_sub(self.next_due.get()))
+            }
             Arrivals::Limited => 0,
         };
-        self.pace.total.map_or(due, |total| due.min(total)).saturating_sub(self.next.get())
+        self.pace
+            .total
+            .map_or(due, |total| due.min(total))
+            .saturating_sub(self.next.get())
     }
 
     async fn sleep_until(&self, at: Instant) {
@@ -213,8 +233,12 @@ struct KernelTimer(AsyncFd<std::os::fd::OwnedFd>);
 impl KernelTimer {
     fn new() -> io::Result<KernelTimer> {
         use rustix::time::{TimerfdClockId, TimerfdFlags, timerfd_create};
-        let timer = timerfd_create(TimerfdClockId::Monotonic, TimerfdFlags::NONBLOCK | TimerfdFlags::CLOEXEC)?;
-        // SAFETY: an `OwnedFd` names the same open file until it is dropped, and `AsyncFd` owns it until then.
+        let timer = timerfd_create(
+            TimerfdClockId::Monotonic,
+            TimerfdFlags::NONBLOCK | TimerfdFlags::CLOEXEC,
+        )?;
+        // SAFETY: an `OwnedFd` names the same open file until it is dropped, and `AsyncFd` owns it
+        // until then.
         #[expect(unsafe_code, reason = "no safe call makes an `AsyncFd`")]
         Ok(KernelTimer(unsafe { AsyncFd::register(timer) }?))
     }
@@ -222,12 +246,21 @@ impl KernelTimer {
     fn set(&self, at: Instant) {
         use rustix::time::{Itimerspec, TimerfdTimerFlags, Timespec, timerfd_settime};
         // Zero would disable the timer.
-        let wait = at.saturating_duration_since(Instant::now()).max(Duration::from_nanos(1));
+        let wait = at
+            .saturating_duration_since(Instant::now())
+            .max(Duration::from_nanos(1));
         let once = Itimerspec {
-            it_interval: Timespec { tv_sec: 0, tv_nsec: 0 },
-            it_value: Timespec { tv_sec: wait.as_secs() as i64, tv_nsec: i64::from(wait.subsec_nanos()) },
+            it_interval: Timespec {
+                tv_sec: 0,
+                tv_nsec: 0,
+            },
+            it_value: Timespec {
+                tv_sec: wait.as_secs() as i64,
+                tv_nsec: i64::from(wait.subsec_nanos()),
+            },
         };
-        timerfd_settime(&self.0, TimerfdTimerFlags::empty(), &once).expect("a valid timer takes any positive time");
+        timerfd_settime(&self.0, TimerfdTimerFlags::empty(), &once)
+            .expect("a valid timer takes any positive time");
     }
 
     async fn fired(&self) -> io::Result<()> {
@@ -252,33 +285,62 @@ mod tests {
 
     #[tokio::test]
     async fn closed_loop_is_due_immediately() {
-        let schedule = Schedule::start(Pace { total: Some(2), ..Pace::default() }).unwrap();
+        let schedule = Schedule::start(Pace {
+            total: Some(2),
+            ..Pace::default()
+        })
+        .unwrap();
         let now = after(&schedule, 5);
-        assert_eq!(schedule.take(now), Some(Ticket { step: 0, intended: now }));
+        assert_eq!(
+            schedule.take(now),
+            Some(Ticket {
+                step: 0,
+                intended: now
+            })
+        );
         assert_eq!(schedule.take(now).map(|ticket| ticket.step), Some(1));
         assert_eq!(schedule.take(now), None);
     }
 
     #[tokio::test]
     async fn closed_loop_ends_after_duration() {
-        let schedule = Schedule::start(Pace { duration: Some(Duration::from_millis(10)), ..Pace::default() }).unwrap();
+        let schedule = Schedule::start(Pace {
+            duration: Some(Duration::from_millis(10)),
+            ..Pace::default()
+        })
+        .unwrap();
         assert!(schedule.take(after(&schedule, 9)).is_some());
         assert_eq!(schedule.take(after(&schedule, 10)), None);
     }
 
     #[tokio::test]
     async fn open_loop_is_due_by_rate_even_when_late() {
-        let schedule = Schedule::start(Pace { total: Some(100), rate: Some(1000.0), ..Pace::default() }).unwrap();
+        let schedule = Schedule::start(Pace {
+            total: Some(100),
+            rate: Some(1000.0),
+            ..Pace::default()
+        })
+        .unwrap();
         let late = after(&schedule, 50);
         for step in 0..100 {
-            assert_eq!(schedule.take(late), Some(Ticket { step, intended: after(&schedule, step) }));
+            assert_eq!(
+                schedule.take(late),
+                Some(Ticket {
+                    step,
+                    intended: after(&schedule, step)
+                })
+            );
         }
         assert_eq!(schedule.take(late), None);
     }
 
     #[tokio::test]
     async fn open_loop_counts_unsent_requests() {
-        let pace = Pace { duration: Some(Duration::from_millis(10)), rate: Some(1000.0), ..Pace::default() };
+        let pace = Pace {
+            duration: Some(Duration::from_millis(10)),
+            rate: Some(1000.0),
+            ..Pace::default()
+        };
         let schedule = Schedule::start(pace).unwrap();
         for _ in 0..4 {
             assert!(schedule.take(after(&schedule, 9)).is_some());
@@ -289,27 +351,50 @@ mod tests {
 
     #[tokio::test]
     async fn poisson_intervals_are_exponential() {
-        let pace = Pace { total: Some(10_001), duration: None, rate: Some(1000.0), arrivals: Arrivals::Poisson };
+        let pace = Pace {
+            total: Some(10_001),
+            duration: None,
+            rate: Some(1000.0),
+            arrivals: Arrivals::Poisson,
+        };
         let schedule = Schedule::start(pace).unwrap();
-        let times: Vec<_> = std::iter::from_fn(|| schedule.take(schedule.started())).map(|ticket| ticket.intended).collect();
+        let times: Vec<_> = std::iter::from_fn(|| schedule.take(schedule.started()))
+            .map(|ticket| ticket.intended)
+            .collect();
         assert!((after(&schedule, 9_700)..after(&schedule, 10_300)).contains(&times[10_000]));
         // A share of 1/e is longer than the mean.
-        let long = times.windows(2).filter(|pair| pair[1] - pair[0] > Duration::from_millis(1)).count();
+        let long = times
+            .windows(2)
+            .filter(|pair| pair[1] - pair[0] > Duration::from_millis(1))
+            .count();
         assert!((3500..3850).contains(&long), "{long}");
     }
 
     #[tokio::test]
     async fn limited_loop_does_not_catch_up() {
-        let pace = Pace { total: Some(3), duration: None, rate: Some(1000.0), arrivals: Arrivals::Limited };
+        let pace = Pace {
+            total: Some(3),
+            duration: None,
+            rate: Some(1000.0),
+            arrivals: Arrivals::Limited,
+        };
         let schedule = Schedule::start(pace).unwrap();
         for due in 50..53 {
-            assert_eq!(schedule.take(after(&schedule, 50)).unwrap().intended, after(&schedule, due));
+            assert_eq!(
+                schedule.take(after(&schedule, 50)).unwrap().intended,
+                after(&schedule, due)
+            );
         }
     }
 
     #[tokio::test]
     async fn stop_wakes_waiting_clients() {
-        let schedule = Schedule::start(Pace { total: Some(10), rate: Some(0.001), ..Pace::default() }).unwrap();
+        let schedule = Schedule::start(Pace {
+            total: Some(10),
+            rate: Some(0.001),
+            ..Pace::default()
+        })
+        .unwrap();
         assert_eq!(schedule.ticket().await.map(|ticket| ticket.step), Some(0));
         let stop = async {
             while schedule.sleepers.borrow().len() < 2 {
@@ -323,7 +408,12 @@ mod tests {
 
     #[tokio::test]
     async fn clients_are_woken_when_due() {
-        let schedule = Schedule::start(Pace { total: Some(40), rate: Some(2000.0), ..Pace::default() }).unwrap();
+        let schedule = Schedule::start(Pace {
+            total: Some(40),
+            rate: Some(2000.0),
+            ..Pace::default()
+        })
+        .unwrap();
         let client = async || {
             let mut taken = 0;
             while let Some(ticket) = schedule.ticket().await {

@@ -4,7 +4,9 @@ use std::{rc::Rc, time::Duration};
 
 use anyhow::{Context, bail, ensure};
 use prost::Message;
-use quorate_proto::etcdserverpb::{MemberListRequest, MemberListResponse, StatusRequest, StatusResponse};
+use quorate_proto::etcdserverpb::{
+    MemberListRequest, MemberListResponse, StatusRequest, StatusResponse,
+};
 
 use super::{
     failure::Failure,
@@ -29,10 +31,19 @@ impl Pool {
     pub(crate) async fn connect(endpoints: &[Endpoint], load: &Load) -> anyhow::Result<Pool> {
         let mut endpoints = endpoints.to_vec();
         if load.all_members {
-            endpoints = Pool::open(&endpoints, 1, load).await?.voters().await.context("cannot read the member list")?;
+            endpoints = Pool::open(&endpoints, 1, load)
+                .await?
+                .voters()
+                .await
+                .context("cannot read the member list")?;
         }
         if load.target_leader {
-            endpoints = vec![Pool::open(&endpoints, endpoints.len(), load).await?.leader().await?];
+            endpoints = vec![
+                Pool::open(&endpoints, endpoints.len(), load)
+                    .await?
+                    .leader()
+                    .await?,
+            ];
         }
         Pool::open(&endpoints, load.connections, load).await
     }
@@ -54,27 +65,53 @@ impl Pool {
     }
 
     /// Makes a single call for client number `n`, and decodes the response.
-    pub(crate) async fn call<A: Message + Default>(&self, n: usize, path: &str, request: &impl Message) -> Result<A, Failure> {
+    pub(crate) async fn call<A: Message + Default>(
+        &self,
+        n: usize,
+        path: &str,
+        request: &impl Message,
+    ) -> Result<A, Failure> {
         self.caller(n, path).call_for(frame(request)).await
     }
 
     /// Like [`Pool::call`], but ignores the content of the response.
-    pub(crate) async fn send(&self, n: usize, path: &str, request: &impl Message) -> Result<(), Failure> {
+    pub(crate) async fn send(
+        &self,
+        n: usize,
+        path: &str,
+        request: &impl Message,
+    ) -> Result<(), Failure> {
         self.caller(n, path).call(frame(request)).await
     }
 
     /// Like [`Pool::connect`], with exactly these endpoints and this number of connections.
-    pub(crate) async fn open(endpoints: &[Endpoint], connections: usize, load: &Load) -> anyhow::Result<Pool> {
+    pub(crate) async fn open(
+        endpoints: &[Endpoint],
+        connections: usize,
+        load: &Load,
+    ) -> anyhow::Result<Pool> {
         ensure!(!endpoints.is_empty(), "there is no endpoint to connect to");
         let mut links = Vec::with_capacity(connections);
         for endpoint in endpoints.iter().cycle().take(connections) {
-            links.push(Http2Connection::connect(endpoint, load.dial_timeout, load.tls.as_ref()).await?);
+            links.push(
+                Http2Connection::connect(endpoint, load.dial_timeout, load.tls.as_ref()).await?,
+            );
         }
-        let pool =
-            Pool { links, token: load.user.as_ref().map(|user| Rc::new(AuthToken::new(frame(user)))), timeout: load.timeout };
+        let pool = Pool {
+            links,
+            token: load
+                .user
+                .as_ref()
+                .map(|user| Rc::new(AuthToken::new(frame(user)))),
+            timeout: load.timeout,
+        };
         if let Some(token) = &pool.token {
             token
-                .renew(None, async |login| pool.caller(0, method::AUTHENTICATE).authenticate(login).await)
+                .renew(None, async |login| {
+                    pool.caller(0, method::AUTHENTICATE)
+                        .authenticate(login)
+                        .await
+                })
                 .await
                 .context("cannot log in")?;
         }
@@ -82,16 +119,30 @@ impl Pool {
     }
 
     async fn voters(&self) -> anyhow::Result<Vec<Endpoint>> {
-        let list: MemberListResponse = self.call(0, method::MEMBER_LIST, &MemberListRequest { linearizable: true }).await?;
+        let list: MemberListResponse = self
+            .call(
+                0,
+                method::MEMBER_LIST,
+                &MemberListRequest { linearizable: true },
+            )
+            .await?;
         let voters = list.members.iter().filter(|member| !member.is_learner);
-        voters.filter_map(|member| member.client_ur_ls.first()).map(|url| url.parse()).collect()
+        voters
+            .filter_map(|member| member.client_ur_ls.first())
+            .map(|url| url.parse())
+            .collect()
     }
 
     async fn leader(&self) -> anyhow::Result<Endpoint> {
         for (n, link) in self.links.iter().enumerate() {
-            let status: StatusResponse =
-                self.call(n, method::STATUS, &StatusRequest {}).await.context("cannot find the leader")?;
-            if status.header.is_some_and(|header| header.member_id == status.leader) {
+            let status: StatusResponse = self
+                .call(n, method::STATUS, &StatusRequest {})
+                .await
+                .context("cannot find the leader")?;
+            if status
+                .header
+                .is_some_and(|header| header.member_id == status.leader)
+            {
                 return Ok(link.endpoint().clone());
             }
         }

@@ -29,15 +29,19 @@ impl Progress {
             Some(total) => (Some(total), "{msg} {wide_bar} {pos}/{len} {per_sec} {eta}"),
             None => (None, "{msg} {spinner} {pos} {per_sec} {elapsed}"),
         };
-        let style = ProgressStyle::with_template(template).expect("the templates are constants that parse");
-        let bar = ProgressBar::with_draw_target(length, ProgressDrawTarget::stderr()).with_style(style);
+        let style =
+            ProgressStyle::with_template(template).expect("the templates are constants that parse");
+        let bar =
+            ProgressBar::with_draw_target(length, ProgressDrawTarget::stderr()).with_style(style);
         bar.set_message(title.to_owned());
         Progress { bar: Some(bar) }
     }
 
     /// Updates the bar with the number of responses for as long as it is polled.
     pub(crate) async fn follow(&self, tally: &RefCell<Tally>) -> Infallible {
-        let Some(bar) = &self.bar else { return std::future::pending().await };
+        let Some(bar) = &self.bar else {
+            return std::future::pending().await;
+        };
         loop {
             tokio::time::sleep(REDRAW).await;
             let answered = {

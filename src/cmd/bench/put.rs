@@ -48,7 +48,10 @@ impl PutArgs {
         check_sizes(self.sizes.key_size, self.sizes.val_size)?;
         let space = self.keys.space(load, self.sizes.key_size)?;
         let puts = Puts::new(space, self.keys.order(load.seed), &self.sizes, load.seed);
-        let mut report = self.compaction.during(pool, Box::pin(measure("put", pool, load, puts))).await?;
+        let mut report = self
+            .compaction
+            .during(pool, Box::pin(measure("put", pool, load, puts)))
+            .await?;
         if self.check_hashkv && report.lost.is_none() {
             report.hashkv = Some(HashCheck::measure(pool).await?);
         }
@@ -63,15 +66,34 @@ impl LoadArgs {
         };
         check_sizes(self.sizes.key_size, self.sizes.val_size)?;
         let space = load.key_space(total, self.sizes.key_size)?;
-        measure("load", pool, load, Puts::new(space, Order::Shuffled { seed: load.seed }, &self.sizes, load.seed)).await
+        measure(
+            "load",
+            pool,
+            load,
+            Puts::new(
+                space,
+                Order::Shuffled { seed: load.seed },
+                &self.sizes,
+                load.seed,
+            ),
+        )
+        .await
     }
 }
 
 impl Puts {
     fn new(space: KeySpace, order: Order, sizes: &SizeArgs, seed: u64) -> Puts {
         let value = random_value(sizes.val_size, seed);
-        let template = Template::new(sizes.key_size, |key| PutRequest { key, value: value.clone(), ..PutRequest::default() });
-        Puts { space, order, template }
+        let template = Template::new(sizes.key_size, |key| PutRequest {
+            key,
+            value: value.clone(),
+            ..PutRequest::default()
+        });
+        Puts {
+            space,
+            order,
+            template,
+        }
     }
 }
 

@@ -80,36 +80,81 @@ struct Ranges {
 impl RangeArgs {
     pub(crate) async fn run(&self, pool: &Pool, load: &Load) -> anyhow::Result<Report> {
         check_sizes(self.key_size, 0)?;
-        ensure!(!self.paginate || self.limit <= 0, "--paginate and --limit are mutually exclusive");
-        ensure!(!(self.keys_only && self.count_only), "`--keys-only` and `--count-only` cannot be set at the same time");
-        let path = if self.stream { method::RANGE_STREAM } else { method::RANGE };
+        ensure!(
+            !self.paginate || self.limit <= 0,
+            "--paginate and --limit are mutually exclusive"
+        );
+        ensure!(
+            !(self.keys_only && self.count_only),
+            "`--keys-only` and `--count-only` cannot be set at the same time"
+        );
+        let path = if self.stream {
+            method::RANGE_STREAM
+        } else {
+            method::RANGE
+        };
         let report = match &self.fixed_request() {
             Some(request) if self.paginate && !self.stream => {
                 measure_steps("range", pool, load, &|client, _| {
-                    Box::pin(
-                        async move { requests::list(pool, client, request.clone(), requests::CACHE_PAGE_KEYS).await.map(drop) },
-                    )
+                    Box::pin(async move {
+                        requests::list(pool, client, request.clone(), requests::CACHE_PAGE_KEYS)
+                            .await
+                            .map(drop)
+                    })
                 })
                 .await?
             }
             Some(request) => {
-                measure("range", pool, load, Ranges { path, keys: None, template: Template::fixed(request) }).await?
+                measure(
+                    "range",
+                    pool,
+                    load,
+                    Ranges {
+                        path,
+                        keys: None,
+                        template: Template::fixed(request),
+                    },
+                )
+                .await?
             }
             None => {
-                ensure!(!load.as_benchmark && !self.paginate, "range needs a key or --prefix");
-                let keys = Some((self.keys.space(load, self.key_size)?, self.keys.order(load.seed)));
+                ensure!(
+                    !load.as_benchmark && !self.paginate,
+                    "range needs a key or --prefix"
+                );
+                let keys = Some((
+                    self.keys.space(load, self.key_size)?,
+                    self.keys.order(load.seed),
+                ));
                 let template = Template::new(self.key_size, |key| self.request(key));
-                measure("range", pool, load, Ranges { path, keys, template }).await?
+                measure(
+                    "range",
+                    pool,
+                    load,
+                    Ranges {
+                        path,
+                        keys,
+                        template,
+                    },
+                )
+                .await?
             }
         };
-        Ok(Report { variant: Some(self.consistency.name()), ..report })
+        Ok(Report {
+            variant: Some(self.consistency.name()),
+            ..report
+        })
     }
 
     /// Returns the request, if the arguments name one range.
     fn fixed_request(&self) -> Option<RangeRequest> {
         if self.prefix {
-            let (key, range_end) = open_range(self.key.clone().unwrap_or_default().into(), true, false);
-            return Some(RangeRequest { range_end, ..self.request(key) });
+            let (key, range_end) =
+                open_range(self.key.clone().unwrap_or_default().into(), true, false);
+            return Some(RangeRequest {
+                range_end,
+                ..self.request(key)
+            });
         }
         self.key.clone().map(|key| self.request(key.into()))
     }
@@ -134,7 +179,9 @@ impl Operation for Ranges {
 
     fn message(&mut self, _client: usize, ticket: &Ticket) -> Bytes {
         let Ranges { keys, template, .. } = self;
-        let Some((space, order)) = keys else { return template.whole() };
+        let Some((space, order)) = keys else {
+            return template.whole();
+        };
         let number = order.number(ticket.step, *space);
         template.fill(|key| space.write(number, key))
     }

@@ -25,7 +25,11 @@ pub(crate) struct Part {
 
 impl Part {
     pub(crate) fn new(name: &'static str, tally: &Tally, elapsed: Duration) -> Part {
-        Part { name, figures: tally.figures(elapsed), detail: tally.detail(elapsed) }
+        Part {
+            name,
+            figures: tally.figures(elapsed),
+            detail: tally.detail(elapsed),
+        }
     }
 }
 
@@ -80,7 +84,13 @@ pub(crate) struct Report {
 
 impl Report {
     /// Creates the report of the operation `name`.
-    pub(crate) fn new(name: &str, pool: &Pool, load: &Load, run: &Run, used: ResourceUse) -> Report {
+    pub(crate) fn new(
+        name: &str,
+        pool: &Pool,
+        load: &Load,
+        run: &Run,
+        used: ResourceUse,
+    ) -> Report {
         let mut report = Report {
             operation: name.to_owned(),
             endpoints: pool.endpoints().iter().map(ToString::to_string).collect(),
@@ -100,10 +110,26 @@ impl Report {
     }
 
     /// Creates a report of watch events. The puts that caused them are its part.
-    pub(crate) fn of_events(name: &str, pool: &Pool, load: &Load, puts: Run, events: Run, used: ResourceUse) -> Report {
-        let run = Run { tally: events.tally, elapsed: events.elapsed, ..puts };
-        let mut report = Report { counts_events: true, ..Report::new(name, pool, load, &run, used) };
-        report.parts.push(Part::new("Puts", &puts.tally, puts.elapsed));
+    pub(crate) fn of_events(
+        name: &str,
+        pool: &Pool,
+        load: &Load,
+        puts: Run,
+        events: Run,
+        used: ResourceUse,
+    ) -> Report {
+        let run = Run {
+            tally: events.tally,
+            elapsed: events.elapsed,
+            ..puts
+        };
+        let mut report = Report {
+            counts_events: true,
+            ..Report::new(name, pool, load, &run, used)
+        };
+        report
+            .parts
+            .push(Part::new("Puts", &puts.tally, puts.elapsed));
         report.add_errors(&puts.tally);
         report
     }
@@ -165,10 +191,22 @@ impl Report {
             );
         }
         for Part { name, figures, .. } in &self.parts {
-            let Figures { requests, errors, requests_per_second: rate, latency_us: LatencyUs { p50, p99, .. }, .. } = figures;
-            out += &format!("  {name:<18}{requests:>10}{errors:>8}{rate:>12.1}{p50:>12.1}{p99:>12.1}\n");
+            let Figures {
+                requests,
+                errors,
+                requests_per_second: rate,
+                latency_us: LatencyUs { p50, p99, .. },
+                ..
+            } = figures;
+            out += &format!(
+                "  {name:<18}{requests:>10}{errors:>8}{rate:>12.1}{p50:>12.1}{p99:>12.1}\n"
+            );
         }
-        let (title, unit) = if self.counts_events { ("Events", "events") } else { ("Summary", "requests") };
+        let (title, unit) = if self.counts_events {
+            ("Events", "events")
+        } else {
+            ("Summary", "requests")
+        };
         self.figures.write(title, unit, &mut out);
         if self.interrupted {
             line(&mut out, "Interrupted", "the run was ended early");
@@ -177,15 +215,27 @@ impl Report {
             line(&mut out, "Late (µs)", &late.text());
         }
         if let Some(unsent) = self.unsent.filter(|&unsent| unsent > 0) {
-            line(&mut out, "Unsent", &format!("{unsent}, due while all clients were waiting"));
+            line(
+                &mut out,
+                "Unsent",
+                &format!("{unsent}, due while all clients were waiting"),
+            );
         }
         let unit = unit.trim_end_matches('s');
-        line(&mut out, "Generator CPU", &format!("{:.2} µs/{unit}", self.generator_cpu_us_per_request));
+        line(
+            &mut out,
+            "Generator CPU",
+            &format!("{:.2} µs/{unit}", self.generator_cpu_us_per_request),
+        );
         if let Some(server) = self.server_cpu_us_per_request {
             line(&mut out, "Server CPU", &format!("{server:.2} µs/{unit}"));
         }
         if let Some(bytes) = self.server_memory_bytes {
-            line(&mut out, "Server memory", &format!("{:.1} MB", bytes as f64 / 1e6));
+            line(
+                &mut out,
+                "Server memory",
+                &format!("{:.1} MB", bytes as f64 / 1e6),
+            );
         }
         if let Some(reason) = &self.server_not_measured {
             line(&mut out, "Server CPU", &format!("not measured: {reason}"));
@@ -209,7 +259,10 @@ mod tests {
     use crate::cmd::bench::{failure::Failure, tally::ERROR_TEXTS_MAX};
 
     fn status(message: &str) -> Failure {
-        Failure::Status { code: 14, message: message.to_owned() }
+        Failure::Status {
+            code: 14,
+            message: message.to_owned(),
+        }
     }
 
     fn tally() -> Tally {
@@ -232,7 +285,10 @@ mod tests {
             figures: tally().figures(Duration::from_secs(2)),
             ..Report::default()
         };
-        report.set_usage(ResourceUse { generator: Duration::from_millis(1003), ..ResourceUse::default() });
+        report.set_usage(ResourceUse {
+            generator: Duration::from_millis(1003),
+            ..ResourceUse::default()
+        });
         report.add_errors(&tally());
         report
     }
@@ -240,7 +296,14 @@ mod tests {
     #[test]
     fn percentiles_cover_successful_requests() {
         let figures = tally().figures(Duration::from_secs(2));
-        assert_eq!((figures.requests, figures.errors, figures.requests_per_second), (1003, 3, 500.0));
+        assert_eq!(
+            (
+                figures.requests,
+                figures.errors,
+                figures.requests_per_second
+            ),
+            (1003, 3, 500.0)
+        );
         let latency = figures.latency_us;
         for (found, expected) in [
             (latency.p50, 500e3),
@@ -250,7 +313,10 @@ mod tests {
             (latency.max, 1000e3),
             (latency.mean, 500.5e3),
         ] {
-            assert!((found - expected).abs() / expected < 1e-3, "{found} for {expected}");
+            assert!(
+                (found - expected).abs() / expected < 1e-3,
+                "{found} for {expected}"
+            );
         }
     }
 
@@ -284,7 +350,10 @@ mod tests {
         assert_eq!(json["requests_per_second"], 500.0);
         assert_eq!(json["generator_cpu_us_per_request"], 1000.0);
         for percentile in ["p50", "p90", "p99", "p999", "max"] {
-            assert!(json["latency_us"][percentile].as_f64().unwrap() >= 499e3, "{percentile}");
+            assert!(
+                json["latency_us"][percentile].as_f64().unwrap() >= 499e3,
+                "{percentile}"
+            );
         }
         assert_eq!(json["error_distribution"]["UNAVAILABLE: a"], 2);
         assert_eq!(json.get("server_cpu_us_per_request"), None);

@@ -2,7 +2,8 @@
 
 use bytes::Bytes;
 use quorate_proto::etcdserverpb::{
-    Compare, DeleteRangeRequest, PutRequest, RangeRequest, RangeResponse, RequestOp, ResponseHeader, TxnResponse,
+    Compare, DeleteRangeRequest, PutRequest, RangeRequest, RangeResponse, RequestOp,
+    ResponseHeader, TxnResponse,
     compare::{CompareResult, CompareTarget, TargetUnion},
     request_op::Request,
     response_op::Response,
@@ -15,35 +16,63 @@ use crate::cmd::support::key::open_range;
 pub(crate) const CACHE_PAGE_KEYS: i64 = 10_000;
 
 pub(crate) fn one_key(key: Bytes) -> RangeRequest {
-    RangeRequest { key, ..RangeRequest::default() }
+    RangeRequest {
+        key,
+        ..RangeRequest::default()
+    }
 }
 
 pub(crate) fn with_prefix(prefix: &str) -> RangeRequest {
     let (key, range_end) = open_range(prefix.to_owned().into(), true, false);
-    RangeRequest { key, range_end, ..RangeRequest::default() }
+    RangeRequest {
+        key,
+        range_end,
+        ..RangeRequest::default()
+    }
 }
 
 /// Returns the request that deletes the keys of `range`.
 pub(crate) fn deletion(range: RangeRequest) -> DeleteRangeRequest {
-    DeleteRangeRequest { key: range.key, range_end: range.range_end, prev_kv: false }
+    DeleteRangeRequest {
+        key: range.key,
+        range_end: range.range_end,
+        prev_kv: false,
+    }
 }
 
 pub(crate) fn put(key: Bytes, value: Bytes, lease: i64) -> RequestOp {
-    RequestOp { request: Some(Request::RequestPut(PutRequest { key, value, lease, ..PutRequest::default() })) }
+    RequestOp {
+        request: Some(Request::RequestPut(PutRequest {
+            key,
+            value,
+            lease,
+            ..PutRequest::default()
+        })),
+    }
 }
 
 pub(crate) fn get(range: RangeRequest) -> RequestOp {
-    RequestOp { request: Some(Request::RequestRange(range)) }
+    RequestOp {
+        request: Some(Request::RequestRange(range)),
+    }
 }
 
 pub(crate) fn delete(key: Bytes) -> RequestOp {
-    RequestOp { request: Some(Request::RequestDeleteRange(deletion(one_key(key)))) }
+    RequestOp {
+        request: Some(Request::RequestDeleteRange(deletion(one_key(key)))),
+    }
 }
 
 /// Compares the revision of the last change of `key`, which is 0 for a missing key.
 pub(crate) fn modified(key: Bytes, result: CompareResult, revision: i64) -> Compare {
     let target_union = Some(TargetUnion::ModRevision(revision));
-    Compare { key, result: result.into(), target: CompareTarget::Mod.into(), target_union, ..Compare::default() }
+    Compare {
+        key,
+        result: result.into(),
+        target: CompareTarget::Mod.into(),
+        target_union,
+        ..Compare::default()
+    }
 }
 
 pub(crate) fn revision(header: &Option<ResponseHeader>) -> i64 {
@@ -64,16 +93,25 @@ pub(crate) fn ranges(txn: &TxnResponse) -> impl Iterator<Item = &RangeResponse> 
 }
 
 /// Reads a range in pages, all at the revision of the first page. Returns that revision.
-pub(crate) async fn list(pool: &Pool, client: usize, mut request: RangeRequest, page_keys: i64) -> Result<i64, Failure> {
+pub(crate) async fn list(
+    pool: &Pool,
+    client: usize,
+    mut request: RangeRequest,
+    page_keys: i64,
+) -> Result<i64, Failure> {
     request.limit = page_keys;
     loop {
         let page: RangeResponse = pool.call(client, method::RANGE, &request).await?;
         if request.revision == 0 {
             request.revision = revision(&page.header);
         }
-        let Some(last) = page.kvs.last().filter(|_| page.more) else { return Ok(request.revision) };
+        let Some(last) = page.kvs.last().filter(|_| page.more) else {
+            return Ok(request.revision);
+        };
         if last.key < request.key {
-            return Err(Failure::Other("a page ends before its first key".to_owned()));
+            return Err(Failure::Other(
+                "a page ends before its first key".to_owned(),
+            ));
         }
         request.key = [&last.key[..], &[0]].concat().into();
     }

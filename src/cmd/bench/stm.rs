@@ -4,7 +4,9 @@
 use anyhow::{Context, ensure};
 use bytes::Bytes;
 use clap::ValueEnum;
-use quorate_proto::etcdserverpb::{RangeRequest, RangeResponse, TxnRequest, TxnResponse, compare::CompareResult};
+use quorate_proto::etcdserverpb::{
+    RangeRequest, RangeResponse, TxnRequest, TxnResponse, compare::CompareResult,
+};
 use rand::{SeedableRng, rngs::SmallRng, seq::index::sample};
 
 use super::{
@@ -76,22 +78,42 @@ impl StmArgs {
         check_sizes(KEY_BYTES, self.val_size)?;
         check("--keys", self.keys, KEYS_MAX)?;
         let most = self.keys.min(KEYS_PER_TXN_MAX);
-        ensure!(self.keys_per_txn <= most, "--keys-per-txn {} must lie between 0 and {most}", self.keys_per_txn);
+        ensure!(
+            self.keys_per_txn <= most,
+            "--keys-per-txn {} must lie between 0 and {most}",
+            self.keys_per_txn
+        );
         let space = load.key_space(self.keys as u64, KEY_BYTES)?;
         let transact = &async |client: usize, ticket: Ticket| {
             let seed = draw(load.seed, ticket.step);
-            let numbers = sample(&mut SmallRng::seed_from_u64(seed), self.keys, self.keys_per_txn);
-            let keys: Vec<Bytes> = numbers.iter().map(|number| space.key(number as u64)).collect();
+            let numbers = sample(
+                &mut SmallRng::seed_from_u64(seed),
+                self.keys,
+                self.keys_per_txn,
+            );
+            let keys: Vec<Bytes> = numbers
+                .iter()
+                .map(|number| space.key(number as u64))
+                .collect();
             let commit = self.commit(pool, client, &keys, random_value(self.val_size, seed));
-            tokio::time::timeout(load.timeout, commit).await.unwrap_or(Err(Failure::Timeout(load.timeout)))
+            tokio::time::timeout(load.timeout, commit)
+                .await
+                .unwrap_or(Err(Failure::Timeout(load.timeout)))
         };
         if self.stm_locker == Locker::Stm {
-            return measure_steps("stm", pool, load, &|client, ticket| Box::pin(transact(client, ticket))).await;
+            return measure_steps("stm", pool, load, &|client, ticket| {
+                Box::pin(transact(client, ticket))
+            })
+            .await;
         }
-        let mutex =
-            &Mutex::new(pool, load.clients, self.stm_locker == Locker::LockRpc).await.context("cannot grant the leases")?;
+        let mutex = &Mutex::new(pool, load.clients, self.stm_locker == Locker::LockRpc)
+            .await
+            .context("cannot grant the leases")?;
         let run = async {
-            measure_steps("stm", pool, load, &|client, ticket| Box::pin(mutex.around(client, transact(client, ticket)))).await
+            measure_steps("stm", pool, load, &|client, ticket| {
+                Box::pin(mutex.around(client, transact(client, ticket)))
+            })
+            .await
         };
         let report = tokio::select! {
             report = run => report?,
@@ -103,19 +125,36 @@ impl StmArgs {
         Ok(report)
     }
 
-    async fn commit(&self, pool: &Pool, client: usize, keys: &[Bytes], value: Bytes) -> Result<(), Failure> {
+    async fn commit(
+        &self,
+        pool: &Pool,
+        client: usize,
+        keys: &[Bytes],
+        value: Bytes,
+    ) -> Result<(), Failure> {
         let written = &keys[..keys.len() * self.txn_wr_percent as usize / 100];
         let at_one_revision = matches!(self.isolation, Isolation::S | Isolation::Ss);
         let mut txn = TxnRequest::default();
-        txn.success.extend(written.iter().map(|key| requests::put(key.clone(), value.clone(), 0)));
+        txn.success.extend(
+            written
+                .iter()
+                .map(|key| requests::put(key.clone(), value.clone(), 0)),
+        );
         if at_one_revision {
             // A failed commit returns the keys for the next attempt.
-            txn.failure.extend(keys.iter().map(|key| requests::get(requests::one_key(key.clone()))));
+            txn.failure.extend(
+                keys.iter()
+                    .map(|key| requests::get(requests::one_key(key.clone()))),
+            );
         }
         let (mut revision, mut seen) = (0, Vec::new());
         loop {
             for key in keys.iter().skip(seen.len()) {
-                let request = RangeRequest { revision, serializable: revision != 0, ..requests::one_key(key.clone()) };
+                let request = RangeRequest {
+                    revision,
+                    serializable: revision != 0,
+                    ..requests::one_key(key.clone())
+                };
                 let read: RangeResponse = pool.call(client, method::RANGE, &request).await?;
                 if at_one_revision && revision == 0 {
                     revision = requests::revision(&read.header);
@@ -123,17 +162,26 @@ impl StmArgs {
                 seen.push(requests::mod_revision(&read));
             }
             if self.isolation != Isolation::C {
-                txn.compare =
-                    keys.iter().zip(&seen).map(|(key, &at)| requests::modified(key.clone(), CompareResult::Equal, at)).collect();
+                txn.compare = keys
+                    .iter()
+                    .zip(&seen)
+                    .map(|(key, &at)| requests::modified(key.clone(), CompareResult::Equal, at))
+                    .collect();
             }
             if self.isolation == Isolation::Ss {
-                txn.compare.extend(written.iter().map(|key| requests::modified(key.clone(), CompareResult::Less, revision + 1)));
+                txn.compare.extend(
+                    written.iter().map(|key| {
+                        requests::modified(key.clone(), CompareResult::Less, revision + 1)
+                    }),
+                );
             }
             let response: TxnResponse = pool.call(client, method::TXN, &txn).await?;
             if response.succeeded {
                 return Ok(());
             }
-            seen = requests::ranges(&response).map(requests::mod_revision).collect();
+            seen = requests::ranges(&response)
+                .map(requests::mod_revision)
+                .collect();
             if at_one_revision {
                 revision = requests::revision(&response.header);
             }

@@ -66,8 +66,15 @@ impl Detail {
 
 impl Default for Tally {
     fn default() -> Self {
-        let latencies = Histogram::new_with_bounds(1, LATENCY_NANOS_MAX, 3).expect("the bounds are constants that fit");
-        Tally { latencies, errors: BTreeMap::new(), etcd_errors: BTreeMap::new(), lost: None, timeline: Timeline::start() }
+        let latencies = Histogram::new_with_bounds(1, LATENCY_NANOS_MAX, 3)
+            .expect("the bounds are constants that fit");
+        Tally {
+            latencies,
+            errors: BTreeMap::new(),
+            etcd_errors: BTreeMap::new(),
+            lost: None,
+            timeline: Timeline::start(),
+        }
     }
 }
 
@@ -85,7 +92,12 @@ impl Tally {
     }
 
     /// Like [`Tally::add`], and adds a successful request to the timeline.
-    pub(crate) fn add_at(&mut self, started: Instant, latency: Duration, outcome: Result<(), Failure>) {
+    pub(crate) fn add_at(
+        &mut self,
+        started: Instant,
+        latency: Duration,
+        outcome: Result<(), Failure>,
+    ) {
         if outcome.is_ok() {
             self.timeline.add(started, latency);
         }
@@ -106,9 +118,18 @@ impl Tally {
         if count == 0 {
             return;
         }
-        for (errors, text) in [(&mut self.errors, failure.to_string()), (&mut self.etcd_errors, failure.etcd_text())] {
+        for (errors, text) in [
+            (&mut self.errors, failure.to_string()),
+            (&mut self.etcd_errors, failure.etcd_text()),
+        ] {
             let has_capacity = errors.len() < ERROR_TEXTS_MAX || errors.contains_key(&text);
-            *errors.entry(if has_capacity { text } else { "other errors".to_owned() }).or_default() += count;
+            *errors
+                .entry(if has_capacity {
+                    text
+                } else {
+                    "other errors".to_owned()
+                })
+                .or_default() += count;
         }
         if self.lost.is_none() && matches!(failure, Failure::Lost { .. }) {
             self.lost = Some(failure);
@@ -135,7 +156,11 @@ impl Tally {
     /// The results of a run that took `elapsed`.
     pub(crate) fn figures(&self, elapsed: Duration) -> Figures {
         let seconds = elapsed.as_secs_f64();
-        let per_second = if seconds > 0.0 { self.succeeded() as f64 / seconds } else { 0.0 };
+        let per_second = if seconds > 0.0 {
+            self.succeeded() as f64 / seconds
+        } else {
+            0.0
+        };
         Figures {
             requests: self.succeeded() + self.failed(),
             errors: self.failed(),
@@ -150,7 +175,11 @@ impl Tally {
         let seconds = |nanos| self.latencies.median_equivalent(nanos) as f64 / 1e9;
         Detail {
             elapsed,
-            latencies: self.latencies.iter_recorded().map(|at| (seconds(at.value_iterated_to()), at.count_at_value())).collect(),
+            latencies: self
+                .latencies
+                .iter_recorded()
+                .map(|at| (seconds(at.value_iterated_to()), at.count_at_value()))
+                .collect(),
             mean: self.latencies.mean() / 1e9,
             stddev: self.latencies.stdev() / 1e9,
             slots: self.timeline.slots(),

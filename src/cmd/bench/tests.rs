@@ -17,9 +17,10 @@ use hyper::{body::Incoming, server::conn::http2, service::service_fn};
 use hyper_util::rt::{TokioExecutor, TokioIo};
 use quorate_proto::{
     etcdserverpb::{
-        CompactionRequest, CompactionResponse, DeleteRangeRequest, DeleteRangeResponse, LeaseGrantRequest, LeaseGrantResponse,
-        LeaseKeepAliveRequest, LeaseKeepAliveResponse, LeaseLeasesRequest, LeaseLeasesResponse, LeaseRevokeRequest,
-        LeaseRevokeResponse, LeaseTimeToLiveRequest, LeaseTimeToLiveResponse, PutRequest, PutResponse, RangeRequest,
+        CompactionRequest, CompactionResponse, DeleteRangeRequest, DeleteRangeResponse,
+        LeaseGrantRequest, LeaseGrantResponse, LeaseKeepAliveRequest, LeaseKeepAliveResponse,
+        LeaseLeasesRequest, LeaseLeasesResponse, LeaseRevokeRequest, LeaseRevokeResponse,
+        LeaseTimeToLiveRequest, LeaseTimeToLiveResponse, PutRequest, PutResponse, RangeRequest,
         RangeResponse, RangeStreamResponse, TxnRequest, TxnResponse, WatchRequest, WatchResponse,
         kv_server::{Kv, KvServer},
         lease_server::{Lease, LeaseServer},
@@ -75,14 +76,18 @@ impl Fake {
                 let (socket, _) = listener.accept().await.unwrap();
                 let fake = fake.clone();
                 let service = service_fn(move |request| fake.clone().route(request));
-                let connection = http2::Builder::new(TokioExecutor::new()).serve_connection(TokioIo::new(socket), service);
+                let connection = http2::Builder::new(TokioExecutor::new())
+                    .serve_connection(TokioIo::new(socket), service);
                 tokio::spawn(connection);
             }
         });
         address
     }
 
-    async fn route(self, request: http::Request<Incoming>) -> Result<http::Response<Body>, Infallible> {
+    async fn route(
+        self,
+        request: http::Request<Incoming>,
+    ) -> Result<http::Response<Body>, Infallible> {
         let path = request.uri().path().to_owned();
         match path.split('/').nth(1).unwrap() {
             "etcdserverpb.KV" => KvServer::new(self).call(request).await,
@@ -93,11 +98,17 @@ impl Fake {
 
     fn put_one(&self, put: PutRequest) -> Result<(), Status> {
         if (self.puts.fetch_add(1, Ordering::Relaxed) + 1).is_multiple_of(self.refuse_every) {
-            return Err(Status::resource_exhausted("etcdserver: mvcc: database space exceeded"));
+            return Err(Status::resource_exhausted(
+                "etcdserver: mvcc: database space exceeded",
+            ));
         }
         self.keys.lock().unwrap().insert(put.key.to_vec());
         // There may be no watcher.
-        let _ = self.events.send(KeyValue { key: put.key, value: put.value, ..KeyValue::default() });
+        let _ = self.events.send(KeyValue {
+            key: put.key,
+            value: put.value,
+            ..KeyValue::default()
+        });
         Ok(())
     }
 
@@ -114,7 +125,10 @@ impl Fake {
 impl Kv for Fake {
     type RangeStreamStream = Answers<RangeStreamResponse>;
 
-    async fn range(&self, request: Request<RangeRequest>) -> Result<Response<RangeResponse>, Status> {
+    async fn range(
+        &self,
+        request: Request<RangeRequest>,
+    ) -> Result<Response<RangeResponse>, Status> {
         tokio::time::sleep(self.read_time).await;
         if request.into_inner().serializable {
             self.serializable_reads.fetch_add(1, Ordering::Relaxed);
@@ -122,7 +136,10 @@ impl Kv for Fake {
         Ok(Response::new(RangeResponse::default()))
     }
 
-    async fn range_stream(&self, _: Request<RangeRequest>) -> Result<Response<Self::RangeStreamStream>, Status> {
+    async fn range_stream(
+        &self,
+        _: Request<RangeRequest>,
+    ) -> Result<Response<Self::RangeStreamStream>, Status> {
         Err(Status::unimplemented("range_stream"))
     }
 
@@ -131,7 +148,10 @@ impl Kv for Fake {
         Ok(Response::new(PutResponse::default()))
     }
 
-    async fn delete_range(&self, _: Request<DeleteRangeRequest>) -> Result<Response<DeleteRangeResponse>, Status> {
+    async fn delete_range(
+        &self,
+        _: Request<DeleteRangeRequest>,
+    ) -> Result<Response<DeleteRangeResponse>, Status> {
         Err(Status::unimplemented("delete_range"))
     }
 
@@ -142,14 +162,19 @@ impl Kv for Fake {
                 return Err(Status::invalid_argument("not a put"));
             };
             if !keys.insert(put.key.clone()) {
-                return Err(Status::invalid_argument("etcdserver: duplicate key given in txn request"));
+                return Err(Status::invalid_argument(
+                    "etcdserver: duplicate key given in txn request",
+                ));
             }
             self.put_one(put)?;
         }
         Ok(Response::new(TxnResponse::default()))
     }
 
-    async fn compact(&self, _: Request<CompactionRequest>) -> Result<Response<CompactionResponse>, Status> {
+    async fn compact(
+        &self,
+        _: Request<CompactionRequest>,
+    ) -> Result<Response<CompactionResponse>, Status> {
         Err(Status::unimplemented("compact"))
     }
 }
@@ -158,12 +183,22 @@ impl Kv for Fake {
 impl Lease for Fake {
     type LeaseKeepAliveStream = Answers<LeaseKeepAliveResponse>;
 
-    async fn lease_grant(&self, request: Request<LeaseGrantRequest>) -> Result<Response<LeaseGrantResponse>, Status> {
+    async fn lease_grant(
+        &self,
+        request: Request<LeaseGrantRequest>,
+    ) -> Result<Response<LeaseGrantResponse>, Status> {
         let ttl = request.into_inner().ttl;
-        Ok(Response::new(LeaseGrantResponse { id: 77, ttl, ..LeaseGrantResponse::default() }))
+        Ok(Response::new(LeaseGrantResponse {
+            id: 77,
+            ttl,
+            ..LeaseGrantResponse::default()
+        }))
     }
 
-    async fn lease_revoke(&self, _: Request<LeaseRevokeRequest>) -> Result<Response<LeaseRevokeResponse>, Status> {
+    async fn lease_revoke(
+        &self,
+        _: Request<LeaseRevokeRequest>,
+    ) -> Result<Response<LeaseRevokeResponse>, Status> {
         Err(Status::unimplemented("lease_revoke"))
     }
 
@@ -178,16 +213,26 @@ impl Lease for Fake {
                 return Err(Status::not_found("etcdserver: requested lease not found"));
             }
             keep_alives.fetch_add(1, Ordering::Relaxed);
-            Ok(LeaseKeepAliveResponse { id, ttl: 100, ..LeaseKeepAliveResponse::default() })
+            Ok(LeaseKeepAliveResponse {
+                id,
+                ttl: 100,
+                ..LeaseKeepAliveResponse::default()
+            })
         });
         Ok(Response::new(Box::pin(answers)))
     }
 
-    async fn lease_time_to_live(&self, _: Request<LeaseTimeToLiveRequest>) -> Result<Response<LeaseTimeToLiveResponse>, Status> {
+    async fn lease_time_to_live(
+        &self,
+        _: Request<LeaseTimeToLiveRequest>,
+    ) -> Result<Response<LeaseTimeToLiveResponse>, Status> {
         Err(Status::unimplemented("lease_time_to_live"))
     }
 
-    async fn lease_leases(&self, _: Request<LeaseLeasesRequest>) -> Result<Response<LeaseLeasesResponse>, Status> {
+    async fn lease_leases(
+        &self,
+        _: Request<LeaseLeasesRequest>,
+    ) -> Result<Response<LeaseLeasesResponse>, Status> {
         Err(Status::unimplemented("lease_leases"))
     }
 }
@@ -196,7 +241,10 @@ impl Lease for Fake {
 impl Watch for Fake {
     type WatchStream = Answers<WatchResponse>;
 
-    async fn watch(&self, request: Request<Streaming<WatchRequest>>) -> Result<Response<Self::WatchStream>, Status> {
+    async fn watch(
+        &self,
+        request: Request<Streaming<WatchRequest>>,
+    ) -> Result<Response<Self::WatchStream>, Status> {
         let mut requests = request.into_inner();
         let mut events = self.events.subscribe();
         let (answers, receiver) = tokio::sync::mpsc::channel(64);
@@ -221,18 +269,27 @@ impl Watch for Fake {
                 }
             }
         });
-        Ok(Response::new(Box::pin(tokio_stream::wrappers::ReceiverStream::new(receiver))))
+        Ok(Response::new(Box::pin(
+            tokio_stream::wrappers::ReceiverStream::new(receiver),
+        )))
     }
 }
 
 fn cli(address: SocketAddr, words: &str) -> Benchmark {
     let endpoints = format!("--endpoints={address}");
-    Benchmark::try_parse_from(["bench", &endpoints].into_iter().chain(words.split_whitespace())).unwrap()
+    Benchmark::try_parse_from(
+        ["bench", &endpoints]
+            .into_iter()
+            .chain(words.split_whitespace()),
+    )
+    .unwrap()
 }
 
 async fn bench(address: SocketAddr, words: &str) -> anyhow::Result<Report> {
     let cli = cli(address, words);
-    let load = cli.shared.load(&cli.shared.server_pid, cli.operation.total_default())?;
+    let load = cli
+        .shared
+        .load(&cli.shared.server_pid, cli.operation.total_default())?;
     cli.operation.round(&cli.shared.endpoints, load, "").await
 }
 
@@ -245,19 +302,31 @@ fn the_command_line_is_consistent() {
 async fn puts_arrive_once_each_over_several_connections() {
     let server = Fake::new();
     let address = server.serve().await;
-    let report = bench(address, "put --clients=20 --connections=3 --total=500 --key-space-size=100 --sequential-keys").await;
+    let report = bench(
+        address,
+        "put --clients=20 --connections=3 --total=500 --key-space-size=100 --sequential-keys",
+    )
+    .await;
     let report = report.unwrap();
     assert_eq!((report.figures.requests, report.figures.errors), (500, 0));
     assert_eq!((server.put_count(), server.key_count()), (500, 100));
     assert!(report.figures.latency_us.p50 > 0.0);
-    assert_eq!((report.clients, report.connections, verdict(&report)), (20, 3, None));
+    assert_eq!(
+        (report.clients, report.connections, verdict(&report)),
+        (20, 3, None)
+    );
 }
 
 #[tokio::test]
 async fn load_puts_every_key_once() {
     let server = Fake::new();
     let address = server.serve().await;
-    bench(address, "load --clients=7 --total=333 --key-size=16 --val-size=300").await.unwrap();
+    bench(
+        address,
+        "load --clients=7 --total=333 --key-size=16 --val-size=300",
+    )
+    .await
+    .unwrap();
     assert_eq!((server.put_count(), server.key_count()), (333, 333));
 }
 
@@ -265,49 +334,93 @@ async fn load_puts_every_key_once() {
 async fn flags_of_etcds_benchmark_are_accepted() {
     let server = Fake::new();
     let address = server.serve().await;
-    let report = bench(address, "--conns=2 --clients=4 txn-put --total=50 --txn-ops=3 --key-space-size=9 --val-size=4").await;
+    let report = bench(
+        address,
+        "--conns=2 --clients=4 txn-put --total=50 --txn-ops=3 --key-space-size=9 --val-size=4",
+    )
+    .await;
     assert_eq!(report.unwrap().figures.errors, 0);
     assert_eq!((server.put_count(), server.key_count()), (150, 9));
-    bench(address, "range foo foz --consistency=s --limit=2 --total=5 --rate=0").await.unwrap();
+    bench(
+        address,
+        "range foo foz --consistency=s --limit=2 --total=5 --rate=0",
+    )
+    .await
+    .unwrap();
     assert_eq!(server.serializable_reads.load(Ordering::Relaxed), 5);
-    bench(address, "--clients=3 lease-keepalive --total=30").await.unwrap();
+    bench(address, "--clients=3 lease-keepalive --total=30")
+        .await
+        .unwrap();
     assert_eq!(server.keep_alives.load(Ordering::Relaxed), 30);
     let report = bench(address, "lease --grant --total=3").await.unwrap();
-    assert_eq!((report.title(), report.figures.errors), ("lease (grant)".to_owned(), 0));
+    assert_eq!(
+        (report.title(), report.figures.errors),
+        ("lease (grant)".to_owned(), 0)
+    );
 }
 
 #[tokio::test]
 async fn refused_requests_are_counted_by_message() {
-    let server = Fake { refuse_every: 4, ..Fake::new() };
+    let server = Fake {
+        refuse_every: 4,
+        ..Fake::new()
+    };
     let report = bench(server.serve().await, "put --total=40").await.unwrap();
     assert_eq!((report.figures.requests, report.figures.errors), (40, 10));
-    assert_eq!(report.error_distribution["RESOURCE_EXHAUSTED: etcdserver: mvcc: database space exceeded"], 10);
+    assert_eq!(
+        report.error_distribution["RESOURCE_EXHAUSTED: etcdserver: mvcc: database space exceeded"],
+        10
+    );
     assert_eq!(verdict(&report), None);
 }
 
 #[tokio::test]
 async fn run_fails_if_every_request_failed() {
-    let server = Fake { refuse_every: 1, ..Fake::new() };
+    let server = Fake {
+        refuse_every: 1,
+        ..Fake::new()
+    };
     let address = server.serve().await;
     let report = bench(address, "put --total=3").await.unwrap();
-    assert_eq!(verdict(&report), Some(format!("every request to {address} has failed")));
+    assert_eq!(
+        verdict(&report),
+        Some(format!("every request to {address} has failed"))
+    );
 }
 
 #[tokio::test]
 async fn request_without_response_times_out() {
-    let server = Fake { read_time: Duration::from_secs(3600), ..Fake::new() };
-    let report = bench(server.serve().await, "range k --clients=2 --total=4 --timeout=50ms").await.unwrap();
-    assert_eq!(report.error_distribution, [("no answer within 50ms".to_owned(), 4)].into());
+    let server = Fake {
+        read_time: Duration::from_secs(3600),
+        ..Fake::new()
+    };
+    let report = bench(
+        server.serve().await,
+        "range k --clients=2 --total=4 --timeout=50ms",
+    )
+    .await
+    .unwrap();
+    assert_eq!(
+        report.error_distribution,
+        [("no answer within 50ms".to_owned(), 4)].into()
+    );
 }
 
 #[tokio::test]
 async fn open_loop_latency_includes_wait_for_client() {
     // One client, 20 ms for a read, a read due every 5 ms: the tenth is sent at least 135 ms late.
-    let server = Fake { read_time: Duration::from_millis(20), ..Fake::new() };
-    let report = bench(server.serve().await, "range k --total=10 --rate=200").await.unwrap();
+    let server = Fake {
+        read_time: Duration::from_millis(20),
+        ..Fake::new()
+    };
+    let report = bench(server.serve().await, "range k --total=10 --rate=200")
+        .await
+        .unwrap();
     assert!(report.figures.latency_us.max >= 154_000.0, "{report:?}");
     assert!(report.sent_late_us.unwrap().max >= 134_000.0, "{report:?}");
-    let closed = bench(Fake::new().serve().await, "range k --total=10").await.unwrap();
+    let closed = bench(Fake::new().serve().await, "range k --total=10")
+        .await
+        .unwrap();
     assert_eq!((closed.sent_late_us, closed.unsent), (None, None));
 }
 
@@ -325,23 +438,40 @@ async fn every_watcher_gets_the_events_of_its_key() {
 
 #[tokio::test]
 async fn unreadable_metrics_are_noted_in_the_report() {
-    let text = bench(Fake::new().serve().await, "put --total=1").await.unwrap().text();
-    assert!(text.contains("not measured: cannot read http://127.0.0.1:"), "{text}");
+    let text = bench(Fake::new().serve().await, "put --total=1")
+        .await
+        .unwrap()
+        .text();
+    assert!(
+        text.contains("not measured: cannot read http://127.0.0.1:"),
+        "{text}"
+    );
 }
 
 #[tokio::test]
 async fn a_comparison_alternates_between_both_servers() {
-    let (a, b) = (Fake::new(), Fake { read_time: Duration::from_millis(5), ..Fake::new() });
+    let (a, b) = (
+        Fake::new(),
+        Fake {
+            read_time: Duration::from_millis(5),
+            ..Fake::new()
+        },
+    );
     let (address_a, address_b) = (a.serve().await, b.serve().await);
-    let words =
-        format!("range k --consistency=s --total=20 --rounds=3 --pause=0 --vs={address_b} --server-pid={}", std::process::id());
+    let words = format!(
+        "range k --consistency=s --total=20 --rounds=3 --pause=0 --vs={address_b} --server-pid={}",
+        std::process::id()
+    );
     let cli = cli(address_a, &words);
     let comparison = versus::compare(&cli.shared, &cli.operation).await.unwrap();
     for side in [&a, &b] {
         assert_eq!(side.serializable_reads.load(Ordering::Relaxed), 60);
     }
     assert_eq!((comparison.a.runs.len(), comparison.b.runs.len()), (3, 3));
-    assert!(comparison.b.median.requests_per_second <= 200.0, "each read takes 5 ms: {comparison:?}");
+    assert!(
+        comparison.b.median.requests_per_second <= 200.0,
+        "each read takes 5 ms: {comparison:?}"
+    );
     assert!(comparison.a.median.server_cpu_us_per_request.is_some());
     assert_eq!(comparison.b.median.server_cpu_us_per_request, None);
 }
@@ -355,10 +485,18 @@ async fn a_connection_error_names_the_endpoint() {
         listener
     });
     let error = format!("{:#}", bench(address, "put --total=1").await.unwrap_err());
-    assert!(error.starts_with(&format!("cannot connect to {address}: it does not answer as an HTTP/2 server")), "{error}");
+    assert!(
+        error.starts_with(&format!(
+            "cannot connect to {address}: it does not answer as an HTTP/2 server"
+        )),
+        "{error}"
+    );
     drop(closes_at_once.await.unwrap());
     let error = format!("{:#}", bench(address, "put --total=1").await.unwrap_err());
-    assert!(error.starts_with(&format!("cannot connect to {address}: Connection refused")), "{error}");
+    assert!(
+        error.starts_with(&format!("cannot connect to {address}: Connection refused")),
+        "{error}"
+    );
 }
 
 #[tokio::test]
@@ -372,7 +510,8 @@ async fn lost_connection_fails_the_run() {
         let puts = fake.clone();
         drop(listener);
         let service = service_fn(move |request| fake.clone().route(request));
-        let connection = http2::Builder::new(TokioExecutor::new()).serve_connection(TokioIo::new(socket), service);
+        let connection = http2::Builder::new(TokioExecutor::new())
+            .serve_connection(TokioIo::new(socket), service);
         let enough = async {
             while puts.put_count() < 100 {
                 tokio::task::yield_now().await;
@@ -381,24 +520,53 @@ async fn lost_connection_fails_the_run() {
         // The connection is dropped while requests are in progress.
         tokio::select! { _ = connection => {}, () = enough => {} }
     });
-    let report = bench(address, "put --clients=4 --duration=1h").await.unwrap();
-    assert!(report.figures.requests >= 100 && (1..=4).contains(&report.figures.errors), "{report:?}");
+    let report = bench(address, "put --clients=4 --duration=1h")
+        .await
+        .unwrap();
+    assert!(
+        report.figures.requests >= 100 && (1..=4).contains(&report.figures.errors),
+        "{report:?}"
+    );
     let verdict = verdict(&report).unwrap();
-    assert!(verdict.starts_with(&format!("connection to {address} lost: ")), "{verdict}");
+    assert!(
+        verdict.starts_with(&format!("connection to {address} lost: ")),
+        "{verdict}"
+    );
 }
 
 #[tokio::test]
 async fn out_of_range_numbers_name_their_flag() {
     let address = Fake::new().serve().await;
     for (words, text) in [
-        ("put --clients=0", "--clients 0 must lie between 1 and 1000000"),
+        (
+            "put --clients=0",
+            "--clients 0 must lie between 1 and 1000000",
+        ),
         ("put --total=0", "--total must be above zero"),
-        ("put --rate=-1", "--rate -1 must be 0 or lie between 0.001 and 1000000000"),
-        ("put --timeout=0s", "--timeout and --duration must be above zero"),
-        ("txn --txn-ops=2", "--txn-ops 2 must lie between 1 and --key-space-size 1"),
-        ("put --key-size=100000000", "--key-size and --val-size must not be above 67108864"),
-        ("load --duration=1s", "load puts a number of keys: give --total, not --duration alone"),
-        ("watch --val-size=7", "--val-size 7 is too small for the timestamp of a put: give 8 or more"),
+        (
+            "put --rate=-1",
+            "--rate -1 must be 0 or lie between 0.001 and 1000000000",
+        ),
+        (
+            "put --timeout=0s",
+            "--timeout and --duration must be above zero",
+        ),
+        (
+            "txn --txn-ops=2",
+            "--txn-ops 2 must lie between 1 and --key-space-size 1",
+        ),
+        (
+            "put --key-size=100000000",
+            "--key-size and --val-size must not be above 67108864",
+        ),
+        (
+            "load --duration=1s",
+            "load puts a number of keys: give --total, not --duration alone",
+        ),
+        (
+            "watch --val-size=7",
+            "--val-size 7 is too small for the timestamp of a put: give 8 or more",
+        ),
     ] {
         assert_eq!(bench(address, words).await.unwrap_err().to_string(), text);
     }

@@ -24,8 +24,17 @@ impl Slot {
         Slot {
             number: slots[0].number,
             count: slots.iter().map(|slot| slot.count).sum(),
-            fastest: slots.iter().filter(|slot| slot.count > 0).map(|slot| slot.fastest).min().unwrap_or_default(),
-            slowest: slots.iter().map(|slot| slot.slowest).max().unwrap_or_default(),
+            fastest: slots
+                .iter()
+                .filter(|slot| slot.count > 0)
+                .map(|slot| slot.fastest)
+                .min()
+                .unwrap_or_default(),
+            slowest: slots
+                .iter()
+                .map(|slot| slot.slowest)
+                .max()
+                .unwrap_or_default(),
             sum: slots.iter().map(|slot| slot.sum).sum(),
         }
     }
@@ -41,21 +50,33 @@ pub(crate) struct Timeline {
 impl Timeline {
     pub(crate) fn start() -> Timeline {
         let unix = SystemTime::UNIX_EPOCH.elapsed().unwrap_or_default();
-        Timeline { start: Instant::now(), start_unix_nanos: unix.as_nanos() as u64, slots: Vec::new() }
+        Timeline {
+            start: Instant::now(),
+            start_unix_nanos: unix.as_nanos() as u64,
+            slots: Vec::new(),
+        }
     }
 
     pub(crate) fn add(&mut self, started: Instant, latency: Duration) {
         let first = self.start_unix_nanos / SLOT_NANOS;
-        let unix_nanos = self.start_unix_nanos + started.saturating_duration_since(self.start).as_nanos() as u64;
+        let unix_nanos =
+            self.start_unix_nanos + started.saturating_duration_since(self.start).as_nanos() as u64;
         let index = (unix_nanos / SLOT_NANOS - first) as usize;
         if index >= SLOTS_MAX {
             return;
         }
         while self.slots.len() <= index {
-            self.slots.push(Slot { number: first + self.slots.len() as u64, ..Slot::default() });
+            self.slots.push(Slot {
+                number: first + self.slots.len() as u64,
+                ..Slot::default()
+            });
         }
         let slot = &mut self.slots[index];
-        slot.fastest = if slot.count == 0 { latency } else { slot.fastest.min(latency) };
+        slot.fastest = if slot.count == 0 {
+            latency
+        } else {
+            slot.fastest.min(latency)
+        };
         slot.slowest = slot.slowest.max(latency);
         slot.sum += latency;
         slot.count += 1;
@@ -63,6 +84,10 @@ impl Timeline {
 
     /// Returns the slots from the first request to the last.
     pub(crate) fn slots(&self) -> Vec<Slot> {
-        self.slots.iter().copied().skip_while(|slot| slot.count == 0).collect()
+        self.slots
+            .iter()
+            .copied()
+            .skip_while(|slot| slot.count == 0)
+            .collect()
     }
 }

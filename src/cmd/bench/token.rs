@@ -9,7 +9,10 @@ use tokio::sync::Mutex;
 use super::failure::Failure;
 
 /// Errors after which a request may succeed with a new token.
-const REFUSALS: [&str; 2] = ["etcdserver: invalid auth token", "etcdserver: revision of auth store is old"];
+const REFUSALS: [&str; 2] = [
+    "etcdserver: invalid auth token",
+    "etcdserver: revision of auth store is old",
+];
 
 pub(crate) struct AuthToken {
     login: Bytes,
@@ -18,9 +21,14 @@ pub(crate) struct AuthToken {
 }
 
 impl AuthToken {
-    /// Creates the holder of the token. `login` is the encoded login request with its length prefix.
+    /// Creates the holder of the token. `login` is the encoded login request with its length
+    /// prefix.
     pub(crate) fn new(login: Bytes) -> AuthToken {
-        AuthToken { login, current: RefCell::default(), renewing: Mutex::default() }
+        AuthToken {
+            login,
+            current: RefCell::default(),
+            renewing: Mutex::default(),
+        }
     }
 
     /// Returns the token. There is none while authentication is disabled.
@@ -44,8 +52,16 @@ impl AuthToken {
             return Ok(());
         }
         let token = match log_in(self.login.clone()).await {
-            Err(Failure::Status { message, .. }) if message == "etcdserver: authentication is not enabled" => None,
-            token => Some(token?.parse().map_err(|_| Failure::Protocol("a token that cannot be sent".to_owned()))?),
+            Err(Failure::Status { message, .. })
+                if message == "etcdserver: authentication is not enabled" =>
+            {
+                None
+            }
+            token => Some(
+                token?
+                    .parse()
+                    .map_err(|_| Failure::Protocol("a token that cannot be sent".to_owned()))?,
+            ),
         };
         self.current.replace(token);
         Ok(())

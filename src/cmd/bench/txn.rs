@@ -43,18 +43,39 @@ impl TxnArgs {
         let space = self.keys.space(load, self.sizes.key_size)?;
         // A transaction must not put the same key twice.
         if self.txn_ops == 0 || self.txn_ops > space.keys() {
-            bail!("--txn-ops {} must lie between 1 and --key-space-size {}", self.txn_ops, space.keys());
+            bail!(
+                "--txn-ops {} must lie between 1 and --key-space-size {}",
+                self.txn_ops,
+                space.keys()
+            );
         }
         if self.txn_ops > TXN_OPS_MAX {
             bail!("--txn-ops {} must not be above {TXN_OPS_MAX}", self.txn_ops);
         }
         let value = random_value(self.sizes.val_size, load.seed);
         let template = Template::new(self.sizes.key_size, |key| TxnRequest {
-            success: (0..self.txn_ops).map(|_| requests::put(key.clone(), value.clone(), 0)).collect(),
+            success: (0..self.txn_ops)
+                .map(|_| requests::put(key.clone(), value.clone(), 0))
+                .collect(),
             ..TxnRequest::default()
         });
-        let order = if load.as_benchmark { Order::Sequential } else { self.keys.order(load.seed) };
-        measure("txn", pool, load, Txns { space, order, ops: self.txn_ops, template }).await
+        let order = if load.as_benchmark {
+            Order::Sequential
+        } else {
+            self.keys.order(load.seed)
+        };
+        measure(
+            "txn",
+            pool,
+            load,
+            Txns {
+                space,
+                order,
+                ops: self.txn_ops,
+                template,
+            },
+        )
+        .await
     }
 }
 
@@ -64,7 +85,12 @@ impl Operation for Txns {
     }
 
     fn message(&mut self, _client: usize, ticket: &Ticket) -> Bytes {
-        let Txns { space, order, ops, template } = self;
+        let Txns {
+            space,
+            order,
+            ops,
+            template,
+        } = self;
         let first = match order {
             Order::Sequential => ticket.step.wrapping_mul(*ops) % space.keys(),
             _ => order.number(ticket.step, *space),

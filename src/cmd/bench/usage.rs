@@ -37,7 +37,14 @@ impl<'a> Meter<'a> {
     /// A process does not exist. Unreadable metrics are only noted in the result.
     pub(crate) async fn start(pool: &'a Pool, load: &'a Load) -> anyhow::Result<Meter<'a>> {
         let servers = read_servers(pool, load).await?;
-        Ok(Meter { pool, load, start: ResourceUse { generator: own_cpu(), ..servers } })
+        Ok(Meter {
+            pool,
+            load,
+            start: ResourceUse {
+                generator: own_cpu(),
+                ..servers
+            },
+        })
     }
 
     /// Returns the processor time since the start, and the current memory.
@@ -46,10 +53,22 @@ impl<'a> Meter<'a> {
     /// One of the processes has ended.
     pub(crate) async fn used(self) -> anyhow::Result<ResourceUse> {
         let generator = own_cpu().saturating_sub(self.start.generator);
-        let Some(start) = self.start.server else { return Ok(ResourceUse { generator, ..self.start }) };
+        let Some(start) = self.start.server else {
+            return Ok(ResourceUse {
+                generator,
+                ..self.start
+            });
+        };
         let now = read_servers(self.pool, self.load).await?;
-        let server = now.server.map(|now| ServerUsage { cpu: now.cpu.saturating_sub(start.cpu), ..now });
-        Ok(ResourceUse { generator, server, ..now })
+        let server = now.server.map(|now| ServerUsage {
+            cpu: now.cpu.saturating_sub(start.cpu),
+            ..now
+        });
+        Ok(ResourceUse {
+            generator,
+            server,
+            ..now
+        })
     }
 }
 
@@ -60,13 +79,22 @@ pub(crate) fn own_cpu() -> Duration {
 }
 
 async fn read_servers(pool: &Pool, load: &Load) -> anyhow::Result<ResourceUse> {
-    let mut servers = load.server_pids.iter().map(|&pid| read_process(pid)).collect::<anyhow::Result<Vec<_>>>()?;
+    let mut servers = load
+        .server_pids
+        .iter()
+        .map(|&pid| read_process(pid))
+        .collect::<anyhow::Result<Vec<_>>>()?;
     if servers.is_empty() && !load.as_benchmark {
         let tls = load.tls.as_ref();
         for endpoint in pool.endpoints() {
             match Box::pin(metrics::read(&endpoint.url(tls), tls, load.dial_timeout)).await {
                 Ok(server) => servers.push(server),
-                Err(error) => return Ok(ResourceUse { not_measured: Some(format!("{error:#}")), ..ResourceUse::default() }),
+                Err(error) => {
+                    return Ok(ResourceUse {
+                        not_measured: Some(format!("{error:#}")),
+                        ..ResourceUse::default()
+                    });
+                }
             }
         }
     }
@@ -74,15 +102,24 @@ async fn read_servers(pool: &Pool, load: &Load) -> anyhow::Result<ResourceUse> {
         cpu: a.cpu.saturating_add(b.cpu),
         memory_bytes: a.memory_bytes.saturating_add(b.memory_bytes),
     };
-    Ok(ResourceUse { server: servers.into_iter().reduce(sum), ..ResourceUse::default() })
+    Ok(ResourceUse {
+        server: servers.into_iter().reduce(sum),
+        ..ResourceUse::default()
+    })
 }
 
 fn read_process(pid: u32) -> anyhow::Result<ServerUsage> {
     let path = format!("/proc/{pid}/stat");
-    let stat = fs::read_to_string(&path).with_context(|| format!("cannot read the processor time of process {pid}"))?;
-    let (ticks, pages) = ticks_and_pages(&stat).with_context(|| format!("{path} is not as expected: {stat:?}"))?;
-    let cpu = Duration::from_secs_f64(ticks as f64 / rustix::param::clock_ticks_per_second() as f64);
-    Ok(ServerUsage { cpu, memory_bytes: pages * rustix::param::page_size() as u64 })
+    let stat = fs::read_to_string(&path)
+        .with_context(|| format!("cannot read the processor time of process {pid}"))?;
+    let (ticks, pages) =
+        ticks_and_pages(&stat).with_context(|| format!("{path} is not as expected: {stat:?}"))?;
+    let cpu =
+        Duration::from_secs_f64(ticks as f64 / rustix::param::clock_ticks_per_second() as f64);
+    Ok(ServerUsage {
+        cpu,
+        memory_bytes: pages * rustix::param::page_size() as u64,
+    })
 }
 
 /// Returns `utime + stime` and `rss` of a `/proc/PID/stat` line. Fields are counted from the end of
@@ -99,7 +136,8 @@ mod tests {
 
     #[test]
     fn process_name_may_contain_anything() {
-        let stat = "42 (a) S 1) (b) R 1 42 42 0 -1 4194304 111 222 333 444 700 55 0 0 20 0 1 0 0 0 9";
+        let stat =
+            "42 (a) S 1) (b) R 1 42 42 0 -1 4194304 111 222 333 444 700 55 0 0 20 0 1 0 0 0 9";
         assert_eq!(ticks_and_pages(stat), Some((755, 9)));
         assert_eq!(ticks_and_pages("42 (a) R 1"), None);
     }
@@ -121,6 +159,9 @@ mod tests {
     #[test]
     fn missing_process_is_named() {
         let error = read_process(u32::MAX).unwrap_err().to_string();
-        assert_eq!(error, "cannot read the processor time of process 4294967295");
+        assert_eq!(
+            error,
+            "cannot read the processor time of process 4294967295"
+        );
     }
 }

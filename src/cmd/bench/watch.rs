@@ -21,7 +21,9 @@ use prost::{
     DecodeError,
     encoding::{DecodeContext, WireType, decode_key, decode_varint, skip_field},
 };
-use quorate_proto::etcdserverpb::{PutRequest, WatchCreateRequest, WatchRequest, watch_request::RequestUnion};
+use quorate_proto::etcdserverpb::{
+    PutRequest, WatchCreateRequest, WatchRequest, watch_request::RequestUnion,
+};
 
 use super::{
     driver::{Operation, drive},
@@ -52,7 +54,8 @@ pub(crate) struct WatchArgs {
     /// Number of keys to watch
     #[arg(long, visible_alias = "watched-key-total", default_value_t = 1)]
     watched_keys: usize,
-    /// Draw the watched keys from this many keys; by default they all differ (1 under the name benchmark)
+    /// Draw the watched keys from this many keys; by default they all differ (1 under the name
+    /// benchmark)
     #[arg(long)]
     key_space_size: Option<u64>,
     /// Draw the watched keys in sequence, not at random
@@ -95,9 +98,16 @@ impl WatchArgs {
         check_sizes(self.key_size, self.val_size)?;
         let watched = &self.watched(load)?;
         check("--streams", self.streams, STREAMS_MAX)?;
-        check("--watchers-per-stream", self.watchers_per_stream, WATCHERS_PER_STREAM_MAX)?;
+        check(
+            "--watchers-per-stream",
+            self.watchers_per_stream,
+            WATCHERS_PER_STREAM_MAX,
+        )?;
         if self.val_size < STAMP_BYTES {
-            bail!("--val-size {} is too small for the timestamp of a put: give {STAMP_BYTES} or more", self.val_size);
+            bail!(
+                "--val-size {} is too small for the timestamp of a put: give {STAMP_BYTES} or more",
+                self.val_size
+            );
         }
         let creation = RefCell::new(Tally::default());
         let begun = Instant::now();
@@ -106,8 +116,11 @@ impl WatchArgs {
             let (outgoing, incoming) = pool.caller(n, method::WATCH).open().await?;
             streams.push(Stream { outgoing, incoming });
         }
-        let mut creating: FuturesUnordered<_> =
-            streams.iter_mut().enumerate().map(|(n, stream)| self.create(n, stream, watched, load, &creation)).collect();
+        let mut creating: FuturesUnordered<_> = streams
+            .iter_mut()
+            .enumerate()
+            .map(|(n, stream)| self.create(n, stream, watched, load, &creation))
+            .collect();
         while let Some(created) = creating.next().await {
             created.context("cannot create the watchers")?;
         }
@@ -115,7 +128,9 @@ impl WatchArgs {
         let creation = Part::new("Watcher creation", &creation.into_inner(), begun.elapsed());
 
         let meter = Meter::start(pool, load).await?;
-        let (puts, events) = self.put_and_count(pool, load, watched, &mut streams).await?;
+        let (puts, events) = self
+            .put_and_count(pool, load, watched, &mut streams)
+            .await?;
         let mut report = Report::of_events("watch", pool, load, puts, events, meter.used().await?);
         report.parts.insert(0, creation);
         Ok(report)
@@ -125,8 +140,17 @@ impl WatchArgs {
         check("--watched-keys", self.watched_keys, WATCHED_KEYS_MAX)?;
         let size = self.key_space_size.or(load.as_benchmark.then_some(1));
         let space = load.key_space(size.unwrap_or(self.watched_keys as u64), self.key_size)?;
-        let mut order = if self.sequential_keys || size.is_none() { Order::Sequential } else { Order::random(load.seed) };
-        Ok(Watched { space, numbers: (0..self.watched_keys as u64).map(|step| order.number(step, space)).collect() })
+        let mut order = if self.sequential_keys || size.is_none() {
+            Order::Sequential
+        } else {
+            Order::random(load.seed)
+        };
+        Ok(Watched {
+            space,
+            numbers: (0..self.watched_keys as u64)
+                .map(|step| order.number(step, space))
+                .collect(),
+        })
     }
 
     /// Creates the watchers of stream number `n`, one after another.
@@ -140,18 +164,28 @@ impl WatchArgs {
     ) -> Result<(), Failure> {
         for watcher in 0..self.watchers_per_stream {
             let number = watched.number(n * self.watchers_per_stream + watcher);
-            let create = WatchCreateRequest { key: watched.space.key(number), ..WatchCreateRequest::default() };
+            let create = WatchCreateRequest {
+                key: watched.space.key(number),
+                ..WatchCreateRequest::default()
+            };
             let begun = Instant::now();
-            stream.outgoing.send(frame(&WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) }))?;
+            stream.outgoing.send(frame(&WatchRequest {
+                request_union: Some(RequestUnion::CreateRequest(create)),
+            }))?;
             let mut created = false;
             while !created {
                 let mut seen = Ok(());
                 let mut each = |message: &[u8]| match scan(message, |_| ()) {
-                    Ok(MessageKind::Canceled) => seen = Err(Failure::Protocol("the server cancelled a watcher".to_owned())),
+                    Ok(MessageKind::Canceled) => {
+                        seen = Err(Failure::Protocol(
+                            "the server cancelled a watcher".to_owned(),
+                        ))
+                    }
                     Ok(kind) => created |= kind == MessageKind::Created,
                     Err(e) => seen = Err(Failure::Protocol(e.to_string())),
                 };
-                let received = tokio::time::timeout(load.timeout, stream.incoming.receive(&mut each)).await;
+                let received =
+                    tokio::time::timeout(load.timeout, stream.incoming.receive(&mut each)).await;
                 received.map_err(|_| Failure::Timeout(load.timeout))??;
                 seen?;
             }
@@ -173,8 +207,10 @@ impl WatchArgs {
         let puts = RefCell::new(WatchedPuts::new(self, watched, load, base));
         let tally = RefCell::new(Tally::default());
         let last_event = Cell::new(base);
-        let mut counting: FuturesUnordered<_> =
-            streams.iter_mut().map(|stream| stream.count(base, &tally, &last_event)).collect();
+        let mut counting: FuturesUnordered<_> = streams
+            .iter_mut()
+            .map(|stream| stream.count(base, &tally, &last_event))
+            .collect();
         let all_ended = async {
             while let Some(failure) = counting.next().await {
                 tally.borrow_mut().add_error(failure);
@@ -203,7 +239,14 @@ impl WatchArgs {
         let mut tally = tally.into_inner();
         let missing = puts.borrow().expected.saturating_sub(tally.succeeded());
         tally.add_errors(Failure::Missing, missing);
-        Ok((run, Run { tally, elapsed: last_event.get().duration_since(base), ..Run::default() }))
+        Ok((
+            run,
+            Run {
+                tally,
+                elapsed: last_event.get().duration_since(base),
+                ..Run::default()
+            },
+        ))
     }
 }
 
@@ -229,7 +272,12 @@ struct Stream {
 
 impl Stream {
     /// Counts events until the stream ends, and returns the reason.
-    async fn count(&mut self, base: Instant, tally: &RefCell<Tally>, last_event: &Cell<Instant>) -> Failure {
+    async fn count(
+        &mut self,
+        base: Instant,
+        tally: &RefCell<Tally>,
+        last_event: &Cell<Instant>,
+    ) -> Failure {
         loop {
             let mut broken = None;
             let mut each = |message: &[u8]| {
@@ -237,11 +285,17 @@ impl Stream {
                 let since_base = now.duration_since(base);
                 let mut tally = tally.borrow_mut();
                 let kind = scan(message, |stamp| {
-                    tally.add_at(now, since_base.saturating_sub(Duration::from_nanos(stamp)), Ok(()));
+                    tally.add_at(
+                        now,
+                        since_base.saturating_sub(Duration::from_nanos(stamp)),
+                        Ok(()),
+                    );
                     last_event.set(now);
                 });
                 match kind {
-                    Ok(MessageKind::Canceled) => broken = Some("the server cancelled a watcher".to_owned()),
+                    Ok(MessageKind::Canceled) => {
+                        broken = Some("the server cancelled a watcher".to_owned())
+                    }
                     Ok(MessageKind::Created | MessageKind::Events) => {}
                     Err(e) => broken = Some(e.to_string()),
                 }
@@ -301,7 +355,10 @@ enum Field<'a> {
 }
 
 /// Iterates over the fields of an encoded message.
-fn fields<'a>(mut message: &'a [u8], mut each: impl FnMut(u32, Field<'a>) -> Result<(), DecodeError>) -> Result<(), DecodeError> {
+fn fields<'a>(
+    mut message: &'a [u8],
+    mut each: impl FnMut(u32, Field<'a>) -> Result<(), DecodeError>,
+) -> Result<(), DecodeError> {
     while !message.is_empty() {
         let (tag, wire_type) = decode_key(&mut message)?;
         match wire_type {
@@ -310,7 +367,12 @@ fn fields<'a>(mut message: &'a [u8], mut each: impl FnMut(u32, Field<'a>) -> Res
                 let length = usize::try_from(decode_varint(&mut message)?).unwrap_or(usize::MAX);
                 let Some((bytes, rest)) = message.split_at_checked(length) else {
                     // Produces the library's error for a truncated field.
-                    return skip_field(wire_type, tag, &mut &[0xff, 0x01][..], DecodeContext::default());
+                    return skip_field(
+                        wire_type,
+                        tag,
+                        &mut &[0xff, 0x01][..],
+                        DecodeContext::default(),
+                    );
                 };
                 message = rest;
                 each(tag, Field::Bytes(bytes))?;
@@ -343,9 +405,18 @@ impl<'a> WatchedPuts<'a> {
             *watchers.entry(watched.number(watcher)).or_default() += 1;
         }
         let value = random_value(args.val_size, load.seed);
-        let put = |key, value| PutRequest { key, value, ..PutRequest::default() };
+        let put = |key, value| PutRequest {
+            key,
+            value,
+            ..PutRequest::default()
+        };
         let template = Template::new(args.key_size, |key| put(key, value.clone()));
-        let stamps = Template::new(STAMP_BYTES, |stamp| put(space.key(0), [&stamp[..], &value[STAMP_BYTES..]].concat().into()));
+        let stamps = Template::new(STAMP_BYTES, |stamp| {
+            put(
+                space.key(0),
+                [&stamp[..], &value[STAMP_BYTES..]].concat().into(),
+            )
+        });
         WatchedPuts {
             watched,
             watchers,
@@ -366,8 +437,13 @@ impl Operation for WatchedPuts<'_> {
     fn message(&mut self, client: usize, ticket: &Ticket) -> Bytes {
         let number = self.watched.number(ticket.step as usize);
         self.in_flight[client] = number;
-        let mut message = self.template.copy(|key| self.watched.space.write(number, key));
-        let stamp = ticket.intended.saturating_duration_since(self.base).as_nanos() as u64;
+        let mut message = self
+            .template
+            .copy(|key| self.watched.space.write(number, key));
+        let stamp = ticket
+            .intended
+            .saturating_duration_since(self.base)
+            .as_nanos() as u64;
         message[self.stamp_at..self.stamp_at + STAMP_BYTES].copy_from_slice(&stamp.to_be_bytes());
         message.freeze()
     }
@@ -390,8 +466,17 @@ mod tests {
     use super::*;
 
     fn event(value: &[u8]) -> Event {
-        let kv = KeyValue { key: "k".into(), mod_revision: 9, value: value.to_vec().into(), ..KeyValue::default() };
-        Event { kv: Some(kv.clone()), prev_kv: Some(kv), ..Event::default() }
+        let kv = KeyValue {
+            key: "k".into(),
+            mod_revision: 9,
+            value: value.to_vec().into(),
+            ..KeyValue::default()
+        };
+        Event {
+            kv: Some(kv.clone()),
+            prev_kv: Some(kv),
+            ..Event::default()
+        }
     }
 
     fn scanned(response: &WatchResponse) -> (MessageKind, Vec<u64>) {
@@ -403,9 +488,16 @@ mod tests {
     #[test]
     fn events_without_stamp_are_skipped() {
         let mut response = WatchResponse {
-            header: Some(ResponseHeader { revision: 9, ..ResponseHeader::default() }),
+            header: Some(ResponseHeader {
+                revision: 9,
+                ..ResponseHeader::default()
+            }),
             watch_id: 3,
-            events: vec![event(&7u64.to_be_bytes()), event(b"short"), event(&[0, 0, 0, 0, 0, 0, 1, 0, b'x'])],
+            events: vec![
+                event(&7u64.to_be_bytes()),
+                event(b"short"),
+                event(&[0, 0, 0, 0, 0, 0, 1, 0, b'x']),
+            ],
             ..WatchResponse::default()
         };
         assert_eq!(scanned(&response), (MessageKind::Events, vec![7, 256]));
@@ -418,7 +510,11 @@ mod tests {
 
     #[test]
     fn truncated_message_is_an_error() {
-        let whole = WatchResponse { events: vec![event(&7u64.to_be_bytes())], ..WatchResponse::default() }.encode_to_vec();
+        let whole = WatchResponse {
+            events: vec![event(&7u64.to_be_bytes())],
+            ..WatchResponse::default()
+        }
+        .encode_to_vec();
         for length in 1..whole.len() {
             assert!(scan(&whole[..length], |_| ()).is_err(), "{length}");
         }

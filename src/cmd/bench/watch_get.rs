@@ -45,15 +45,25 @@ impl WatchGetArgs {
         check("--watchers", self.watchers, COUNT_MAX)?;
         check("--streams", self.streams, STREAMS_MAX)?;
         check("--events", self.events, COUNT_MAX)?;
-        let first = self.write_events(pool).await.context("cannot write the events")?;
+        let first = self
+            .write_events(pool)
+            .await
+            .context("cannot write the events")?;
         // With a separate connection, the reads do not queue behind events.
-        let mut reader = Pool::open(&[pool.endpoints()[0].clone()], 1, load).await?.caller(0, method::RANGE);
-        let request = frame(&RangeRequest { serializable: true, ..requests::one_key("abc".into()) });
+        let mut reader = Pool::open(&[pool.endpoints()[0].clone()], 1, load)
+            .await?
+            .caller(0, method::RANGE);
+        let request = frame(&RangeRequest {
+            serializable: true,
+            ..requests::one_key("abc".into())
+        });
 
         let meter = Meter::start(pool, load).await?;
         let (mut run, started, is_done) = (Run::default(), Instant::now(), Cell::new(false));
         let watch = async {
-            let streams: FuturesUnordered<_> = (0..self.streams).map(|n| self.catch_up(pool, n, first)).collect();
+            let streams: FuturesUnordered<_> = (0..self.streams)
+                .map(|n| self.catch_up(pool, n, first))
+                .collect();
             let interrupted = tokio::select! {
                 outcome = streams.try_collect::<()>() => outcome.map(|()| false),
                 Ok(()) = Signals::next() => Ok(true),
@@ -71,14 +81,23 @@ impl WatchGetArgs {
         let ((), interrupted) = tokio::join!(read, watch);
         run.interrupted = interrupted.context("the watchers did not catch up")?;
         run.elapsed = started.elapsed();
-        Ok(Report { clients: 1, rate: None, unsent: None, ..Report::new("watch-get", pool, load, &run, meter.used().await?) })
+        Ok(Report {
+            clients: 1,
+            rate: None,
+            unsent: None,
+            ..Report::new("watch-get", pool, load, &run, meter.used().await?)
+        })
     }
 
     /// Returns the revision of the first event.
     async fn write_events(&self, pool: &Pool) -> Result<i64, Failure> {
         let mut first = i64::MAX;
         for event in 0..self.events {
-            let put = PutRequest { key: WATCHED_KEY.into(), value: event.to_string().into(), ..PutRequest::default() };
+            let put = PutRequest {
+                key: WATCHED_KEY.into(),
+                value: event.to_string().into(),
+                ..PutRequest::default()
+            };
             let response: PutResponse = pool.call(0, method::PUT, &put).await?;
             first = first.min(requests::revision(&response.header));
         }
@@ -89,7 +108,13 @@ impl WatchGetArgs {
         let watchers = (n..self.watchers).step_by(self.streams).count();
         let mut stream = WatchStream::open(pool, n).await?;
         for _ in 0..watchers {
-            stream.create(WatchCreateRequest { key: WATCHED_KEY.into(), start_revision, ..Default::default() }).await?;
+            stream
+                .create(WatchCreateRequest {
+                    key: WATCHED_KEY.into(),
+                    start_revision,
+                    ..Default::default()
+                })
+                .await?;
         }
         stream.receive_events((watchers * self.events) as u64).await
     }

@@ -60,27 +60,57 @@ impl LatencyArgs {
     pub(crate) async fn run(&self, pool: &Pool, load: &Load) -> anyhow::Result<Report> {
         check_sizes(self.key_size, self.val_size)?;
         check("--streams", self.streams, STREAMS_MAX)?;
-        check("--watchers-per-stream", self.watchers_per_stream, WATCHERS_PER_STREAM_MAX)?;
+        check(
+            "--watchers-per-stream",
+            self.watchers_per_stream,
+            WATCHERS_PER_STREAM_MAX,
+        )?;
         let key = load.key_space(1, self.key_size)?.key(0);
         let mut streams = Vec::new();
         for n in 0..self.streams {
             let mut stream = WatchStream::open(pool, n).await?;
             for _ in 0..self.watchers_per_stream {
-                let create = WatchCreateRequest { key: key.clone(), prev_kv: self.prevkv, ..Default::default() };
-                stream.create(create).await.context("cannot create the watchers")?;
+                let create = WatchCreateRequest {
+                    key: key.clone(),
+                    prev_kv: self.prevkv,
+                    ..Default::default()
+                };
+                stream
+                    .create(create)
+                    .await
+                    .context("cannot create the watchers")?;
             }
             streams.push(stream);
         }
-        let request = PutRequest { key, value: random_value(self.val_size, load.seed), ..PutRequest::default() };
+        let request = PutRequest {
+            key,
+            value: random_value(self.val_size, load.seed),
+            ..PutRequest::default()
+        };
         let delays = Delays::default();
         let put = &async || {
             let response: PutResponse = pool.call(0, method::PUT, &request).await?;
-            delays.expect(requests::revision(&response.header), self.streams * self.watchers_per_stream);
+            delays.expect(
+                requests::revision(&response.header),
+                self.streams * self.watchers_per_stream,
+            );
             Ok::<_, Failure>(())
         };
         let meter = Meter::start(pool, load).await?;
-        let puts = async { drive_steps(load.pace, load.clients, &load.progress, &|_, _| Box::pin(put())).await };
+        let puts = async {
+            drive_steps(load.pace, load.clients, &load.progress, &|_, _| {
+                Box::pin(put())
+            })
+            .await
+        };
         let (puts, events) = delays.during(streams, load.timeout, Box::pin(puts)).await?;
-        Ok(Report::of_events("watch-latency", pool, load, puts, events, meter.used().await?))
+        Ok(Report::of_events(
+            "watch-latency",
+            pool,
+            load,
+            puts,
+            events,
+            meter.used().await?,
+        ))
     }
 }

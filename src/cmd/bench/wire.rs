@@ -59,12 +59,20 @@ impl FromStr for Endpoint {
             None => (None, text),
             Some(("http", rest)) => (Some(false), rest),
             Some(("https", rest)) => (Some(true), rest),
-            Some((scheme, _)) => bail!("unknown scheme {scheme:?}: give http://HOST:PORT, https://HOST:PORT or HOST:PORT"),
+            Some((scheme, _)) => bail!(
+                "unknown scheme {scheme:?}: give http://HOST:PORT, https://HOST:PORT or HOST:PORT"
+            ),
         };
         let authority = authority.trim_end_matches('/');
-        let port = authority.rsplit_once(':').filter(|(host, _)| !host.is_empty()).map(|(_, port)| port.parse::<u16>());
+        let port = authority
+            .rsplit_once(':')
+            .filter(|(host, _)| !host.is_empty())
+            .map(|(_, port)| port.parse::<u16>());
         match port {
-            Some(Ok(_)) => Ok(Endpoint { authority: authority.to_owned(), tls }),
+            Some(Ok(_)) => Ok(Endpoint {
+                authority: authority.to_owned(),
+                tls,
+            }),
             _ => bail!("{text:?} has no port: give HOST:PORT"),
         }
     }
@@ -73,7 +81,11 @@ impl FromStr for Endpoint {
 impl Endpoint {
     /// The URL. Without a scheme, TLS is used if it is configured.
     pub(crate) fn url(&self, tls: Option<&Arc<ClientTls>>) -> String {
-        let scheme = if self.tls.unwrap_or(tls.is_some()) { "https" } else { "http" };
+        let scheme = if self.tls.unwrap_or(tls.is_some()) {
+            "https"
+        } else {
+            "http"
+        };
         format!("{scheme}://{}", self.authority)
     }
 
@@ -110,29 +122,45 @@ impl Http2Connection {
     ) -> anyhow::Result<Http2Connection> {
         match tokio::time::timeout(time_limit, Http2Connection::handshake(endpoint, tls)).await {
             Ok(link) => link.with_context(|| format!("cannot connect to {endpoint}")),
-            Err(_) => Err(anyhow!("cannot connect to {endpoint}: no answer within {time_limit:?}")),
+            Err(_) => Err(anyhow!(
+                "cannot connect to {endpoint}: no answer within {time_limit:?}"
+            )),
         }
     }
 
-    async fn handshake(endpoint: &Endpoint, tls: Option<&Arc<ClientTls>>) -> anyhow::Result<Http2Connection> {
+    async fn handshake(
+        endpoint: &Endpoint,
+        tls: Option<&Arc<ClientTls>>,
+    ) -> anyhow::Result<Http2Connection> {
         let url = endpoint.url(tls);
         let stream = Connector::new(&url, tls)?.connect().await?;
-        let (sender, mut connection) =
-            quorate_core::http_limits::load_generator().handshake::<_, Bytes>(ClientStream::outgoing(stream)).await?;
-        let mut pings = connection.ping_pong().expect("the ping handle is taken once");
+        let (sender, mut connection) = quorate_core::http_limits::load_generator()
+            .handshake::<_, Bytes>(ClientStream::outgoing(stream))
+            .await?;
+        let mut pings = connection
+            .ping_pong()
+            .expect("the ping handle is taken once");
         let mut pong = pin!(pings.ping(h2::Ping::opaque()));
         poll_fn(|cx| {
             if let Poll::Ready(end) = Pin::new(&mut connection).poll(cx) {
-                let early = || io::Error::new(io::ErrorKind::UnexpectedEof, "it closed the connection");
+                let early =
+                    || io::Error::new(io::ErrorKind::UnexpectedEof, "it closed the connection");
                 return Poll::Ready(end.map_err(anyhow::Error::from).and(Err(early().into())));
             }
-            pong.as_mut().poll(cx).map_ok(|_| ()).map_err(anyhow::Error::from)
+            pong.as_mut()
+                .poll(cx)
+                .map_ok(|_| ())
+                .map_err(anyhow::Error::from)
         })
         .await
         .context("it does not answer as an HTTP/2 server")?;
         // Each call notices a broken connection on its stream, so the task has nothing to report.
         tokio::spawn(async move { connection.await.unwrap_or_default() });
-        Ok(Http2Connection { sender, endpoint: endpoint.clone(), url })
+        Ok(Http2Connection {
+            sender,
+            endpoint: endpoint.clone(),
+            url,
+        })
     }
 
     pub(crate) fn endpoint(&self) -> &Endpoint {
@@ -140,7 +168,12 @@ impl Http2Connection {
     }
 
     /// Returns a client of the method at `path`. Each call may take `time_limit`.
-    pub(crate) fn caller(&self, path: &str, time_limit: Duration, token: Option<Rc<AuthToken>>) -> MethodClient {
+    pub(crate) fn caller(
+        &self,
+        path: &str,
+        time_limit: Duration,
+        token: Option<Rc<AuthToken>>,
+    ) -> MethodClient {
         let uri = format!("{}{path}", self.url);
         let request = Request::post(uri)
             .version(http::Version::HTTP_2)
@@ -175,17 +208,29 @@ impl MethodClient {
     }
 
     /// Like [`MethodClient::call`], but decodes the one message of the response.
-    pub(crate) async fn call_for<M: Message + Default>(&mut self, framed: Bytes) -> Result<M, Failure> {
+    pub(crate) async fn call_for<M: Message + Default>(
+        &mut self,
+        framed: Bytes,
+    ) -> Result<M, Failure> {
         let mut answer = BytesMut::new();
         self.exchange(framed, Some(&mut answer)).await?;
         decode(answer)
     }
 
     /// Sends the request, and once more with a new token if the server refuses the old one.
-    async fn exchange(&mut self, framed: Bytes, mut answer: Option<&mut BytesMut>) -> Result<(), Failure> {
-        let Some(token) = self.token.clone() else { return self.send(self.head(), framed, answer).await };
+    async fn exchange(
+        &mut self,
+        framed: Bytes,
+        mut answer: Option<&mut BytesMut>,
+    ) -> Result<(), Failure> {
+        let Some(token) = self.token.clone() else {
+            return self.send(self.head(), framed, answer).await;
+        };
         let used = token.current();
-        match self.send(self.head(), framed.clone(), answer.as_deref_mut()).await {
+        match self
+            .send(self.head(), framed.clone(), answer.as_deref_mut())
+            .await
+        {
             Err(failure) if AuthToken::is_refused(&failure) => {
                 Box::pin(token.renew(used, async |login| self.authenticate(login).await)).await?;
                 self.send(self.head(), framed, answer).await
@@ -199,7 +244,8 @@ impl MethodClient {
         let mut head = self.request.clone();
         let mut uri = head.uri().clone().into_parts();
         uri.path_and_query = Some(http::uri::PathAndQuery::from_static(method::AUTHENTICATE));
-        *head.uri_mut() = http::Uri::from_parts(uri).expect("only the path of a valid URI has changed");
+        *head.uri_mut() =
+            http::Uri::from_parts(uri).expect("only the path of a valid URI has changed");
         let mut answer = BytesMut::new();
         self.send(head, framed, Some(&mut answer)).await?;
         Ok(decode::<AuthenticateResponse>(answer)?.token)
@@ -213,22 +259,54 @@ impl MethodClient {
         head
     }
 
-    async fn send(&mut self, head: Request<()>, framed: Bytes, answer: Option<&mut BytesMut>) -> Result<(), Failure> {
-        let MethodClient { sender, time_limit, endpoint, .. } = self;
-        time_limit.apply(pin!(exchange(sender, head, framed, answer))).await?.map_err(|error| error.into_failure(endpoint))
+    async fn send(
+        &mut self,
+        head: Request<()>,
+        framed: Bytes,
+        answer: Option<&mut BytesMut>,
+    ) -> Result<(), Failure> {
+        let MethodClient {
+            sender,
+            time_limit,
+            endpoint,
+            ..
+        } = self;
+        time_limit
+            .apply(pin!(exchange(sender, head, framed, answer)))
+            .await?
+            .map_err(|error| error.into_failure(endpoint))
     }
 
     /// Opens a bidirectional stream.
     pub(crate) async fn open(&mut self) -> Result<(Outgoing, Incoming), Failure> {
         let head = self.head();
-        let MethodClient { sender, time_limit, endpoint, .. } = self;
+        let MethodClient {
+            sender,
+            time_limit,
+            endpoint,
+            ..
+        } = self;
         let opened = async {
             poll_fn(|cx| sender.poll_ready(cx)).await?;
             Ok::<_, CallError>(sender.send_request(head, false)?)
         };
-        let (response, stream) = time_limit.apply(pin!(opened)).await?.map_err(|e| e.into_failure(endpoint))?;
-        let incoming = Incoming { response: Some(response), body: None, buffer: BytesMut::new(), endpoint: endpoint.clone() };
-        Ok((Outgoing { stream, endpoint: endpoint.clone() }, incoming))
+        let (response, stream) = time_limit
+            .apply(pin!(opened))
+            .await?
+            .map_err(|e| e.into_failure(endpoint))?;
+        let incoming = Incoming {
+            response: Some(response),
+            body: None,
+            buffer: BytesMut::new(),
+            endpoint: endpoint.clone(),
+        };
+        Ok((
+            Outgoing {
+                stream,
+                endpoint: endpoint.clone(),
+            },
+            incoming,
+        ))
     }
 }
 
@@ -252,7 +330,10 @@ impl CallError {
             CallError::Failure(failure) => failure,
             CallError::Http2(e) => match e.reason() {
                 Some(reason) if e.is_reset() => Failure::Reset(reason),
-                _ => Failure::Lost { endpoint: endpoint.to_string(), reason: e.to_string() },
+                _ => Failure::Lost {
+                    endpoint: endpoint.to_string(),
+                    reason: e.to_string(),
+                },
             },
         }
     }
@@ -289,7 +370,10 @@ async fn exchange(
         body.flow_control().release_capacity(chunk.len())?;
         if let Some(answer) = answer.as_deref_mut() {
             if answer.len() + chunk.len() > MESSAGE_BYTES_MAX {
-                return Err(Failure::Protocol(format!("an answer above {MESSAGE_BYTES_MAX} bytes")).into());
+                return Err(Failure::Protocol(format!(
+                    "an answer above {MESSAGE_BYTES_MAX} bytes"
+                ))
+                .into());
             }
             if answer.is_empty() {
                 answer.reserve(framed_length(&chunk).min(MESSAGE_BYTES_MAX));
@@ -302,7 +386,11 @@ async fn exchange(
 }
 
 fn accept_head(head: &http::response::Parts) -> Result<(), Failure> {
-    if head.status == http::StatusCode::OK { Ok(()) } else { Err(Failure::Protocol(format!("HTTP status {}", head.status))) }
+    if head.status == http::StatusCode::OK {
+        Ok(())
+    } else {
+        Err(Failure::Protocol(format!("HTTP status {}", head.status)))
+    }
 }
 
 /// Reads `grpc-status` and, unless it is OK, `grpc-message`.
@@ -316,8 +404,16 @@ fn status(headers: &HeaderMap) -> Result<(), Failure> {
     let Some(code) = code.to_str().ok().and_then(|code| code.parse().ok()) else {
         return Err(Failure::Protocol(format!("grpc-status {code:?}")));
     };
-    let message = headers.get("grpc-message").map(header::HeaderValue::as_bytes).unwrap_or_default();
-    Err(Failure::Status { code, message: percent_encoding::percent_decode(message).decode_utf8_lossy().into_owned() })
+    let message = headers
+        .get("grpc-message")
+        .map(header::HeaderValue::as_bytes)
+        .unwrap_or_default();
+    Err(Failure::Status {
+        code,
+        message: percent_encoding::percent_decode(message)
+            .decode_utf8_lossy()
+            .into_owned(),
+    })
 }
 
 /// The sending half of a stream. Dropping both halves cancels the stream.
@@ -329,7 +425,9 @@ pub(crate) struct Outgoing {
 impl Outgoing {
     /// Queues one framed message.
     pub(crate) fn send(&mut self, framed: Bytes) -> Result<(), Failure> {
-        self.stream.send_data(framed, false).map_err(|e| CallError::from(e).into_failure(&self.endpoint))
+        self.stream
+            .send_data(framed, false)
+            .map_err(|e| CallError::from(e).into_failure(&self.endpoint))
     }
 }
 
@@ -348,7 +446,9 @@ impl Incoming {
     /// # Errors
     /// The status that ended the stream. A server never ends such a stream normally.
     pub(crate) async fn receive(&mut self, each: &mut dyn FnMut(&[u8])) -> Result<(), Failure> {
-        self.receive_piece(each).await.map_err(|e| e.into_failure(&self.endpoint))
+        self.receive_piece(each)
+            .await
+            .map_err(|e| e.into_failure(&self.endpoint))
     }
 
     async fn receive_piece(&mut self, each: &mut dyn FnMut(&[u8])) -> Result<(), CallError> {
@@ -361,7 +461,10 @@ impl Incoming {
             }
             self.body = Some(body);
         }
-        let body = self.body.as_mut().ok_or_else(|| Failure::Protocol("the stream has ended".to_owned()))?;
+        let body = self
+            .body
+            .as_mut()
+            .ok_or_else(|| Failure::Protocol("the stream has ended".to_owned()))?;
         let Some(chunk) = poll_fn(|cx| body.poll_data(cx)).await else {
             let trailers = poll_fn(|cx| body.poll_trailers(cx)).await?;
             status(&trailers.unwrap_or_default())?;
@@ -394,17 +497,26 @@ fn split(buffer: &mut BytesMut, chunk: Bytes, each: &mut dyn FnMut(&[u8])) -> Re
 
 /// Returns the length of the message that `start` begins, with its prefix, as far as it is known.
 fn framed_length(start: &[u8]) -> usize {
-    PREFIX_BYTES + start.get(1..PREFIX_BYTES).map_or(0, |mut length| length.get_u32() as usize)
+    PREFIX_BYTES
+        + start
+            .get(1..PREFIX_BYTES)
+            .map_or(0, |mut length| length.get_u32() as usize)
 }
 
 fn next_message<'a>(rest: &mut &'a [u8]) -> Result<Option<&'a [u8]>, Failure> {
-    let Some((prefix, after)) = rest.split_first_chunk::<PREFIX_BYTES>() else { return Ok(None) };
+    let Some((prefix, after)) = rest.split_first_chunk::<PREFIX_BYTES>() else {
+        return Ok(None);
+    };
     let [compressed, length @ ..] = *prefix;
     let length = u32::from_be_bytes(length) as usize;
     if compressed != 0 || length > MESSAGE_BYTES_MAX {
-        return Err(Failure::Protocol(format!("a message of {length} bytes with flag {compressed}")));
+        return Err(Failure::Protocol(format!(
+            "a message of {length} bytes with flag {compressed}"
+        )));
     }
-    let Some((message, after)) = after.split_at_checked(length) else { return Ok(None) };
+    let Some((message, after)) = after.split_at_checked(length) else {
+        return Ok(None);
+    };
     *rest = after;
     Ok(Some(message))
 }
@@ -414,7 +526,10 @@ pub(crate) fn frame(message: &impl Message) -> Bytes {
     let length = message.encoded_len();
     let mut framed = Vec::with_capacity(PREFIX_BYTES + length);
     framed.put_u8(0);
-    framed.put_u32(u32::try_from(length).expect("the sizes of keys and values are checked when the flags are read"));
+    framed.put_u32(
+        u32::try_from(length)
+            .expect("the sizes of keys and values are checked when the flags are read"),
+    );
     message.encode_raw(&mut framed);
     framed.into()
 }
@@ -428,11 +543,18 @@ struct TimeLimit {
 
 impl TimeLimit {
     fn new(limit: Duration) -> TimeLimit {
-        TimeLimit { limit, timer: Box::pin(tokio::time::sleep(limit)) }
+        TimeLimit {
+            limit,
+            timer: Box::pin(tokio::time::sleep(limit)),
+        }
     }
 
-    /// Awaits `wait` within the limit. The caller pins it, because moving a future copies its state.
-    async fn apply<T>(&mut self, mut wait: Pin<&mut impl Future<Output = T>>) -> Result<T, Failure> {
+    /// Awaits `wait` within the limit. The caller pins it, because moving a future copies its
+    /// state.
+    async fn apply<T>(
+        &mut self,
+        mut wait: Pin<&mut impl Future<Output = T>>,
+    ) -> Result<T, Failure> {
         let deadline = Instant::now() + self.limit;
         poll_fn(|cx| {
             if let Poll::Ready(done) = wait.as_mut().poll(cx) {
@@ -460,23 +582,52 @@ mod tests {
 
     #[test]
     fn an_endpoint_is_a_host_and_a_port_with_or_without_a_scheme() {
-        assert_eq!("http://127.0.0.1:2379/".parse::<Endpoint>().unwrap().to_string(), "127.0.0.1:2379");
-        assert_eq!("[::1]:2379".parse::<Endpoint>().unwrap().to_string(), "[::1]:2379");
-        assert_eq!(refused("localhost"), "\"localhost\" has no port: give HOST:PORT");
+        assert_eq!(
+            "http://127.0.0.1:2379/"
+                .parse::<Endpoint>()
+                .unwrap()
+                .to_string(),
+            "127.0.0.1:2379"
+        );
+        assert_eq!(
+            "[::1]:2379".parse::<Endpoint>().unwrap().to_string(),
+            "[::1]:2379"
+        );
+        assert_eq!(
+            refused("localhost"),
+            "\"localhost\" has no port: give HOST:PORT"
+        );
         assert!("https://a:1".parse::<Endpoint>().unwrap().needs_tls());
-        assert_eq!(refused("unix://a:1"), "unknown scheme \"unix\": give http://HOST:PORT, https://HOST:PORT or HOST:PORT");
+        assert_eq!(
+            refused("unix://a:1"),
+            "unknown scheme \"unix\": give http://HOST:PORT, https://HOST:PORT or HOST:PORT"
+        );
     }
 
     #[test]
     fn messages_are_reassembled_from_any_pieces() {
-        let stream = [&[0, 0, 0, 0, 2][..], b"ab", &[0, 0, 0, 0, 0], &[0, 0, 0, 0, 3], b"cde"].concat();
+        let stream = [
+            &[0, 0, 0, 0, 2][..],
+            b"ab",
+            &[0, 0, 0, 0, 0],
+            &[0, 0, 0, 0, 3],
+            b"cde",
+        ]
+        .concat();
         for piece_bytes in 1..=stream.len() {
             let mut seen = Vec::new();
             let mut buffer = BytesMut::new();
             for piece in stream.chunks(piece_bytes) {
-                split(&mut buffer, Bytes::copy_from_slice(piece), &mut |m| seen.push(m.to_vec())).unwrap();
+                split(&mut buffer, Bytes::copy_from_slice(piece), &mut |m| {
+                    seen.push(m.to_vec())
+                })
+                .unwrap();
             }
-            assert_eq!(seen, [b"ab".to_vec(), vec![], b"cde".to_vec()], "in pieces of {piece_bytes}");
+            assert_eq!(
+                seen,
+                [b"ab".to_vec(), vec![], b"cde".to_vec()],
+                "in pieces of {piece_bytes}"
+            );
             assert!(buffer.is_empty());
         }
     }
@@ -484,7 +635,11 @@ mod tests {
     #[test]
     fn compressed_or_too_long_message_is_refused() {
         for prefix in [[1, 0, 0, 0, 2], [0, 255, 0, 0, 0]] {
-            let end = split(&mut BytesMut::new(), Bytes::copy_from_slice(&prefix), &mut |_| panic!("no message"));
+            let end = split(
+                &mut BytesMut::new(),
+                Bytes::copy_from_slice(&prefix),
+                &mut |_| panic!("no message"),
+            );
             assert!(matches!(end, Err(Failure::Protocol(_))));
         }
     }
@@ -497,7 +652,10 @@ mod tests {
         assert_eq!(status(&headers), Ok(()));
         headers.insert("grpc-status", "8".parse().unwrap());
         headers.insert("grpc-message", "etcdserver: too%20many".parse().unwrap());
-        assert_eq!(status(&headers).unwrap_err().to_string(), "RESOURCE_EXHAUSTED: etcdserver: too many");
+        assert_eq!(
+            status(&headers).unwrap_err().to_string(),
+            "RESOURCE_EXHAUSTED: etcdserver: too many"
+        );
     }
 
     #[tokio::test]
@@ -505,17 +663,32 @@ mod tests {
         let limit = Duration::from_millis(200);
         let mut time_limit = TimeLimit::new(limit);
         for _ in 0..4 {
-            assert!(time_limit.apply(pin!(tokio::time::sleep(limit / 3))).await.is_ok());
+            assert!(
+                time_limit
+                    .apply(pin!(tokio::time::sleep(limit / 3)))
+                    .await
+                    .is_ok()
+            );
         }
         let began = Instant::now();
-        assert_eq!(time_limit.apply(pin!(std::future::pending::<()>())).await, Err(Failure::Timeout(limit)));
+        assert_eq!(
+            time_limit.apply(pin!(std::future::pending::<()>())).await,
+            Err(Failure::Timeout(limit))
+        );
         assert!(began.elapsed() >= limit);
     }
 
     #[test]
     fn no_server_response_panics() {
         use quorate_proto::etcdserverpb::PutRequest;
-        let good = [frame(&PutRequest { key: "a".into(), ..Default::default() }), frame(&PutRequest::default())].concat();
+        let good = [
+            frame(&PutRequest {
+                key: "a".into(),
+                ..Default::default()
+            }),
+            frame(&PutRequest::default()),
+        ]
+        .concat();
         quorate_testing::mangle::never_panics(&[good], |bytes| {
             let mut rest = bytes;
             let mut read = 0;

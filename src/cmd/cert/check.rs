@@ -44,11 +44,22 @@ pub(crate) struct Args {
     host: Vec<String>,
 
     /// Role of the certificate's owner; a member is both server and client
-    #[arg(long = "for", value_name = "ROLE", value_enum, default_value = "server")]
+    #[arg(
+        long = "for",
+        value_name = "ROLE",
+        value_enum,
+        default_value = "server"
+    )]
     role: Role,
 
     /// Output format
-    #[arg(short, long, value_name = "FORMAT", value_enum, default_value = "simple")]
+    #[arg(
+        short,
+        long,
+        value_name = "FORMAT",
+        value_enum,
+        default_value = "simple"
+    )]
     write_out: ReportFormat,
     /// Print the result as a row with named fields
     #[arg(short, long, value_name = "LAYOUT")]
@@ -65,8 +76,13 @@ enum Role {
 
 impl Args {
     pub(crate) fn run(self) -> Result<ExitCode, CliError> {
-        if [&self.cert, &self.key, &self.ca, &self.crl].iter().all(|file| file.is_none()) {
-            return Err(CliError::bad_args("there is nothing to check: give --cert, --key, --ca or --crl"));
+        if [&self.cert, &self.key, &self.ca, &self.crl]
+            .iter()
+            .all(|file| file.is_none())
+        {
+            return Err(CliError::bad_args(
+                "there is nothing to check: give --cert, --key, --ca or --crl",
+            ));
         }
         let now = clock::unix_millis() / 1000;
         let request = CheckRequest {
@@ -80,11 +96,17 @@ impl Args {
         };
         let report = check(&request, now);
         match self.write_out {
-            _ if let Some(layout) = self.output => Output::in_layout(layout).document(&to_json(&report, now.cast_signed()))?,
+            _ if let Some(layout) = self.output => {
+                Output::in_layout(layout).document(&to_json(&report, now.cast_signed()))?
+            }
             ReportFormat::Simple => output::line(text(&report, now.cast_signed()).trim_end())?,
             ReportFormat::Json => output::line(&to_json(&report, now.cast_signed()).to_string())?,
         }
-        Ok(if report.is_ok() { ExitCode::SUCCESS } else { ExitCode::FAILURE })
+        Ok(if report.is_ok() {
+            ExitCode::SUCCESS
+        } else {
+            ExitCode::FAILURE
+        })
     }
 }
 
@@ -97,15 +119,24 @@ fn host_of(text: &str) -> String {
 }
 
 fn date(unix_secs: i64) -> String {
-    jiff::Timestamp::from_second(unix_secs).map_or_else(|_| unix_secs.to_string(), |time| time.to_string())
+    jiff::Timestamp::from_second(unix_secs)
+        .map_or_else(|_| unix_secs.to_string(), |time| time.to_string())
 }
 
 fn text(report: &Report, now: i64) -> String {
     let mut text = String::new();
     for certificate in &report.certificates {
-        let kind = if certificate.is_authority { "authority" } else { "certificate" };
+        let kind = if certificate.is_authority {
+            "authority"
+        } else {
+            "certificate"
+        };
         let days = (certificate.not_after - now).div_euclid(SECS_PER_DAY);
-        let names = if certificate.names.is_empty() { String::new() } else { format!(", for {}", certificate.names.join(", ")) };
+        let names = if certificate.names.is_empty() {
+            String::new()
+        } else {
+            format!(", for {}", certificate.names.join(", "))
+        };
         let _ = writeln!(
             text,
             "{}: {kind} \"{}\"{names}, by \"{}\", until {} ({days} days)",

@@ -10,10 +10,15 @@ use super::support::error::CliError;
 
 /// Check TLS files
 ///
-/// Checks files before a server uses them, without a connection to a server. A running server reports in its metric
-/// quorate_tls_expiry_timestamp_seconds when its files expire.
+/// Checks files before a server uses them, without a connection to a server. A running server
+/// reports in its metric quorate_tls_expiry_timestamp_seconds when its files expire.
 #[derive(Parser, Debug)]
-#[command(name = "cert", subcommand_required = true, arg_required_else_help = true, disable_help_subcommand = true)]
+#[command(
+    name = "cert",
+    subcommand_required = true,
+    arg_required_else_help = true,
+    disable_help_subcommand = true
+)]
 pub(crate) struct Cli {
     #[command(subcommand)]
     verb: Verb,

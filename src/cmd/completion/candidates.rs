@@ -15,7 +15,9 @@ use crate::cmd::{
     },
 };
 use clap::{Arg, Command};
-use quorate_proto::etcdserverpb::{AuthRoleListRequest, AuthUserListRequest, LeaseLeasesRequest, MemberListRequest};
+use quorate_proto::etcdserverpb::{
+    AuthRoleListRequest, AuthUserListRequest, LeaseLeasesRequest, MemberListRequest,
+};
 use std::{ffi::OsString, time::Duration};
 
 /// Time for a lookup in the cluster, unless `--command-timeout` is given.
@@ -32,30 +34,54 @@ pub(crate) enum Candidates {
 
 /// Returns the candidates for `word`, which follows the words `before`.
 pub(crate) fn find(root: &Command, before: &[OsString], word: &str) -> Candidates {
-    let known = |names: Vec<String>| Candidates::Known(names.into_iter().filter(|name| name.starts_with(word)).collect());
+    let known = |names: Vec<String>| {
+        Candidates::Known(
+            names
+                .into_iter()
+                .filter(|name| name.starts_with(word))
+                .collect(),
+        )
+    };
     let read = |words| command_line::read(root, Personality::Quorate, words).ok();
     if let Some((_, path)) = before.split_first().filter(|(first, _)| *first == "help") {
-        let topics = help::TOPICS.iter().filter(|_| path.is_empty()).map(|(name, _)| (*name).to_owned());
-        let commands = read(path).map(|line| subcommands(command_line::command_at(root, &line.path)));
+        let topics = help::TOPICS
+            .iter()
+            .filter(|_| path.is_empty())
+            .map(|(name, _)| (*name).to_owned());
+        let commands =
+            read(path).map(|line| subcommands(command_line::command_at(root, &line.path)));
         return known(commands.into_iter().flatten().chain(topics).collect());
     }
     let Some(line) = read(before) else {
         // The last word may be a flag that lacks its value.
-        let values = before
-            .split_last()
-            .and_then(|(flag, rest)| Some(values(command_line::command_at(root, &read(rest)?.path), flag.to_str()?)));
+        let values = before.split_last().and_then(|(flag, rest)| {
+            Some(values(
+                command_line::command_at(root, &read(rest)?.path),
+                flag.to_str()?,
+            ))
+        });
         return known(values.unwrap_or_default());
     };
     let command = command_line::command_at(root, &line.path);
     if word.starts_with('-') && line.before_dashes.is_none() {
         return known(match word.split_once('=') {
-            Some((flag, _)) => values(command, flag).iter().map(|value| format!("{flag}={value}")).collect(),
-            None => flags(command).filter_map(Arg::get_long).map(|name| format!("--{name}")).collect(),
+            Some((flag, _)) => values(command, flag)
+                .iter()
+                .map(|value| format!("{flag}={value}"))
+                .collect(),
+            None => flags(command)
+                .filter_map(Arg::get_long)
+                .map(|name| format!("--{name}"))
+                .collect(),
         });
     }
     match operand(&line.path, line.args.len()) {
         Some(operand) if !command.has_subcommands() => Candidates::Live(operand, line),
-        _ if line.path == ["completion"] => known(super::shells::SHELLS.map(|shell| shell.name.to_owned()).into()),
+        _ if line.path == ["completion"] => known(
+            super::shells::SHELLS
+                .map(|shell| shell.name.to_owned())
+                .into(),
+        ),
         _ => known(subcommands(command)),
     }
 }
@@ -63,16 +89,33 @@ pub(crate) fn find(root: &Command, before: &[OsString], word: &str) -> Candidate
 /// Asks the cluster for the names that begin with `word`. Keys are relative to `base`.
 ///
 /// A failure gives no candidates, because a message would disturb the line that is being typed.
-pub(crate) async fn look_up(client: &Client, operand: Operand, base: &[u8], word: &str) -> Vec<String> {
-    let names = tokio::time::timeout_at(client.deadline(), Box::pin(names(client, operand, base, word))).await;
+pub(crate) async fn look_up(
+    client: &Client,
+    operand: Operand,
+    base: &[u8],
+    word: &str,
+) -> Vec<String> {
+    let names = tokio::time::timeout_at(
+        client.deadline(),
+        Box::pin(names(client, operand, base, word)),
+    )
+    .await;
     let names = names.into_iter().flatten().flatten();
-    names.filter(|name| name.starts_with(word) && !name.contains(char::is_control)).collect()
+    names
+        .filter(|name| name.starts_with(word) && !name.contains(char::is_control))
+        .collect()
 }
 
-async fn names(client: &Client, operand: Operand, base: &[u8], word: &str) -> Result<Vec<String>, CliError> {
+async fn names(
+    client: &Client,
+    operand: Operand,
+    base: &[u8],
+    word: &str,
+) -> Result<Vec<String>, CliError> {
     Ok(match operand {
         Operand::Key | Operand::Prefix => {
-            let mut children = Children::of(client, [base, word.as_bytes()].concat().into(), 0).await?;
+            let mut children =
+                Children::of(client, [base, word.as_bytes()].concat().into(), 0).await?;
             let mut names = Vec::new();
             while let Some(child) = children.next().await? {
                 if names.len() == KEYS_MAX {
@@ -86,20 +129,48 @@ async fn names(client: &Client, operand: Operand, base: &[u8], word: &str) -> Re
             names
         }
         Operand::Member => {
-            let rpc = call!(client, Idempotent, cluster.member_list(MemberListRequest::default()));
-            rpc.await?.members.iter().map(|member| format!("{:x}", member.id)).collect()
+            let rpc = call!(
+                client,
+                Idempotent,
+                cluster.member_list(MemberListRequest::default())
+            );
+            rpc.await?
+                .members
+                .iter()
+                .map(|member| format!("{:x}", member.id))
+                .collect()
         }
         Operand::Lease => {
-            let rpc = call!(client, Idempotent, lease.lease_leases(LeaseLeasesRequest {}));
-            rpc.await?.leases.iter().map(|lease| Hex16(lease.id).to_string()).collect()
+            let rpc = call!(
+                client,
+                Idempotent,
+                lease.lease_leases(LeaseLeasesRequest {})
+            );
+            rpc.await?
+                .leases
+                .iter()
+                .map(|lease| Hex16(lease.id).to_string())
+                .collect()
         }
-        Operand::User => call!(client, Idempotent, auth.user_list(AuthUserListRequest {})).await?.users,
-        Operand::Role => call!(client, Idempotent, auth.role_list(AuthRoleListRequest {})).await?.roles,
+        Operand::User => {
+            call!(client, Idempotent, auth.user_list(AuthUserListRequest {}))
+                .await?
+                .users
+        }
+        Operand::Role => {
+            call!(client, Idempotent, auth.role_list(AuthRoleListRequest {}))
+                .await?
+                .roles
+        }
     })
 }
 
 fn subcommands(command: &Command) -> Vec<String> {
-    command.get_subcommands().filter(|sub| !sub.is_hide_set()).map(|sub| sub.get_name().to_owned()).collect()
+    command
+        .get_subcommands()
+        .filter(|sub| !sub.is_hide_set())
+        .map(|sub| sub.get_name().to_owned())
+        .collect()
 }
 
 fn flags(command: &Command) -> impl Iterator<Item = &Arg> {
@@ -108,11 +179,21 @@ fn flags(command: &Command) -> impl Iterator<Item = &Arg> {
 
 fn values(command: &Command, flag: &str) -> Vec<String> {
     let name = flag.trim_start_matches('-');
-    let arg =
-        flags(command).find(|arg| arg.get_long() == Some(name) || arg.get_short().is_some_and(|short| name.chars().eq([short])));
-    let values: Vec<String> = arg.into_iter().flat_map(Arg::get_possible_values).map(|value| value.get_name().into()).collect();
+    let arg = flags(command).find(|arg| {
+        arg.get_long() == Some(name)
+            || arg
+                .get_short()
+                .is_some_and(|short| name.chars().eq([short]))
+    });
+    let values: Vec<String> = arg
+        .into_iter()
+        .flat_map(Arg::get_possible_values)
+        .map(|value| value.get_name().into())
+        .collect();
     if values.is_empty() && arg.and_then(Arg::get_long) == Some("write-out") {
-        return ["fields", "json", "protobuf", "simple", "table"].map(Into::into).into();
+        return ["fields", "json", "protobuf", "simple", "table"]
+            .map(Into::into)
+            .into();
     }
     values
 }

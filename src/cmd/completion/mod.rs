@@ -1,7 +1,7 @@
 //! `completion`: prints completion scripts for shells, and responds to them.
 //!
-//! The scripts know no commands. They run `quorate __complete LINE` with the text before the cursor,
-//! and get one candidate per line. Without candidates, the shell completes file names.
+//! The scripts know no commands. They run `quorate __complete LINE` with the text before the
+//! cursor, and get one candidate per line. Without candidates, the shell completes file names.
 
 pub(crate) mod candidates;
 mod shells;
@@ -35,11 +35,20 @@ pub(crate) struct Args {
 
 impl Args {
     pub(crate) fn run(self, program: &str) -> Result<(), CliError> {
-        let refusal = |text| CliError::new(Kind::General, text).hint("Name a shell: bash, zsh, fish or powershell");
-        let [name] = &self.args[..] else { return Err(refusal(format!("accepts 1 arg(s), received {}", self.args.len()))) };
+        let refusal = |text| {
+            CliError::new(Kind::General, text).hint("Name a shell: bash, zsh, fish or powershell")
+        };
+        let [name] = &self.args[..] else {
+            return Err(refusal(format!(
+                "accepts 1 arg(s), received {}",
+                self.args.len()
+            )));
+        };
         let name = key::text(name);
         let Some(shell) = SHELLS.iter().find(|shell| shell.name == name) else {
-            return Err(refusal(format!("invalid argument {name:?} for \"{program} completion\"")));
+            return Err(refusal(format!(
+                "invalid argument {name:?} for \"{program} completion\""
+            )));
         };
         output::line(shell.script.replace("quorate", program).trim_end())
     }
@@ -49,9 +58,17 @@ impl Args {
 pub(crate) fn respond(root: &clap::Command, text: &str) -> Result<(), CliError> {
     // A mark is appended, so that a line that ends with a space gets an empty last word. A quote is
     // appended too if the last word has an open one.
-    let words = ["", "'", "\""].iter().find_map(|quote| shlex::split(&format!("{text}\0{quote}"))).unwrap_or_default();
-    let [_program, before @ .., word] = &words[..] else { return Ok(()) };
-    let (before, word) = (before.iter().map(OsString::from).collect::<Vec<_>>(), word.trim_end_matches('\0'));
+    let words = ["", "'", "\""]
+        .iter()
+        .find_map(|quote| shlex::split(&format!("{text}\0{quote}")))
+        .unwrap_or_default();
+    let [_program, before @ .., word] = &words[..] else {
+        return Ok(());
+    };
+    let (before, word) = (
+        before.iter().map(OsString::from).collect::<Vec<_>>(),
+        word.trim_end_matches('\0'),
+    );
     let names = match candidates::find(root, &before, word) {
         Candidates::Known(names) => names,
         // Wrong flags are reported when the line is run.
@@ -77,6 +94,15 @@ fn look_up(operand: Operand, mut line: Line, word: &str) -> Result<Vec<String>, 
 
 /// The flags for lookups, which must be quick and silent.
 pub(crate) fn lookup_flags(global: &Global, line: &Line) -> Global {
-    let command_timeout = if line.has("command-timeout") { global.command_timeout } else { candidates::LOOKUP_TIME };
-    Global { command_timeout, fails_fast: true, debug: false, ..global.clone() }
+    let command_timeout = if line.has("command-timeout") {
+        global.command_timeout
+    } else {
+        candidates::LOOKUP_TIME
+    };
+    Global {
+        command_timeout,
+        fails_fast: true,
+        debug: false,
+        ..global.clone()
+    }
 }

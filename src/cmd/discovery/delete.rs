@@ -7,7 +7,8 @@ use quorate_proto::etcdserverpb::{DeleteRangeRequest, request_op::Request, respo
 
 /// Delete a token and its member registrations
 ///
-/// A running cluster no longer needs its token. Members that still wait for other members stop with an error.
+/// A running cluster no longer needs its token. Members that still wait for other members stop with
+/// an error.
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate discovery delete <token> [options]")]
 pub(crate) struct Args {
@@ -21,15 +22,29 @@ impl Args {
         let TokenSession { token, session } = &opened;
         // Deletes size and members separately: a token `a/b` has its keys below those of `a`.
         let members = registry::members_prefix(token);
-        let size = DeleteRangeRequest { key: registry::size_key(token), ..DeleteRangeRequest::default() };
-        let members =
-            DeleteRangeRequest { range_end: registry::range_end(&members), key: members.into(), ..DeleteRangeRequest::default() };
-        let answers =
-            run_if(&session.client, Vec::new(), [size, members].map(Request::RequestDeleteRange).into()).await?.responses;
+        let size = DeleteRangeRequest {
+            key: registry::size_key(token),
+            ..DeleteRangeRequest::default()
+        };
+        let members = DeleteRangeRequest {
+            range_end: registry::range_end(&members),
+            key: members.into(),
+            ..DeleteRangeRequest::default()
+        };
+        let answers = run_if(
+            &session.client,
+            Vec::new(),
+            [size, members].map(Request::RequestDeleteRange).into(),
+        )
+        .await?
+        .responses;
         let was_there = |response| matches!(response, Some(Response::ResponseDeleteRange(range)) if range.deleted > 0);
         if !answers.into_iter().any(|answer| was_there(answer.response)) {
             return Err(opened.unknown());
         }
-        session.output.result(&format!("Discovery token {token} deleted"), row!["token" => token.as_str()])
+        session.output.result(
+            &format!("Discovery token {token} deleted"),
+            row!["token" => token.as_str()],
+        )
     }
 }

@@ -21,20 +21,37 @@ use quorate_proto::etcdserverpb::{
 #[command(override_usage = "quorate discovery new --size <members> [options]")]
 pub(crate) struct Args {
     /// Number of members that the cluster begins with
-    #[arg(long, value_name = "NUMBER", default_value = "0", hide_default_value = true)]
+    #[arg(
+        long,
+        value_name = "NUMBER",
+        default_value = "0",
+        hide_default_value = true
+    )]
     size: usize,
 
     /// Token to use; a random one when not given
-    #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
+    #[arg(
+        long,
+        value_name = "TEXT",
+        default_value = "",
+        hide_default_value = true
+    )]
     token: String,
 }
 
 impl Args {
     pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         if !(1..=registry::SIZE_MAX).contains(&self.size) {
-            return Err(CliError::bad_args(format!("--size must be a number from 1 to {}", registry::SIZE_MAX)));
+            return Err(CliError::bad_args(format!(
+                "--size must be a number from 1 to {}",
+                registry::SIZE_MAX
+            )));
         }
-        let token = if self.token.is_empty() { random_token() } else { check_token(self.token)? };
+        let token = if self.token.is_empty() {
+            random_token()
+        } else {
+            check_token(self.token)?
+        };
         let session = context.session()?;
         let key = registry::size_key(&token);
         // The size is written only once. If it changed while members register, they would disagree
@@ -46,20 +63,40 @@ impl Args {
             target_union: Some(TargetUnion::CreateRevision(0)),
             ..Compare::default()
         };
-        let put = PutRequest { key, value: self.size.to_string().into(), ..PutRequest::default() };
-        if !run_if(&session.client, vec![is_unused], vec![request_op::Request::RequestPut(put)]).await?.succeeded {
+        let put = PutRequest {
+            key,
+            value: self.size.to_string().into(),
+            ..PutRequest::default()
+        };
+        if !run_if(
+            &session.client,
+            vec![is_unused],
+            vec![request_op::Request::RequestPut(put)],
+        )
+        .await?
+        .succeeded
+        {
             return Err(CliError::new(Kind::General, format!("the discovery token {token} is in use already"))
                 .hint(format!("Inspect it with quorate discovery show {token}, or leave out --token to get a new one")));
         }
         let endpoints = &context.global.endpoints;
-        let text = format!("{token}\n--discovery-token={token} --discovery-endpoints={}", endpoints.join(","));
-        session.output.result(&text, output::row!["token" => token.clone(), "endpoints" => endpoints.clone()])
+        let text = format!(
+            "{token}\n--discovery-token={token} --discovery-endpoints={}",
+            endpoints.join(",")
+        );
+        session.output.result(
+            &text,
+            output::row!["token" => token.clone(), "endpoints" => endpoints.clone()],
+        )
     }
 }
 
 /// A random token of 128 bits.
 fn random_token() -> String {
-    #[expect(clippy::disallowed_methods, reason = "a name for something new, chosen at the client")]
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "a name for something new, chosen at the client"
+    )]
     let bits = rand::random::<u128>();
     format!("{bits:032x}")
 }
@@ -71,6 +108,9 @@ mod tests {
     #[test]
     fn random_tokens_are_tokens_and_differ() {
         let (one, other) = (random_token(), random_token());
-        assert!(registry::is_token(&one) && one.len() == 32 && one != other, "{one} {other}");
+        assert!(
+            registry::is_token(&one) && one.len() == 32 && one != other,
+            "{one} {other}"
+        );
     }
 }

@@ -23,16 +23,24 @@ pub(crate) struct TokenSession {
 
 impl TokenArg {
     pub(crate) fn open(&self, context: &Context) -> Result<TokenSession, CliError> {
-        let [token] = &self.args[..] else { return Err(CliError::bad_args("discovery token is not provided")) };
+        let [token] = &self.args[..] else {
+            return Err(CliError::bad_args("discovery token is not provided"));
+        };
         let token = check_token(key::text(token))?;
-        Ok(TokenSession { token, session: context.session()? })
+        Ok(TokenSession {
+            token,
+            session: context.session()?,
+        })
     }
 }
 
 impl TokenSession {
     /// The error for a token that does not exist.
     pub(crate) fn unknown(&self) -> CliError {
-        CliError::new(Kind::General, format!("there is no discovery token {}", self.token))
+        CliError::new(
+            Kind::General,
+            format!("there is no discovery token {}", self.token),
+        )
     }
 }
 
@@ -40,5 +48,8 @@ pub(crate) fn check_token(token: String) -> Result<String, CliError> {
     if registry::is_token(&token) {
         return Ok(token);
     }
-    Err(CliError::bad_args(format!("{token:?} cannot be a discovery token")).hint("Choose letters, digits and dashes"))
+    Err(
+        CliError::bad_args(format!("{token:?} cannot be a discovery token"))
+            .hint("Choose letters, digits and dashes"),
+    )
 }

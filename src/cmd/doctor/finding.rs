@@ -18,7 +18,8 @@ pub(crate) struct Finding {
     pub verdict: Verdict,
 }
 
-/// What a check has measured, and its rating. The worst condition that holds sets severity and remedy.
+/// What a check has measured, and its rating. The worst condition that holds sets severity and
+/// remedy.
 #[derive(Debug)]
 pub(crate) struct Verdict {
     pub severity: Severity,
@@ -28,7 +29,11 @@ pub(crate) struct Verdict {
 
 impl Verdict {
     pub(crate) fn ok(evidence: impl Into<String>) -> Self {
-        Self { severity: Severity::Ok, evidence: evidence.into(), remedy: None }
+        Self {
+            severity: Severity::Ok,
+            evidence: evidence.into(),
+            remedy: None,
+        }
     }
 
     pub(crate) fn unknown(reason: &str, remedy: &str) -> Self {
@@ -48,11 +53,23 @@ impl Verdict {
     }
 
     pub(crate) fn of(self, check: &'static str, member: Option<&str>) -> Finding {
-        Finding { check, member: member.map(str::to_owned), verdict: self }
+        Finding {
+            check,
+            member: member.map(str::to_owned),
+            verdict: self,
+        }
     }
 
     fn raise(self, condition: bool, severity: Severity, remedy: &str) -> Self {
-        if condition && severity > self.severity { Self { severity, remedy: Some(remedy.to_owned()), ..self } } else { self }
+        if condition && severity > self.severity {
+            Self {
+                severity,
+                remedy: Some(remedy.to_owned()),
+                ..self
+            }
+        } else {
+            self
+        }
     }
 }
 

@@ -11,7 +11,10 @@ use super::{
 };
 
 /// The first of these metrics that a member has is used. The second is smoothed, so it lags.
-const ROUND_TRIPS: [&str; 2] = ["quorate_peer_round_trip_seconds", "etcd_network_peer_round_trip_time_seconds"];
+const ROUND_TRIPS: [&str; 2] = [
+    "quorate_peer_round_trip_seconds",
+    "etcd_network_peer_round_trip_time_seconds",
+];
 
 /// Returns whether two voters can exchange messages, or `None` if that is not known.
 ///
@@ -28,27 +31,47 @@ pub(crate) fn works(a: &Facts, b: &Facts) -> Option<bool> {
 /// close a silent connection, so only a new round trip proves that a link works.
 pub(crate) fn awaits_round_trip(member: &Facts) -> bool {
     member.is_quorate()
-        && member.other_voters.iter().any(|&peer| is_connected(member, peer) && round_trip(member, peer).is_none())
+        && member
+            .other_voters
+            .iter()
+            .any(|&peer| is_connected(member, peer) && round_trip(member, peer).is_none())
 }
 
 /// Returns the voter with the longest round trip from this member, and that time.
 pub(crate) fn slowest(member: &Facts) -> Option<(u64, f64)> {
-    member.other_voters.iter().filter_map(|&peer| Some((peer, round_trip(member, peer)?))).max_by(|a, b| a.1.total_cmp(&b.1))
+    member
+        .other_voters
+        .iter()
+        .filter_map(|&peer| Some((peer, round_trip(member, peer)?)))
+        .max_by(|a, b| a.1.total_cmp(&b.1))
 }
 
 fn reaches(member: &Facts, peer: u64) -> Option<bool> {
-    // A vote that takes longer than the election timeout comes too late. Only Quorate has this metric.
+    // A vote that takes longer than the election timeout comes too late. Only Quorate has this
+    // metric.
     let election = member.metrics.value("quorate_election_timeout_seconds");
-    let is_in_time = election.is_none_or(|election| round_trip(member, peer).is_some_and(|time| time < election));
+    let is_in_time = election
+        .is_none_or(|election| round_trip(member, peer).is_some_and(|time| time < election));
     (!member.metrics.0.is_empty()).then(|| is_connected(member, peer) && is_in_time)
 }
 
 fn is_connected(member: &Facts, peer: u64) -> bool {
     let peer = format!("{peer:x}");
-    member.metrics.series("etcd_network_active_peers").any(|(labels, up)| label(labels, "Remote") == Some(&peer) && up > 0.0)
+    member
+        .metrics
+        .series("etcd_network_active_peers")
+        .any(|(labels, up)| label(labels, "Remote") == Some(&peer) && up > 0.0)
 }
 
 fn round_trip(member: &Facts, peer: u64) -> Option<f64> {
-    let since = if member.is_quorate() { &member.earlier_metrics } else { &Metrics::default() };
-    ROUND_TRIPS.iter().find_map(|name| member.metrics.mean_since(since, name, &format!("{{To=\"{peer:x}\"}}")))
+    let since = if member.is_quorate() {
+        &member.earlier_metrics
+    } else {
+        &Metrics::default()
+    };
+    ROUND_TRIPS.iter().find_map(|name| {
+        member
+            .metrics
+            .mean_since(since, name, &format!("{{To=\"{peer:x}\"}}"))
+    })
 }

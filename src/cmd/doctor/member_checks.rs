@@ -28,34 +28,63 @@ pub(crate) fn run(members: &[Facts]) -> Vec<Finding> {
     let remedy = "Run again when the member is healthy and serves HTTP on its client port.";
     for (name, check) in CHECKS {
         for member in members {
-            let verdict = check(member).unwrap_or_else(|| Verdict::unknown("the measurement is missing", remedy));
+            let verdict = check(member)
+                .unwrap_or_else(|| Verdict::unknown("the measurement is missing", remedy));
             findings.push(verdict.of(name, Some(&member.name)));
         }
     }
     for member in members.iter().filter(|member| !member.failures.is_empty()) {
-        findings.push(Verdict::unknown(&member.failures.join("; "), remedy).of("access", Some(&member.name)));
+        findings.push(
+            Verdict::unknown(&member.failures.join("; "), remedy).of("access", Some(&member.name)),
+        );
     }
     findings
 }
 
-fn space(Facts { status, metrics, .. }: &Facts) -> Option<Verdict> {
+fn space(
+    Facts {
+        status, metrics, ..
+    }: &Facts,
+) -> Option<Verdict> {
     let bytes = |bytes: f64| human_bytes(bytes as u64);
     let (size, in_use) = (status.db_size as f64, status.db_size_in_use as f64);
-    let quota = if status.quota == 0 { metrics.value("etcd_server_quota_backend_bytes")? } else { status.quota as f64 };
+    let quota = if status.quota == 0 {
+        metrics.value("etcd_server_quota_backend_bytes")?
+    } else {
+        status.quota as f64
+    };
     // Quorate reuses free pages and does not count them. etcd counts its whole file.
-    let is_quorate = metrics.value("quorate_heartbeat_interval_seconds").is_some();
+    let is_quorate = metrics
+        .value("quorate_heartbeat_interval_seconds")
+        .is_some();
     let (counted, shrink) = if is_quorate {
         // It charges less than its pages if the data would be smaller in etcd.
-        let charged = metrics.value("quorate_quota_used_percent").map_or(in_use, |percent| percent / 100.0 * quota);
-        (charged, "Delete keys (see `quorate du`) and run `quorate compaction REVISION`, or raise --quota-backend-bytes.")
+        let charged = metrics
+            .value("quorate_quota_used_percent")
+            .map_or(in_use, |percent| percent / 100.0 * quota);
+        (
+            charged,
+            "Delete keys (see `quorate du`) and run `quorate compaction REVISION`, or raise --quota-backend-bytes.",
+        )
     } else {
-        (size, "Run `quorate compaction REVISION` and `quorate defrag`, or raise --quota-backend-bytes.")
+        (
+            size,
+            "Run `quorate compaction REVISION` and `quorate defrag`, or raise --quota-backend-bytes.",
+        )
     };
-    let (share, limit) = if quota > 0.0 { (counted / quota, bytes(quota)) } else { (0.0, "no limit".to_owned()) };
-    let free = metrics.value("quorate_state_disk_available_bytes").or_else(|| metrics.value("quorate_disk_available_bytes"));
+    let (share, limit) = if quota > 0.0 {
+        (counted / quota, bytes(quota))
+    } else {
+        (0.0, "no limit".to_owned())
+    };
+    let free = metrics
+        .value("quorate_state_disk_available_bytes")
+        .or_else(|| metrics.value("quorate_disk_available_bytes"));
     let free = free.filter(|free| *free >= 0.0);
     let usable = metrics.value("quorate_disk_usable_bytes");
-    let disk = free.map(|free| format!(", {} free", bytes(free))).unwrap_or_default();
+    let disk = free
+        .map(|free| format!(", {} free", bytes(free)))
+        .unwrap_or_default();
     let verdict = Verdict::ok(format!("{} of {limit}, {} in use{disk}", bytes(size), bytes(in_use)))
         .critical_if(
             usable.is_some_and(|usable| usable < 10e6),
@@ -71,13 +100,20 @@ fn space(Facts { status, metrics, .. }: &Facts) -> Option<Verdict> {
 fn disk(member: &Facts) -> Option<Verdict> {
     let (sync, when) = sync_time(member)?;
     let count = member.metrics.value(&format!("{SYNC}_count"))?;
-    let stalls = count - member.metrics.value(&format!("{SYNC}_bucket{{le=\"0.128\"}}")).unwrap_or(count);
+    let stalls = count
+        - member
+            .metrics
+            .value(&format!("{SYNC}_bucket{{le=\"0.128\"}}"))
+            .unwrap_or(count);
     let remedy = "Put the data directory or --wal-dir on an SSD that no other busy program uses.";
-    let verdict = Verdict::ok(format!("sync {} {when}; {stalls} of {count} took over 128 ms", millis(sync)))
-        // The count covers all the time since the start, so its cause may be long gone.
-        .note_if(stalls >= 5.0 && stalls > count / 100.0, remedy)
-        .warning_if(sync > 0.025, remedy)
-        .critical_if(sync > 0.5, remedy);
+    let verdict = Verdict::ok(format!(
+        "sync {} {when}; {stalls} of {count} took over 128 ms",
+        millis(sync)
+    ))
+    // The count covers all the time since the start, so its cause may be long gone.
+    .note_if(stalls >= 5.0 && stalls > count / 100.0, remedy)
+    .warning_if(sync > 0.025, remedy)
+    .critical_if(sync > 0.5, remedy);
     Some(verdict)
 }
 
@@ -91,7 +127,10 @@ fn network(member: &Facts) -> Option<Verdict> {
     // A write through a follower needs a round trip to the leader, and one from there to a quorum.
     let travel = from_here + 2.0 * time;
     let verdict = Verdict::ok(parts.join(", "))
-        .note_if(time > 0.05, &format!("Writes are faster if member {slowest:x} is closer, or has a better link."))
+        .note_if(
+            time > 0.05,
+            &format!("Writes are faster if member {slowest:x} is closer, or has a better link."),
+        )
         .warning_if(
             commit.is_some_and(|time| time > travel + 0.5),
             "Writes are slow. Check the leader's load, disk and network.",
@@ -100,11 +139,20 @@ fn network(member: &Facts) -> Option<Verdict> {
 }
 
 fn timeouts(member: &Facts) -> Option<Verdict> {
-    let setting = |metric, flag| member.metrics.value(metric).or_else(|| Some(flag_value(&member.command_line, flag)? / 1000.0));
+    let setting = |metric, flag| {
+        member
+            .metrics
+            .value(metric)
+            .or_else(|| Some(flag_value(&member.command_line, flag)? / 1000.0))
+    };
     let heartbeat = setting("quorate_heartbeat_interval_seconds", "heartbeat-interval");
     let election = setting("quorate_election_timeout_seconds", "election-timeout");
     // etcd does not show settings from a file or from the environment.
-    let assumed = if heartbeat.is_some() && election.is_some() { "" } else { " (defaults assumed)" };
+    let assumed = if heartbeat.is_some() && election.is_some() {
+        ""
+    } else {
+        " (defaults assumed)"
+    };
     let (heartbeat, election) = (heartbeat.unwrap_or(0.1), election.unwrap_or(1.0));
     let sync = sync_time(member)?.0;
     let latency = links::slowest(member).unwrap_or_default().1.max(sync);
@@ -113,9 +161,14 @@ fn timeouts(member: &Facts) -> Option<Verdict> {
     // The advice is a heartbeat of one latency and an election timeout of ten.
     let tolerated = heartbeat.min(election / 10.0);
     let advised = (latency * 15.0).ceil() * 100.0;
-    let remedy = format!("Set --heartbeat-interval={advised} --election-timeout={advised}0 on all members.");
-    let evidence =
-        format!("heartbeat {}, election {}{assumed}; latency {}", millis(heartbeat), millis(election), millis(latency));
+    let remedy =
+        format!("Set --heartbeat-interval={advised} --election-timeout={advised}0 on all members.");
+    let evidence = format!(
+        "heartbeat {}, election {}{assumed}; latency {}",
+        millis(heartbeat),
+        millis(election),
+        millis(latency)
+    );
     Some(
         Verdict::ok(evidence)
             .note_if(latency > tolerated, &remedy)
@@ -125,18 +178,35 @@ fn timeouts(member: &Facts) -> Option<Verdict> {
 }
 
 fn certificates(member: &Facts) -> Option<Verdict> {
-    let Some((file, left)) = member.certificates.iter().min_by(|a, b| a.1.total_cmp(&b.1)) else {
-        let is_plain = ["http:", "unix:"].iter().any(|scheme| member.status.endpoint.starts_with(scheme));
+    let Some((file, left)) = member
+        .certificates
+        .iter()
+        .min_by(|a, b| a.1.total_cmp(&b.1))
+    else {
+        let is_plain = ["http:", "unix:"]
+            .iter()
+            .any(|scheme| member.status.endpoint.starts_with(scheme));
         return is_plain.then(|| Verdict::ok("the client port does not use TLS"));
     };
     let days = left / DAY;
-    let evidence = if days < 0.0 { format!("{file} has expired") } else { format!("{file} expires in {days:.0} days") };
+    let evidence = if days < 0.0 {
+        format!("{file} has expired")
+    } else {
+        format!("{file} expires in {days:.0} days")
+    };
     let remedy = "Replace the file with a renewed one. `quorate cert check` tests it.";
-    Some(Verdict::ok(evidence).warning_if(days < 30.0, remedy).critical_if(days < 7.0, remedy))
+    Some(
+        Verdict::ok(evidence)
+            .warning_if(days < 30.0, remedy)
+            .critical_if(days < 7.0, remedy),
+    )
 }
 
 fn files(member: &Facts) -> Option<Verdict> {
-    let (open, limit) = (member.metrics.value("process_open_fds")?, member.metrics.value("process_max_fds")?);
+    let (open, limit) = (
+        member.metrics.value("process_open_fds")?,
+        member.metrics.value("process_max_fds")?,
+    );
     let remedy = "Raise the limit of open files, with systemd by LimitNOFILE=65536.";
     let verdict = Verdict::ok(format!("{open} of {limit} open"));
     Some(
@@ -149,14 +219,29 @@ fn files(member: &Facts) -> Option<Verdict> {
 
 /// Returns the mean time of a sync during the measurement, or since the start if there was none.
 fn sync_time(member: &Facts) -> Option<(f64, &'static str)> {
-    let recent = member.metrics.mean_since(&member.earlier_metrics, SYNC, "").map(|time| (time, "now"));
-    recent.or_else(|| Some((member.metrics.mean_since(&Metrics::default(), SYNC, "")?, "since the start")))
+    let recent = member
+        .metrics
+        .mean_since(&member.earlier_metrics, SYNC, "")
+        .map(|time| (time, "now"));
+    recent.or_else(|| {
+        Some((
+            member.metrics.mean_since(&Metrics::default(), SYNC, "")?,
+            "since the start",
+        ))
+    })
 }
 
 /// Returns the last value of `--name=value` or `--name value`.
 fn flag_value(command_line: &[String], name: &str) -> Option<f64> {
-    let words: Vec<_> = command_line.iter().flat_map(|word| word.split('=')).collect();
-    words.windows(2).rfind(|pair| pair[0].trim_start_matches('-') == name)?[1].parse().ok()
+    let words: Vec<_> = command_line
+        .iter()
+        .flat_map(|word| word.split('='))
+        .collect();
+    words
+        .windows(2)
+        .rfind(|pair| pair[0].trim_start_matches('-') == name)?[1]
+        .parse()
+        .ok()
 }
 
 fn median(times: &[f64]) -> Option<f64> {

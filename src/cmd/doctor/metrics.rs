@@ -6,8 +6,15 @@ pub(crate) struct Metrics(pub String);
 impl Metrics {
     /// Returns the labels, with their braces, and the value of each series of a metric.
     pub(crate) fn series<'m>(&'m self, name: &'m str) -> impl Iterator<Item = (&'m str, f64)> {
-        let rests = self.0.lines().filter_map(move |line| line.strip_prefix(name)).filter(|rest| rest.starts_with([' ', '{']));
-        rests.filter_map(|rest| rest.rsplit_once(' ').and_then(|(labels, value)| Some((labels, value.parse().ok()?))))
+        let rests = self
+            .0
+            .lines()
+            .filter_map(move |line| line.strip_prefix(name))
+            .filter(|rest| rest.starts_with([' ', '{']));
+        rests.filter_map(|rest| {
+            rest.rsplit_once(' ')
+                .and_then(|(labels, value)| Some((labels, value.parse().ok()?)))
+        })
     }
 
     pub(crate) fn value(&self, name: &str) -> Option<f64> {
@@ -26,5 +33,9 @@ impl Metrics {
 
 /// Returns the value of a label.
 pub(crate) fn label<'l>(labels: &'l str, name: &str) -> Option<&'l str> {
-    labels.split_once(&format!("{name}=\""))?.1.split('"').next()
+    labels
+        .split_once(&format!("{name}=\""))?
+        .1
+        .split('"')
+        .next()
 }

@@ -13,31 +13,61 @@ const INDENT: usize = 22;
 
 pub(crate) fn print(output: &Output, findings: &[Finding]) -> Result<(), CliError> {
     if output.has_layout() {
-        let rows = findings.iter().map(|Finding { check, member, verdict }| {
-            let (name, colour) = appearance(verdict.severity);
-            row![
-                "severity" => Cell::Coloured(colour, name.to_owned()),
-                "check" => *check,
-                "member" => member.clone(),
-                "evidence" => verdict.evidence.clone(),
-                "remedy" => verdict.remedy.clone(),
-            ]
-        });
+        let rows = findings.iter().map(
+            |Finding {
+                 check,
+                 member,
+                 verdict,
+             }| {
+                let (name, colour) = appearance(verdict.severity);
+                row![
+                    "severity" => Cell::Coloured(colour, name.to_owned()),
+                    "check" => *check,
+                    "member" => member.clone(),
+                    "evidence" => verdict.evidence.clone(),
+                    "remedy" => verdict.remedy.clone(),
+                ]
+            },
+        );
         return output.rows(&rows.collect::<Vec<_>>());
     }
     let mut sorted: Vec<_> = findings.iter().collect();
     sorted.sort_by_key(|finding| finding.verdict.severity);
-    for Finding { check, member, verdict } in sorted {
+    for Finding {
+        check,
+        member,
+        verdict,
+    } in sorted
+    {
         let (name, colour) = appearance(verdict.severity);
-        let evidence =
-            member.as_ref().map_or_else(|| verdict.evidence.clone(), |member| format!("{member}: {}", verdict.evidence));
-        output::line(&format!("{:8} {check:12} {}", style(name).fg(colour), wrap(&evidence)))?;
+        let evidence = member.as_ref().map_or_else(
+            || verdict.evidence.clone(),
+            |member| format!("{member}: {}", verdict.evidence),
+        );
+        output::line(&format!(
+            "{:8} {check:12} {}",
+            style(name).fg(colour),
+            wrap(&evidence)
+        ))?;
         if let Some(remedy) = &verdict.remedy {
             output::line(&format!("{:INDENT$}{}", "", style(wrap(remedy)).bold()))?;
         }
     }
-    let counts = [Severity::Critical, Severity::Warning, Severity::Note, Severity::Ok].map(|severity| {
-        format!("{} {}", appearance(severity).0, findings.iter().filter(|finding| finding.verdict.severity == severity).count())
+    let counts = [
+        Severity::Critical,
+        Severity::Warning,
+        Severity::Note,
+        Severity::Ok,
+    ]
+    .map(|severity| {
+        format!(
+            "{} {}",
+            appearance(severity).0,
+            findings
+                .iter()
+                .filter(|finding| finding.verdict.severity == severity)
+                .count()
+        )
     });
     output::line(&format!("\nFindings: {}", counts.join(", ")))
 }
@@ -53,7 +83,11 @@ fn appearance(severity: Severity) -> (&'static str, Color) {
 
 /// Breaks the text of the last column at the terminal's edge.
 fn wrap(text: &str) -> String {
-    let width = Term::stdout().size_checked().map_or(usize::MAX, |(_, columns)| usize::from(columns).saturating_sub(INDENT));
+    let width = Term::stdout()
+        .size_checked()
+        .map_or(usize::MAX, |(_, columns)| {
+            usize::from(columns).saturating_sub(INDENT)
+        });
     let mut lines: Vec<String> = Vec::new();
     for word in text.split(|c: char| c == ' ' || c.is_control()) {
         match lines.last_mut() {

@@ -34,7 +34,9 @@ impl Args {
             match call!(client, Idempotent, maintenance.hash_kv(request)).await {
                 Ok(reply) => list.push((endpoint, reply)),
                 Err(error) => {
-                    note(format_args!("Failed to get the hash of endpoint {endpoint} ({error})"));
+                    note(format_args!(
+                        "Failed to get the hash of endpoint {endpoint} ({error})"
+                    ));
                     failure = Some(error);
                 }
             }

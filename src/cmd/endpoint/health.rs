@@ -51,8 +51,17 @@ async fn check(client: &Client, endpoint: String) -> Health {
     let deadline = client.deadline();
     let start = Instant::now();
     // The key need not exist. A refusal for lack of permission also needs the quorum.
-    let request = RangeRequest { key: "health".into(), ..Default::default() };
-    let read = call!(client, Idempotent, kv.range(request), until = Some(deadline)).await;
+    let request = RangeRequest {
+        key: "health".into(),
+        ..Default::default()
+    };
+    let read = call!(
+        client,
+        Idempotent,
+        kv.range(request),
+        until = Some(deadline)
+    )
+    .await;
     let took = format_duration(start.elapsed());
     let error = match read {
         Err(error) if error.code() != Code::PermissionDenied => Some(error.to_string()),
@@ -60,14 +69,22 @@ async fn check(client: &Client, endpoint: String) -> Health {
             Err(_) => Some("Unable to fetch the alarm list".to_owned()),
             Ok(reply) if reply.alarms.is_empty() => None,
             Ok(reply) => {
-                let names = reply.alarms.iter().map(|alarm| match AlarmType::try_from(alarm.alarm) {
-                    Ok(AlarmType::Nospace) => "NOSPACE ",
-                    Ok(AlarmType::Corrupt) => "CORRUPT ",
-                    _ => "UNKNOWN ",
-                });
+                let names =
+                    reply
+                        .alarms
+                        .iter()
+                        .map(|alarm| match AlarmType::try_from(alarm.alarm) {
+                            Ok(AlarmType::Nospace) => "NOSPACE ",
+                            Ok(AlarmType::Corrupt) => "CORRUPT ",
+                            _ => "UNKNOWN ",
+                        });
                 Some(format!("Active Alarm(s): {}", names.collect::<String>()))
             }
         },
     };
-    Health { endpoint, took, error }
+    Health {
+        endpoint,
+        took,
+        error,
+    }
 }

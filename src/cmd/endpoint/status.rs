@@ -12,8 +12,9 @@ use quorate_proto::etcdserverpb::StatusRequest;
 
 /// Print the status of each endpoint
 ///
-/// In the output format simple: endpoint, member, version, storage version, size, size in use, unused part, quota, is
-/// leader, is learner, raft term, raft index, raft applied index, errors, downgrade target, downgrade enabled.
+/// In the output format simple: endpoint, member, version, storage version, size, size in use,
+/// unused part, quota, is leader, is learner, raft term, raft index, raft applied index, errors,
+/// downgrade target, downgrade enabled.
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate endpoint status [options]")]
 pub(crate) struct Args {
@@ -31,12 +32,18 @@ impl Args {
             match call!(client, Idempotent, maintenance.status(StatusRequest {})).await {
                 Ok(status) => list.push((endpoint, status)),
                 Err(error) => {
-                    note(format_args!("Failed to get the status of endpoint {endpoint} ({error})"));
+                    note(format_args!(
+                        "Failed to get the status of endpoint {endpoint} ({error})"
+                    ));
                     failed = true;
                 }
             }
         }
         output.print(Reply::Status(&list))?;
-        if failed { Err(CliError::already_reported(Kind::General)) } else { Ok(()) }
+        if failed {
+            Err(CliError::already_reported(Kind::General))
+        } else {
+            Ok(())
+        }
     }
 }

@@ -31,11 +31,18 @@ pub(crate) struct Args {
 impl Args {
     pub(crate) fn run(self) -> Result<(), CliError> {
         let text = &self.target_version;
-        let parsed = text.split_once('.').and_then(|(major, minor)| Some((major.parse().ok()?, minor.parse().ok()?)));
-        let target: (u32, u32) =
-            parsed.ok_or_else(|| CliError::bad_args(format!("wrong target version format, expected \"X.Y\", got {text:?}")))?;
+        let parsed = text
+            .split_once('.')
+            .and_then(|(major, minor)| Some((major.parse().ok()?, minor.parse().ok()?)));
+        let target: (u32, u32) = parsed.ok_or_else(|| {
+            CliError::bad_args(format!(
+                "wrong target version format, expected \"X.Y\", got {text:?}"
+            ))
+        })?;
         if target < OLDEST {
-            return Err(CliError::bad_args(format!("target version {text:?} not supported. Minimal \"3.5\"")));
+            return Err(CliError::bad_args(format!(
+                "target version {text:?} not supported. Minimal \"3.5\""
+            )));
         }
         let version = format!("{}.{}.0", target.0, target.1);
         if target > NEWEST && !self.force {
@@ -44,13 +51,21 @@ impl Args {
                 format!("cannot create migration plan: version {version:?} is not supported"),
             ));
         }
-        note(match set_storage_version(&self.data_dir, (target > OLDEST).then_some(&*version), self.force).map_err(failure)? {
-            VersionChange::Changed => "updated storage version",
-            VersionChange::UpToDate => "storage version up-to-date",
-            VersionChange::NotNeeded => {
-                "nothing to change in a directory of quorate; `quorate migrate export` makes one for etcd"
-            }
-        });
+        note(
+            match set_storage_version(
+                &self.data_dir,
+                (target > OLDEST).then_some(&*version),
+                self.force,
+            )
+            .map_err(failure)?
+            {
+                VersionChange::Changed => "updated storage version",
+                VersionChange::UpToDate => "storage version up-to-date",
+                VersionChange::NotNeeded => {
+                    "nothing to change in a directory of quorate; `quorate migrate export` makes one for etcd"
+                }
+            },
+        );
         Ok(())
     }
 }

@@ -28,7 +28,13 @@ use super::{
 #[command(name = "etcdutl", disable_help_subcommand = true)]
 pub(crate) struct Cli {
     /// Set the output format: fields, json, simple or table
-    #[arg(short, long, global = true, value_name = "FORMAT", default_value = "simple")]
+    #[arg(
+        short,
+        long,
+        global = true,
+        value_name = "FORMAT",
+        default_value = "simple"
+    )]
     write_out: String,
 
     /// How long to wait for an etcd to release its database; 0 for no limit
@@ -62,15 +68,25 @@ enum SnapshotVerb {
 impl Cli {
     pub(crate) fn run(self) -> Result<ExitCode, CliError> {
         let format = Format::by_name(&self.write_out);
-        let output = Output::new(format.ok_or_else(|| CliError::new(Kind::Unsupported, "unsupported output format"))?, false);
+        let output = Output::new(
+            format.ok_or_else(|| CliError::new(Kind::Unsupported, "unsupported output format"))?,
+            false,
+        );
         match &self.verb {
-            Verb::Hashkv(args) => args.args.iter().for_each(|path| wait_until_released(path.as_ref(), self.timeout)),
-            Verb::Migrate(args) => wait_until_released(&args.data_dir.join("member/snap/db"), self.timeout),
+            Verb::Hashkv(args) => args
+                .args
+                .iter()
+                .for_each(|path| wait_until_released(path.as_ref(), self.timeout)),
+            Verb::Migrate(args) => {
+                wait_until_released(&args.data_dir.join("member/snap/db"), self.timeout)
+            }
             _ => {}
         }
         match self.verb {
             Verb::Snapshot(SnapshotVerb::Status(args)) => runtime()?.block_on(args.run(&output))?,
-            Verb::Snapshot(SnapshotVerb::Restore(args)) => runtime()?.block_on(args.run(&output))?,
+            Verb::Snapshot(SnapshotVerb::Restore(args)) => {
+                runtime()?.block_on(args.run(&output))?
+            }
             Verb::Hashkv(args) => runtime()?.block_on(args.run(&output))?,
             Verb::Defrag(args) => args.run(&output)?,
             Verb::Migrate(args) => args.run()?,
@@ -91,8 +107,12 @@ pub(crate) fn complete(text: &str) -> Result<(), CliError> {
 /// Waits for an etcd that is stopping. The command itself reports a missing or locked file.
 fn wait_until_released(path: &Path, limit: Duration) {
     const POLL: Duration = Duration::from_millis(50);
-    let (Ok(file), began) = (File::open(path), Instant::now()) else { return };
-    while matches!(file.try_lock_shared(), Err(TryLockError::WouldBlock)) && (limit.is_zero() || began.elapsed() < limit) {
+    let (Ok(file), began) = (File::open(path), Instant::now()) else {
+        return;
+    };
+    while matches!(file.try_lock_shared(), Err(TryLockError::WouldBlock))
+        && (limit.is_zero() || began.elapsed() < limit)
+    {
         std::thread::sleep(POLL);
     }
 }

@@ -58,17 +58,24 @@ impl Keys {
             [0] => None,
             _ => Some(range_end.clone()),
         };
-        Self { start: key.clone(), end }
+        Self {
+            start: key.clone(),
+            end,
+        }
     }
 
     fn overlaps(&self, other: &Self) -> bool {
-        self.end.as_ref().is_none_or(|end| other.start < *end) && other.end.as_ref().is_none_or(|end| self.start < *end)
+        self.end.as_ref().is_none_or(|end| other.start < *end)
+            && other.end.as_ref().is_none_or(|end| self.start < *end)
     }
 }
 
 impl Cache {
     pub(crate) fn new(lifetime: Duration) -> Self {
-        Self { lifetime, ..Self::default() }
+        Self {
+            lifetime,
+            ..Self::default()
+        }
     }
 
     pub(crate) fn entry_count(&self) -> usize {
@@ -76,7 +83,10 @@ impl Cache {
     }
 
     pub(crate) fn look_up(&mut self, name: &Name, keys: Keys, now: Instant) -> Lookup {
-        let fresh = self.entries.get(name).filter(|entry| now.duration_since(entry.reserved_at) < self.lifetime);
+        let fresh = self
+            .entries
+            .get(name)
+            .filter(|entry| now.duration_since(entry.reserved_at) < self.lifetime);
         if let Some(response) = fresh.and_then(|entry| entry.response.clone()) {
             self.hits += 1;
             return Lookup::Hit(response);
@@ -86,9 +96,18 @@ impl Cache {
             return Lookup::Miss(reserved.ticket);
         }
         if !self.lifetime.is_zero() {
-            let entry = Entry { keys, ticket: self.misses, reserved_at: now, response: None, bytes: name.1.len() };
+            let entry = Entry {
+                keys,
+                ticket: self.misses,
+                reserved_at: now,
+                response: None,
+                bytes: name.1.len(),
+            };
             self.bytes += entry.bytes;
-            self.bytes -= self.entries.insert(name.clone(), entry).map_or(0, |expired| expired.bytes);
+            self.bytes -= self
+                .entries
+                .insert(name.clone(), entry)
+                .map_or(0, |expired| expired.bytes);
             self.keep_limits();
         }
         Lookup::Miss(self.misses)
@@ -96,7 +115,11 @@ impl Cache {
 
     /// Stores a response, if its reservation still exists.
     pub(crate) fn fill(&mut self, name: &Name, ticket: u64, response: &Bytes) {
-        if let Some(entry) = self.entries.get_mut(name).filter(|entry| entry.ticket == ticket && entry.response.is_none()) {
+        if let Some(entry) = self
+            .entries
+            .get_mut(name)
+            .filter(|entry| entry.ticket == ticket && entry.response.is_none())
+        {
             entry.response = Some(response.clone());
             entry.bytes += response.len();
             self.bytes += response.len();
@@ -116,13 +139,23 @@ impl Cache {
     /// reads a search for the oldest entry.
     fn keep_limits(&mut self) {
         while self.entries.len() > ENTRIES_MAX || self.bytes > BYTES_MAX {
-            let middle = self.entries.values().map(|entry| entry.ticket).min().unwrap_or(0).midpoint(self.misses);
+            let middle = self
+                .entries
+                .values()
+                .map(|entry| entry.ticket)
+                .min()
+                .unwrap_or(0)
+                .midpoint(self.misses);
             self.remove(|entry| entry.ticket <= middle);
         }
     }
 
     fn remove(&mut self, matches: impl Fn(&Entry) -> bool) {
-        self.bytes -= self.entries.extract_if(|_, entry| matches(entry)).map(|(_, entry)| entry.bytes).sum::<usize>();
+        self.bytes -= self
+            .entries
+            .extract_if(|_, entry| matches(entry))
+            .map(|(_, entry)| entry.bytes)
+            .sum::<usize>();
     }
 }
 
@@ -141,7 +174,9 @@ mod tests {
     }
 
     fn miss(cache: &mut Cache, key: usize, now: Instant) -> u64 {
-        let Lookup::Miss(ticket) = cache.look_up(&name(key), keys(key), now) else { panic!("{key} is cached") };
+        let Lookup::Miss(ticket) = cache.look_up(&name(key), keys(key), now) else {
+            panic!("{key} is cached")
+        };
         ticket
     }
 
@@ -154,13 +189,19 @@ mod tests {
         cache.fill(&name(1), before, &"old".into());
         cache.fill(&name(1), after, &"new".into());
         cache.invalidate(&keys(10));
-        assert_eq!(cache.look_up(&name(1), keys(1), now), Lookup::Hit("new".into()));
+        assert_eq!(
+            cache.look_up(&name(1), keys(1), now),
+            Lookup::Hit("new".into())
+        );
         miss(&mut cache, 1, now + LIFETIME);
     }
 
     #[test]
     fn limits_are_kept() {
-        for (response, most) in [(Bytes::new(), ENTRIES_MAX), (vec![0; BYTES_MAX / 64].into(), 64)] {
+        for (response, most) in [
+            (Bytes::new(), ENTRIES_MAX),
+            (vec![0; BYTES_MAX / 64].into(), 64),
+        ] {
             let (mut cache, now) = (Cache::new(LIFETIME), Instant::now());
             for key in 0..2 * most {
                 let ticket = miss(&mut cache, key, now);

@@ -38,14 +38,23 @@ const NOT_FORWARDED: [&str; 3] = ["content-length", "grpc-encoding", "grpc-accep
 /// with the error that Go's clients expect.
 const OVERSIZE_BYTES: usize = 2 * 1024 * 1024;
 
-pub(crate) async fn answer(proxy: Arc<Proxy>, mut request: http::Request<Body>) -> http::Response<Body> {
+pub(crate) async fn answer(
+    proxy: Arc<Proxy>,
+    mut request: http::Request<Body>,
+) -> http::Response<Body> {
     let (request_bytes_max, _) = proxy.flags.message_limits();
-    let method = Method { proxy, path: request.uri().path().to_owned() };
+    let method = Method {
+        proxy,
+        path: request.uri().path().to_owned(),
+    };
     let bytes_max = request_bytes_max.saturating_add(OVERSIZE_BYTES);
     if take_gzip_header(request.headers_mut()) {
         request = request.map(|body| Body::new(Decompressed::new(body, bytes_max)));
     }
-    Grpc::new(Encoded).max_decoding_message_size(bytes_max).streaming(method, request).await
+    Grpc::new(Encoded)
+        .max_decoding_message_size(bytes_max)
+        .streaming(method, request)
+        .await
 }
 
 struct Method {
@@ -63,7 +72,13 @@ impl StreamingService<Bytes> for Method {
         for name in NOT_FORWARDED {
             metadata.remove(name);
         }
-        let (proxy, call) = (Arc::clone(&self.proxy), Call { path: self.path.clone(), metadata });
+        let (proxy, call) = (
+            Arc::clone(&self.proxy),
+            Call {
+                path: self.path.clone(),
+                metadata,
+            },
+        );
         Box::pin(async move {
             let began = Instant::now();
             let responses = forward(&proxy, &call, requests).await;
@@ -76,9 +91,16 @@ impl StreamingService<Bytes> for Method {
     }
 }
 
-async fn forward(proxy: &Arc<Proxy>, call: &Call, requests: Streaming<Bytes>) -> Result<Responses, Status> {
+async fn forward(
+    proxy: &Arc<Proxy>,
+    call: &Call,
+    requests: Streaming<Bytes>,
+) -> Result<Responses, Status> {
     if !is_forwarded(&call.path) {
-        return Err(Status::unimplemented(format!("the proxy does not forward {}", call.path)));
+        return Err(Status::unimplemented(format!(
+            "the proxy does not forward {}",
+            call.path
+        )));
     }
     let responses = match call.method() {
         "Watch" => return Ok(watch::serve(Arc::clone(proxy), call.clone(), requests)),
@@ -88,12 +110,25 @@ async fn forward(proxy: &Arc<Proxy>, call: &Call, requests: Streaming<Bytes>) ->
             if call.method() == "RangeStream" {
                 kv::check_range_stream(&request)?;
             }
-            proxy.upstream.send(call, request).await?.map_err(for_client).boxed()
+            proxy
+                .upstream
+                .send(call, request)
+                .await?
+                .map_err(for_client)
+                .boxed()
         }
-        _ => stream::iter([Ok(unary(proxy, call, only_request(proxy, call, requests).await?).await?)]).boxed(),
+        _ => stream::iter([Ok(unary(
+            proxy,
+            call,
+            only_request(proxy, call, requests).await?,
+        )
+        .await?)])
+        .boxed(),
     };
     let (namespace, method) = (proxy.namespace.clone(), call.method().to_owned());
-    Ok(responses.map(move |response| namespace.response(&method, response?)).boxed())
+    Ok(responses
+        .map(move |response| namespace.response(&method, response?))
+        .boxed())
 }
 
 /// Whether a path is forwarded. Only plain method names are, so that the proxy and the member agree
@@ -102,11 +137,19 @@ fn is_forwarded(path: &str) -> bool {
     !path.contains('%') && PACKAGES.iter().any(|package| path.starts_with(package))
 }
 
-async fn only_request(proxy: &Proxy, call: &Call, requests: Streaming<Bytes>) -> Result<Bytes, Status> {
-    let request = proxy.namespace.request(call.method(), only_message(requests).await?)?;
+async fn only_request(
+    proxy: &Proxy,
+    call: &Call,
+    requests: Streaming<Bytes>,
+) -> Result<Bytes, Status> {
+    let request = proxy
+        .namespace
+        .request(call.method(), only_message(requests).await?)?;
     let (bytes, (limit, _)) = (request.len(), proxy.flags.message_limits());
     if bytes > limit {
-        return Err(Status::resource_exhausted(format!("trying to send message larger than max ({bytes} vs. {limit})")));
+        return Err(Status::resource_exhausted(format!(
+            "trying to send message larger than max ({bytes} vs. {limit})"
+        )));
     }
     Ok(request)
 }
@@ -115,9 +158,13 @@ async fn unary(proxy: &Proxy, call: &Call, request: Bytes) -> Result<Bytes, Stat
     match call.method() {
         "Range" => kv::range(proxy, call, request).await,
         "Put" | "DeleteRange" | "Txn" => kv::write(proxy, call, request).await,
-        "MemberList" if !proxy.flags.advertise_client_url.is_empty() => registry::member_list(proxy, call).await,
-        "Authenticate" | "Check" | "Leader" | "LeaseGrant" | "LeaseLeases" | "LeaseTimeToLive" | "MemberList" | "ReadTree"
-        | "ReadTreeChanges" | "Status" => proxy.upstream.unary(call, request).await,
+        "MemberList" if !proxy.flags.advertise_client_url.is_empty() => {
+            registry::member_list(proxy, call).await
+        }
+        "Authenticate" | "Check" | "Leader" | "LeaseGrant" | "LeaseLeases" | "LeaseTimeToLive"
+        | "MemberList" | "ReadTree" | "ReadTreeChanges" | "Status" => {
+            proxy.upstream.unary(call, request).await
+        }
         _ => {
             // The other methods may change keys, history or permissions.
             scopeguard::defer!(proxy.cache.lock().clear());

@@ -9,7 +9,8 @@ use crate::cmd::support::{
     proxy::endpoints::{EndpointFlags, file},
 };
 use quorate_core::security::tls::{
-    AutoTls, ClientTls, ClientTlsSettings, IdentityFiles, PeerCertificate, Protocols, ServerTls, TlsSettings, TlsVersion,
+    AutoTls, ClientTls, ClientTlsSettings, IdentityFiles, PeerCertificate, Protocols, ServerTls,
+    TlsSettings, TlsVersion,
     files::{CERTIFICATE, Contents},
 };
 
@@ -23,7 +24,12 @@ pub(crate) struct Flags {
     pub advertise_client_url: String,
 
     /// Prefix for all keys; clients do not see it
-    #[arg(long, value_name = "PREFIX", default_value = "", hide_default_value = true)]
+    #[arg(
+        long,
+        value_name = "PREFIX",
+        default_value = "",
+        hide_default_value = true
+    )]
     pub namespace: OsString,
 
     /// How long a serializable read is answered from the cache; 0 turns the cache off
@@ -31,7 +37,12 @@ pub(crate) struct Flags {
     pub cache_ttl: Duration,
 
     /// Key prefix under which proxies register, so that each of them lists all
-    #[arg(long, value_name = "PREFIX", default_value = "", hide_default_value = true)]
+    #[arg(
+        long,
+        value_name = "PREFIX",
+        default_value = "",
+        hide_default_value = true
+    )]
     pub resolver_prefix: String,
 
     /// How long the registration outlives the proxy
@@ -43,7 +54,12 @@ pub(crate) struct Flags {
     pub endpoints_auto_sync_interval: Duration,
 
     /// Additional address for metrics and health checks
-    #[arg(long, value_name = "URL", default_value = "", hide_default_value = true)]
+    #[arg(
+        long,
+        value_name = "URL",
+        default_value = "",
+        hide_default_value = true
+    )]
     pub metrics_addr: String,
 
     /// Largest request to forward
@@ -135,7 +151,12 @@ pub(crate) struct Flags {
     pub tls_min_version: String,
 
     /// Newest TLS version for clients
-    #[arg(long, value_name = "VERSION", default_value = "", hide_default_value = true)]
+    #[arg(
+        long,
+        value_name = "VERSION",
+        default_value = "",
+        hide_default_value = true
+    )]
     pub tls_max_version: String,
 
     /// Never answer a serializable read with a lower revision than an earlier response
@@ -143,7 +164,12 @@ pub(crate) struct Flags {
     pub experimental_serializable_ordering: bool,
 
     /// Not supported; the proxy refuses to start with it
-    #[arg(long, value_name = "PREFIX", default_value = "", hide_default_value = true)]
+    #[arg(
+        long,
+        value_name = "PREFIX",
+        default_value = "",
+        hide_default_value = true
+    )]
     pub experimental_leasing_prefix: String,
 
     /// Log each call with its method, duration and error
@@ -163,12 +189,24 @@ impl Flags {
     /// Refuses flags that contradict each other or are not supported.
     pub(crate) fn check(&self) -> anyhow::Result<()> {
         let registers = !self.resolver_prefix.is_empty();
-        ensure!(registers == (self.resolver_ttl > 0), "--resolver-prefix and a positive --resolver-ttl must be given together");
-        ensure!(!registers || !self.advertise_client_url.is_empty(), "--resolver-prefix needs --advertise-client-url");
-        ensure!(!self.auto_tls || self.self_signed_cert_validity > 0, "--self-signed-cert-validity must be at least 1");
+        ensure!(
+            registers == (self.resolver_ttl > 0),
+            "--resolver-prefix and a positive --resolver-ttl must be given together"
+        );
+        ensure!(
+            !registers || !self.advertise_client_url.is_empty(),
+            "--resolver-prefix needs --advertise-client-url"
+        );
+        ensure!(
+            !self.auto_tls || self.self_signed_cert_validity > 0,
+            "--self-signed-cert-validity must be at least 1"
+        );
         // Ignoring this flag would be unsafe: writes would not invalidate keys that other proxies
         // have leased.
-        ensure!(self.experimental_leasing_prefix.is_empty(), "--experimental-leasing-prefix is not supported");
+        ensure!(
+            self.experimental_leasing_prefix.is_empty(),
+            "--experimental-leasing-prefix is not supported"
+        );
         if self.enable_pprof {
             tracing::warn!("--enable-pprof has no effect");
         }
@@ -179,14 +217,25 @@ impl Flags {
     /// of etcd's client.
     pub(crate) fn message_limits(&self) -> (usize, usize) {
         let limit = |flag, default| if flag == 0 { default } else { flag };
-        (limit(self.max_send_bytes, 2 * 1024 * 1024), limit(self.max_recv_bytes, i32::MAX as usize))
+        (
+            limit(self.max_send_bytes, 2 * 1024 * 1024),
+            limit(self.max_recv_bytes, i32::MAX as usize),
+        )
     }
 
     /// Returns the TLS configuration for clients, if they use TLS.
     pub(crate) fn server_tls(&self) -> anyhow::Result<Option<Arc<ServerTls>>> {
-        let host = self.endpoints.listen_addr.rsplit_once(':').map(|(host, _)| host.trim_matches(['[', ']']).to_owned());
+        let host = self
+            .endpoints
+            .listen_addr
+            .rsplit_once(':')
+            .map(|(host, _)| host.trim_matches(['[', ']']).to_owned());
         let settings = TlsSettings {
-            identity: identity(&self.cert_file, &self.key_file, "--cert-file and --key-file")?,
+            identity: identity(
+                &self.cert_file,
+                &self.key_file,
+                "--cert-file and --key-file",
+            )?,
             ca: file(&self.trusted_ca_file),
             crl: file(&self.client_crl_file),
             auto: self.auto_tls.then(|| AutoTls {
@@ -204,31 +253,52 @@ impl Flags {
         if !settings.can_serve() && !settings.demands_certificates() {
             return Ok(None);
         }
-        Ok(Some(Arc::new(ServerTls::new("proxy", "trusted-ca-file", &settings)?)))
+        Ok(Some(Arc::new(ServerTls::new(
+            "proxy",
+            "trusted-ca-file",
+            &settings,
+        )?)))
     }
 
     /// Whether endpoints without a scheme use TLS.
     pub(crate) fn dials_with_tls(&self) -> bool {
-        self.insecure_skip_tls_verify || [&self.cert, &self.key, &self.cacert].into_iter().any(|flag| file(flag).is_some())
+        self.insecure_skip_tls_verify
+            || [&self.cert, &self.key, &self.cacert]
+                .into_iter()
+                .any(|flag| file(flag).is_some())
     }
 
     /// Returns the TLS configuration for connections to members.
     pub(crate) fn client_tls(&self) -> anyhow::Result<Arc<ClientTls>> {
         let identity = identity(&self.cert, &self.key, "--cert and --key")?;
         if let Some(IdentityFiles { cert, .. }) = &identity {
-            let chain = Contents::read(&[(cert.clone(), CERTIFICATE)])?.certificates(cert, CERTIFICATE)?;
-            let name = chain.first().and_then(PeerCertificate::read).unwrap_or_default().common_name;
+            let chain =
+                Contents::read(&[(cert.clone(), CERTIFICATE)])?.certificates(cert, CERTIFICATE)?;
+            let name = chain
+                .first()
+                .and_then(PeerCertificate::read)
+                .unwrap_or_default()
+                .common_name;
             ensure!(
                 name.is_empty(),
                 "--cert has the common name {name:?}, so all clients could act as that user; use one without"
             );
         }
         let (ca, skip_verify) = (file(&self.cacert), self.insecure_skip_tls_verify);
-        Ok(Arc::new(ClientTls::new(&ClientTlsSettings { identity, ca, skip_verify, ..ClientTlsSettings::default() })?))
+        Ok(Arc::new(ClientTls::new(&ClientTlsSettings {
+            identity,
+            ca,
+            skip_verify,
+            ..ClientTlsSettings::default()
+        })?))
     }
 }
 
-fn identity(cert: &Option<String>, key: &Option<String>, flags: &str) -> anyhow::Result<Option<IdentityFiles>> {
+fn identity(
+    cert: &Option<String>,
+    key: &Option<String>,
+    flags: &str,
+) -> anyhow::Result<Option<IdentityFiles>> {
     match (file(cert), file(key)) {
         (Some(cert), Some(key)) => Ok(Some(IdentityFiles { cert, key })),
         (None, None) => Ok(None),

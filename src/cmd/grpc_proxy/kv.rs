@@ -4,8 +4,8 @@ use std::{sync::atomic::Ordering, time::Instant};
 
 use bytes::Bytes;
 use quorate_proto::etcdserverpb::{
-    DeleteRangeRequest, PutRequest, RangeRequest, ResponseHeader, TxnRequest, range_request::SortTarget,
-    request_op::Request as Operation,
+    DeleteRangeRequest, PutRequest, RangeRequest, ResponseHeader, TxnRequest,
+    range_request::SortTarget, request_op::Request as Operation,
 };
 use tonic::Status;
 
@@ -28,8 +28,15 @@ pub(crate) async fn range(proxy: &Proxy, call: &Call, request: Bytes) -> Result<
     if !range.serializable {
         return forward(proxy, call, request).await;
     }
-    let (earlier, name) = (proxy.revision.load(Ordering::Relaxed), (call.caller(), request.clone()));
-    let lookup = proxy.cache.lock().look_up(&name, Keys::new(&range.key, &range.range_end), Instant::now());
+    let (earlier, name) = (
+        proxy.revision.load(Ordering::Relaxed),
+        (call.caller(), request.clone()),
+    );
+    let lookup = proxy.cache.lock().look_up(
+        &name,
+        Keys::new(&range.key, &range.range_end),
+        Instant::now(),
+    );
     let response = match lookup {
         Lookup::Hit(response) => response,
         Lookup::Miss(ticket) => {
@@ -39,8 +46,18 @@ pub(crate) async fn range(proxy: &Proxy, call: &Call, request: Bytes) -> Result<
         }
     };
     // After its start, the proxy does not know which revisions its clients have seen.
-    if proxy.flags.experimental_serializable_ordering && (earlier == 0 || revision(&response)? < earlier) {
-        return forward(proxy, call, encode(&RangeRequest { serializable: false, ..range })).await;
+    if proxy.flags.experimental_serializable_ordering
+        && (earlier == 0 || revision(&response)? < earlier)
+    {
+        return forward(
+            proxy,
+            call,
+            encode(&RangeRequest {
+                serializable: false,
+                ..range
+            }),
+        )
+        .await;
     }
     Ok(response)
 }
@@ -51,7 +68,9 @@ pub(crate) fn check_range_stream(request: &Bytes) -> Result<(), Status> {
     if decode::<RangeRequest>(request)?.sort_target() == SortTarget::Key {
         return Ok(());
     }
-    Err(Status::unimplemented("RangeStream does not support custom sort orders"))
+    Err(Status::unimplemented(
+        "RangeStream does not support custom sort orders",
+    ))
 }
 
 /// Forwards a put, a delete or a transaction, and removes its keys from the cache.
@@ -83,12 +102,27 @@ fn make_linearizable(txn: &mut TxnRequest) {
 fn invalidate(proxy: &Proxy, operation: &Operation) {
     match operation {
         Operation::RequestRange(_) => {}
-        Operation::RequestPut(put) => proxy.cache.lock().invalidate(&Keys::new(&put.key, &Bytes::new())),
-        Operation::RequestDeleteRange(delete) => proxy.cache.lock().invalidate(&Keys::new(&delete.key, &delete.range_end)),
+        Operation::RequestPut(put) => proxy
+            .cache
+            .lock()
+            .invalidate(&Keys::new(&put.key, &Bytes::new())),
+        Operation::RequestDeleteRange(delete) => proxy
+            .cache
+            .lock()
+            .invalidate(&Keys::new(&delete.key, &delete.range_end)),
         Operation::RequestTxn(txn) => {
             // After a failed comparison, the client reads the key again and needs the new value.
-            txn.compare.iter().for_each(|compare| proxy.cache.lock().invalidate(&Keys::new(&compare.key, &compare.range_end)));
-            txn.success.iter().chain(&txn.failure).flat_map(|step| &step.request).for_each(|step| invalidate(proxy, step));
+            txn.compare.iter().for_each(|compare| {
+                proxy
+                    .cache
+                    .lock()
+                    .invalidate(&Keys::new(&compare.key, &compare.range_end))
+            });
+            txn.success
+                .iter()
+                .chain(&txn.failure)
+                .flat_map(|step| &step.request)
+                .for_each(|step| invalidate(proxy, step));
         }
     }
 }
@@ -96,11 +130,16 @@ fn invalidate(proxy: &Proxy, operation: &Operation) {
 async fn forward(proxy: &Proxy, call: &Call, request: Bytes) -> Result<Bytes, Status> {
     let response = proxy.upstream.unary(call, request).await?;
     if proxy.flags.experimental_serializable_ordering {
-        proxy.revision.fetch_max(revision(&response)?, Ordering::Relaxed);
+        proxy
+            .revision
+            .fetch_max(revision(&response)?, Ordering::Relaxed);
     }
     Ok(response)
 }
 
 fn revision(response: &Bytes) -> Result<i64, Status> {
-    Ok(decode::<AnyResponse>(response)?.header.unwrap_or_default().revision)
+    Ok(decode::<AnyResponse>(response)?
+        .header
+        .unwrap_or_default()
+        .revision)
 }

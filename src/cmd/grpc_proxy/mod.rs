@@ -9,7 +9,8 @@
 //! ```
 //!
 //! Messages pass as bytes ([`wire`]), and are decoded only where the proxy needs their contents.
-//! The proxy has no user of its own: each call carries its client's token, and the member checks it.
+//! The proxy has no user of its own: each call carries its client's token, and the member checks
+//! it.
 
 mod cache;
 mod calls;
@@ -57,7 +58,14 @@ pub(crate) enum Cli {
 impl Cli {
     pub(crate) fn run(self) -> Result<ExitCode, CliError> {
         let Self::Start(flags) = self;
-        process::run(if flags.debug { LogLevel::Debug } else { LogLevel::Info }, Box::pin(serve(flags)))
+        process::run(
+            if flags.debug {
+                LogLevel::Debug
+            } else {
+                LogLevel::Info
+            },
+            Box::pin(serve(flags)),
+        )
     }
 }
 
@@ -67,13 +75,23 @@ async fn serve(flags: Flags) -> anyhow::Result<()> {
     let listener = Listener::bind(&flags.endpoints.listen_addr).await?;
     let metrics = match flags.metrics_addr.split_once("://") {
         Some(("http", address)) => Some((Listener::bind(address).await?, None)),
-        Some(("https", address)) if tls.is_some() => Some((Listener::bind(address).await?, tls.clone())),
+        Some(("https", address)) if tls.is_some() => {
+            Some((Listener::bind(address).await?, tls.clone()))
+        }
         _ if flags.metrics_addr.is_empty() => None,
-        _ => anyhow::bail!("--metrics-addr must be http://host:port, or https://host:port with a certificate"),
+        _ => anyhow::bail!(
+            "--metrics-addr must be http://host:port, or https://host:port with a certificate"
+        ),
     };
-    let targets = flags.endpoints.targets(listener.address, file(&flags.cacert)).await?;
+    let targets = flags
+        .endpoints
+        .targets(listener.address, file(&flags.cacert))
+        .await?;
     let proxy = Arc::new(Proxy {
-        upstream: upstream::Upstream::new(&flags, targets.into_iter().map(|target| target.url).collect())?,
+        upstream: upstream::Upstream::new(
+            &flags,
+            targets.into_iter().map(|target| target.url).collect(),
+        )?,
         namespace: namespace::Namespace(key::bytes(flags.namespace.clone())),
         cache: Mutex::new(cache::Cache::new(flags.cache_ttl)),
         feeds: Arc::default(),
@@ -84,13 +102,26 @@ async fn serve(flags: Flags) -> anyhow::Result<()> {
     tracing::info!(address = %listener.address, "started gRPC proxy");
     notify_ready();
     let metrics = async {
-        let Some((listener, tls)) = metrics else { return Ok(()) };
+        let Some((listener, tls)) = metrics else {
+            return Ok(());
+        };
         Port::run(&proxy, listener, tls, Services::Pages).await
     };
     let background = async {
-        let supervising = proxy.upstream.supervise(|member| proxy.feeds.keep_only(member));
-        tokio::join!(supervising, proxy.upstream.follow_members(&proxy.flags), registry::stay_registered(&proxy));
+        let supervising = proxy
+            .upstream
+            .supervise(|member| proxy.feeds.keep_only(member));
+        tokio::join!(
+            supervising,
+            proxy.upstream.follow_members(&proxy.flags),
+            registry::stay_registered(&proxy)
+        );
         Ok(())
     };
-    tokio::try_join!(Port::run(&proxy, listener, tls, Services::All), metrics, background).map(drop)
+    tokio::try_join!(
+        Port::run(&proxy, listener, tls, Services::All),
+        metrics,
+        background
+    )
+    .map(drop)
 }

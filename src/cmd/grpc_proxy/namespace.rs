@@ -4,12 +4,19 @@ use bytes::{Buf, Bytes};
 use prost::Message;
 use quorate_proto::{
     etcdserverpb::{
-        DeleteRangeRequest, DeleteRangeResponse, LeaseTimeToLiveResponse, PutRequest, PutResponse, RangeRequest, RangeResponse,
-        RangeStreamResponse, TxnRequest, TxnResponse, request_op::Request, response_op::Response,
+        DeleteRangeRequest, DeleteRangeResponse, LeaseTimeToLiveResponse, PutRequest, PutResponse,
+        RangeRequest, RangeResponse, RangeStreamResponse, TxnRequest, TxnResponse,
+        request_op::Request, response_op::Response,
     },
     mvccpb::KeyValue,
-    storage::{ReadTreeRequest, ReadTreeResponse, TreeChangesRequest, TreeChangesResponse, TreeEntry, WriteTreeRequest},
-    v3electionpb::{CampaignRequest, CampaignResponse, LeaderKey, LeaderRequest, LeaderResponse, ProclaimRequest, ResignRequest},
+    storage::{
+        ReadTreeRequest, ReadTreeResponse, TreeChangesRequest, TreeChangesResponse, TreeEntry,
+        WriteTreeRequest,
+    },
+    v3electionpb::{
+        CampaignRequest, CampaignResponse, LeaderKey, LeaderRequest, LeaderResponse,
+        ProclaimRequest, ResignRequest,
+    },
     v3lockpb::{LockRequest, LockResponse, UnlockRequest},
 };
 use tonic::Status;
@@ -25,32 +32,52 @@ impl Namespace {
     pub(crate) fn request(&self, method: &str, message: Bytes) -> Result<Bytes, Status> {
         match method {
             _ if self.0.is_empty() => Ok(message),
-            "Range" | "RangeStream" => {
-                edit(&message, |range: &mut RangeRequest| self.add_if_given(&mut range.key, &mut range.range_end))
-            }
-            "Put" => edit(&message, |put: &mut PutRequest| self.add_if_given(&mut put.key, &mut Bytes::new())),
-            "DeleteRange" => {
-                edit(&message, |delete: &mut DeleteRangeRequest| self.add_if_given(&mut delete.key, &mut delete.range_end))
-            }
+            "Range" | "RangeStream" => edit(&message, |range: &mut RangeRequest| {
+                self.add_if_given(&mut range.key, &mut range.range_end)
+            }),
+            "Put" => edit(&message, |put: &mut PutRequest| {
+                self.add_if_given(&mut put.key, &mut Bytes::new())
+            }),
+            "DeleteRange" => edit(&message, |delete: &mut DeleteRangeRequest| {
+                self.add_if_given(&mut delete.key, &mut delete.range_end)
+            }),
             "Txn" => edit(&message, |txn| self.add_to_txn(txn)),
             "ReadTree" => edit(&message, |read: &mut ReadTreeRequest| {
-                read.keys.iter_mut().chain([&mut read.prefix]).for_each(|key| self.add(key));
+                read.keys
+                    .iter_mut()
+                    .chain([&mut read.prefix])
+                    .for_each(|key| self.add(key));
             }),
             // Stored records would show all keys.
-            "ReadTreeChanges" if decode::<TreeChangesRequest>(&message)?.as_stored => {
-                Err(Status::unimplemented("the proxy does not forward stored records to a namespace"))
-            }
-            "ReadTreeChanges" => edit(&message, |read: &mut TreeChangesRequest| self.add(&mut read.prefix)),
+            "ReadTreeChanges" if decode::<TreeChangesRequest>(&message)?.as_stored => Err(
+                Status::unimplemented("the proxy does not forward stored records to a namespace"),
+            ),
+            "ReadTreeChanges" => edit(&message, |read: &mut TreeChangesRequest| {
+                self.add(&mut read.prefix)
+            }),
             "WriteTree" => edit(&message, |write: &mut WriteTreeRequest| {
                 write.txn.iter_mut().for_each(|txn| self.add_to_txn(txn));
-                write.entries.iter_mut().for_each(|entry| self.add(&mut entry.key));
+                write
+                    .entries
+                    .iter_mut()
+                    .for_each(|entry| self.add(&mut entry.key));
             }),
             "Lock" => edit(&message, |lock: &mut LockRequest| self.add(&mut lock.name)),
-            "Unlock" => edit(&message, |unlock: &mut UnlockRequest| self.add(&mut unlock.key)),
-            "Campaign" => edit(&message, |campaign: &mut CampaignRequest| self.add(&mut campaign.name)),
-            "Leader" | "Observe" => edit(&message, |leader: &mut LeaderRequest| self.add(&mut leader.name)),
-            "Proclaim" => edit(&message, |proclaim: &mut ProclaimRequest| self.in_leader(&mut proclaim.leader, Self::add)),
-            "Resign" => edit(&message, |resign: &mut ResignRequest| self.in_leader(&mut resign.leader, Self::add)),
+            "Unlock" => edit(&message, |unlock: &mut UnlockRequest| {
+                self.add(&mut unlock.key)
+            }),
+            "Campaign" => edit(&message, |campaign: &mut CampaignRequest| {
+                self.add(&mut campaign.name)
+            }),
+            "Leader" | "Observe" => edit(&message, |leader: &mut LeaderRequest| {
+                self.add(&mut leader.name)
+            }),
+            "Proclaim" => edit(&message, |proclaim: &mut ProclaimRequest| {
+                self.in_leader(&mut proclaim.leader, Self::add)
+            }),
+            "Resign" => edit(&message, |resign: &mut ResignRequest| {
+                self.in_leader(&mut resign.leader, Self::add)
+            }),
             _ => Ok(message),
         }
     }
@@ -58,24 +85,44 @@ impl Namespace {
     pub(crate) fn response(&self, method: &str, message: Bytes) -> Result<Bytes, Status> {
         match method {
             _ if self.0.is_empty() => Ok(message),
-            "Range" => edit(&message, |range: &mut RangeResponse| self.remove_from(&mut range.kvs)),
-            "RangeStream" => edit(&message, |part: &mut RangeStreamResponse| {
-                self.remove_from(part.range_response.iter_mut().flat_map(|range| &mut range.kvs));
+            "Range" => edit(&message, |range: &mut RangeResponse| {
+                self.remove_from(&mut range.kvs)
             }),
-            "Put" => edit(&message, |put: &mut PutResponse| self.remove_from(&mut put.prev_kv)),
-            "DeleteRange" => edit(&message, |delete: &mut DeleteRangeResponse| self.remove_from(&mut delete.prev_kvs)),
+            "RangeStream" => edit(&message, |part: &mut RangeStreamResponse| {
+                self.remove_from(
+                    part.range_response
+                        .iter_mut()
+                        .flat_map(|range| &mut range.kvs),
+                );
+            }),
+            "Put" => edit(&message, |put: &mut PutResponse| {
+                self.remove_from(&mut put.prev_kv)
+            }),
+            "DeleteRange" => edit(&message, |delete: &mut DeleteRangeResponse| {
+                self.remove_from(&mut delete.prev_kvs)
+            }),
             "Txn" => edit(&message, |txn| self.remove_from_txn(txn)),
-            "ReadTree" => edit(&message, |read: &mut ReadTreeResponse| self.remove_from_entries(&mut read.entries)),
+            "ReadTree" => edit(&message, |read: &mut ReadTreeResponse| {
+                self.remove_from_entries(&mut read.entries)
+            }),
             "ReadTreeChanges" => edit(&message, |read: &mut TreeChangesResponse| {
-                read.revisions.iter_mut().for_each(|changed| self.remove_from_entries(&mut changed.entries));
+                read.revisions
+                    .iter_mut()
+                    .for_each(|changed| self.remove_from_entries(&mut changed.entries));
             }),
             "LeaseTimeToLive" => edit(&message, |lease: &mut LeaseTimeToLiveResponse| {
                 lease.keys.retain(|key| key.starts_with(&self.0));
                 lease.keys.iter_mut().for_each(|key| self.remove(key));
             }),
-            "Lock" => edit(&message, |lock: &mut LockResponse| self.remove(&mut lock.key)),
-            "Campaign" => edit(&message, |campaign: &mut CampaignResponse| self.in_leader(&mut campaign.leader, Self::remove)),
-            "Leader" | "Observe" => edit(&message, |leader: &mut LeaderResponse| self.remove_from(&mut leader.kv)),
+            "Lock" => edit(&message, |lock: &mut LockResponse| {
+                self.remove(&mut lock.key)
+            }),
+            "Campaign" => edit(&message, |campaign: &mut CampaignResponse| {
+                self.in_leader(&mut campaign.leader, Self::remove)
+            }),
+            "Leader" | "Observe" => edit(&message, |leader: &mut LeaderResponse| {
+                self.remove_from(&mut leader.kv)
+            }),
             _ => Ok(message),
         }
     }
@@ -91,7 +138,9 @@ impl Namespace {
     }
 
     pub(crate) fn remove_from<'p>(&self, pairs: impl IntoIterator<Item = &'p mut KeyValue>) {
-        pairs.into_iter().for_each(|pair| self.remove(&mut pair.key));
+        pairs
+            .into_iter()
+            .for_each(|pair| self.remove(&mut pair.key));
     }
 
     /// Leaves a missing key as it is, so that the member refuses the request.
@@ -113,8 +162,15 @@ impl Namespace {
 
     /// Leaves out the directories that contain the whole namespace.
     fn remove_from_entries(&self, entries: &mut Vec<TreeEntry>) {
-        entries.retain(|entry| entry.key.strip_prefix(&self.0[..]).is_some_and(|key| !matches!(key, b"" | b"/")));
-        entries.iter_mut().for_each(|entry| self.remove(&mut entry.key));
+        entries.retain(|entry| {
+            entry
+                .key
+                .strip_prefix(&self.0[..])
+                .is_some_and(|key| !matches!(key, b"" | b"/"))
+        });
+        entries
+            .iter_mut()
+            .for_each(|entry| self.remove(&mut entry.key));
     }
 
     fn in_leader(&self, leader: &mut Option<LeaderKey>, change: fn(&Self, &mut Bytes)) {
@@ -125,12 +181,23 @@ impl Namespace {
     }
 
     fn add_to_txn(&self, txn: &mut TxnRequest) {
-        txn.compare.iter_mut().for_each(|compare| self.add_if_given(&mut compare.key, &mut compare.range_end));
-        for request in txn.success.iter_mut().chain(&mut txn.failure).flat_map(|step| &mut step.request) {
+        txn.compare
+            .iter_mut()
+            .for_each(|compare| self.add_if_given(&mut compare.key, &mut compare.range_end));
+        for request in txn
+            .success
+            .iter_mut()
+            .chain(&mut txn.failure)
+            .flat_map(|step| &mut step.request)
+        {
             match request {
-                Request::RequestRange(range) => self.add_if_given(&mut range.key, &mut range.range_end),
+                Request::RequestRange(range) => {
+                    self.add_if_given(&mut range.key, &mut range.range_end)
+                }
                 Request::RequestPut(put) => self.add_if_given(&mut put.key, &mut Bytes::new()),
-                Request::RequestDeleteRange(delete) => self.add_if_given(&mut delete.key, &mut delete.range_end),
+                Request::RequestDeleteRange(delete) => {
+                    self.add_if_given(&mut delete.key, &mut delete.range_end)
+                }
                 Request::RequestTxn(txn) => self.add_to_txn(txn),
             }
         }
@@ -148,7 +215,10 @@ impl Namespace {
     }
 }
 
-fn edit<M: Message + Default>(message: &Bytes, change: impl FnOnce(&mut M)) -> Result<Bytes, Status> {
+fn edit<M: Message + Default>(
+    message: &Bytes,
+    change: impl FnOnce(&mut M),
+) -> Result<Bytes, Status> {
     let mut message = decode(message)?;
     change(&mut message);
     Ok(encode(&message))

@@ -25,29 +25,68 @@ pub(crate) async fn answer(proxy: &Proxy, request: &Parts) -> Response<Body> {
     let path = &*unescaped_path(&request.uri);
     let (status, kind, text) = match path {
         "/health" | "/proxy/health" => match check_health(proxy).await {
-            Ok(()) => (StatusCode::OK, JSON, json!({"health": "true", "reason": ""}).to_string()),
-            Err(reason) => (StatusCode::SERVICE_UNAVAILABLE, JSON, json!({"health": "false", "reason": reason}).to_string()),
+            Ok(()) => (
+                StatusCode::OK,
+                JSON,
+                json!({"health": "true", "reason": ""}).to_string(),
+            ),
+            Err(reason) => (
+                StatusCode::SERVICE_UNAVAILABLE,
+                JSON,
+                json!({"health": "false", "reason": reason}).to_string(),
+            ),
         },
-        "/metrics" => match fetch_page(&proxy.upstream.current().connector, path, DIAL_TIMEOUT).await {
-            Ok(page) => (StatusCode::OK, TEXT, page.into_body()),
-            Err(error) => (StatusCode::INTERNAL_SERVER_ERROR, TEXT, format!("{error:#}\n")),
-        },
+        "/metrics" => {
+            match fetch_page(&proxy.upstream.current().connector, path, DIAL_TIMEOUT).await {
+                Ok(page) => (StatusCode::OK, TEXT, page.into_body()),
+                Err(error) => (
+                    StatusCode::INTERNAL_SERVER_ERROR,
+                    TEXT,
+                    format!("{error:#}\n"),
+                ),
+            }
+        }
         "/proxy/metrics" => (StatusCode::OK, TEXT, metrics(proxy)),
-        _ => (StatusCode::NOT_FOUND, TEXT, "404 page not found\n".to_owned()),
+        _ => (
+            StatusCode::NOT_FOUND,
+            TEXT,
+            "404 page not found\n".to_owned(),
+        ),
     };
     let mut response = Response::new(());
     *response.status_mut() = status;
-    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(kind));
-    let page = if path.ends_with("/metrics") { encode_page(text, &request.headers, response.headers_mut()) } else { text.into() };
+    response
+        .headers_mut()
+        .insert(CONTENT_TYPE, HeaderValue::from_static(kind));
+    let page = if path.ends_with("/metrics") {
+        encode_page(text, &request.headers, response.headers_mut())
+    } else {
+        text.into()
+    };
     response.map(|()| Body::new(Full::new(page)))
 }
 
 /// Tries a linearizable read. A member that refuses it for a missing login counts as healthy.
 async fn check_health(proxy: &Proxy) -> Result<(), String> {
-    let request = encode(&RangeRequest { key: "health".into(), ..RangeRequest::default() });
-    match tokio::time::timeout(DIAL_TIMEOUT, proxy.upstream.unary(&Call::new(RANGE), request)).await {
+    let request = encode(&RangeRequest {
+        key: "health".into(),
+        ..RangeRequest::default()
+    });
+    match tokio::time::timeout(
+        DIAL_TIMEOUT,
+        proxy.upstream.unary(&Call::new(RANGE), request),
+    )
+    .await
+    {
         Ok(Ok(_)) => Ok(()),
-        Ok(Err(status)) if matches!(status.code(), Code::PermissionDenied | Code::InvalidArgument) => Ok(()),
+        Ok(Err(status))
+            if matches!(
+                status.code(),
+                Code::PermissionDenied | Code::InvalidArgument
+            ) =>
+        {
+            Ok(())
+        }
         Ok(Err(status)) => Err(format!("GET ERROR:{}", status.message())),
         Err(_) => Err("GET ERROR:context deadline exceeded".to_owned()),
     }
@@ -59,16 +98,44 @@ fn metrics(proxy: &Proxy) -> String {
     let cache = proxy.cache.lock();
     let mut text = String::new();
     for (name, kind, help, value) in [
-        ("cache_hits", "gauge", "Serializable reads that the cache has answered", cache.hits),
-        ("cache_keys", "gauge", "Entries of the cache", cache.entry_count() as u64),
-        ("cache_misses", "gauge", "Serializable reads that were forwarded", cache.misses),
-        ("events_coalescing", "counter", "Watch responses that merging has saved the cluster", events),
-        ("watchers_coalescing", "gauge", "Watches that merging saves the cluster", watchers),
+        (
+            "cache_hits",
+            "gauge",
+            "Serializable reads that the cache has answered",
+            cache.hits,
+        ),
+        (
+            "cache_keys",
+            "gauge",
+            "Entries of the cache",
+            cache.entry_count() as u64,
+        ),
+        (
+            "cache_misses",
+            "gauge",
+            "Serializable reads that were forwarded",
+            cache.misses,
+        ),
+        (
+            "events_coalescing",
+            "counter",
+            "Watch responses that merging has saved the cluster",
+            events,
+        ),
+        (
+            "watchers_coalescing",
+            "gauge",
+            "Watches that merging saves the cluster",
+            watchers,
+        ),
     ] {
         let name = format!("etcd_grpc_proxy_{name}_total");
         text += &format!("# HELP {name} {help}\n# TYPE {name} {kind}\n{name} {value}\n");
     }
-    let (name, value) = ("quorate_client_connections_closed_total", proxy.violations.load(Ordering::Relaxed));
+    let (name, value) = (
+        "quorate_client_connections_closed_total",
+        proxy.violations.load(Ordering::Relaxed),
+    );
     text += &format!("# HELP {name} Connections that the proxy closed\n# TYPE {name} counter\n");
     text + &format!("{name}{{reason=\"protocol\"}} {value}\n")
 }

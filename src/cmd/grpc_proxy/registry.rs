@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use quorate_proto::etcdserverpb::{
-    LeaseGrantRequest, LeaseGrantResponse, LeaseKeepAliveRequest, LeaseKeepAliveResponse, Member, MemberListResponse, PutRequest,
-    RangeRequest, RangeResponse,
+    LeaseGrantRequest, LeaseGrantResponse, LeaseKeepAliveRequest, LeaseKeepAliveResponse, Member,
+    MemberListResponse, PutRequest, RangeRequest, RangeResponse,
 };
 use serde_json::{Value, json};
 use tokio::time::{sleep, timeout};
@@ -26,15 +26,31 @@ pub(crate) async fn member_list(proxy: &Proxy, call: &Call) -> Result<Bytes, Sta
     let mut members = Vec::new();
     if !proxy.flags.resolver_prefix.is_empty() {
         let key = entry_key(proxy, "");
-        let request = RangeRequest { range_end: prefix_end(&key), key, serializable: true, ..RangeRequest::default() };
-        let call = Call { path: RANGE.to_owned(), metadata: call.metadata.clone() };
+        let request = RangeRequest {
+            range_end: prefix_end(&key),
+            key,
+            serializable: true,
+            ..RangeRequest::default()
+        };
+        let call = Call {
+            path: RANGE.to_owned(),
+            metadata: call.metadata.clone(),
+        };
         let entries: RangeResponse = decode(&proxy.upstream.unary(&call, encode(&request)).await?)?;
-        members.extend(entries.kvs.iter().filter_map(|entry| read_entry(&entry.value)));
+        members.extend(
+            entries
+                .kvs
+                .iter()
+                .filter_map(|entry| read_entry(&entry.value)),
+        );
     }
     if members.is_empty() {
         members.push(member(&host_name(), &proxy.flags.advertise_client_url));
     }
-    Ok(encode(&MemberListResponse { header: None, members }))
+    Ok(encode(&MemberListResponse {
+        header: None,
+        members,
+    }))
 }
 
 /// Keeps this proxy registered, if the flags ask for it.
@@ -48,24 +64,53 @@ pub(crate) async fn stay_registered(proxy: &Proxy) {
 }
 
 async fn register_and_renew(proxy: &Proxy) -> anyhow::Result<()> {
-    let send = async |path, request| anyhow::Ok(timeout(DIAL_TIMEOUT, proxy.upstream.unary(&Call::new(path), request)).await??);
-    let grant = LeaseGrantRequest { ttl: proxy.flags.resolver_ttl, id: 0 };
-    let LeaseGrantResponse { id, mut ttl, .. } = decode(&send("/etcdserverpb.Lease/LeaseGrant", encode(&grant)).await?)?;
+    let send = async |path, request| {
+        anyhow::Ok(
+            timeout(
+                DIAL_TIMEOUT,
+                proxy.upstream.unary(&Call::new(path), request),
+            )
+            .await??,
+        )
+    };
+    let grant = LeaseGrantRequest {
+        ttl: proxy.flags.resolver_ttl,
+        id: 0,
+    };
+    let LeaseGrantResponse { id, mut ttl, .. } =
+        decode(&send("/etcdserverpb.Lease/LeaseGrant", encode(&grant)).await?)?;
     let address = &proxy.flags.advertise_client_url;
-    let entry = json!({"Op": 0, "Addr": address, "Metadata": json!({"name": host_name()}).to_string()});
-    let put = PutRequest { key: entry_key(proxy, address), value: entry.to_string().into(), lease: id, ..PutRequest::default() };
+    let entry =
+        json!({"Op": 0, "Addr": address, "Metadata": json!({"name": host_name()}).to_string()});
+    let put = PutRequest {
+        key: entry_key(proxy, address),
+        value: entry.to_string().into(),
+        lease: id,
+        ..PutRequest::default()
+    };
     send("/etcdserverpb.KV/Put", encode(&put)).await?;
     tracing::info!(address, "registered the proxy");
     while ttl > 0 {
         sleep(Duration::from_secs(ttl as u64) / 3).await;
-        let renewed = send("/etcdserverpb.Lease/LeaseKeepAlive", encode(&LeaseKeepAliveRequest { id })).await?;
+        let renewed = send(
+            "/etcdserverpb.Lease/LeaseKeepAlive",
+            encode(&LeaseKeepAliveRequest { id }),
+        )
+        .await?;
         ttl = decode::<LeaseKeepAliveResponse>(&renewed)?.ttl;
     }
     anyhow::bail!("its lease has expired")
 }
 
 fn entry_key(proxy: &Proxy, address: &str) -> Bytes {
-    [&proxy.namespace.0[..], proxy.flags.resolver_prefix.as_bytes(), b"/", address.as_bytes()].concat().into()
+    [
+        &proxy.namespace.0[..],
+        proxy.flags.resolver_prefix.as_bytes(),
+        b"/",
+        address.as_bytes(),
+    ]
+    .concat()
+    .into()
 }
 
 /// Returns `None` for a key that no proxy has written.
@@ -76,9 +121,16 @@ fn read_entry(value: &[u8]) -> Option<Member> {
 }
 
 fn member(name: &str, address: &str) -> Member {
-    Member { name: name.to_owned(), client_ur_ls: vec![address.to_owned()], ..Member::default() }
+    Member {
+        name: name.to_owned(),
+        client_ur_ls: vec![address.to_owned()],
+        ..Member::default()
+    }
 }
 
 fn host_name() -> String {
-    rustix::system::uname().nodename().to_string_lossy().into_owned()
+    rustix::system::uname()
+        .nodename()
+        .to_string_lossy()
+        .into_owned()
 }

@@ -30,8 +30,14 @@ const UNANSWERED_MAX: usize = 256;
 /// because some clients wait for them before their first request.
 pub(crate) fn serve(proxy: Arc<Proxy>, call: Call, requests: Streaming<Bytes>) -> Responses {
     let (responses, receiver) = mpsc::channel(1);
-    let mut renewals =
-        Renewals { call, requests, client_sends: true, responses: responses.clone(), unanswered: VecDeque::new(), lost_at: None };
+    let mut renewals = Renewals {
+        call,
+        requests,
+        client_sends: true,
+        responses: responses.clone(),
+        unanswered: VecDeque::new(),
+        lost_at: None,
+    };
     tokio::spawn(async move {
         tokio::select! {
             // Sending fails only if the client is gone.
@@ -80,7 +86,10 @@ impl Renewals {
         let send = |request: &LeaseKeepAliveRequest| drop(sender.try_send(encode(request)));
         self.unanswered.iter().for_each(send);
         // etcd sends its headers with the first answer, so requests are forwarded before.
-        let mut answers = stream::once(member.open(&self.call, ReceiverStream::new(receiver).boxed())).try_flatten().boxed();
+        let mut answers =
+            stream::once(member.open(&self.call, ReceiverStream::new(receiver).boxed()))
+                .try_flatten()
+                .boxed();
         while self.client_sends || !self.unanswered.is_empty() {
             tokio::select! {
                 request = self.requests.message(), if self.client_sends && self.unanswered.len() < UNANSWERED_MAX => {

@@ -53,18 +53,31 @@ impl Port {
             rejections: RejectionLog::default(),
             services,
         });
-        listener.run(&|socket| Box::pin(Arc::clone(&port).serve(socket))).await
+        listener
+            .run(&|socket| Box::pin(Arc::clone(&port).serve(socket)))
+            .await
     }
 
     async fn serve(self: Arc<Self>, socket: Socket) -> anyhow::Result<()> {
-        let remote = if let Socket::Tcp(stream) = &socket { stream.peer_addr()?.to_string() } else { "unix".to_owned() };
+        let remote = if let Socket::Tcp(stream) = &socket {
+            stream.peer_addr()?.to_string()
+        } else {
+            "unix".to_owned()
+        };
         let (protocol, stream) = self.open(socket).await?;
         let (flags, port) = (&self.proxy.flags, Arc::clone(&self));
-        let (io, service) = (TokioIo::new(stream), service_fn(move |request| port.answer(request)));
+        let (io, service) = (
+            TokioIo::new(stream),
+            service_fn(move |request| port.answer(request)),
+        );
         let ended = match protocol {
             // Every page is answered within seconds, so a client that is gone need not be noticed.
             Protocol::Http1 => {
-                let mut serving = std::pin::pin!(http1_server().half_close(true).serve_connection(io, service));
+                let mut serving = std::pin::pin!(
+                    http1_server()
+                        .half_close(true)
+                        .serve_connection(io, service)
+                );
                 tokio::select! {
                     biased;
                     ended = &mut serving => ended,
@@ -76,12 +89,20 @@ impl Port {
             }
             Protocol::Http2 => {
                 let streams_max = Some(flags.max_concurrent_streams).filter(|limit| *limit > 0);
-                let http2 =
-                    http2_server(TokioExecutor::new(), streams_max, flags.grpc_keepalive_interval, flags.grpc_keepalive_timeout);
+                let http2 = http2_server(
+                    TokioExecutor::new(),
+                    streams_max,
+                    flags.grpc_keepalive_interval,
+                    flags.grpc_keepalive_timeout,
+                );
                 http2.serve_connection(io, service).await
             }
         };
-        if let Some(violation) = ended.as_ref().err().and_then(|error| protocol_violation(error)) {
+        if let Some(violation) = ended
+            .as_ref()
+            .err()
+            .and_then(|error| protocol_violation(error))
+        {
             self.proxy.violations.fetch_add(1, Ordering::Relaxed);
             self.rejections.log_closed(&remote, &violation);
         }
@@ -92,17 +113,25 @@ impl Port {
     async fn open(&self, socket: Socket) -> anyhow::Result<(Protocol, ClientStream<Stream>)> {
         let mut half_open = self.handshakes.begin();
         let stream = match &self.tls {
-            Some(tls) => {
-                self.handshakes.open(&mut half_open, socket, false, || tls.both()).await.map_err(|error| anyhow!("{error}"))?
-            }
+            Some(tls) => self
+                .handshakes
+                .open(&mut half_open, socket, false, || tls.both())
+                .await
+                .map_err(|error| anyhow!("{error}"))?,
             None => Stream::Plain(socket),
         };
         Ok(timeout(HANDSHAKE_TIMEOUT, ClientStream::open(stream)).await??)
     }
 
-    fn answer(&self, request: Request<Incoming>) -> BoxFuture<'static, Result<Response<Body>, Infallible>> {
+    fn answer(
+        &self,
+        request: Request<Incoming>,
+    ) -> BoxFuture<'static, Result<Response<Body>, Infallible>> {
         let proxy = Arc::clone(&self.proxy);
-        let is_grpc = request.headers().get(CONTENT_TYPE).is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc"));
+        let is_grpc = request
+            .headers()
+            .get(CONTENT_TYPE)
+            .is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc"));
         if is_grpc && request.version() == Version::HTTP_2 && self.services == Services::All {
             Box::pin(async move { Ok(calls::answer(proxy, request.map(Body::new)).await) })
         } else {

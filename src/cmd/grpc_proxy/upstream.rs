@@ -25,7 +25,10 @@ use tokio::{
     sync::{Notify, watch},
     time::{Instant, sleep, timeout},
 };
-use tonic::{Code, Extensions, Request, Status, Streaming, client::Grpc, metadata::MetadataValue, transport::Channel};
+use tonic::{
+    Code, Extensions, Request, Status, Streaming, client::Grpc, metadata::MetadataValue,
+    transport::Channel,
+};
 
 use super::{
     flags::Flags,
@@ -66,8 +69,15 @@ impl Upstream {
     /// Begins with a random member, so that several proxies spread their load.
     pub(crate) fn new(flags: &Flags, mut endpoints: Vec<String>) -> anyhow::Result<Self> {
         endpoints.shuffle(&mut rand::rng());
-        let links = endpoints.iter().map(|endpoint| MemberConnections::new(flags, endpoint)).collect::<Result<_, _>>()?;
-        Ok(Self { links: Mutex::new(links), check_now: Notify::new(), switches: watch::Sender::new(()) })
+        let links = endpoints
+            .iter()
+            .map(|endpoint| MemberConnections::new(flags, endpoint))
+            .collect::<Result<_, _>>()?;
+        Ok(Self {
+            links: Mutex::new(links),
+            check_now: Notify::new(),
+            switches: watch::Sender::new(()),
+        })
     }
 
     pub(crate) fn current(&self) -> Arc<MemberConnections> {
@@ -81,12 +91,20 @@ impl Upstream {
 
     /// Sends one request and returns its one response.
     pub(crate) async fn unary(&self, call: &Call, request: Bytes) -> Result<Bytes, Status> {
-        only_message(self.send(call, request).await?).await.map_err(for_client)
+        only_message(self.send(call, request).await?)
+            .await
+            .map_err(for_client)
     }
 
     /// Sends one request and returns its responses.
-    pub(crate) async fn send(&self, call: &Call, request: Bytes) -> Result<Streaming<Bytes>, Status> {
-        let (_, responses) = self.open(call, &mut || stream::iter([request.clone()]).boxed()).await?;
+    pub(crate) async fn send(
+        &self,
+        call: &Call,
+        request: Bytes,
+    ) -> Result<Streaming<Bytes>, Status> {
+        let (_, responses) = self
+            .open(call, &mut || stream::iter([request.clone()]).boxed())
+            .await?;
         Ok(responses)
     }
 
@@ -113,7 +131,8 @@ impl Upstream {
         }
     }
 
-    /// Keeps a usable member first in the list. Calls `on_usable` with its URL after each good check.
+    /// Keeps a usable member first in the list. Calls `on_usable` with its URL after each good
+    /// check.
     pub(crate) async fn supervise(&self, on_usable: impl Fn(&str)) {
         let mut was_usable = true;
         loop {
@@ -138,7 +157,10 @@ impl Upstream {
 
     async fn switch(&self) {
         let others = self.links.lock()[1..].to_vec();
-        let mut checks: FuturesUnordered<_> = others.iter().map(async |link| link.check().await.map(|()| &link.url)).collect();
+        let mut checks: FuturesUnordered<_> = others
+            .iter()
+            .map(async |link| link.check().await.map(|()| &link.url))
+            .collect();
         while let Some(checked) = checks.next().await {
             if let Ok(url) = checked {
                 tracing::info!(endpoint = url, "switching to another member");
@@ -148,7 +170,8 @@ impl Upstream {
         }
     }
 
-    /// Replaces the endpoints by the cluster's voting members at intervals, if the flags ask for it.
+    /// Replaces the endpoints by the cluster's voting members at intervals, if the flags ask for
+    /// it.
     pub(crate) async fn follow_members(&self, flags: &Flags) {
         while !flags.endpoints_auto_sync_interval.is_zero() {
             sleep(flags.endpoints_auto_sync_interval).await;
@@ -159,9 +182,19 @@ impl Upstream {
     }
 
     async fn update_members(&self, flags: &Flags) -> anyhow::Result<()> {
-        let list: MemberListResponse = decode(&timeout(DIAL_TIMEOUT, self.unary(&Call::new(MEMBER_LIST), Bytes::new())).await??)?;
-        let urls: Vec<_> =
-            list.members.into_iter().filter(|member| !member.is_learner).flat_map(|member| member.client_ur_ls).collect();
+        let list: MemberListResponse = decode(
+            &timeout(
+                DIAL_TIMEOUT,
+                self.unary(&Call::new(MEMBER_LIST), Bytes::new()),
+            )
+            .await??,
+        )?;
+        let urls: Vec<_> = list
+            .members
+            .into_iter()
+            .filter(|member| !member.is_learner)
+            .flat_map(|member| member.client_ur_ls)
+            .collect();
         anyhow::ensure!(!urls.is_empty(), "no member has a client URL");
         let mut links = self.links.lock();
         for url in &urls {
@@ -180,7 +213,9 @@ impl Upstream {
 impl MemberConnections {
     fn new(flags: &Flags, endpoint: &str) -> anyhow::Result<Arc<Self>> {
         let url = address(endpoint, flags.dials_with_tls()).map_err(|error| anyhow!("{error}"))?;
-        let tls = (url.starts_with("https:") || url.starts_with("unixs:")).then(|| flags.client_tls()).transpose()?;
+        let tls = (url.starts_with("https:") || url.starts_with("unixs:"))
+            .then(|| flags.client_tls())
+            .transpose()?;
         let connector = Connector::new(&url, tls.as_ref())?;
         let mut settings = http_limits::endpoint(connector.uri(), Windows::PROXY)
             .connect_timeout(DIAL_TIMEOUT)
@@ -190,34 +225,74 @@ impl MemberConnections {
             settings = settings.keep_alive_timeout(flags.dial_keepalive_timeout);
         }
         let (_, response_bytes_max) = flags.message_limits();
-        let connect =
-            || Grpc::new(settings.connect_with_connector_lazy(connector.clone())).max_decoding_message_size(response_bytes_max);
-        let (client, watch_clients) = (connect(), (0..WATCH_CONNECTIONS).map(|_| connect()).collect());
-        Ok(Arc::new(Self { url, connector, client, watch_clients, watches_opened: AtomicUsize::new(0) }))
+        let connect = || {
+            Grpc::new(settings.connect_with_connector_lazy(connector.clone()))
+                .max_decoding_message_size(response_bytes_max)
+        };
+        let (client, watch_clients) = (
+            connect(),
+            (0..WATCH_CONNECTIONS).map(|_| connect()).collect(),
+        );
+        Ok(Arc::new(Self {
+            url,
+            connector,
+            client,
+            watch_clients,
+            watches_opened: AtomicUsize::new(0),
+        }))
     }
 
     /// Starts a call, with one attempt.
-    pub(crate) async fn open(&self, call: &Call, requests: BoxStream<'static, Bytes>) -> Result<Streaming<Bytes>, Status> {
-        let path = call.path.parse().map_err(|_| Status::unimplemented("malformed method name"))?;
+    pub(crate) async fn open(
+        &self,
+        call: &Call,
+        requests: BoxStream<'static, Bytes>,
+    ) -> Result<Streaming<Bytes>, Status> {
+        let path = call
+            .path
+            .parse()
+            .map_err(|_| Status::unimplemented("malformed method name"))?;
         let mut client = if call.method() == "Watch" {
-            self.watch_clients[self.watches_opened.fetch_add(1, Ordering::Relaxed) % WATCH_CONNECTIONS].clone()
+            self.watch_clients
+                [self.watches_opened.fetch_add(1, Ordering::Relaxed) % WATCH_CONNECTIONS]
+                .clone()
         } else {
             self.client.clone()
         };
-        client.ready().await.map_err(|error| Status::from_error(error.into()))?;
-        let request = Request::from_parts(call.metadata.clone(), Extensions::new(), Requests(requests));
+        client
+            .ready()
+            .await
+            .map_err(|error| Status::from_error(error.into()))?;
+        let request =
+            Request::from_parts(call.metadata.clone(), Extensions::new(), Requests(requests));
         Ok(client.streaming(request, path, Encoded).await?.into_inner())
     }
 
     /// Checks that the member answers, votes and has a leader.
     async fn check(&self) -> Result<(), String> {
         let mut call = Call::new("/etcdserverpb.Maintenance/Status");
-        call.metadata.insert(REQUIRE_LEADER, MetadataValue::from_static("true"));
-        let asking = async { decode(&only_message(self.open(&call, stream::iter([Bytes::new()]).boxed()).await?).await?) };
-        match timeout(CHECK_TIMEOUT, asking).await.map_err(|_| "no answer in time")?.map_err(for_client) {
-            Ok(StatusResponse { is_learner: true, .. }) => Err("it is a learner".to_owned()),
+        call.metadata
+            .insert(REQUIRE_LEADER, MetadataValue::from_static("true"));
+        let asking = async {
+            decode(
+                &only_message(
+                    self.open(&call, stream::iter([Bytes::new()]).boxed())
+                        .await?,
+                )
+                .await?,
+            )
+        };
+        match timeout(CHECK_TIMEOUT, asking)
+            .await
+            .map_err(|_| "no answer in time")?
+            .map_err(for_client)
+        {
+            Ok(StatusResponse {
+                is_learner: true, ..
+            }) => Err("it is a learner".to_owned()),
             Err(status) if status.code() == Code::Unavailable => Err(status.message().to_owned()),
-            // Servers check the leader first. So a refusal for a missing login also proves a leader.
+            // Servers check the leader first. So a refusal for a missing login also proves a
+            // leader.
             _ => Ok(()),
         }
     }
@@ -229,7 +304,10 @@ struct Requests(BoxStream<'static, Bytes>);
 impl stream::Stream for Requests {
     type Item = Bytes;
 
-    fn poll_next(mut self: std::pin::Pin<&mut Self>, context: &mut std::task::Context<'_>) -> std::task::Poll<Option<Bytes>> {
+    fn poll_next(
+        mut self: std::pin::Pin<&mut Self>,
+        context: &mut std::task::Context<'_>,
+    ) -> std::task::Poll<Option<Bytes>> {
         self.0.poll_next_unpin(context)
     }
 }
@@ -239,7 +317,10 @@ pub(crate) fn for_client(status: Status) -> Status {
     if status.message() == tonic::TimeoutExpired(()).to_string() {
         Status::deadline_exceeded("context deadline exceeded")
     } else if rpc_error::is_connection_error(&status) {
-        Status::unavailable(format!("the proxy has no connection to the cluster: {}", status.message()))
+        Status::unavailable(format!(
+            "the proxy has no connection to the cluster: {}",
+            status.message()
+        ))
     } else {
         status
     }

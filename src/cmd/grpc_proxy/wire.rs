@@ -30,7 +30,10 @@ pub(crate) struct CallerMetadata([Option<Vec<u8>>; 3]);
 impl Call {
     /// Creates a call of the proxy itself.
     pub(crate) fn new(path: &str) -> Self {
-        Self { path: path.to_owned(), metadata: MetadataMap::new() }
+        Self {
+            path: path.to_owned(),
+            metadata: MetadataMap::new(),
+        }
     }
 
     /// Returns the method's name, which is unique among etcd's services.
@@ -40,7 +43,8 @@ impl Call {
 
     pub(crate) fn caller(&self) -> CallerMetadata {
         CallerMetadata(
-            [CREDENTIALS[0], CREDENTIALS[1], REQUIRE_LEADER].map(|name| Some(self.metadata.get(name)?.as_bytes().to_vec())),
+            [CREDENTIALS[0], CREDENTIALS[1], REQUIRE_LEADER]
+                .map(|name| Some(self.metadata.get(name)?.as_bytes().to_vec())),
         )
     }
 }

@@ -14,8 +14,8 @@ pub(crate) use topics::{SCRIPTING, TOPICS};
 use super::support::{args::command_line, error::CliError, output, personality::Personality};
 use clap::Command;
 
-/// Prints the help of the command at `path` below `root`. `is_client` says whether that command takes
-/// the global flags.
+/// Prints the help of the command at `path` below `root`. `is_client` says whether that command
+/// takes the global flags.
 pub(crate) fn print(
     mut root: Command,
     is_client: bool,
@@ -27,13 +27,26 @@ pub(crate) fn print(
     root.build();
     let path = if path == ["help"] { &[] } else { path };
     let mut command = command_line::command_at(&root, path).clone();
-    let text = if is_long { command.render_long_help() } else { command.render_help() };
-    let text = if is_quorate && console::colors_enabled() { text.ansi().to_string() } else { text.to_string() };
+    let text = if is_long {
+        command.render_long_help()
+    } else {
+        command.render_help()
+    };
+    let text = if is_quorate && console::colors_enabled() {
+        text.ansi().to_string()
+    } else {
+        text.to_string()
+    };
     let program = personality.program();
     // Usage lines written by hand begin with quorate's name.
-    output::line(text.replace("Usage: quorate ", &format!("Usage: {program} ")).trim_end())?;
+    output::line(
+        text.replace("Usage: quorate ", &format!("Usage: {program} "))
+            .trim_end(),
+    )?;
     if (is_quorate || !is_long) && is_client {
-        output::line(&format!("\nUse \"{program} options\" for the global options"))?;
+        output::line(&format!(
+            "\nUse \"{program} options\" for the global options"
+        ))?;
     }
     if is_quorate && path.is_empty() {
         output::line(&format!(

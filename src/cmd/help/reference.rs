@@ -5,30 +5,47 @@ use clap::{Arg, Command};
 
 /// Returns the page. `root` must have been built.
 pub(crate) fn markdown(root: &Command) -> String {
-    let mut page = String::from("# The command line\n\n`cargo run -- generate all .` writes this page from the help texts.\n\n");
-    for title in
-        TOPICS.iter().filter_map(|(_, text)| text.lines().next()?.strip_prefix("# ")).chain(["Global options", "Commands"])
+    let mut page = String::from(
+        "# The command line\n\n`cargo run -- generate all .` writes this page from the help texts.\n\n",
+    );
+    for title in TOPICS
+        .iter()
+        .filter_map(|(_, text)| text.lines().next()?.strip_prefix("# "))
+        .chain(["Global options", "Commands"])
     {
         page += &format!("- [{title}](#{})\n", title.to_lowercase().replace(' ', "-"));
     }
     for (_, text) in TOPICS {
         page += &format!("\n{text}").replace("\n#", "\n##");
     }
-    page += &format!("\n## Global options\n{}\n## Commands\n\n| command | purpose |\n|---|---|\n", arguments(root));
+    page += &format!(
+        "\n## Global options\n{}\n## Commands\n\n| command | purpose |\n|---|---|\n",
+        arguments(root)
+    );
     for command in visible(root) {
-        page += &format!("| [{0}](#quorate-{0}) | {1} |\n", command.get_name(), command.get_about().cloned().unwrap_or_default());
+        page += &format!(
+            "| [{0}](#quorate-{0}) | {1} |\n",
+            command.get_name(),
+            command.get_about().cloned().unwrap_or_default()
+        );
     }
     visible(root).for_each(|command| section(command, "quorate", &mut page));
     page
 }
 
 fn visible(command: &Command) -> impl Iterator<Item = &Command> {
-    command.get_subcommands().filter(|sub| !sub.is_hide_set() && sub.get_name() != "help")
+    command
+        .get_subcommands()
+        .filter(|sub| !sub.is_hide_set() && sub.get_name() != "help")
 }
 
 fn section(command: &Command, parent: &str, page: &mut String) {
     let path = format!("{parent} {}", command.get_name());
-    let about = command.get_long_about().or(command.get_about()).cloned().unwrap_or_default();
+    let about = command
+        .get_long_about()
+        .or(command.get_about())
+        .cloned()
+        .unwrap_or_default();
     *page += &format!("\n### {path}\n\n{}\n", escape(&about.to_string()));
     if command.has_subcommands() {
         return visible(command).for_each(|sub| section(sub, &path, page));
@@ -38,23 +55,53 @@ fn section(command: &Command, parent: &str, page: &mut String) {
     if !notes.is_empty() {
         *page += &format!("\n{}\n", escape(notes.trim_end()));
     }
-    *page += &format!("\n```text\n{}\n\n{examples}\n```\n{}", command.clone().render_usage(), arguments(command));
+    *page += &format!(
+        "\n```text\n{}\n\n{examples}\n```\n{}",
+        command.clone().render_usage(),
+        arguments(command)
+    );
 }
 
 fn arguments(command: &Command) -> String {
-    let rows: String = command.get_arguments().filter(|arg| !arg.is_hide_set() && arg.get_id() != "help").map(argument).collect();
-    if rows.is_empty() { rows } else { format!("\n| argument | meaning |\n|---|---|\n{rows}") }
+    let rows: String = command
+        .get_arguments()
+        .filter(|arg| !arg.is_hide_set() && arg.get_id() != "help")
+        .map(argument)
+        .collect();
+    if rows.is_empty() {
+        rows
+    } else {
+        format!("\n| argument | meaning |\n|---|---|\n{rows}")
+    }
 }
 
 fn argument(arg: &Arg) -> String {
-    let short = arg.get_short().map(|short| format!("-{short}, ")).unwrap_or_default();
-    let mut text = escape(&arg.get_long_help().or(arg.get_help()).cloned().unwrap_or_default().to_string()).replace('\n', " ");
+    let short = arg
+        .get_short()
+        .map(|short| format!("-{short}, "))
+        .unwrap_or_default();
+    let mut text = escape(
+        &arg.get_long_help()
+            .or(arg.get_help())
+            .cloned()
+            .unwrap_or_default()
+            .to_string(),
+    )
+    .replace('\n', " ");
     if arg.get_action().takes_values() {
-        let values: Vec<String> = arg.get_possible_values().iter().map(|value| format!("`{}`", value.get_name())).collect();
+        let values: Vec<String> = arg
+            .get_possible_values()
+            .iter()
+            .map(|value| format!("`{}`", value.get_name()))
+            .collect();
         if !values.is_empty() {
             text += &format!(": {}", values.join(", "));
         }
-        if let Some(default) = arg.get_default_values().first().filter(|value| !value.is_empty()) {
+        if let Some(default) = arg
+            .get_default_values()
+            .first()
+            .filter(|value| !value.is_empty())
+        {
             text += &format!(" (default `{}`)", default.to_string_lossy());
         }
     }

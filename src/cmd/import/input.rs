@@ -22,7 +22,8 @@ pub(super) struct Line {
     /// For a directory, only the key is set. It ends with a slash.
     pub put: PutRequest,
     pub is_directory: bool,
-    /// Whether it is a directory above the exported prefix, so that the input lacks some of its nodes.
+    /// Whether it is a directory above the exported prefix, so that the input lacks some of its
+    /// nodes.
     pub is_partial: bool,
     /// When it expires, in milliseconds since 1970.
     pub ttl: Option<u64>,
@@ -38,9 +39,17 @@ impl<'p> Input<'p> {
     pub(super) async fn open(path: &'p Path) -> Result<Self, CliError> {
         let source: Box<dyn AsyncRead + Unpin> = match path.to_str() {
             Some("-") => Box::new(tokio::io::stdin()),
-            _ => Box::new(tokio::fs::File::open(path).await.map_err(CliError::of_file(path))?),
+            _ => Box::new(
+                tokio::fs::File::open(path)
+                    .await
+                    .map_err(CliError::of_file(path))?,
+            ),
         };
-        Ok(Self { path, reader: BufReader::with_capacity(BATCH_BYTES_MAX, source), line_number: 0 })
+        Ok(Self {
+            path,
+            reader: BufReader::with_capacity(BATCH_BYTES_MAX, source),
+            line_number: 0,
+        })
     }
 
     pub(super) async fn next(&mut self) -> Result<Option<Line>, CliError> {
@@ -48,12 +57,20 @@ impl<'p> Input<'p> {
         while line.trim_ascii().is_empty() {
             line.clear();
             self.line_number += 1;
-            let read = (&mut self.reader).take(LINE_BYTES_MAX).read_until(b'\n', &mut line).await;
+            let read = (&mut self.reader)
+                .take(LINE_BYTES_MAX)
+                .read_until(b'\n', &mut line)
+                .await;
             if read.map_err(CliError::of_file(self.path))? == 0 {
                 return Ok(None);
             }
         }
-        parse(&line).map(Some).map_err(|reason| CliError::new(Kind::InvalidInput, format!("line {}: {reason}", self.line_number)))
+        parse(&line).map(Some).map_err(|reason| {
+            CliError::new(
+                Kind::InvalidInput,
+                format!("line {}: {reason}", self.line_number),
+            )
+        })
     }
 }
 
@@ -61,13 +78,18 @@ fn parse(line: &[u8]) -> Result<Line, String> {
     if line.len() as u64 == LINE_BYTES_MAX {
         return Err(format!("longer than {LINE_BYTES_MAX} bytes"));
     }
-    let record: Value =
-        serde_json::from_slice(line.trim_ascii_end()).map_err(|error| format!("invalid JSON at column {}", error.column()))?;
-    let field =
-        |name: &str| from_lossless(&record[name]).ok_or_else(|| format!(r#""{name}" must be a string or {{"base64": "..."}}"#));
+    let record: Value = serde_json::from_slice(line.trim_ascii_end())
+        .map_err(|error| format!("invalid JSON at column {}", error.column()))?;
+    let field = |name: &str| {
+        from_lossless(&record[name])
+            .ok_or_else(|| format!(r#""{name}" must be a string or {{"base64": "..."}}"#))
+    };
     let ttl = match &record["expires_millis"] {
         Value::Null => None,
-        ttl => Some(ttl.as_u64().ok_or(r#""expires_millis" must be a number of milliseconds since 1970"#)?),
+        ttl => Some(
+            ttl.as_u64()
+                .ok_or(r#""expires_millis" must be a number of milliseconds since 1970"#)?,
+        ),
     };
     if record["key"].is_null() && !record["directory"].is_null() {
         let key = Bytes::from(field("directory")?);
@@ -75,16 +97,39 @@ fn parse(line: &[u8]) -> Result<Line, String> {
             return Err(r#""directory" must be a path with a final slash, such as "/a/b/""#.into());
         }
         let is_partial = record["partial"] == true;
-        return Ok(Line { put: PutRequest { key, ..Default::default() }, is_directory: true, is_partial, ttl });
+        return Ok(Line {
+            put: PutRequest {
+                key,
+                ..Default::default()
+            },
+            is_directory: true,
+            is_partial,
+            ttl,
+        });
     }
-    let key = Some(field("key")?).filter(|key| !key.is_empty()).ok_or("the key is empty")?;
+    let key = Some(field("key")?)
+        .filter(|key| !key.is_empty())
+        .ok_or("the key is empty")?;
     let lease = match &record["lease"] {
         Value::Null => 0,
-        id => id.as_str().and_then(|id| parse_int(id, 16).ok()).ok_or(r#""lease" must be a string of hexadecimal digits"#)?,
+        id => id
+            .as_str()
+            .and_then(|id| parse_int(id, 16).ok())
+            .ok_or(r#""lease" must be a string of hexadecimal digits"#)?,
     };
     if ttl.is_some() && !tree::is_path(&key) {
         return Err(r#"a key with "expires_millis" must be a path, such as "/a/b""#.into());
     }
-    let put = PutRequest { key: key.into(), value: field("value")?.into(), lease, ..Default::default() };
-    Ok(Line { put, is_directory: false, is_partial: false, ttl })
+    let put = PutRequest {
+        key: key.into(),
+        value: field("value")?.into(),
+        lease,
+        ..Default::default()
+    };
+    Ok(Line {
+        put,
+        is_directory: false,
+        is_partial: false,
+        ttl,
+    })
 }

@@ -31,9 +31,9 @@ const EXPIRING_HINT: &str = "Use --expiring=skip or --expiring=permanent.";
 
 /// Write the keys of an export to the cluster
 ///
-/// The syntax of a file is checked before the first write. Keys that already have their value are not written again. So to resume
-/// an interrupted import, run the same command again. A TTL of the HTTP keys API ends at its original time, and what has expired
-/// since the export is skipped.
+/// The syntax of a file is checked before the first write. Keys that already have their value are
+/// not written again. So to resume an interrupted import, run the same command again. A TTL of the
+/// HTTP keys API ends at its original time, and what has expired since the export is skipped.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     /// Lines of JSON with "key" and "value", or - for standard input
@@ -103,23 +103,45 @@ struct Counts {
 
 impl Args {
     pub(crate) async fn run(self, Session { client, output }: &Session) -> Result<(), CliError> {
-        let mut job = Import { args: &self, client, counts: Counts::default(), directories: ExpiringDirectories::default() };
+        let mut job = Import {
+            args: &self,
+            client,
+            counts: Counts::default(),
+            directories: ExpiringDirectories::default(),
+        };
         let done = progress::until_signal(Box::pin(job.run())).await;
         let counts = job.counts;
-        let Counts { written, unchanged, .. } = counts;
+        let Counts {
+            written, unchanged, ..
+        } = counts;
         if done.is_err() && written > 0 && !self.dry_run {
-            note(format_args!("Wrote at least {}. Run the command again to resume.", progress::keys(written)));
+            note(format_args!(
+                "Wrote at least {}. Run the command again to resume.",
+                progress::keys(written)
+            ));
         }
         done?;
         if counts.leased > 0 {
-            note(format_args!("Warning: skipped {} with a lease; see --leased", progress::keys(counts.leased)));
+            note(format_args!(
+                "Warning: skipped {} with a lease; see --leased",
+                progress::keys(counts.leased)
+            ));
         }
         if counts.expiring > 0 {
-            let reason = if self.expiring == Expiring::Skip { "with a TTL" } else { "whose TTL has ended" };
-            note(format_args!("Warning: skipped {} {reason}", progress::keys(counts.expiring)));
+            let reason = if self.expiring == Expiring::Skip {
+                "with a TTL"
+            } else {
+                "whose TTL has ended"
+            };
+            note(format_args!(
+                "Warning: skipped {} {reason}",
+                progress::keys(counts.expiring)
+            ));
         }
         if counts.unsupported_directories > 0 {
-            note("Warning: etcd and a cluster in etcd mode have no directories, so empty ones are left out");
+            note(
+                "Warning: etcd and a cluster in etcd mode have no directories, so empty ones are left out",
+            );
         }
         let verb = if self.dry_run { "Would write" } else { "Wrote" };
         let skipped = counts.existing + counts.leased + counts.expiring;
@@ -131,7 +153,10 @@ impl Args {
             "skipped" => skipped,
             "dry_run" => self.dry_run,
         ];
-        output.result(&format!("{verb} {what}; {unchanged} unchanged, {skipped} skipped"), row)
+        output.result(
+            &format!("{verb} {what}; {unchanged} unchanged, {skipped} skipped"),
+            row,
+        )
     }
 }
 
@@ -159,9 +184,13 @@ impl Import<'_> {
                 line.put.lease = 0;
             }
             let size = 2 * line.put.key.len() + line.put.value.len();
-            let is_full = batch.len() == BATCH_KEYS_MAX.min(limit.step()) || bytes + size > BATCH_BYTES_MAX;
+            let is_full =
+                batch.len() == BATCH_KEYS_MAX.min(limit.step()) || bytes + size > BATCH_BYTES_MAX;
             // A transaction cannot write a key twice.
-            if is_full || batch.iter().any(|earlier| earlier.put.key == line.put.key || earlier.is_directory != line.is_directory)
+            if is_full
+                || batch.iter().any(|earlier| {
+                    earlier.put.key == line.put.key || earlier.is_directory != line.is_directory
+                })
             {
                 limit.admit(batch.len()).await;
                 self.write(std::mem::take(&mut batch)).await?;
@@ -174,7 +203,8 @@ impl Import<'_> {
         self.write(batch).await
     }
 
-    /// Parses the input and counts its lines, if it can be read twice. Fails if the cluster cannot keep its TTLs.
+    /// Parses the input and counts its lines, if it can be read twice. Fails if the cluster cannot
+    /// keep its TTLs.
     async fn check_file(&self) -> Result<Option<u64>, CliError> {
         let file = &self.args.file;
         if file == Path::new("-") || !file.is_file() {
@@ -185,12 +215,16 @@ impl Import<'_> {
         let mut with_ttl = None;
         while let Some(line) = input.next().await? {
             bar.inc(1);
-            if self.args.expiring == Expiring::Keep && line.ttl.is_some_and(|ttl| !tree::has_passed(ttl)) {
+            if self.args.expiring == Expiring::Keep
+                && line.ttl.is_some_and(|ttl| !tree::has_passed(ttl))
+            {
                 with_ttl.get_or_insert(line.put.key);
             }
         }
         if let Some(key) = with_ttl
-            && Tree::of_keys(self.client, vec![key.clone()], 0).await?.is_unsupported
+            && Tree::of_keys(self.client, vec![key.clone()], 0)
+                .await?
+                .is_unsupported
         {
             return Err(unsupported(&key));
         }
@@ -203,7 +237,10 @@ impl Import<'_> {
             return self.write_directories(batch).await;
         }
         let count = batch.len();
-        let batch: Vec<_> = batch.into_iter().filter_map(|line| self.with_final_ttl(line)).collect();
+        let batch: Vec<_> = batch
+            .into_iter()
+            .filter_map(|line| self.with_final_ttl(line))
+            .collect();
         self.counts.expiring += (count - batch.len()) as u64;
         self.write_keys(batch).await
     }
@@ -220,12 +257,20 @@ impl Import<'_> {
     }
 
     async fn write_directories(&mut self, batch: Vec<Line>) -> Result<(), CliError> {
-        let present = Tree::of_keys(self.client, batch.iter().map(|line| line.put.key.clone()).collect(), 0).await?;
+        let present = Tree::of_keys(
+            self.client,
+            batch.iter().map(|line| line.put.key.clone()).collect(),
+            0,
+        )
+        .await?;
         let mut entries = Vec::new();
         for line in batch {
             let key = line.put.key.clone();
             let own = line.ttl;
-            let Some(Line { ttl, is_partial, .. }) = self.with_final_ttl(line) else {
+            let Some(Line {
+                ttl, is_partial, ..
+            }) = self.with_final_ttl(line)
+            else {
                 self.directories.add_inherited(&key, own);
                 continue;
             };
@@ -245,12 +290,18 @@ impl Import<'_> {
             match self.args.existing {
                 // Its other keys are not part of the input, so --existing does not cover them.
                 _ if differs && is_partial => self.directories.add_inherited(&key, ttl),
-                Existing::Fail if differs => return Err(exists(format!("{} exists with another TTL", quote(&key)))),
+                Existing::Fail if differs => {
+                    return Err(exists(format!("{} exists with another TTL", quote(&key))));
+                }
                 Existing::Skip if differs => self.directories.add_inherited(&key, ttl),
                 _ => {
                     self.directories.add_copied(&key, ttl);
                     if differs || now.is_none() {
-                        entries.push(tree::entry(if differs { Action::Set } else { Action::Keep }, key, ttl));
+                        entries.push(tree::entry(
+                            if differs { Action::Set } else { Action::Keep },
+                            key,
+                            ttl,
+                        ));
                     }
                 }
             }
@@ -264,42 +315,82 @@ impl Import<'_> {
     }
 
     async fn write_keys(&mut self, batch: Vec<Line>) -> Result<(), CliError> {
-        let read = |line: &Line| Request::RequestRange(RangeRequest { key: line.put.key.clone(), ..Default::default() });
-        let reply = requests::run_if(self.client, Vec::new(), batch.iter().map(read).collect()).await?;
-        let paths = batch.iter().map(|line| line.put.key.clone()).filter(|key| tree::is_path(key));
+        let read = |line: &Line| {
+            Request::RequestRange(RangeRequest {
+                key: line.put.key.clone(),
+                ..Default::default()
+            })
+        };
+        let reply =
+            requests::run_if(self.client, Vec::new(), batch.iter().map(read).collect()).await?;
+        let paths = batch
+            .iter()
+            .map(|line| line.put.key.clone())
+            .filter(|key| tree::is_path(key));
         let present_ttls = Tree::of_keys(self.client, paths.collect(), 0).await?;
         let mut responses = reply.responses.into_iter();
         let mut compares = Vec::new();
         let mut writes = Vec::new();
         let mut entries = Vec::new();
         for Line { put, ttl, .. } in batch {
-            let Some(Response::ResponseRange(present)) = responses.next().and_then(|op| op.response) else {
-                return Err(CliError::new(Kind::General, "the server did not respond to a read in a transaction"));
+            let Some(Response::ResponseRange(present)) =
+                responses.next().and_then(|op| op.response)
+            else {
+                return Err(CliError::new(
+                    Kind::General,
+                    "the server did not respond to a read in a transaction",
+                ));
             };
             match (present.kvs.first(), self.args.existing) {
-                (Some(kv), _) if kv.value == put.value && kv.lease == put.lease && present_ttls.ttl(kv) == ttl => {
+                (Some(kv), _)
+                    if kv.value == put.value
+                        && kv.lease == put.lease
+                        && present_ttls.ttl(kv) == ttl =>
+                {
                     self.counts.unchanged += 1;
                 }
                 (Some(_), Existing::Skip) => self.counts.existing += 1,
                 (Some(_), Existing::Fail) => {
-                    return Err(exists(format!("{} exists with another value, lease or TTL", quote(&put.key))));
+                    return Err(exists(format!(
+                        "{} exists with another value, lease or TTL",
+                        quote(&put.key)
+                    )));
                 }
-                _ if ttl.is_some() && present_ttls.is_unsupported => return Err(unsupported(&put.key)),
+                _ if ttl.is_some() && present_ttls.is_unsupported => {
+                    return Err(unsupported(&put.key));
+                }
                 _ if ttl.is_some() && !tree::is_path(&put.key) => {
-                    let text = format!("{} is no path, so it cannot get the TTL of its directory", quote(&put.key));
+                    let text = format!(
+                        "{} is no path, so it cannot get the TTL of its directory",
+                        quote(&put.key)
+                    );
                     return Err(CliError::new(Kind::Unmet, text).hint(EXPIRING_HINT));
                 }
                 (kv, _) => {
-                    compares.push(requests::modified_at(&put.key, kv.map_or(0, |kv| kv.mod_revision)));
+                    compares.push(requests::modified_at(
+                        &put.key,
+                        kv.map_or(0, |kv| kv.mod_revision),
+                    ));
                     entries.extend(tree::file_entry(&put.key, ttl));
                     writes.push(Request::RequestPut(put));
                 }
             }
         }
-        entries.extend(self.directories.guards(compares.iter().map(|compare| &compare.key)));
+        entries.extend(
+            self.directories
+                .guards(compares.iter().map(|compare| &compare.key)),
+        );
         let count = writes.len() as u64;
-        if count > 0 && !self.args.dry_run && !tree::run_if(self.client, compares, writes, entries).await?.succeeded {
-            return Err(CliError::new(Kind::Unmet, "another client has changed one of the keys"));
+        if count > 0
+            && !self.args.dry_run
+            && !tree::run_if(self.client, compares, writes, entries)
+                .await?
+                .succeeded
+        {
+            return Err(CliError::new(
+                Kind::Unmet,
+                "another client has changed one of the keys",
+            ));
         }
         self.counts.written += count;
         Ok(())

@@ -1,6 +1,8 @@
 //! `lease grant`.
 
-use crate::cmd::support::{client::call, context::Context, error::CliError, gotext::parse_int, key, output::Reply};
+use crate::cmd::support::{
+    client::call, context::Context, error::CliError, gotext::parse_int, key, output::Reply,
+};
 use quorate_proto::etcdserverpb::LeaseGrantRequest;
 use std::ffi::OsString;
 
@@ -15,12 +17,17 @@ pub(crate) struct Args {
 
 impl Args {
     pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
-        let [ttl] = &self.args[..] else { return Err(CliError::bad_args("lease grant command needs TTL argument")) };
-        let ttl = parse_int(&key::text(ttl), 10).map_err(|error| CliError::bad_args(format!("bad TTL ({error})")))?;
+        let [ttl] = &self.args[..] else {
+            return Err(CliError::bad_args("lease grant command needs TTL argument"));
+        };
+        let ttl = parse_int(&key::text(ttl), 10)
+            .map_err(|error| CliError::bad_args(format!("bad TTL ({error})")))?;
         let session = context.session()?;
         let request = LeaseGrantRequest { ttl, id: 0 };
         let rpc = call!(session.client, Idempotent, lease.lease_grant(request));
-        let reply = rpc.await.map_err(|error| CliError::from(error).wrapped(|text| format!("failed to grant lease ({text})")))?;
+        let reply = rpc.await.map_err(|error| {
+            CliError::from(error).wrapped(|text| format!("failed to grant lease ({text})"))
+        })?;
         session.output.print(Reply::LeaseGrant(&reply))
     }
 }

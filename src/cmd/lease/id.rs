@@ -5,5 +5,7 @@ use std::ffi::OsStr;
 
 /// Parses a lease id in hexadecimal.
 pub(crate) fn lease_id(arg: &OsStr) -> Result<i64, CliError> {
-    parse_int(&key::text(arg), 16).map_err(|error| CliError::bad_args(format!("bad lease ID arg ({error}), expecting ID in Hex")))
+    parse_int(&key::text(arg), 16).map_err(|error| {
+        CliError::bad_args(format!("bad lease ID arg ({error}), expecting ID in Hex"))
+    })
 }

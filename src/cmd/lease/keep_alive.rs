@@ -31,20 +31,29 @@ pub(crate) struct Args {
 impl Args {
     pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         let [id] = &self.args[..] else {
-            return Err(CliError::bad_args("lease keep-alive command needs lease ID as argument"));
+            return Err(CliError::bad_args(
+                "lease keep-alive command needs lease ID as argument",
+            ));
         };
         let id = lease_id(id)?;
         let session = context.session()?;
         if self.once {
-            let reply = session.client.call(Retry::Idempotent, LeaseKeepAliveRequest { id }, renew_once).await;
+            let reply = session
+                .client
+                .call(Retry::Idempotent, LeaseKeepAliveRequest { id }, renew_once)
+                .await;
             let reply = reply.map_err(|error| CliError::from(error).with_kind(Kind::Connection))?;
             return session.output.print(Reply::LeaseKeepAlive(&reply));
         }
         session.client.check_reachable().await?;
-        let print = |reply: &LeaseKeepAliveResponse| session.output.print(Reply::LeaseKeepAlive(reply));
+        let print =
+            |reply: &LeaseKeepAliveResponse| session.output.print(Reply::LeaseKeepAlive(reply));
         renew_until_expired(&session.client, id, context.global.dial_timeout, print).await?;
         if context.personality == Personality::Quorate {
-            let text = format!("lease {} has expired or was revoked, or no member has renewed it in time", Hex16(id));
+            let text = format!(
+                "lease {} has expired or was revoked, or no member has renewed it in time",
+                Hex16(id)
+            );
             return Err(CliError::new(Kind::Connection, text));
         }
         if session.output.format() == Format::Simple {

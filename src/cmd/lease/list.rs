@@ -20,8 +20,14 @@ pub(crate) struct Args {
 impl Args {
     pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         let session = context.session()?;
-        let rpc = call!(session.client, Idempotent, lease.lease_leases(LeaseLeasesRequest {}));
-        let reply = rpc.await.map_err(|error| CliError::from(error).with_kind(Kind::Connection))?;
+        let rpc = call!(
+            session.client,
+            Idempotent,
+            lease.lease_leases(LeaseLeasesRequest {})
+        );
+        let reply = rpc
+            .await
+            .map_err(|error| CliError::from(error).with_kind(Kind::Connection))?;
         session.output.print(Reply::LeaseList(&reply))
     }
 }

@@ -16,13 +16,18 @@ pub(crate) struct Args {
 
 impl Args {
     pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
-        let [id] = &self.args[..] else { return Err(CliError::bad_args("lease revoke command needs 1 argument")) };
+        let [id] = &self.args[..] else {
+            return Err(CliError::bad_args("lease revoke command needs 1 argument"));
+        };
         let id = lease_id(id)?;
         let session = context.session()?;
         let request = LeaseRevokeRequest { id };
         let rpc = call!(session.client, Idempotent, lease.lease_revoke(request));
-        let reply =
-            rpc.await.map_err(|error| CliError::from(error).wrapped(|text| format!("failed to revoke lease ({text})")))?;
-        session.output.print(Reply::LeaseRevoke { id, reply: &reply })
+        let reply = rpc.await.map_err(|error| {
+            CliError::from(error).wrapped(|text| format!("failed to revoke lease ({text})"))
+        })?;
+        session
+            .output
+            .print(Reply::LeaseRevoke { id, reply: &reply })
     }
 }

@@ -26,12 +26,26 @@ pub(crate) struct Args {
 impl Args {
     pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         let [id] = &self.args[..] else {
-            return Err(CliError::bad_args("lease timetolive command needs lease ID as argument"));
+            return Err(CliError::bad_args(
+                "lease timetolive command needs lease ID as argument",
+            ));
         };
-        let request = LeaseTimeToLiveRequest { id: lease_id(id)?, keys: self.keys };
+        let request = LeaseTimeToLiveRequest {
+            id: lease_id(id)?,
+            keys: self.keys,
+        };
         let session = context.session()?;
-        let rpc = call!(session.client, Idempotent, lease.lease_time_to_live(request));
-        let reply = rpc.await.map_err(|error| CliError::from(error).with_kind(Kind::Connection))?;
-        session.output.print(Reply::LeaseTimeToLive { reply: &reply, keys: self.keys })
+        let rpc = call!(
+            session.client,
+            Idempotent,
+            lease.lease_time_to_live(request)
+        );
+        let reply = rpc
+            .await
+            .map_err(|error| CliError::from(error).with_kind(Kind::Connection))?;
+        session.output.print(Reply::LeaseTimeToLive {
+            reply: &reply,
+            keys: self.keys,
+        })
     }
 }

@@ -18,8 +18,8 @@ use mirror::Mirror;
 
 /// Copy keys to another cluster, and keep copying their changes
 ///
-/// Directories and TTLs of the HTTP keys API are copied too. Leases and revisions are not. The number of copied changes is
-/// printed every 30 seconds.
+/// Directories and TTLs of the HTTP keys API are copied too. Leases and revisions are not. The
+/// number of copied changes is printed every 30 seconds.
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate make-mirror [options] <destination>")]
 pub(crate) struct Args {
@@ -28,7 +28,12 @@ pub(crate) struct Args {
     args: Vec<OsString>,
 
     /// Copy only keys with this prefix
-    #[arg(long, value_name = "PREFIX", default_value = "", hide_default_value = true)]
+    #[arg(
+        long,
+        value_name = "PREFIX",
+        default_value = "",
+        hide_default_value = true
+    )]
     prefix: OsString,
 
     /// Skip the first copy, and begin with the changes of this revision
@@ -40,7 +45,12 @@ pub(crate) struct Args {
     max_txn_ops: usize,
 
     /// Replace the prefix by this one
-    #[arg(long, value_name = "PREFIX", default_value = "", hide_default_value = true)]
+    #[arg(
+        long,
+        value_name = "PREFIX",
+        default_value = "",
+        hide_default_value = true
+    )]
     dest_prefix: OsString,
 
     /// Remove the prefix
@@ -65,7 +75,10 @@ pub(crate) struct Args {
     dest_insecure_transport: bool,
 
     /// User at the destination, with or without the password: name[:password]
-    #[expect(rustdoc::broken_intra_doc_links, reason = "the brackets are part of the help text")]
+    #[expect(
+        rustdoc::broken_intra_doc_links,
+        reason = "the brackets are part of the help text"
+    )]
     #[arg(long, value_name = "NAME")]
     dest_user: Option<String>,
 
@@ -76,9 +89,15 @@ pub(crate) struct Args {
 
 impl Args {
     pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
-        let [endpoint] = &self.args[..] else { return Err(CliError::bad_args("make-mirror takes one destination argument")) };
+        let [endpoint] = &self.args[..] else {
+            return Err(CliError::bad_args(
+                "make-mirror takes one destination argument",
+            ));
+        };
         if self.no_dest_prefix && !self.dest_prefix.is_empty() {
-            return Err(CliError::bad_args("`--dest-prefix` and `--no-dest-prefix` cannot be set at the same time, choose one"));
+            return Err(CliError::bad_args(
+                "`--dest-prefix` and `--no-dest-prefix` cannot be set at the same time, choose one",
+            ));
         }
         // The credentials for the source must not reach the destination.
         let destination = Global {
@@ -100,15 +119,32 @@ impl Args {
         let mirror = Mirror {
             destination: Client::new(&destination.with_password("Destination Password: ")?)?,
             source: context.session()?.client,
-            new_prefix: key::bytes(if keeps_prefix { self.prefix.clone() } else { self.dest_prefix }),
+            new_prefix: key::bytes(if keeps_prefix {
+                self.prefix.clone()
+            } else {
+                self.dest_prefix
+            }),
             prefix: key::bytes(self.prefix),
-            operations_max: if self.max_txn_ops == 0 { usize::MAX } else { self.max_txn_ops },
+            operations_max: if self.max_txn_ops == 0 {
+                usize::MAX
+            } else {
+                self.max_txn_ops
+            },
             copied: Cell::new(0),
             has_warned: Cell::new(false),
         };
         let copying = async {
-            mirror.destination.connection(mirror.destination.deadline()).await?;
-            mirror.follow(if self.rev > 1 { self.rev } else { mirror.copy_keys(&mirror.prefix, 0).await? + 1 }).await
+            mirror
+                .destination
+                .connection(mirror.destination.deadline())
+                .await?;
+            mirror
+                .follow(if self.rev > 1 {
+                    self.rev
+                } else {
+                    mirror.copy_keys(&mirror.prefix, 0).await? + 1
+                })
+                .await
         };
         tokio::select! {
             failure = Box::pin(copying) => failure,

@@ -31,7 +31,12 @@ pub(crate) struct Args {
     args: Vec<OsString>,
 
     /// Peer URLs of the member, separated by commas
-    #[arg(long, value_name = "LIST", default_value = "", hide_default_value = true)]
+    #[arg(
+        long,
+        value_name = "LIST",
+        default_value = "",
+        hide_default_value = true
+    )]
     peer_urls: String,
 
     /// Add a learner, which does not vote
@@ -68,17 +73,31 @@ impl Args {
         if self.dry_run {
             return guided::print_step(context, |view| self.describe(view, &name, &urls)).await;
         }
-        let request = MemberAddRequest { peer_ur_ls: urls, is_learner: self.learner };
+        let request = MemberAddRequest {
+            peer_ur_ls: urls,
+            is_learner: self.learner,
+        };
         let session = context.session()?;
         let reply = call!(session.client, AtMostOnce, cluster.member_add(request)).await?;
-        session.output.print(Reply::MemberAdd { name: &name, peer_urls: &self.peer_urls, reply: &reply })
+        session.output.print(Reply::MemberAdd {
+            name: &name,
+            peer_urls: &self.peer_urls,
+            reply: &reply,
+        })
     }
 
     /// Describes what the plain command would do.
     fn describe(&self, view: &View, name: &str, urls: &[String]) -> Result<PlanStep, CliError> {
-        if let Some(other) = view.members.iter().find(|member| member.peer_urls.iter().any(|url| urls.contains(url))) {
+        if let Some(other) = view
+            .members
+            .iter()
+            .find(|member| member.peer_urls.iter().any(|url| urls.contains(url)))
+        {
             let text = format!("member {} has these peer URLs already", other.title());
-            return Err(CliError::new(crate::cmd::support::error::Kind::General, text));
+            return Err(CliError::new(
+                crate::cmd::support::error::Kind::General,
+                text,
+            ));
         }
         let before = view.tally();
         let (step, kind, after) = if self.learner {
@@ -86,11 +105,22 @@ impl Args {
         } else {
             ("add-voter", "a voter", view.tally_with_unstarted())
         };
-        let mut text = format!("add {name} at {} as {kind}: {}", urls.join(","), describe::change(before, after));
+        let mut text = format!(
+            "add {name} at {} as {kind}: {}",
+            urls.join(","),
+            describe::change(before, after)
+        );
         if !after.has_quorum() {
-            text.push_str("; until it has been started nothing can be written (add --wait avoids that)");
+            text.push_str(
+                "; until it has been started nothing can be written (add --wait avoids that)",
+            );
         }
-        Ok(PlanStep { step, text, before: describe::votes(before), after: describe::votes(after) })
+        Ok(PlanStep {
+            step,
+            text,
+            before: describe::votes(before),
+            after: describe::votes(after),
+        })
     }
 }
 
@@ -101,8 +131,13 @@ fn name(args: &[OsString]) -> Result<String, CliError> {
         [name] => Ok(key::text(name)),
         args => {
             let error = || CliError::bad_args("too many arguments");
-            let url = args.iter().map(|arg| key::text(arg)).find(|arg| arg.to_lowercase().starts_with("http"));
-            Err(url.map_or_else(error, |url| error().hint(format!("Did you mean --peer-urls={url}?"))))
+            let url = args
+                .iter()
+                .map(|arg| key::text(arg))
+                .find(|arg| arg.to_lowercase().starts_with("http"));
+            Err(url.map_or_else(error, |url| {
+                error().hint(format!("Did you mean --peer-urls={url}?"))
+            }))
         }
     }
 }
@@ -111,5 +146,9 @@ fn name(args: &[OsString]) -> Result<String, CliError> {
 pub(crate) fn new_member(name: String, mut peer_urls: Vec<String>, votes: bool) -> NewMember {
     peer_urls.sort();
     peer_urls.dedup();
-    NewMember { name, peer_urls, votes }
+    NewMember {
+        name,
+        peer_urls,
+        votes,
+    }
 }

@@ -25,7 +25,8 @@ pub(crate) enum FailureKind {
     Final,
 }
 
-const NOT_LEVEL: &str = "etcdserver: can only promote a learner member which is in sync with leader";
+const NOT_LEVEL: &str =
+    "etcdserver: can only promote a learner member which is in sync with leader";
 const URLS_TAKEN: &str = "etcdserver: Peer URLs already exists";
 const UNHEALTHY: &str = "etcdserver: unhealthy cluster";
 const NOT_STARTED: &str = "etcdserver: re-configuration failed due to not enough started members";
@@ -53,7 +54,9 @@ const STALE_VIEW: [&str; 4] = [
 ];
 
 pub(crate) fn classify(error: &RpcError) -> FailureKind {
-    let (RpcError::Status(status) | RpcError::Login(status)) = error else { return FailureKind::Transient };
+    let (RpcError::Status(status) | RpcError::Login(status)) = error else {
+        return FailureKind::Transient;
+    };
     let message = status.message();
     if TRANSIENT.contains(&message) || message == "etcdserver: rpc not supported for learner" {
         return FailureKind::Transient;
@@ -64,8 +67,15 @@ pub(crate) fn classify(error: &RpcError) -> FailureKind {
     if message == UNHEALTHY || message == NOT_STARTED {
         return FailureKind::Unhealthy;
     }
-    let lost = matches!(status.code(), Code::Unavailable | Code::DeadlineExceeded | Code::Cancelled);
-    if lost || rpc_error::is_connection_error(status) { FailureKind::Transient } else { FailureKind::Final }
+    let lost = matches!(
+        status.code(),
+        Code::Unavailable | Code::DeadlineExceeded | Code::Cancelled
+    );
+    if lost || rpc_error::is_connection_error(status) {
+        FailureKind::Transient
+    } else {
+        FailureKind::Final
+    }
 }
 
 /// Explains a refusal by a server, with a remedy.
@@ -79,14 +89,22 @@ pub(crate) fn explain_server_error(view: &View, goal: &Goal, error: RpcError) ->
     match message.as_str() {
         UNHEALTHY | NOT_STARTED if !unhealthy.is_empty() => {
             let adding = !matches!(goal, Goal::Remove { .. });
-            let remedy = if adding { "bring it back, or remove it before another is added" } else { "bring it back first" };
+            let remedy = if adding {
+                "bring it back, or remove it before another is added"
+            } else {
+                "bring it back first"
+            };
             cli.hint(format!("Not healthy: {}; {remedy}", unhealthy.join(", ")))
         }
         TOO_MANY_LEARNERS => {
             let learners = view.members.iter().filter(|member| member.is_learner);
-            let learners: Vec<String> =
-                learners.map(|member| format!("{:x} at {}", member.id, member.peer_urls.join(","))).collect();
-            cli.hint(format!("Promote or remove the existing learner first: {}", learners.join("; ")))
+            let learners: Vec<String> = learners
+                .map(|member| format!("{:x} at {}", member.id, member.peer_urls.join(",")))
+                .collect();
+            cli.hint(format!(
+                "Promote or remove the existing learner first: {}",
+                learners.join("; ")
+            ))
         }
         _ => cli,
     }
@@ -122,20 +140,52 @@ mod tests {
     #[test]
     fn failures_are_classified() {
         let of = |status: Status| classify(&RpcError::Status(Box::new(status)));
-        assert_eq!(of(Status::failed_precondition(NOT_LEVEL)), FailureKind::Transient);
-        assert_eq!(of(Status::unavailable("connection reset")), FailureKind::Transient);
+        assert_eq!(
+            of(Status::failed_precondition(NOT_LEVEL)),
+            FailureKind::Transient
+        );
+        assert_eq!(
+            of(Status::unavailable("connection reset")),
+            FailureKind::Transient
+        );
         assert_eq!(of(Status::unavailable(UNHEALTHY)), FailureKind::Unhealthy);
-        assert_eq!(of(Status::failed_precondition(NOT_STARTED)), FailureKind::Unhealthy);
-        assert_eq!(of(Status::failed_precondition(URLS_TAKEN)), FailureKind::StaleView);
-        assert_eq!(of(Status::not_found("etcdserver: member not found")), FailureKind::StaleView);
-        assert_eq!(of(Status::failed_precondition(TOO_MANY_LEARNERS)), FailureKind::Final);
-        assert_eq!(of(Status::permission_denied("etcdserver: permission denied")), FailureKind::Final);
-        assert_eq!(classify(&RpcError::Deadline { last: None, advice: None }), FailureKind::Transient);
+        assert_eq!(
+            of(Status::failed_precondition(NOT_STARTED)),
+            FailureKind::Unhealthy
+        );
+        assert_eq!(
+            of(Status::failed_precondition(URLS_TAKEN)),
+            FailureKind::StaleView
+        );
+        assert_eq!(
+            of(Status::not_found("etcdserver: member not found")),
+            FailureKind::StaleView
+        );
+        assert_eq!(
+            of(Status::failed_precondition(TOO_MANY_LEARNERS)),
+            FailureKind::Final
+        );
+        assert_eq!(
+            of(Status::permission_denied("etcdserver: permission denied")),
+            FailureKind::Final
+        );
+        assert_eq!(
+            classify(&RpcError::Deadline {
+                last: None,
+                advice: None
+            }),
+            FailureKind::Transient
+        );
     }
 
     #[test]
     fn messages_are_known_to_rpc_error() {
-        for message in TRANSIENT.iter().chain(&STALE_VIEW).chain(&[UNHEALTHY, NOT_STARTED, TOO_MANY_LEARNERS]) {
+        for message in
+            TRANSIENT
+                .iter()
+                .chain(&STALE_VIEW)
+                .chain(&[UNHEALTHY, NOT_STARTED, TOO_MANY_LEARNERS])
+        {
             let status = Status::unknown(*message);
             assert_eq!(rpc_error::text(&status), *message);
         }

@@ -26,7 +26,8 @@ use crate::cmd::support::{
     signals::Signals,
 };
 use quorate_proto::etcdserverpb::{
-    Member, MemberAddRequest, MemberAddResponse, MemberListResponse, MemberPromoteRequest, MemberRemoveRequest, MoveLeaderRequest,
+    Member, MemberAddRequest, MemberAddResponse, MemberListResponse, MemberPromoteRequest,
+    MemberRemoveRequest, MoveLeaderRequest,
 };
 use std::{mem::discriminant, time::Duration};
 use tokio::time::{Instant, sleep};
@@ -65,7 +66,8 @@ pub(crate) async fn run(
 ) -> Result<(), CliError> {
     let output = context.output()?;
     check_format(output.format(), options.dry_run)?;
-    let mut collector = StatusCollector::new(context)?.checking_removal_of(options.possibly_removed.clone());
+    let mut collector =
+        StatusCollector::new(context)?.checking_removal_of(options.possibly_removed.clone());
     let first = first_status(&mut collector).await?;
     let goal = make(&first)?;
     if options.dry_run {
@@ -92,7 +94,9 @@ pub(crate) async fn run(
 
 /// Fetches the first status of a command. It must be confirmed by a quorum, because nothing can be
 /// changed without one.
-pub(crate) async fn first_status(collector: &mut StatusCollector) -> Result<ClusterStatus, CliError> {
+pub(crate) async fn first_status(
+    collector: &mut StatusCollector,
+) -> Result<ClusterStatus, CliError> {
     match collector.fetch(true).await {
         Ok(cluster) => Ok(cluster),
         Err(error) => {
@@ -114,7 +118,9 @@ pub(crate) async fn print_step(
 ) -> Result<(), CliError> {
     let output = context.output()?;
     check_format(output.format(), true)?;
-    let view = first_status(&mut StatusCollector::new(context)?).await?.view;
+    let view = first_status(&mut StatusCollector::new(context)?)
+        .await?
+        .view;
     output.print(Reply::Plan(&[plan(&view)?]))
 }
 
@@ -168,10 +174,16 @@ impl GuidedChange {
         let mut cluster = first;
         let mut is_first = true;
         loop {
-            let step = match plan(&cluster.view, &self.goal, self.leader_moves < LEADER_MOVES_MAX) {
+            let step = match plan(
+                &cluster.view,
+                &self.goal,
+                self.leader_moves < LEADER_MOVES_MAX,
+            ) {
                 Ok(step) => Some(step),
                 // After the first step, the command waits for a voter that happens to restart.
-                Err(refusal @ Obstacle::QuorumLost { .. }) if !is_first && Instant::now() < self.deadline => {
+                Err(refusal @ Obstacle::QuorumLost { .. })
+                    if !is_first && Instant::now() < self.deadline =>
+                {
                     self.report_once(Step::AwaitQuorum, refusal.to_string());
                     None
                 }
@@ -185,7 +197,10 @@ impl GuidedChange {
                 self.report_step(&cluster.view, step);
                 self.print_start_settings(&cluster, step)?;
                 match self.execute(&cluster, step).await {
-                    Ok(true) if plan(&after(&cluster.view, &self.goal, step), &self.goal, false) == Ok(Step::Done) => {
+                    Ok(true)
+                        if plan(&after(&cluster.view, &self.goal, step), &self.goal, false)
+                            == Ok(Step::Done) =>
+                    {
                         return self.finish(&cluster);
                     }
                     Ok(_) => {}
@@ -205,11 +220,17 @@ impl GuidedChange {
         loop {
             match self.collector.fetch(true).await {
                 Ok(cluster) => return Ok(cluster),
-                Err(error) if Instant::now() >= self.deadline || failures::classify(&error) == FailureKind::Final => {
+                Err(error)
+                    if Instant::now() >= self.deadline
+                        || failures::classify(&error) == FailureKind::Final =>
+                {
                     return Err(CliError::from(error).hint(RUN_AGAIN));
                 }
                 Err(error) => {
-                    self.report_once(Step::AwaitLeader, format!("wait until the cluster answers: {error}"));
+                    self.report_once(
+                        Step::AwaitLeader,
+                        format!("wait until the cluster answers: {error}"),
+                    );
                     sleep(POLL_INTERVAL).await;
                 }
             }
@@ -223,32 +244,64 @@ impl GuidedChange {
         let failed = |error| call_failed(client, error);
         match step {
             Step::AddLearner => {
-                let new = self.goal.new_member().expect("only a goal with a new member has this step");
+                let new = self
+                    .goal
+                    .new_member()
+                    .expect("only a goal with a new member has this step");
                 let (name, urls) = (new.name.clone(), new.peer_urls.clone());
-                let request = MemberAddRequest { peer_ur_ls: urls, is_learner: true };
-                let reply = call!(client, AtMostOnce, cluster.member_add(request)).await.map_err(failed)?;
+                let request = MemberAddRequest {
+                    peer_ur_ls: urls,
+                    is_learner: true,
+                };
+                let reply = call!(client, AtMostOnce, cluster.member_add(request))
+                    .await
+                    .map_err(failed)?;
                 let peer_urls = &self.options.peer_urls;
-                self.output.print(Reply::MemberAdd { name: &name, peer_urls, reply: &reply })?;
+                self.output.print(Reply::MemberAdd {
+                    name: &name,
+                    peer_urls,
+                    reply: &reply,
+                })?;
                 self.settings_printed = true;
             }
             Step::Promote(id) => {
-                let reply =
-                    call!(client, AtMostOnce, cluster.member_promote(MemberPromoteRequest { id })).await.map_err(failed)?;
-                self.output.print(Reply::MemberPromote { id, reply: &reply })?;
+                let reply = call!(
+                    client,
+                    AtMostOnce,
+                    cluster.member_promote(MemberPromoteRequest { id })
+                )
+                .await
+                .map_err(failed)?;
+                self.output
+                    .print(Reply::MemberPromote { id, reply: &reply })?;
             }
             Step::Remove(id) => {
-                let reply = call!(client, AtMostOnce, cluster.member_remove(MemberRemoveRequest { id })).await.map_err(failed)?;
-                self.output.print(Reply::MemberRemove { id, reply: &reply })?;
+                let reply = call!(
+                    client,
+                    AtMostOnce,
+                    cluster.member_remove(MemberRemoveRequest { id })
+                )
+                .await
+                .map_err(failed)?;
+                self.output
+                    .print(Reply::MemberRemove { id, reply: &reply })?;
             }
             Step::MoveLeader { from, to } => {
                 self.leader_moves += 1;
                 // Only the leader can transfer leadership. It has answered, or there would be no
                 // such step.
                 let status = cluster.view.get(from).and_then(|leader| leader.status());
-                let Some(status) = status else { return Ok(false) };
-                let leader = self.collector.client_of(&status.endpoint).map_err(StepError::Output)?;
+                let Some(status) = status else {
+                    return Ok(false);
+                };
+                let leader = self
+                    .collector
+                    .client_of(&status.endpoint)
+                    .map_err(StepError::Output)?;
                 let request = MoveLeaderRequest { target_id: to };
-                call!(leader, AtMostOnce, maintenance.move_leader(request)).await.map_err(StepError::Rpc)?;
+                call!(leader, AtMostOnce, maintenance.move_leader(request))
+                    .await
+                    .map_err(StepError::Rpc)?;
                 return Ok(false);
             }
             Step::ConfirmDown(_)
@@ -265,7 +318,12 @@ impl GuidedChange {
 
     /// Decides whether to continue after a failed step. The next status shows whether it took
     /// effect.
-    fn handle_failure(&mut self, view: &View, step: Step, error: StepError) -> Result<(), CliError> {
+    fn handle_failure(
+        &mut self,
+        view: &View,
+        step: Step,
+        error: StepError,
+    ) -> Result<(), CliError> {
         let error = match error {
             StepError::Output(error) => return Err(error),
             StepError::Rpc(error) => error,
@@ -281,7 +339,11 @@ impl GuidedChange {
         if fresh {
             note(format_args!("not yet: {text}"));
         }
-        let since = self.refusal.as_ref().filter(|_| !fresh).map_or_else(Instant::now, |(since, _)| *since);
+        let since = self
+            .refusal
+            .as_ref()
+            .filter(|_| !fresh)
+            .map_or_else(Instant::now, |(since, _)| *since);
         self.refusal = Some((since, text));
         let lasting = since.elapsed() >= Duration::from_secs(UNHEALTHY_FOR_SECS);
         match failures::classify(&error) {
@@ -298,15 +360,31 @@ impl GuidedChange {
     fn finish(&mut self, cluster: &ClusterStatus) -> Result<(), CliError> {
         match &self.goal {
             Goal::Add(new) | Goal::Replace { new, .. } => {
-                let member = cluster.reply.members.iter().find(|member| same_urls(member, &new.peer_urls));
+                let member = cluster
+                    .reply
+                    .members
+                    .iter()
+                    .find(|member| same_urls(member, &new.peer_urls));
                 if let Some(member) = member.filter(|_| !self.printed || !new.votes) {
-                    let text = if new.votes { "is a voting member of" } else { "is a learner of" };
-                    self.output.print(Reply::MemberUnchanged { id: member.id, text, reply: &cluster.reply })?;
+                    let text = if new.votes {
+                        "is a voting member of"
+                    } else {
+                        "is a learner of"
+                    };
+                    self.output.print(Reply::MemberUnchanged {
+                        id: member.id,
+                        text,
+                        reply: &cluster.reply,
+                    })?;
                 }
             }
             Goal::Remove { id, .. } => {
                 if !self.printed {
-                    self.output.print(Reply::MemberUnchanged { id: *id, text: "is not in", reply: &cluster.reply })?;
+                    self.output.print(Reply::MemberUnchanged {
+                        id: *id,
+                        text: "is not in",
+                        reply: &cluster.reply,
+                    })?;
                 }
             }
         }
@@ -314,17 +392,35 @@ impl GuidedChange {
     }
 
     /// Prints the start settings of a member that an earlier run has added.
-    fn print_start_settings(&mut self, cluster: &ClusterStatus, step: Step) -> Result<(), CliError> {
-        let Step::AwaitStart(id) = step else { return Ok(()) };
+    fn print_start_settings(
+        &mut self,
+        cluster: &ClusterStatus,
+        step: Step,
+    ) -> Result<(), CliError> {
+        let Step::AwaitStart(id) = step else {
+            return Ok(());
+        };
         if self.settings_printed {
             return Ok(());
         }
         self.settings_printed = true;
         let MemberListResponse { header, members } = cluster.reply.clone();
         let member = members.iter().find(|member| member.id == id).cloned();
-        let name = self.goal.new_member().map(|new| new.name.clone()).unwrap_or_default();
-        let reply = MemberAddResponse { header, member, members };
-        self.output.print(Reply::MemberAwaitingStart { name: &name, peer_urls: &self.options.peer_urls, reply: &reply })
+        let name = self
+            .goal
+            .new_member()
+            .map(|new| new.name.clone())
+            .unwrap_or_default();
+        let reply = MemberAddResponse {
+            header,
+            member,
+            members,
+        };
+        self.output.print(Reply::MemberAwaitingStart {
+            name: &name,
+            peer_urls: &self.options.peer_urls,
+            reply: &reply,
+        })
     }
 
     /// Reports the current step on stderr. Waits in which only numbers change are reported less
@@ -334,9 +430,13 @@ impl GuidedChange {
     }
 
     fn report_once(&mut self, step: Step, text: String) {
-        let is_repeated = self.last_report.as_ref().is_some_and(|(last, last_text, at)| {
-            discriminant(last) == discriminant(&step) && (*last_text == text || at.elapsed() < REPORT_INTERVAL)
-        });
+        let is_repeated = self
+            .last_report
+            .as_ref()
+            .is_some_and(|(last, last_text, at)| {
+                discriminant(last) == discriminant(&step)
+                    && (*last_text == text || at.elapsed() < REPORT_INTERVAL)
+            });
         if !is_repeated {
             note(&text);
             self.last_report = Some((step, text, Instant::now()));
@@ -345,7 +445,10 @@ impl GuidedChange {
 
     fn timeout_error(&self, view: &View, step: Step) -> CliError {
         let limit = format_duration(self.options.timeout);
-        let mut text = format!("not done within {limit}: {}", describe::step(view, &self.goal, step));
+        let mut text = format!(
+            "not done within {limit}: {}",
+            describe::step(view, &self.goal, step)
+        );
         if let Some((_, refusal)) = &self.refusal {
             text.push_str(&format!("; the last refusal was: {refusal}"));
         }
@@ -369,7 +472,9 @@ impl From<CliError> for StepError {
 /// Wraps the failure of a request. If the connection seems dead, the next request uses another
 /// endpoint.
 fn call_failed(client: &Client, error: RpcError) -> StepError {
-    if matches!(error, RpcError::Deadline { .. }) || failures::classify(&error) == FailureKind::Transient {
+    if matches!(error, RpcError::Deadline { .. })
+        || failures::classify(&error) == FailureKind::Transient
+    {
         client.fail_over(&error.to_string());
     }
     StepError::Rpc(error)

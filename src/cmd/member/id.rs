@@ -10,16 +10,26 @@ use std::ffi::OsString;
 
 /// The one argument of most subcommands: a member id in hexadecimal.
 pub(crate) fn member_id(args: &[OsString]) -> Result<u64, CliError> {
-    let [id] = args else { return Err(CliError::bad_args("member ID is not provided")) };
-    parse_uint(&key::text(id), 16)
-        .map_err(|error| CliError::bad_args(format!("bad member ID arg ({error}), expecting ID in Hex")))
+    let [id] = args else {
+        return Err(CliError::bad_args("member ID is not provided"));
+    };
+    parse_uint(&key::text(id), 16).map_err(|error| {
+        CliError::bad_args(format!("bad member ID arg ({error}), expecting ID in Hex"))
+    })
 }
 
 /// The error for a name that several members have.
 pub(crate) fn ambiguous_name(view: &View, name: &str) -> CliError {
-    let ids = view.members.iter().filter(|member| member.name == name).map(|member| format!("{:x}", member.id));
+    let ids = view
+        .members
+        .iter()
+        .filter(|member| member.name == name)
+        .map(|member| format!("{:x}", member.id));
     let error = CliError::new(Kind::General, format!("several members are called {name}"));
-    error.hint(format!("Give the id of one: {}", ids.collect::<Vec<_>>().join(", ")))
+    error.hint(format!(
+        "Give the id of one: {}",
+        ids.collect::<Vec<_>>().join(", ")
+    ))
 }
 
 /// The error for an id that no member has.

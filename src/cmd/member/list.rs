@@ -59,14 +59,19 @@ async fn detail(context: &Context, linearizable: bool) -> Result<(), CliError> {
     let cluster = match collector.fetch(linearizable).await {
         Err(error) if linearizable => match collector.fetch(false).await {
             Ok(cluster) => {
-                note(format_args!("this list is not confirmed by a quorum: {error}"));
+                note(format_args!(
+                    "this list is not confirmed by a quorum: {error}"
+                ));
                 cluster
             }
             Err(_) => return Err(error.into()),
         },
         cluster => cluster?,
     };
-    output.print(Reply::MemberDetails { header: &cluster.reply.header, members: &details(&cluster) })
+    output.print(Reply::MemberDetails {
+        header: &cluster.reply.header,
+        members: &details(&cluster),
+    })
 }
 
 fn details(cluster: &ClusterStatus) -> Vec<MemberDetail<'_>> {
@@ -94,5 +99,11 @@ fn details(cluster: &ClusterStatus) -> Vec<MemberDetail<'_>> {
             endpoint: status.map(|status| status.endpoint.clone()),
         }
     };
-    cluster.reply.members.iter().zip(&view.members).map(detail).collect()
+    cluster
+        .reply
+        .members
+        .iter()
+        .zip(&view.members)
+        .map(detail)
+        .collect()
 }

@@ -67,13 +67,29 @@ impl Verb {
 /// # Errors
 /// That member is unknown, or cannot lead.
 pub(crate) fn move_leader_plan(view: &View, to: u64) -> Result<PlanStep, CliError> {
-    let Some(member) = view.get(to) else { return Err(unknown_id(to)) };
+    let Some(member) = view.get(to) else {
+        return Err(unknown_id(to));
+    };
     if member.is_learner {
-        return Err(CliError::new(Kind::General, format!("member {} is a learner, and cannot lead", member.title())));
+        return Err(CliError::new(
+            Kind::General,
+            format!("member {} is a learner, and cannot lead", member.title()),
+        ));
     }
-    let from = view.leader().and_then(|id| view.get(id)).map_or_else(|| "no member".to_owned(), |leader| leader.title());
-    let state = view.problem(member).map(|problem| format!(", which is not healthy ({problem})")).unwrap_or_default();
+    let from = view
+        .leader()
+        .and_then(|id| view.get(id))
+        .map_or_else(|| "no member".to_owned(), |leader| leader.title());
+    let state = view
+        .problem(member)
+        .map(|problem| format!(", which is not healthy ({problem})"))
+        .unwrap_or_default();
     let text = format!("move leadership from {from} to {}{state}", member.title());
     let votes = describe::votes(view.tally());
-    Ok(PlanStep { step: "move-leader", text, before: votes, after: votes })
+    Ok(PlanStep {
+        step: "move-leader",
+        text,
+        before: votes,
+        after: votes,
+    })
 }

@@ -102,28 +102,46 @@ pub(crate) enum Step {
 pub(crate) enum Obstacle {
     /// The remaining members would have no quorum.
     #[error("removing {who} would lose the quorum: now {before}; then {after}")]
-    QuorumLost { who: String, before: VoteCount, after: VoteCount },
+    QuorumLost {
+        who: String,
+        before: VoteCount,
+        after: VoteCount,
+    },
     /// A cluster needs at least one voter.
     #[error("{who} is the only voting member: a cluster needs at least one")]
     LastVoter { who: String },
     /// Two members with the same name could not be distinguished in `--initial-cluster`.
     #[error("the name {name} belongs to member {id:x} at {peer_urls}")]
-    NameTaken { name: String, id: u64, peer_urls: String },
+    NameTaken {
+        name: String,
+        id: u64,
+        peer_urls: String,
+    },
     /// The member with these peer URLs has another name.
     #[error("the member at {peer_urls} is {who}, not {wanted}")]
-    OtherName { who: String, wanted: String, peer_urls: String },
+    OtherName {
+        who: String,
+        wanted: String,
+        peer_urls: String,
+    },
     /// Some of the peer URLs belong to another member.
     #[error("the peer URL {url} belongs to member {who}")]
     UrlTaken { url: String, who: String },
     /// Another learner exists. Servers allow one by default, and do not report their limit.
-    #[error("{learner} is a learner, so the cluster may refuse the new member after {old} is removed")]
+    #[error(
+        "{learner} is a learner, so the cluster may refuse the new member after {old} is removed"
+    )]
     OtherLearner { learner: String, old: String },
     /// Neither the old member nor the new one exists.
     #[error(
         "no member has the id or name {old}, and none has the peer URLs {} of the new one; the members are {}",
         .new.peer_urls.join(","), .known.join(", ")
     )]
-    UnknownOld { old: String, new: NewMember, known: Vec<String> },
+    UnknownOld {
+        old: String,
+        new: NewMember,
+        known: Vec<String>,
+    },
 }
 
 /// The rest of a replacement whose `old` member does not exist. An earlier run has removed it if
@@ -131,13 +149,22 @@ pub(crate) enum Obstacle {
 /// and promoted.
 ///
 /// # Errors
-/// [`Obstacle::UnknownOld`] otherwise: `old` is most likely a mistake. As [`plan`] if another member
-/// has the new member's name or peer URLs.
-pub(crate) fn resume_replacement(view: &View, old: &str, new: NewMember, was_removed: bool) -> Result<Goal, Obstacle> {
+/// [`Obstacle::UnknownOld`] otherwise: `old` is most likely a mistake. As [`plan`] if another
+/// member has the new member's name or peer URLs.
+pub(crate) fn resume_replacement(
+    view: &View,
+    old: &str,
+    new: NewMember,
+    was_removed: bool,
+) -> Result<Goal, Obstacle> {
     if find_new_member(view, &new, None)?.is_some() || was_removed {
         return Ok(Goal::Add(new));
     }
-    Err(Obstacle::UnknownOld { old: old.to_owned(), new, known: view.members.iter().map(MemberView::title).collect() })
+    Err(Obstacle::UnknownOld {
+        old: old.to_owned(),
+        new,
+        known: view.members.iter().map(MemberView::title).collect(),
+    })
 }
 
 /// The next step towards `goal`. `may_move_leader` allows to move leadership before a leader is
@@ -151,7 +178,10 @@ pub(crate) fn plan(view: &View, goal: &Goal, may_move_leader: bool) -> Result<St
             None => Ok(Step::AddLearner),
             Some(member) => Ok(next_step_to_vote(view, member, new.votes)),
         },
-        Goal::Remove { id, even_if_quorum_is_lost } => match view.get(*id) {
+        Goal::Remove {
+            id,
+            even_if_quorum_is_lost,
+        } => match view.get(*id) {
             None => Ok(Step::Done),
             Some(member) => removal(view, member, *even_if_quorum_is_lost, may_move_leader),
         },
@@ -177,9 +207,10 @@ fn replacement(
     let takes_over = old.peer_urls.iter().any(|url| new.peer_urls.contains(url));
     let first = takes_over || old.is_learner;
     let remove_first = || match view.members.iter().find(|member| member.is_learner) {
-        Some(learner) if present.is_none() && !old.is_learner => {
-            Err(Obstacle::OtherLearner { learner: learner.title(), old: old.title() })
-        }
+        Some(learner) if present.is_none() && !old.is_learner => Err(Obstacle::OtherLearner {
+            learner: learner.title(),
+            old: old.title(),
+        }),
         _ => removal(view, old, false, may_move_leader),
     };
     if !first && !view.is_healthy(old) && present.is_none_or(|member| member.is_learner) {
@@ -203,19 +234,38 @@ fn replacement(
 
 /// The new member, if it is in the cluster. The name and URLs of `old`, which it replaces, may be
 /// the same.
-fn find_new_member<'v>(view: &'v View, new: &NewMember, old: Option<&MemberView>) -> Result<Option<&'v MemberView>, Obstacle> {
-    let others = || view.members.iter().filter(|member| Some(member.id) != old.map(|old| old.id));
+fn find_new_member<'v>(
+    view: &'v View,
+    new: &NewMember,
+    old: Option<&MemberView>,
+) -> Result<Option<&'v MemberView>, Obstacle> {
+    let others = || {
+        view.members
+            .iter()
+            .filter(|member| Some(member.id) != old.map(|old| old.id))
+    };
     let found = others().find(|member| member.peer_urls == new.peer_urls);
     if let Some(member) = found {
         if member.is_started() && member.name != new.name {
             let peer_urls = new.peer_urls.join(",");
-            return Err(Obstacle::OtherName { who: member.title(), wanted: new.name.clone(), peer_urls });
+            return Err(Obstacle::OtherName {
+                who: member.title(),
+                wanted: new.name.clone(),
+                peer_urls,
+            });
         }
         return Ok(Some(member));
     }
     for member in others() {
-        if let Some(url) = member.peer_urls.iter().find(|url| new.peer_urls.contains(url)) {
-            return Err(Obstacle::UrlTaken { url: url.clone(), who: member.title() });
+        if let Some(url) = member
+            .peer_urls
+            .iter()
+            .find(|url| new.peer_urls.contains(url))
+        {
+            return Err(Obstacle::UrlTaken {
+                url: url.clone(),
+                who: member.title(),
+            });
         }
         if member.name == new.name {
             return Err(name_taken(member));
@@ -225,7 +275,11 @@ fn find_new_member<'v>(view: &'v View, new: &NewMember, old: Option<&MemberView>
 }
 
 fn name_taken(member: &MemberView) -> Obstacle {
-    Obstacle::NameTaken { name: member.name.clone(), id: member.id, peer_urls: member.peer_urls.join(",") }
+    Obstacle::NameTaken {
+        name: member.name.clone(),
+        id: member.id,
+        peer_urls: member.peer_urls.join(","),
+    }
 }
 
 /// The next step for a member that was added, until it votes.
@@ -239,9 +293,12 @@ fn next_step_to_vote(view: &View, member: &MemberView, votes: bool) -> Step {
     if view.leader().is_none() {
         return Step::AwaitLeader;
     }
-    // With users, the learner's lag is unknown. The leader refuses its promotion until it has caught up.
+    // With users, the learner's lag is unknown. The leader refuses its promotion until it has
+    // caught up.
     if !member.refuses_login_as_learner() {
-        let Some(lag) = view.lag(member).filter(|_| view.is_healthy(member)) else { return Step::AwaitAnswer(member.id) };
+        let Some(lag) = view.lag(member).filter(|_| view.is_healthy(member)) else {
+            return Step::AwaitAnswer(member.id);
+        };
         if lag > CATCH_UP_LAG_MAX {
             return Step::AwaitCatchUp { id: member.id, lag };
         }
@@ -253,26 +310,45 @@ fn next_step_to_vote(view: &View, member: &MemberView, votes: bool) -> Step {
     }
 }
 
-fn removal(view: &View, member: &MemberView, even_if_quorum_is_lost: bool, may_move_leader: bool) -> Result<Step, Obstacle> {
+fn removal(
+    view: &View,
+    member: &MemberView,
+    even_if_quorum_is_lost: bool,
+    may_move_leader: bool,
+) -> Result<Step, Obstacle> {
     if member.is_learner {
         return Ok(Step::Remove(member.id));
     }
     let (before, after) = (view.tally(), view.tally_without(member));
     if !even_if_quorum_is_lost {
         if after.voters == 0 {
-            return Err(Obstacle::LastVoter { who: member.title() });
+            return Err(Obstacle::LastVoter {
+                who: member.title(),
+            });
         }
-        if view.leader().is_none() && before.healthy == 0 && view.voters().any(|voter| voter.status().is_some()) {
+        if view.leader().is_none()
+            && before.healthy == 0
+            && view.voters().any(|voter| voter.status().is_some())
+        {
             return Ok(Step::AwaitLeader);
         }
         if !after.has_quorum() {
-            return Err(Obstacle::QuorumLost { who: member.title(), before, after });
+            return Err(Obstacle::QuorumLost {
+                who: member.title(),
+                before,
+                after,
+            });
         }
     }
     if may_move_leader && view.leader() == Some(member.id) && member.status().is_some() {
-        let rest = view.voters().filter(|voter| voter.id != member.id && view.is_healthy(voter));
+        let rest = view
+            .voters()
+            .filter(|voter| voter.id != member.id && view.is_healthy(voter));
         if let Some(next) = rest.min_by_key(|voter| (view.lag(voter), voter.id)) {
-            return Ok(Step::MoveLeader { from: member.id, to: next.id });
+            return Ok(Step::MoveLeader {
+                from: member.id,
+                to: next.id,
+            });
         }
     }
     Ok(Step::Remove(member.id))
@@ -290,7 +366,10 @@ pub(crate) fn after(view: &View, goal: &Goal, step: Step) -> View {
     };
     let new = goal.new_member();
     let find = |view: &mut View, id: u64, change: &dyn Fn(&mut MemberView)| {
-        view.members.iter_mut().filter(|member| member.id == id).for_each(change);
+        view.members
+            .iter_mut()
+            .filter(|member| member.id == id)
+            .for_each(change);
     };
     match step {
         Step::AddLearner => view.members.extend(new.map(|new| MemberView {
@@ -309,7 +388,9 @@ pub(crate) fn after(view: &View, goal: &Goal, step: Step) -> View {
             });
         }
         Step::Promote(id) => find(&mut view, id, &|member| member.is_learner = false),
-        Step::ConfirmDown(id) => find(&mut view, id, &|member| member.failed_checks = DOWN_AFTER_CHECKS),
+        Step::ConfirmDown(id) => find(&mut view, id, &|member| {
+            member.failed_checks = DOWN_AFTER_CHECKS
+        }),
         Step::MoveLeader { from, to } => {
             for member in &mut view.members {
                 if let Answer::Status(status) = &mut member.answer
@@ -323,7 +404,11 @@ pub(crate) fn after(view: &View, goal: &Goal, step: Step) -> View {
             view.members.retain(|member| member.id != id);
             // Without the leader the others elect a new one; the plan assumes that this succeeds.
             if healthy.leader == id {
-                let next = view.voters().find(|voter| voter.status().is_some()).map(|voter| voter.id).unwrap_or_default();
+                let next = view
+                    .voters()
+                    .find(|voter| voter.status().is_some())
+                    .map(|voter| voter.id)
+                    .unwrap_or_default();
                 for member in &mut view.members {
                     if let Answer::Status(status) = &mut member.answer {
                         status.leader = next;

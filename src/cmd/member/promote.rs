@@ -32,15 +32,27 @@ impl Args {
             return guided::print_step(context, |view| describe(view, id)).await;
         }
         let session = context.session()?;
-        let reply = call!(session.client, AtMostOnce, cluster.member_promote(MemberPromoteRequest { id })).await?;
-        session.output.print(Reply::MemberPromote { id, reply: &reply })
+        let reply = call!(
+            session.client,
+            AtMostOnce,
+            cluster.member_promote(MemberPromoteRequest { id })
+        )
+        .await?;
+        session
+            .output
+            .print(Reply::MemberPromote { id, reply: &reply })
     }
 }
 
 fn describe(view: &View, id: u64) -> Result<PlanStep, CliError> {
-    let Some(member) = view.get(id) else { return Err(super::id::unknown_id(id)) };
+    let Some(member) = view.get(id) else {
+        return Err(super::id::unknown_id(id));
+    };
     if !member.is_learner {
-        return Err(CliError::new(Kind::General, format!("member {} votes already", member.title())));
+        return Err(CliError::new(
+            Kind::General,
+            format!("member {} votes already", member.title()),
+        ));
     }
     let (before, after) = (view.tally(), view.tally_with(member));
     let state = match (view.problem(member), view.lag(member)) {
@@ -48,6 +60,15 @@ fn describe(view: &View, id: u64) -> Result<PlanStep, CliError> {
         (None, Some(lag)) => format!("{lag} entries behind the leader"),
         (None, None) => "lag unknown".to_owned(),
     };
-    let text = format!("promote {}, {state}: {}", member.title(), describe::change(before, after));
-    Ok(PlanStep { step: "promote", text, before: describe::votes(before), after: describe::votes(after) })
+    let text = format!(
+        "promote {}, {state}: {}",
+        member.title(),
+        describe::change(before, after)
+    );
+    Ok(PlanStep {
+        step: "promote",
+        text,
+        before: describe::votes(before),
+        after: describe::votes(after),
+    })
 }

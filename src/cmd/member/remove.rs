@@ -21,7 +21,8 @@ use quorate_proto::etcdserverpb::MemberRemoveRequest;
 use std::{ffi::OsString, time::Duration};
 
 /// An unknown argument with at least this many hexadecimal digits counts as the id of a removed
-/// member, unless the server knows that it is not. Ids have up to 16 digits, because leading zeros are omitted.
+/// member, unless the server knows that it is not. Ids have up to 16 digits, because leading zeros
+/// are omitted.
 const ID_DIGITS_MIN: usize = 12;
 
 const GUIDED: &str = "Shows the quorum before and after the removal. A removal that would lose the quorum is refused. Leadership is \
@@ -62,14 +63,27 @@ impl Args {
             peer_urls: String::new(),
             possibly_removed: Some(who.clone()),
         };
-        guided::run(context, options, |cluster| Ok(Goal::Remove { id: target(cluster, &who)?, even_if_quorum_is_lost })).await
+        guided::run(context, options, |cluster| {
+            Ok(Goal::Remove {
+                id: target(cluster, &who)?,
+                even_if_quorum_is_lost,
+            })
+        })
+        .await
     }
 }
 
 async fn plain(context: &Context, id: u64) -> Result<(), CliError> {
     let session = context.session()?;
-    let reply = call!(session.client, AtMostOnce, cluster.member_remove(MemberRemoveRequest { id })).await?;
-    session.output.print(Reply::MemberRemove { id, reply: &reply })
+    let reply = call!(
+        session.client,
+        AtMostOnce,
+        cluster.member_remove(MemberRemoveRequest { id })
+    )
+    .await?;
+    session
+        .output
+        .print(Reply::MemberRemove { id, reply: &reply })
 }
 
 fn target(cluster: &ClusterStatus, who: &str) -> Result<u64, CliError> {
@@ -79,10 +93,15 @@ fn target(cluster: &ClusterStatus, who: &str) -> Result<u64, CliError> {
         Found::Several => Err(super::id::ambiguous_name(view, who)),
         Found::Missing => match u64::from_str_radix(who, 16) {
             Ok(id) if who.len() >= ID_DIGITS_MIN && cluster.was_removed != Some(false) => {
-                note(format_args!("no member has the id {who}: it was already removed"));
+                note(format_args!(
+                    "no member has the id {who}: it was already removed"
+                ));
                 Ok(id)
             }
-            _ => Err(CliError::new(Kind::General, format!("no member has the id or name {who}"))),
+            _ => Err(CliError::new(
+                Kind::General,
+                format!("no member has the id or name {who}"),
+            )),
         },
     }
 }

@@ -20,7 +20,8 @@ const WAIT_MAX: Duration = Duration::from_secs(1800);
 
 /// Replace the data of a damaged member by that of the others
 ///
-/// The member keeps its id. Its process must run, and the other members must be a quorum. In etcd mode, use `member replace`.
+/// The member keeps its id. Its process must run, and the other members must be a quorum. In etcd
+/// mode, use `member replace`.
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct Args {
     /// Name of the member, or its id in hexadecimal
@@ -38,33 +39,65 @@ impl Args {
         let view = guided::first_status(&mut collector).await?.view;
         let name = &self.member;
         // `alarm list` prints ids in decimal.
-        let member = match (view.find(name), name.parse().ok().filter(|id| view.get(*id).is_some())) {
+        let member = match (
+            view.find(name),
+            name.parse().ok().filter(|id| view.get(*id).is_some()),
+        ) {
             (Found::One(id), _) | (Found::Missing, Some(id)) => id,
             (Found::Several, _) => return Err(ambiguous_name(&view, name)),
-            (Found::Missing, None) => return Err(CliError::new(Kind::General, format!("no member has the name or id {name}"))),
+            (Found::Missing, None) => {
+                return Err(CliError::new(
+                    Kind::General,
+                    format!("no member has the name or id {name}"),
+                ));
+            }
         };
         let client = context.session()?.client;
-        call!(client, AtMostOnce, storage.repair(RepairRequest { member })).await.map_err(own_call_error)?;
-        note(format_args!("Requested the repair of member {member:x}. It continues without this command."));
+        call!(client, AtMostOnce, storage.repair(RepairRequest { member }))
+            .await
+            .map_err(own_call_error)?;
+        note(format_args!(
+            "Requested the repair of member {member:x}. It continues without this command."
+        ));
         if self.no_wait {
-            return output.result("", row!["id" => Cell::member(member), "result" => "requested"]);
+            return output.result(
+                "",
+                row!["id" => Cell::member(member), "result" => "requested"],
+            );
         }
-        timeout(WAIT_MAX, until_repaired(&client, &mut collector, member)).await.map_err(|_| {
-            CliError::new(Kind::General, format!("member {member:x} is not repaired yet"))
+        timeout(WAIT_MAX, until_repaired(&client, &mut collector, member))
+            .await
+            .map_err(|_| {
+                CliError::new(
+                    Kind::General,
+                    format!("member {member:x} is not repaired yet"),
+                )
                 .hint("Check that it runs, and read its log.")
-        })?;
-        output.result(&format!("Member {member:x} is repaired"), row!["id" => Cell::member(member), "result" => "repaired"])
+            })?;
+        output.result(
+            &format!("Member {member:x} is repaired"),
+            row!["id" => Cell::member(member), "result" => "repaired"],
+        )
     }
 }
 
 async fn until_repaired(client: &Client, collector: &mut StatusCollector, member: u64) {
     loop {
         sleep(CHECK_INTERVAL).await;
-        // An error is expected if the endpoint is the repaired member, or that member was the leader.
-        let Ok(reply) = alarms(client, client.deadline()).await else { continue };
-        if !reply.alarms.iter().any(|alarm| (alarm.member_id, alarm.alarm()) == (member, AlarmType::Corrupt))
+        // An error is expected if the endpoint is the repaired member, or that member was the
+        // leader.
+        let Ok(reply) = alarms(client, client.deadline()).await else {
+            continue;
+        };
+        if !reply
+            .alarms
+            .iter()
+            .any(|alarm| (alarm.member_id, alarm.alarm()) == (member, AlarmType::Corrupt))
             && let Ok(status) = guided::first_status(collector).await
-            && status.view.get(member).is_some_and(|member| member.status().is_some())
+            && status
+                .view
+                .get(member)
+                .is_some_and(|member| member.status().is_some())
         {
             return;
         }

@@ -18,24 +18,33 @@ use std::{ffi::OsString, time::Duration};
 
 /// Replace a member by a new one
 ///
-/// The new member is added as a learner. When it has caught up, it is promoted, and the old member is removed. If the old member leads,
-/// leadership is transferred first. If the old member is down, or the new one takes over its peer URLs, it is removed first, provided
-/// that the others have a quorum.
+/// The new member is added as a learner. When it has caught up, it is promoted, and the old member
+/// is removed. If the old member leads, leadership is transferred first. If the old member is down,
+/// or the new one takes over its peer URLs, it is removed first, provided that the others have a
+/// quorum.
 ///
-/// The command prints the settings for the start of the new member. It can be interrupted and run again at any time: it continues from
-/// the current state of the cluster.
+/// The command prints the settings for the start of the new member. It can be interrupted and run
+/// again at any time: it continues from the current state of the cluster.
 ///
-/// An old member that was never in the cluster is refused. With etcd's servers the command cannot tell it from a removed one. If it was
-/// interrupted there after the removal, the error says how to continue.
+/// An old member that was never in the cluster is refused. With etcd's servers the command cannot
+/// tell it from a removed one. If it was interrupted there after the removal, the error says how to
+/// continue.
 #[derive(Clone, Debug, clap::Args)]
-#[command(override_usage = "quorate member replace <old member ID or name> <new name> --peer-urls=<list> [options]")]
+#[command(
+    override_usage = "quorate member replace <old member ID or name> <new name> --peer-urls=<list> [options]"
+)]
 pub(crate) struct Args {
     /// Old member, by its id in hexadecimal or its name, and the name of the new one
     #[arg(value_name = "MEMBER", num_args = 0..)]
     args: Vec<OsString>,
 
     /// Peer URLs of the new member, separated by commas
-    #[arg(long, value_name = "LIST", default_value = "", hide_default_value = true)]
+    #[arg(
+        long,
+        value_name = "LIST",
+        default_value = "",
+        hide_default_value = true
+    )]
     peer_urls: String,
 
     /// Time limit for the whole command
@@ -49,7 +58,10 @@ pub(crate) struct Args {
 
 impl Args {
     pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
-        let [old, name] = key::texts(&self.args, "replace needs the old member and the name of the new one")?;
+        let [old, name] = key::texts(
+            &self.args,
+            "replace needs the old member and the name of the new one",
+        )?;
         let new = new_member(name, peer_urls(&self.peer_urls)?, true);
         let options = guided::Options {
             dry_run: self.dry_run,
@@ -57,7 +69,10 @@ impl Args {
             peer_urls: self.peer_urls,
             possibly_removed: Some(old.clone()),
         };
-        guided::run(context, options, |cluster| goal(&cluster.view, &old, new, cluster.was_removed == Some(true))).await
+        guided::run(context, options, |cluster| {
+            goal(&cluster.view, &old, new, cluster.was_removed == Some(true))
+        })
+        .await
     }
 }
 
@@ -66,9 +81,13 @@ fn goal(view: &View, old: &str, new: NewMember, was_removed: bool) -> Result<Goa
         Found::One(id) => id,
         Found::Several => return Err(super::id::ambiguous_name(view, old)),
         Found::Missing => {
-            let goal =
-                resume_replacement(view, old, new, was_removed).map_err(|refusal| failures::explain_obstacle(view, &refusal))?;
-            let why = if was_removed { "was removed" } else { "is assumed to be removed already, because the new member exists" };
+            let goal = resume_replacement(view, old, new, was_removed)
+                .map_err(|refusal| failures::explain_obstacle(view, &refusal))?;
+            let why = if was_removed {
+                "was removed"
+            } else {
+                "is assumed to be removed already, because the new member exists"
+            };
             note(format_args!("no member has the id or name {old}: it {why}"));
             return Ok(goal);
         }
@@ -77,8 +96,10 @@ fn goal(view: &View, old: &str, new: NewMember, was_removed: bool) -> Result<Goa
     // replacement.
     if old == new.name && u64::from_str_radix(old, 16) != Ok(id) {
         let text = format!("the old member and the new one are both called {old}");
-        let hint =
-            format!("Name the old one by its id: quorate member replace {id:x} {old} --peer-urls={}", new.peer_urls.join(","));
+        let hint = format!(
+            "Name the old one by its id: quorate member replace {id:x} {old} --peer-urls={}",
+            new.peer_urls.join(",")
+        );
         return Err(CliError::new(Kind::BadArgs, text).hint(hint));
     }
     Ok(Goal::Replace { old: id, new })
@@ -98,7 +119,9 @@ mod tests {
             answer: Answer::Unreachable(String::new()),
             failed_checks: 0,
         };
-        View { members: vec![member] }
+        View {
+            members: vec![member],
+        }
     }
 
     fn new(name: &str, url: &str) -> NewMember {
@@ -108,17 +131,29 @@ mod tests {
     #[test]
     fn old_member_is_found_by_name_and_by_id() {
         for old in ["m1", "abc"] {
-            let wanted = Goal::Replace { old: 0xabc, new: new("m2", "http://b:1") };
-            assert_eq!(goal(&view(), old, new("m2", "http://b:1"), false).unwrap(), wanted);
+            let wanted = Goal::Replace {
+                old: 0xabc,
+                new: new("m2", "http://b:1"),
+            };
+            assert_eq!(
+                goal(&view(), old, new("m2", "http://b:1"), false).unwrap(),
+                wanted
+            );
         }
     }
 
     #[test]
     fn missing_old_member_needs_an_existing_new_one() {
-        assert_eq!(goal(&view(), "m0", new("m1", "http://a:1"), false).unwrap(), Goal::Add(new("m1", "http://a:1")));
+        assert_eq!(
+            goal(&view(), "m0", new("m1", "http://a:1"), false).unwrap(),
+            Goal::Add(new("m1", "http://a:1"))
+        );
         let mut unstarted = view();
         unstarted.members[0].name.clear();
-        assert_eq!(goal(&unstarted, "m0", new("m2", "http://a:1"), false).unwrap(), Goal::Add(new("m2", "http://a:1")));
+        assert_eq!(
+            goal(&unstarted, "m0", new("m2", "http://a:1"), false).unwrap(),
+            Goal::Add(new("m2", "http://a:1"))
+        );
 
         let error = goal(&view(), "m3", new("m2", "http://b:1"), false).unwrap_err();
         assert_eq!(error.kind(), Kind::General);
@@ -127,13 +162,27 @@ mod tests {
             "no member has the id or name m3, and none has the peer URLs http://b:1 of the new one; the members are m1 (abc)"
         );
         let error = goal(&view(), "m3", new("m1", "http://b:1"), false).unwrap_err();
-        assert_eq!(error.to_string(), "the name m1 belongs to member abc at http://a:1");
+        assert_eq!(
+            error.to_string(),
+            "the name m1 belongs to member abc at http://a:1"
+        );
     }
 
     #[test]
     fn same_name_requires_id_of_old_member() {
-        assert_eq!(goal(&view(), "m1", new("m1", "http://a:1"), false).unwrap_err().kind(), Kind::BadArgs);
-        let wanted = Goal::Replace { old: 0xabc, new: new("m1", "http://a:1") };
-        assert_eq!(goal(&view(), "abc", new("m1", "http://a:1"), false).unwrap(), wanted);
+        assert_eq!(
+            goal(&view(), "m1", new("m1", "http://a:1"), false)
+                .unwrap_err()
+                .kind(),
+            Kind::BadArgs
+        );
+        let wanted = Goal::Replace {
+            old: 0xabc,
+            new: new("m1", "http://a:1"),
+        };
+        assert_eq!(
+            goal(&view(), "abc", new("m1", "http://a:1"), false).unwrap(),
+            wanted
+        );
     }
 }

@@ -21,7 +21,12 @@ pub(crate) struct Args {
     args: Vec<OsString>,
 
     /// New peer URLs of the member, separated by commas
-    #[arg(long, value_name = "LIST", default_value = "", hide_default_value = true)]
+    #[arg(
+        long,
+        value_name = "LIST",
+        default_value = "",
+        hide_default_value = true
+    )]
     peer_urls: String,
 
     /// Print the steps without running them
@@ -36,28 +41,50 @@ impl Args {
         if self.dry_run {
             return guided::print_step(context, |view| describe(view, id, urls)).await;
         }
-        let request = MemberUpdateRequest { id, peer_ur_ls: urls };
+        let request = MemberUpdateRequest {
+            id,
+            peer_ur_ls: urls,
+        };
         let session = context.session()?;
         let reply = call!(session.client, AtMostOnce, cluster.member_update(request)).await?;
-        session.output.print(Reply::MemberUpdate { id, reply: &reply })
+        session
+            .output
+            .print(Reply::MemberUpdate { id, reply: &reply })
     }
 }
 
 fn describe(view: &View, id: u64, mut urls: Vec<String>) -> Result<PlanStep, CliError> {
-    let Some(member) = view.get(id) else { return Err(super::id::unknown_id(id)) };
+    let Some(member) = view.get(id) else {
+        return Err(super::id::unknown_id(id));
+    };
     let others = view.members.iter().filter(|other| other.id != id);
     for other in others {
         if let Some(url) = other.peer_urls.iter().find(|url| urls.contains(url)) {
-            return Err(CliError::new(Kind::General, format!("the peer URL {url} belongs to member {}", other.title())));
+            return Err(CliError::new(
+                Kind::General,
+                format!("the peer URL {url} belongs to member {}", other.title()),
+            ));
         }
     }
     urls.sort();
     let now = member.peer_urls.join(",");
     let text = if member.peer_urls == urls {
-        format!("{} has the peer URLs {now} already: nothing would change", member.title())
+        format!(
+            "{} has the peer URLs {now} already: nothing would change",
+            member.title()
+        )
     } else {
-        format!("change the peer URLs of {} from {now} to {}", member.title(), urls.join(","))
+        format!(
+            "change the peer URLs of {} from {now} to {}",
+            member.title(),
+            urls.join(",")
+        )
     };
     let votes = describe::votes(view.tally());
-    Ok(PlanStep { step: "update", text, before: votes, after: votes })
+    Ok(PlanStep {
+        step: "update",
+        text,
+        before: votes,
+        after: votes,
+    })
 }

@@ -20,13 +20,16 @@ use quorate_core::offline::{
 
 /// Make a data directory for etcd: of the same member, or of a new cluster's member
 ///
-/// With --in-place, the directory PATH of a stopped member becomes one of etcd again. etcd then starts on it with its old flags. This
-/// works from the conversion of the directory until `quorate migrate finish`. Stop all members, and run it for each of them.
+/// With --in-place, the directory PATH of a stopped member becomes one of etcd again. etcd then
+/// starts on it with its old flags. This works from the conversion of the directory until
+/// `quorate migrate finish`. Stop all members, and run it for each of them.
 ///
-/// Otherwise the data comes from a running member, or from PATH: the data directory of a member that does not run, or a snapshot. Keys with their
-/// history, leases, users, roles and alarms are kept.
+/// Otherwise the data comes from a running member, or from PATH: the data directory of a member
+/// that does not run, or a snapshot. Keys with their history, leases, users, roles and alarms are
+/// kept.
 ///
-/// For a cluster of several members, run this once for each of them, with the same PATH and the same --initial-cluster.
+/// For a cluster of several members, run this once for each of them, with the same PATH and the
+/// same --initial-cluster.
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate migrate export [options] [path]")]
 pub(crate) struct Args {
@@ -62,14 +65,23 @@ impl Args {
                 let text = "all members need the same data: save a snapshot, and give its path for each of them";
                 return Err(CliError::bad_args(text));
             }
-            scratch = tempfile::tempdir_in(data_dir.ancestors().skip(1).find(|path| path.is_dir()).unwrap_or(".".as_ref()))?;
+            scratch = tempfile::tempdir_in(
+                data_dir
+                    .ancestors()
+                    .skip(1)
+                    .find(|path| path.is_dir())
+                    .unwrap_or(".".as_ref()),
+            )?;
             let path = scratch.path().join("snapshot.db");
             save(context, &path).await?;
             Export::Backup(path)
         } else {
             let path = one_path("migrate export", &self.args)?;
             if path.is_dir() {
-                Export::Member(DataPaths { data_dir: path, wal_dir: self.from_wal_dir })
+                Export::Member(DataPaths {
+                    data_dir: path,
+                    wal_dir: self.from_wal_dir,
+                })
             } else {
                 Export::Backup(path)
             }
@@ -80,7 +92,10 @@ impl Args {
             );
         }
         let path = data_dir.display();
-        note(format_args!("wrote {path}, for member {:x} of the etcd cluster {:x}", cluster.own, cluster.cluster_id));
+        note(format_args!(
+            "wrote {path}, for member {:x} of the etcd cluster {:x}",
+            cluster.own, cluster.cluster_id
+        ));
         note_size(&data_dir)
     }
 }
@@ -89,9 +104,14 @@ fn in_place(paths: &DataPaths) -> Result<(), CliError> {
     let path = paths.data_dir.display();
     match export_in_place(paths).map_err(failure)? {
         Exported::Already => note(format_args!("{path} is a data directory of etcd already")),
-        Exported::Member { id, cluster_version } => {
+        Exported::Member {
+            id,
+            cluster_version,
+        } => {
             let version = cluster_version.as_deref().unwrap_or("not decided");
-            note(format_args!("{path} is a data directory of etcd again, for member {id:x}; the cluster version is {version}"));
+            note(format_args!(
+                "{path} is a data directory of etcd again, for member {id:x}; the cluster version is {version}"
+            ));
         }
     }
     note_size(&paths.data_dir)
@@ -100,6 +120,8 @@ fn in_place(paths: &DataPaths) -> Result<(), CliError> {
 /// Reports the size of etcd's database. Outside etcd mode, it can be a multiple of the space quota.
 fn note_size(data_dir: &Path) -> Result<(), CliError> {
     let bytes = data_dir.join("member/snap/db").metadata()?.len();
-    note(format_args!("its database has {bytes} bytes; etcd accepts writes only if --quota-backend-bytes is above that"));
+    note(format_args!(
+        "its database has {bytes} bytes; etcd accepts writes only if --quota-backend-bytes is above that"
+    ));
     Ok(())
 }

@@ -23,9 +23,10 @@ const INTERVAL: Duration = Duration::from_millis(500);
 
 /// Wait until all members run Quorate, and close the way back to etcd
 ///
-/// A cluster that came from etcd is in etcd mode: it keeps etcd's cluster version, refuses what etcd lacks, and each member can go back
-/// with `quorate migrate export --in-place`. This command ends that mode for the whole cluster, without a pause. Each member then
-/// removes the files that it has kept from etcd. The command can be repeated.
+/// A cluster that came from etcd is in etcd mode: it keeps etcd's cluster version, refuses what
+/// etcd lacks, and each member can go back with `quorate migrate export --in-place`. This command
+/// ends that mode for the whole cluster, without a pause. Each member then removes the files that
+/// it has kept from etcd. The command can be repeated.
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate migrate finish [options]")]
 pub(crate) struct Args {
@@ -36,8 +37,15 @@ pub(crate) struct Args {
 
 impl Args {
     pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
-        let context = Context { global: context.global.clone().with_password("Password: ")?, ..context.clone() };
-        let (mut collector, began, mut reported) = (StatusCollector::new(&context)?, Instant::now(), String::new());
+        let context = Context {
+            global: context.global.clone().with_password("Password: ")?,
+            ..context.clone()
+        };
+        let (mut collector, began, mut reported) = (
+            StatusCollector::new(&context)?,
+            Instant::now(),
+            String::new(),
+        );
         loop {
             let members = match finish(&mut collector).await? {
                 Ok(true) => return output::line("The cluster has left etcd mode"),
@@ -46,7 +54,11 @@ impl Args {
             };
             if began.elapsed() >= self.timeout {
                 let hint = "Start Quorate on each member, or remove those that are lost. See `quorate migrate status`";
-                return Err(CliError::new(Kind::General, format!("etcd mode continues, because {members}")).hint(hint));
+                return Err(CliError::new(
+                    Kind::General,
+                    format!("etcd mode continues, because {members}"),
+                )
+                .hint(hint));
             }
             if members != reported {
                 note(format_args!("Waiting, because {members}"));
@@ -60,7 +72,8 @@ impl Args {
 /// Returns whether the mode was on, or else describes the members that are in the way.
 async fn finish(collector: &mut StatusCollector) -> Result<Result<bool, String>, CliError> {
     let view = overview::view(collector).await?;
-    // The server checks this too, but needs seconds to notice a silent member. A learner accepts no login.
+    // The server checks this too, but needs seconds to notice a silent member. A learner accepts no
+    // login.
     let describe = |member: &MemberView| match &member.answer {
         Answer::Status(status) if status.is_quorate => None,
         Answer::Status(_) => Some(format!("{} still runs etcd", member.title())),
@@ -68,12 +81,23 @@ async fn finish(collector: &mut StatusCollector) -> Result<Result<bool, String>,
         Answer::Unreachable(_) => Some(format!("{} cannot be reached", member.title())),
     };
     let others: Vec<_> = view.members.iter().filter_map(describe).collect();
-    let voter = view.voters().filter_map(MemberView::status).min_by_key(|status| status.read_error.is_some());
-    let Some(member) = voter.filter(|voter| others.is_empty() || voter.is_quorate && voter.etcd_mode.is_none()) else {
+    let voter = view
+        .voters()
+        .filter_map(MemberView::status)
+        .min_by_key(|status| status.read_error.is_some());
+    let Some(member) =
+        voter.filter(|voter| others.is_empty() || voter.is_quorate && voter.etcd_mode.is_none())
+    else {
         return Ok(Err(others.join(", ")));
     };
     let client = collector.client_of(&member.endpoint)?;
-    match call!(client, Idempotent, storage.end_etcd_mode(EndEtcdModeRequest {})).await {
+    match call!(
+        client,
+        Idempotent,
+        storage.end_etcd_mode(EndEtcdModeRequest {})
+    )
+    .await
+    {
         Ok(ended) => Ok(Ok(ended.was_on)),
         Err(error) => match error.to_string().split_once(NOT_ALL_QUORATE) {
             Some((_, members)) => Ok(Err(members.to_owned())),

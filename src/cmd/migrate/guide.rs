@@ -23,12 +23,22 @@ use crate::cmd::{
 };
 
 /// The checks of `doctor` that must pass before a member is stopped.
-const CHECKS: [&str; 8] = ["access", "member", "links", "lag", "hashes", "hashes of etcd", "alarms", "space"];
+const CHECKS: [&str; 8] = [
+    "access",
+    "member",
+    "links",
+    "lag",
+    "hashes",
+    "hashes of etcd",
+    "alarms",
+    "space",
+];
 
 /// Examine a running etcd cluster before its members are replaced
 ///
-/// Checks versions, v2 keys, alarms, space, hashes, and whether the cluster can spare a member. No data is changed. The exit code is 0
-/// without problems, 1 for warnings and 2 for critical findings.
+/// Checks versions, v2 keys, alarms, space, hashes, and whether the cluster can spare a member. No
+/// data is changed. The exit code is 0 without problems, 1 for warnings and 2 for critical
+/// findings.
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate migrate check [options]")]
 pub(crate) struct Check {
@@ -62,9 +72,17 @@ impl Status {
         output.check_rows()?;
         let (mut view, findings) = examine(context, self.hash_etcd).await?;
         view.members.sort_by(|a, b| a.name.cmp(&b.name));
-        let hashes = findings.iter().filter(|finding| finding.check.starts_with("hashes"));
-        let hashes: Vec<_> = hashes.map(|finding| finding.verdict.evidence.as_str()).collect();
-        let hashes = if hashes.is_empty() { "not checked".to_owned() } else { hashes.join("; ") };
+        let hashes = findings
+            .iter()
+            .filter(|finding| finding.check.starts_with("hashes"));
+        let hashes: Vec<_> = hashes
+            .map(|finding| finding.verdict.evidence.as_str())
+            .collect();
+        let hashes = if hashes.is_empty() {
+            "not checked".to_owned()
+        } else {
+            hashes.join("; ")
+        };
         let next = next_step(&view, &findings);
         let rows = view.members.iter().map(|member| {
             let mut row = row![
@@ -87,10 +105,16 @@ impl Status {
 }
 
 async fn examine(context: &Context, hash_etcd: HashEtcd) -> Result<(View, Vec<Finding>), CliError> {
-    let context = Context { global: context.global.clone().with_password("Password: ")?, ..context.clone() };
+    let context = Context {
+        global: context.global.clone().with_password("Password: ")?,
+        ..context.clone()
+    };
     let (view, mut findings) = doctor::examine(&context, Some(hash_etcd)).await?;
     findings.retain(|finding| CHECKS.contains(&finding.check));
-    for finding in findings.iter_mut().filter(|finding| finding.check == "hashes" && finding.verdict.severity == Severity::Note) {
+    for finding in findings
+        .iter_mut()
+        .filter(|finding| finding.check == "hashes" && finding.verdict.severity == Severity::Note)
+    {
         finding.verdict.severity = Severity::Warning;
     }
     if etcd_members(&view).next().is_some() {
@@ -103,15 +127,20 @@ async fn examine(context: &Context, hash_etcd: HashEtcd) -> Result<(View, Vec<Fi
             "Finish the upgrade or downgrade of etcd first. Until then, some refused transactions make the members differ.",
         );
         findings.extend(
-            [("version", version), ("v2", v2_keys(&context, status).await?)]
-                .map(|(check, verdict)| verdict.of(check, Some(&member.name))),
+            [
+                ("version", version),
+                ("v2", v2_keys(&context, status).await?),
+            ]
+            .map(|(check, verdict)| verdict.of(check, Some(&member.name))),
         );
     }
     Ok((view, findings))
 }
 
 fn etcd_members(view: &View) -> impl Iterator<Item = (&MemberView, &MemberStatus)> {
-    view.members.iter().filter_map(|member| Some((member, member.status().filter(|status| !status.is_quorate)?)))
+    view.members
+        .iter()
+        .filter_map(|member| Some((member, member.status().filter(|status| !status.is_quorate)?)))
 }
 
 /// Rates whether Quorate can be a member beside this etcd.
@@ -137,17 +166,36 @@ fn spare(view: &View) -> Verdict {
 /// Compares the lists of members that the voters have. No hash covers them.
 async fn member_lists(context: &Context, view: &View) -> Result<Verdict, CliError> {
     let mut lists: BTreeMap<_, Vec<&str>> = BTreeMap::new();
-    for (voter, status) in view.voters().filter_map(|voter| Some((voter, voter.status()?))) {
+    for (voter, status) in view
+        .voters()
+        .filter_map(|voter| Some((voter, voter.status()?)))
+    {
         let client = Client::for_endpoint(&context.global, &status.endpoint)?;
-        let members = match call!(client, AtMostOnce, cluster.member_list(MemberListRequest { linearizable: true })).await {
+        let members = match call!(
+            client,
+            AtMostOnce,
+            cluster.member_list(MemberListRequest { linearizable: true })
+        )
+        .await
+        {
             Ok(list) => list.members,
             Err(error) => {
-                return Ok(Verdict::unknown(&format!("{}: {error}", voter.name), "Run again when all voters are healthy."));
+                return Ok(Verdict::unknown(
+                    &format!("{}: {error}", voter.name),
+                    "Run again when all voters are healthy.",
+                ));
             }
         };
         let list: BTreeSet<_> = members
             .into_iter()
-            .map(|member| (member.id, member.is_learner, member.name, BTreeSet::from_iter(member.peer_ur_ls)))
+            .map(|member| {
+                (
+                    member.id,
+                    member.is_learner,
+                    member.name,
+                    BTreeSet::from_iter(member.peer_ur_ls),
+                )
+            })
             .collect();
         lists.entry(list).or_default().push(&voter.name);
     }
@@ -163,16 +211,33 @@ async fn member_lists(context: &Context, view: &View) -> Result<Verdict, CliErro
     ))
 }
 
-/// Whether etcd 3.7 runs in a cluster of an earlier version. It applies entries by its own version, and Quorate by the cluster's.
+/// Whether etcd 3.7 runs in a cluster of an earlier version. It applies entries by its own version,
+/// and Quorate by the cluster's.
 async fn is_ahead_of_cluster(context: &Context, status: &MemberStatus) -> Result<bool, CliError> {
-    let page = page(context, status, "/version").await?.map(|page| serde_json::from_str::<serde_json::Value>(page.body()));
-    let is_earlier = |page: serde_json::Value| ["3.5.0", "3.6.0"].iter().any(|version| page["etcdcluster"] == *version);
+    let page = page(context, status, "/version")
+        .await?
+        .map(|page| serde_json::from_str::<serde_json::Value>(page.body()));
+    let is_earlier = |page: serde_json::Value| {
+        ["3.5.0", "3.6.0"]
+            .iter()
+            .any(|version| page["etcdcluster"] == *version)
+    };
     Ok(status.version.starts_with("3.7") && page.is_ok_and(|page| page.is_ok_and(is_earlier)))
 }
 
-async fn page(context: &Context, status: &MemberStatus, path: &str) -> Result<anyhow::Result<Response<String>>, CliError> {
-    let connector = Client::for_endpoint(&context.global, &status.endpoint)?.connector(&status.endpoint);
-    Ok(fetch_page(&connector.map_err(|error| CliError::new(Kind::General, error))?, path, context.global.command_timeout).await)
+async fn page(
+    context: &Context,
+    status: &MemberStatus,
+    path: &str,
+) -> Result<anyhow::Result<Response<String>>, CliError> {
+    let connector =
+        Client::for_endpoint(&context.global, &status.endpoint)?.connector(&status.endpoint);
+    Ok(fetch_page(
+        &connector.map_err(|error| CliError::new(Kind::General, error))?,
+        path,
+        context.global.command_timeout,
+    )
+    .await)
 }
 
 /// Looks for keys in etcd's separate v2 store, which a member of Quorate does not keep.
@@ -187,28 +252,49 @@ async fn v2_keys(context: &Context, status: &MemberStatus) -> Result<Verdict, Cl
             .critical_if(key.is_some(), "Copy them if you need them, delete them, and restart etcd without --enable-v2.")
             .warning_if(true, "Restart etcd without --enable-v2. Keys that it accepts beside Quorate would be lost.")
         }
-        Err(error) if error.downcast_ref() == Some(&StatusCode::NOT_FOUND) => Verdict::ok("the v2 API is off"),
-        Err(error) => {
-            Verdict::ok(format!("not checked: {error:#}")).warning_if(true, "Check that etcd runs without --enable-v2.")
+        Err(error) if error.downcast_ref() == Some(&StatusCode::NOT_FOUND) => {
+            Verdict::ok("the v2 API is off")
         }
+        Err(error) => Verdict::ok(format!("not checked: {error:#}"))
+            .warning_if(true, "Check that etcd runs without --enable-v2."),
     })
 }
 
 fn next_step(view: &View, findings: &[Finding]) -> String {
-    let worst = findings.iter().max_by_key(|finding| finding.verdict.severity);
-    if let Some(Finding { member, verdict, .. }) = worst.filter(|finding| finding.verdict.severity > Severity::Note) {
-        let member = member.as_ref().map(|name| format!("{name}: ")).unwrap_or_default();
-        return format!("stop no member now ({member}{}). {}", verdict.evidence, verdict.remedy.as_deref().unwrap_or_default());
+    let worst = findings
+        .iter()
+        .max_by_key(|finding| finding.verdict.severity);
+    if let Some(Finding {
+        member, verdict, ..
+    }) = worst.filter(|finding| finding.verdict.severity > Severity::Note)
+    {
+        let member = member
+            .as_ref()
+            .map(|name| format!("{name}: "))
+            .unwrap_or_default();
+        return format!(
+            "stop no member now ({member}{}). {}",
+            verdict.evidence,
+            verdict.remedy.as_deref().unwrap_or_default()
+        );
     }
     let unasked = view.members.iter().find(|member| member.status().is_none());
     // The leader comes last, so that it changes only once.
     match etcd_members(view).min_by_key(|(member, _)| view.leader() == Some(member.id)) {
-        Some((member, _)) => format!("stop etcd on {}, and start Quorate there with the same flags.", member.name),
+        Some((member, _)) => format!(
+            "stop etcd on {}, and start Quorate there with the same flags.",
+            member.name
+        ),
         // With users, a learner accepts no login.
         None if let Some(member) = unasked.filter(|_| overview::etcd_mode(view).is_some()) => {
-            format!("make sure that {} runs Quorate; it cannot be asked. Then run `quorate migrate finish`.", member.title())
+            format!(
+                "make sure that {} runs Quorate; it cannot be asked. Then run `quorate migrate finish`.",
+                member.title()
+            )
         }
-        None if overview::etcd_mode(view).is_some() => "run `quorate migrate finish` when you are sure to stay.".to_owned(),
+        None if overview::etcd_mode(view).is_some() => {
+            "run `quorate migrate finish` when you are sure to stay.".to_owned()
+        }
         None => "none. All members run Quorate, and the cluster is not in etcd mode.".to_owned(),
     }
 }

@@ -8,14 +8,18 @@ use crate::cmd::{
 };
 use quorate_core::offline::{backup::Source, recovery::DataPaths};
 
-/// Make the data directory of a new cluster's member from that of an etcd member, or from a snapshot
+/// Make the data directory of a new cluster's member from that of an etcd member, or from a
+/// snapshot
 ///
-/// `quorate serve` needs no import: it starts on the directory of an etcd member, and continues as that member.
+/// `quorate serve` needs no import: it starts on the directory of an etcd member, and continues as
+/// that member.
 ///
-/// The etcd member must not run. It may have been killed: the rest of its write-ahead log is read too. Its directory stays as it is, so
-/// etcd can be started on it again. Keys with their history, leases, users and roles are kept.
+/// The etcd member must not run. It may have been killed: the rest of its write-ahead log is read
+/// too. Its directory stays as it is, so etcd can be started on it again. Keys with their history,
+/// leases, users and roles are kept.
 ///
-/// For a cluster of several members, run this once for each of them, with copies of the same directory and the same --initial-cluster.
+/// For a cluster of several members, run this once for each of them, with copies of the same
+/// directory and the same --initial-cluster.
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate migrate import [options] <path>")]
 pub(crate) struct Args {
@@ -37,9 +41,15 @@ impl Args {
         self.target.fill(
             output,
             if path.is_dir() {
-                Source::Member(DataPaths { data_dir: path, wal_dir: self.from_wal_dir })
+                Source::Member(DataPaths {
+                    data_dir: path,
+                    wal_dir: self.from_wal_dir,
+                })
             } else {
-                Source::Backup { path, skip_hash_check: false }
+                Source::Backup {
+                    path,
+                    skip_hash_check: false,
+                }
             },
         )
     }

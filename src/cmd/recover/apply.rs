@@ -54,7 +54,8 @@ pub(crate) struct Args {
     /// cluster's id and the end of its log
     #[arg(long, value_name = "TEXT")]
     initial_cluster_token: Option<String>,
-    /// Raise the revision by this amount, to exceed all revisions of the old cluster; 0 keeps the revision
+    /// Raise the revision by this amount, to exceed all revisions of the old cluster; 0 keeps the
+    /// revision
     #[arg(long, value_name = "COUNT", default_value_t = 1_000_000_000, value_parser = clap::value_parser!(i64).range(0..))]
     bump_revision: i64,
     /// Mark all history as compacted, so that clients with an old revision get an error
@@ -72,7 +73,12 @@ pub(crate) struct Args {
     #[arg(long)]
     dry_run: bool,
     /// Set the output format
-    #[arg(short, long = "write-out", value_name = "FORMAT", default_value = "simple")]
+    #[arg(
+        short,
+        long = "write-out",
+        value_name = "FORMAT",
+        default_value = "simple"
+    )]
     write_out: ReportFormat,
     /// Print the result as a row with named fields
     #[arg(short, long, value_name = "LAYOUT")]
@@ -85,7 +91,9 @@ impl Args {
         let wanted = self.wanted()?;
         let rebuilt = rebuild(&wanted, dry_run).map_err(failure)?;
         match format {
-            _ if let Some(layout) = layout => Output::in_layout(layout).document(&json::rebuilt(&wanted, &rebuilt, dry_run))?,
+            _ if let Some(layout) = layout => {
+                Output::in_layout(layout).document(&json::rebuilt(&wanted, &rebuilt, dry_run))?
+            }
             ReportFormat::Simple => print(&text::rebuilt(&wanted, &rebuilt, dry_run))?,
             ReportFormat::Json => print(&json::rebuilt(&wanted, &rebuilt, dry_run).to_string())?,
         }
@@ -93,17 +101,31 @@ impl Args {
     }
 
     fn wanted(self) -> Result<Rebuild, CliError> {
-        let bad = |flag: &str, error: &dyn std::fmt::Display| CliError::new(Kind::BadArgs, format!("--{flag}: {error}"));
+        let bad = |flag: &str, error: &dyn std::fmt::Display| {
+            CliError::new(Kind::BadArgs, format!("--{flag}: {error}"))
+        };
         let flag = "initial-advertise-peer-urls";
-        let advertise_peer_urls = urls::parse_list(&self.initial_advertise_peer_urls).map_err(|error| bad(flag, &error))?;
-        let alone = || vec![InitialMember { name: self.name.clone(), peer_urls: advertise_peer_urls.clone() }];
+        let advertise_peer_urls = urls::parse_list(&self.initial_advertise_peer_urls)
+            .map_err(|error| bad(flag, &error))?;
+        let alone = || {
+            vec![InitialMember {
+                name: self.name.clone(),
+                peer_urls: advertise_peer_urls.clone(),
+            }]
+        };
         let initial_cluster = match &self.initial_cluster {
             Some(list) => initial_cluster(list).map_err(|error| bad("initial-cluster", &error))?,
             None => alone(),
         };
         Ok(Rebuild {
-            from: DataPaths { data_dir: self.from, wal_dir: self.from_wal_dir },
-            to: DataPaths { data_dir: self.data_dir, wal_dir: self.wal_dir },
+            from: DataPaths {
+                data_dir: self.from,
+                wal_dir: self.from_wal_dir,
+            },
+            to: DataPaths {
+                data_dir: self.data_dir,
+                wal_dir: self.wal_dir,
+            },
             name: self.name,
             advertise_peer_urls,
             initial_cluster,

@@ -29,7 +29,13 @@ pub(crate) fn plan(plan: &Plan) -> Value {
     let best = plan.best.map(|at| &plan.found[at]);
     let command = best
         .filter(|_| plan.quorum.as_ref().is_some_and(|quorum| quorum.is_lost()))
-        .and_then(|found| found.facts.as_ref().ok().map(|facts| apply_command(&found.place, facts)));
+        .and_then(|found| {
+            found
+                .facts
+                .as_ref()
+                .ok()
+                .map(|facts| apply_command(&found.place, facts))
+        });
     json!({
         "directories": directories,
         "best": best.map(|found| &found.place.data_dir),
@@ -71,8 +77,11 @@ fn facts_of(facts: &Facts) -> Value {
             })
         })
         .collect();
-    let alarms: Vec<Value> =
-        facts.alarms.iter().map(|(kind, member)| json!({ "kind": format!("{kind:?}"), "member": id(*member) })).collect();
+    let alarms: Vec<Value> = facts
+        .alarms
+        .iter()
+        .map(|(kind, member)| json!({ "kind": format!("{kind:?}"), "member": id(*member) }))
+        .collect();
     json!({
         "clusterId": id(facts.identity.cluster_id),
         "memberId": id(facts.identity.member_id),

@@ -22,28 +22,37 @@ use super::support::error::CliError;
 
 /// Recover a cluster that has lost its quorum, from the data directories that are left
 ///
-/// Without a quorum, the remaining members cannot accept writes. If the lost members never return, make a new cluster from the data of
-/// one that is left:
+/// Without a quorum, the remaining members cannot accept writes. If the lost members never return,
+/// make a new cluster from the data of one that is left:
 ///
 /// 1. Stop all members that still run.
 ///
-/// 2. Run `quorate recover plan DIR...` with all remaining data directories, or copies of them. It shows which one has the newest data,
-///    and whether the quorum is really lost.
+/// 2. Run `quorate recover plan DIR...` with all remaining data directories, or copies of them. It
+///    shows which one has the newest data, and whether the quorum is really lost.
 ///
-/// 3. Run `quorate recover apply`. It writes a new data directory and does not change the old one. If it is interrupted, run it again.
+/// 3. Run `quorate recover apply`. It writes a new data directory and does not change the old one.
+///    If it is interrupted, run it again.
 ///
-/// 4. Run `quorate serve` with the new directory. This is a cluster of one member. Add others with `quorate member add`, each with an
-///    empty data directory. The old directories do not work in the new cluster.
+/// 4. Run `quorate serve` with the new directory. This is a cluster of one member. Add others with
+///    `quorate member add`, each with an empty data directory. The old directories do not work in
+///    the new cluster.
 ///
-/// The new cluster has all writes in the log of that member, also those that it does not know to be committed. Writes that never reached
-/// it are lost. The revision is raised far above the old one, and the history is marked compacted. So a watch from an old revision ends
-/// with an error, and its client reads all keys again. Leases start with their full time. Alarms are removed.
+/// The new cluster has all writes in the log of that member, also those that it does not know to be
+/// committed. Writes that never reached it are lost. The revision is raised far above the old one,
+/// and the history is marked compacted. So a watch from an old revision ends with an error, and its
+/// client reads all keys again. Leases start with their full time. Alarms are removed.
 ///
-/// `quorate serve --force-new-cluster` changes the directory in place and keeps the ids of the cluster and the member. Prefer this
-/// command: with the old ids, a lost member that returns with its old data can mix both clusters, and clients do not notice the loss.
-/// If you use the flag, remove it after the first start. Otherwise the next start removes the members that joined since.
+/// `quorate serve --force-new-cluster` changes the directory in place and keeps the ids of the
+/// cluster and the member. Prefer this command: with the old ids, a lost member that returns with
+/// its old data can mix both clusters, and clients do not notice the loss. If you use the flag,
+/// remove it after the first start. Otherwise the next start removes the members that joined since.
 #[derive(Parser, Debug)]
-#[command(name = "recover", subcommand_required = true, arg_required_else_help = true, disable_help_subcommand = true)]
+#[command(
+    name = "recover",
+    subcommand_required = true,
+    arg_required_else_help = true,
+    disable_help_subcommand = true
+)]
 pub(crate) struct Cli {
     #[command(subcommand)]
     verb: Verb,

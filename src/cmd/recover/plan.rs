@@ -25,11 +25,17 @@ pub(crate) struct Args {
     /// Data directories of stopped members, or copies of them
     #[arg(required = true, value_name = "DIR")]
     dirs: Vec<PathBuf>,
-    /// Directories of the raft logs, if they are separate; one per data directory, in the same order
+    /// Directories of the raft logs, if they are separate; one per data directory, in the same
+    /// order
     #[arg(long, value_name = "DIR")]
     wal_dir: Vec<PathBuf>,
     /// Set the output format
-    #[arg(short, long = "write-out", value_name = "FORMAT", default_value = "simple")]
+    #[arg(
+        short,
+        long = "write-out",
+        value_name = "FORMAT",
+        default_value = "simple"
+    )]
     write_out: ReportFormat,
     /// Print the result as a row with named fields
     #[arg(short, long, value_name = "LAYOUT")]
@@ -42,13 +48,24 @@ const NOT_LOST: u8 = 3;
 impl Args {
     pub(crate) fn run(self) -> Result<ExitCode, CliError> {
         if !self.wal_dir.is_empty() && self.wal_dir.len() != self.dirs.len() {
-            return Err(CliError::bad_args("--wal-dir must be given for each data directory, in the same order"));
+            return Err(CliError::bad_args(
+                "--wal-dir must be given for each data directory, in the same order",
+            ));
         }
         let mut logs = self.wal_dir.into_iter();
-        let places: Vec<_> = self.dirs.into_iter().map(|data_dir| DataPaths { data_dir, wal_dir: logs.next() }).collect();
+        let places: Vec<_> = self
+            .dirs
+            .into_iter()
+            .map(|data_dir| DataPaths {
+                data_dir,
+                wal_dir: logs.next(),
+            })
+            .collect();
         let plan = recovery::plan(&places).map_err(failure)?;
         match self.write_out {
-            _ if let Some(layout) = self.output => Output::in_layout(layout).document(&json::plan(&plan))?,
+            _ if let Some(layout) = self.output => {
+                Output::in_layout(layout).document(&json::plan(&plan))?
+            }
             ReportFormat::Simple => print(&text::plan(&plan))?,
             ReportFormat::Json => print(&json::plan(&plan).to_string())?,
         }

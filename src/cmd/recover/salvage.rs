@@ -29,14 +29,31 @@ const INCOMPLETE: u8 = 3;
 
 impl Args {
     pub(crate) fn run(self) -> Result<ExitCode, CliError> {
-        let saved = salvage(&DataPaths { data_dir: self.data_dir, wal_dir: self.wal_dir }, &self.file).map_err(failure)?;
-        saved.losses.iter().try_for_each(|loss| output::line(loss))?;
+        let saved = salvage(
+            &DataPaths {
+                data_dir: self.data_dir,
+                wal_dir: self.wal_dir,
+            },
+            &self.file,
+        )
+        .map_err(failure)?;
+        saved
+            .losses
+            .iter()
+            .try_for_each(|loss| output::line(loss))?;
         let (verdict, code) = if saved.losses.is_empty() {
             ("Nothing is lost.", ExitCode::SUCCESS)
         } else {
-            ("Check the lines above, and restore it with --bump-revision 1000000000 --mark-compacted.", INCOMPLETE.into())
+            (
+                "Check the lines above, and restore it with --bump-revision 1000000000 --mark-compacted.",
+                INCOMPLETE.into(),
+            )
         };
-        output::line(&format!("Snapshot of revision {} saved at {}. {verdict}", saved.revision, self.file.display()))?;
+        output::line(&format!(
+            "Snapshot of revision {} saved at {}. {verdict}",
+            saved.revision,
+            self.file.display()
+        ))?;
         Ok(code)
     }
 }

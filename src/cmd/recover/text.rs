@@ -11,7 +11,11 @@ use quorate_core::{
 pub(crate) fn plan(plan: &Plan) -> String {
     let mut text = String::new();
     for (at, found) in plan.found.iter().enumerate() {
-        let best = if plan.best == Some(at) { "  <- has the newest data" } else { "" };
+        let best = if plan.best == Some(at) {
+            "  <- has the newest data"
+        } else {
+            ""
+        };
         text += &format!("{}{best}\n", found.place.data_dir.display());
         match &found.facts {
             Ok(facts) => text += &facts_of(facts),
@@ -20,7 +24,8 @@ pub(crate) fn plan(plan: &Plan) -> String {
         text += "\n";
     }
     let (Some(quorum), Some(best)) = (&plan.quorum, plan.best) else {
-        return text + "None of these directories can be used for recovery. Look for others, or for a backup.\n";
+        return text
+            + "None of these directories can be used for recovery. Look for others, or for a backup.\n";
     };
     text += &quorum_line(quorum);
     let facts = plan.found[best].facts.as_ref().expect("the best is whole");
@@ -31,11 +36,17 @@ pub(crate) fn plan(plan: &Plan) -> String {
     text += "The quorum is lost: these members cannot commit writes. If the others are permanently lost, recover from the directory that \
              has the newest data:\n\n";
     text += &format!("  {}\n\n", apply_command(&plan.found[best].place, facts));
-    let (place, token) = (recovered_place(&plan.found[best].place), plan.token.clone().unwrap_or_default());
+    let (place, token) = (
+        recovered_place(&plan.found[best].place),
+        plan.token.clone().unwrap_or_default(),
+    );
     let (name, urls) = name_and_urls(facts);
     text += "That directory is not changed. Then start the new member, with its other flags unchanged (addresses to listen on, \
              TLS and so on):\n\n";
-    text += &format!("  {}\n\n", serve_command(&place, &name, &urls, &list_of(&name, &urls), &token));
+    text += &format!(
+        "  {}\n\n",
+        serve_command(&place, &name, &urls, &list_of(&name, &urls), &token)
+    );
     text + &rejoin()
 }
 
@@ -49,10 +60,15 @@ pub(crate) fn rebuilt(wanted: &Rebuild, rebuilt: &Rebuilt, dry_run: bool) -> Str
         (false, false) => "holds the new cluster",
     };
     text += &format!("\n{} {what}\n", wanted.to.data_dir.display());
-    text += &format!("  cluster {:x}, member {:x} ({})\n", rebuilt.cluster_id, rebuilt.member_id, wanted.name);
+    text += &format!(
+        "  cluster {:x}, member {:x} ({})\n",
+        rebuilt.cluster_id, rebuilt.member_id, wanted.name
+    );
     text += &format!("  token {}\n", rebuilt.token);
     match rebuilt.revision {
-        Some(revision) if wanted.mark_compacted => text += &format!("  revision {revision}, compacted up to it\n"),
+        Some(revision) if wanted.mark_compacted => {
+            text += &format!("  revision {revision}, compacted up to it\n")
+        }
         Some(revision) => text += &format!("  revision {revision}\n"),
         None => text += "  the revision is known when the log has been applied\n",
     }
@@ -60,7 +76,8 @@ pub(crate) fn rebuilt(wanted: &Rebuild, rebuilt: &Rebuilt, dry_run: bool) -> Str
     if dry_run {
         return text + "\nNothing was written.\n";
     }
-    text += "\nStart it, with its other flags unchanged (addresses to listen on, TLS and so on):\n\n";
+    text +=
+        "\nStart it, with its other flags unchanged (addresses to listen on, TLS and so on):\n\n";
     text += &format!("  {}\n\n", serve_made(wanted, rebuilt));
     if wanted.initial_cluster.len() > 1 {
         return text
@@ -80,20 +97,31 @@ fn rejoin() -> String {
 }
 
 fn facts_of(facts: &Facts) -> String {
-    let mut text =
-        format!("  cluster {:x}, member {:x} ({})\n", facts.identity.cluster_id, facts.identity.member_id, facts.identity.name);
+    let mut text = format!(
+        "  cluster {:x}, member {:x} ({})\n",
+        facts.identity.cluster_id, facts.identity.member_id, facts.identity.name
+    );
     text += &format!(
         "  term {}, vote {:x}, commit index {}\n",
         facts.hard_state.term, facts.hard_state.vote, facts.hard_state.commit
     );
-    text += &format!("  log: entries {} to {}, the last one of term {}", facts.first_index, facts.last.index, facts.last.term);
+    text += &format!(
+        "  log: entries {} to {}, the last one of term {}",
+        facts.first_index, facts.last.index, facts.last.term
+    );
     text += &match facts.uncommitted() {
         0 => "\n".to_owned(),
         count => format!("; {count} of them not known to be committed, and kept\n"),
     };
-    text += &format!("  state: applied index {}, revision {}", facts.applied_index, facts.revision_on_disk);
+    text += &format!(
+        "  state: applied index {}, revision {}",
+        facts.applied_index, facts.revision_on_disk
+    );
     text += &match facts.revision {
-        Some(revision) => format!("; with the log: revision {revision}, {} leases\n", facts.leases),
+        Some(revision) => format!(
+            "; with the log: revision {revision}, {} leases\n",
+            facts.leases
+        ),
         None => "; the log is too long to be replayed here\n".to_owned(),
     };
     for (kind, member) in &facts.alarms {
@@ -108,16 +136,30 @@ fn facts_of(facts: &Facts) -> String {
         } else {
             "not in the configuration"
         };
-        text += &format!("  {role} {:x} ({}) {}\n", member.id, member.name, member.peer_urls.join(","));
+        text += &format!(
+            "  {role} {:x} ({}) {}\n",
+            member.id,
+            member.name,
+            member.peer_urls.join(",")
+        );
     }
-    if !facts.configuration.voters.contains(&facts.identity.member_id) {
+    if !facts
+        .configuration
+        .voters
+        .contains(&facts.identity.member_id)
+    {
         text += "  this member is not a voter in its configuration\n";
     }
     text
 }
 
 fn quorum_line(quorum: &Quorum) -> String {
-    format!("{} of {} voters survive here, {} are needed.\n", quorum.surviving.len(), quorum.voters.len(), quorum.needed())
+    format!(
+        "{} of {} voters survive here, {} are needed.\n",
+        quorum.surviving.len(),
+        quorum.voters.len(),
+        quorum.needed()
+    )
 }
 
 fn not_lost(facts: &Facts, quorum: &Quorum) -> String {
@@ -126,11 +168,18 @@ fn not_lost(facts: &Facts, quorum: &Quorum) -> String {
     let dead: Vec<_> = facts
         .members
         .iter()
-        .filter(|member| quorum.voters.contains(&member.id) && !quorum.surviving.contains(&member.id))
+        .filter(|member| {
+            quorum.voters.contains(&member.id) && !quorum.surviving.contains(&member.id)
+        })
         .collect();
     if !dead.is_empty() {
         text += "Then remove the members that are permanently lost, and add new ones:\n\n";
-        dead.iter().for_each(|member| text += &format!("  quorate member remove {:x}    # {}\n", member.id, member.name));
+        dead.iter().for_each(|member| {
+            text += &format!(
+                "  quorate member remove {:x}    # {}\n",
+                member.id, member.name
+            )
+        });
     }
     text
 }
@@ -138,8 +187,12 @@ fn not_lost(facts: &Facts, quorum: &Quorum) -> String {
 /// Explains why a longer log of another member was not chosen.
 fn note_on_longer_log(plan: &Plan, best: usize) -> String {
     let of = |at: usize| plan.found[at].facts.as_ref().ok();
-    let Some(chosen) = of(best) else { return String::new() };
-    let longer = (0..plan.found.len()).filter_map(of).find(|other| other.last.index > chosen.last.index);
+    let Some(chosen) = of(best) else {
+        return String::new();
+    };
+    let longer = (0..plan.found.len())
+        .filter_map(of)
+        .find(|other| other.last.index > chosen.last.index);
     longer.map_or_else(String::new, |other| {
         format!(
             "The log of member {:x} is longer, but ends in the older term {}: its extra entries cannot have been \
@@ -150,13 +203,24 @@ fn note_on_longer_log(plan: &Plan, best: usize) -> String {
 }
 
 fn name_and_urls(facts: &Facts) -> (String, String) {
-    let own = facts.members.iter().find(|member| member.id == facts.identity.member_id);
-    let urls = own.map(|member| member.peer_urls.join(",")).filter(|urls| !urls.is_empty());
-    (facts.identity.name.clone(), urls.unwrap_or_else(|| "URLS".into()))
+    let own = facts
+        .members
+        .iter()
+        .find(|member| member.id == facts.identity.member_id);
+    let urls = own
+        .map(|member| member.peer_urls.join(","))
+        .filter(|urls| !urls.is_empty());
+    (
+        facts.identity.name.clone(),
+        urls.unwrap_or_else(|| "URLS".into()),
+    )
 }
 
 fn list_of(name: &str, urls: &str) -> String {
-    urls.split(',').map(|url| format!("{name}={url}")).collect::<Vec<_>>().join(",")
+    urls.split(',')
+        .map(|url| format!("{name}={url}"))
+        .collect::<Vec<_>>()
+        .join(",")
 }
 
 /// Returns the paths of the new directories, which are next to the old ones.
@@ -170,7 +234,10 @@ fn recovered_place(from: &DataPaths) -> DataPaths {
         name.push(".recovered");
         PathBuf::from(name)
     };
-    DataPaths { data_dir: beside(&from.data_dir), wal_dir: from.wal_dir.as_ref().map(beside) }
+    DataPaths {
+        data_dir: beside(&from.data_dir),
+        wal_dir: from.wal_dir.as_ref().map(beside),
+    }
 }
 
 /// The command that recovers from `place`.
@@ -182,26 +249,48 @@ pub(crate) fn apply_command(place: &DataPaths, facts: &Facts) -> String {
 fn apply_words(place: &DataPaths, name: &str, urls: &str) -> String {
     let from = path_flags(place, "--from", "--from-wal-dir");
     let to = path_flags(&recovered_place(place), "--data-dir", "--wal-dir");
-    format!("quorate recover apply {from} {to} --name {} --initial-advertise-peer-urls {}", word(name), word(urls))
+    format!(
+        "quorate recover apply {from} {to} --name {} --initial-advertise-peer-urls {}",
+        word(name),
+        word(urls)
+    )
 }
 
 /// The command that starts the new member.
 pub(crate) fn serve_made(wanted: &Rebuild, rebuilt: &Rebuilt) -> String {
     let urls_of = |member: &InitialMember| list_of(&member.name, &member.peer_urls.join(","));
     let list: Vec<String> = wanted.initial_cluster.iter().map(urls_of).collect();
-    serve_command(&wanted.to, &wanted.name, &wanted.advertise_peer_urls.join(","), &list.join(","), &rebuilt.token)
+    serve_command(
+        &wanted.to,
+        &wanted.name,
+        &wanted.advertise_peer_urls.join(","),
+        &list.join(","),
+        &rebuilt.token,
+    )
 }
 
 /// The command that starts a recovered member.
 fn serve_command(place: &DataPaths, name: &str, urls: &str, list: &str, token: &str) -> String {
     let paths = path_flags(place, "--data-dir", "--wal-dir");
-    let cluster = format!("--initial-cluster {} --initial-cluster-token {}", word(list), word(token));
-    format!("quorate serve --name {} {paths} --initial-advertise-peer-urls {} {cluster}", word(name), word(urls))
+    let cluster = format!(
+        "--initial-cluster {} --initial-cluster-token {}",
+        word(list),
+        word(token)
+    );
+    format!(
+        "quorate serve --name {} {paths} --initial-advertise-peer-urls {} {cluster}",
+        word(name),
+        word(urls)
+    )
 }
 
 /// The flags for a data directory, and for its log directory if that is separate.
 fn path_flags(place: &DataPaths, data_flag: &str, wal_flag: &str) -> String {
-    let wal = place.wal_dir.as_ref().map(|log| format!(" {wal_flag} {}", quoted(log))).unwrap_or_default();
+    let wal = place
+        .wal_dir
+        .as_ref()
+        .map(|log| format!(" {wal_flag} {}", quoted(log)))
+        .unwrap_or_default();
     format!("{data_flag} {}{wal}", quoted(&place.data_dir))
 }
 
@@ -213,7 +302,11 @@ fn word(text: &str) -> String {
 fn quoted(path: &Path) -> String {
     let text = path.display().to_string();
     let plain = |c: char| c.is_ascii_alphanumeric() || "-_./:=,@%+".contains(c);
-    if !text.is_empty() && text.chars().all(plain) { text } else { format!("'{}'", text.replace('\'', r"'\''")) }
+    if !text.is_empty() && text.chars().all(plain) {
+        text
+    } else {
+        format!("'{}'", text.replace('\'', r"'\''"))
+    }
 }
 
 #[cfg(test)]
@@ -236,8 +329,14 @@ mod tests {
     fn shell_patterns_are_quoted_in_commands() {
         let (place, urls) = (DataPaths::of(Path::new("d")), "http://[::1]:1,http://a:1");
         let apply = apply_words(&place, "a", urls);
-        assert!(apply.ends_with("--name a --initial-advertise-peer-urls 'http://[::1]:1,http://a:1'"), "{apply}");
+        assert!(
+            apply.ends_with("--name a --initial-advertise-peer-urls 'http://[::1]:1,http://a:1'"),
+            "{apply}"
+        );
         let serve = serve_command(&place, "a", urls, &list_of("a", urls), "t");
-        assert!(serve.contains("--initial-cluster 'a=http://[::1]:1,a=http://a:1'"), "{serve}");
+        assert!(
+            serve.contains("--initial-cluster 'a=http://[::1]:1,a=http://a:1'"),
+            "{serve}"
+        );
     }
 }

@@ -10,31 +10,54 @@ use thiserror::Error;
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 pub(crate) enum ConfigError {
     #[error("--{flag} and the environment variable {variable} are both set; remove one of them")]
-    GivenTwice { flag: &'static str, variable: String },
+    GivenTwice {
+        flag: &'static str,
+        variable: String,
+    },
     #[error("invalid value \"{value}\" for {variable}: {expected}")]
-    Environment { variable: String, value: String, expected: String },
+    Environment {
+        variable: String,
+        value: String,
+        expected: String,
+    },
     #[error("can't read the configuration file {}: {why}", .path.display())]
     File { path: PathBuf, why: String },
     #[error("invalid value for {key} in the configuration file {}: {expected}", .path.display())]
-    FileValue { path: PathBuf, key: String, expected: String },
+    FileValue {
+        path: PathBuf,
+        key: String,
+        expected: String,
+    },
     #[error("\"{0}\" is not a flag: flags begin with --, and a server takes nothing else")]
     Leftover(String),
     #[error("--{flag} is refused: {why}")]
-    Refused { flag: &'static str, why: &'static str },
+    Refused {
+        flag: &'static str,
+        why: &'static str,
+    },
     #[error("--{0} must be greater than 0")]
     NotPositive(&'static str),
     #[error("--{0} must not be empty")]
     Empty(&'static str),
     #[error("--{flag}={value} must not be negative")]
     Negative { flag: &'static str, value: i64 },
-    #[error("--election-timeout={election} must be at least {factor} times --heartbeat-interval={heartbeat}")]
-    ElectionTooShort { election: u64, heartbeat: u64, factor: u64 },
+    #[error(
+        "--election-timeout={election} must be at least {factor} times --heartbeat-interval={heartbeat}"
+    )]
+    ElectionTooShort {
+        election: u64,
+        heartbeat: u64,
+        factor: u64,
+    },
     #[error("--election-timeout={election} is too long; the maximum is {max} (milliseconds)")]
     ElectionTooLong { election: u64, max: u64 },
     #[error("--advertise-client-urls is needed when --listen-client-urls is set")]
     AdvertiseMissing,
     #[error("--{flag}: {source}")]
-    Url { flag: &'static str, source: UrlError },
+    Url {
+        flag: &'static str,
+        source: UrlError,
+    },
     #[error("--initial-cluster must have the form NAME=URL,NAME=URL,...; \"{0}\" has no URL")]
     InitialMember(String),
     #[error(transparent)]
@@ -46,7 +69,10 @@ pub(crate) enum ConfigError {
     #[error(transparent)]
     Tls(#[from] TlsFlagError),
     #[error("--auto-compaction-retention=\"{value}\" must be {expected}, and not negative")]
-    Retention { value: String, expected: &'static str },
+    Retention {
+        value: String,
+        expected: &'static str,
+    },
     #[error("--feature-gates: \"{part}\" must have the form NAME=true or NAME=false")]
     Gate { part: String },
     #[error("--feature-gates: there is no feature gate \"{name}\"")]

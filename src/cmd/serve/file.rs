@@ -28,15 +28,26 @@ const NOT_A_MAPPING: &str = "expected a mapping of keys to values";
 /// [`ConfigError::File`] if it can't be read or is no mapping, [`ConfigError::FileValue`] for a
 /// malformed value.
 pub(crate) fn read(path: &Path) -> Result<(Settings, Vec<String>), ConfigError> {
-    let failed = |why: String| ConfigError::File { path: path.to_owned(), why };
-    let length = std::fs::metadata(path).map_err(|error| failed(error.to_string()))?.len();
+    let failed = |why: String| ConfigError::File {
+        path: path.to_owned(),
+        why,
+    };
+    let length = std::fs::metadata(path)
+        .map_err(|error| failed(error.to_string()))?
+        .len();
     if length > FILE_BYTES_MAX {
-        return Err(failed(format!("it has {length} bytes, and the limit is {FILE_BYTES_MAX}")));
+        return Err(failed(format!(
+            "it has {length} bytes, and the limit is {FILE_BYTES_MAX}"
+        )));
     }
     let text = std::fs::read_to_string(path).map_err(|error| failed(error.to_string()))?;
     parse(&text).map_err(|problem| match problem {
         Problem::Syntax(why) => failed(why),
-        Problem::Value { key, expected } => ConfigError::FileValue { path: path.to_owned(), key, expected },
+        Problem::Value { key, expected } => ConfigError::FileValue {
+            path: path.to_owned(),
+            key,
+            expected,
+        },
     })
 }
 
@@ -57,30 +68,49 @@ fn parse(text: &str) -> Result<(Settings, Vec<String>), Problem> {
 }
 
 /// Reads the keys of a mapping. `prefix` has the headings above them, each followed by a dot.
-fn read_section(node: &Node, prefix: &str, settings: &mut Settings, warnings: &mut Vec<String>) -> Result<(), Problem> {
+fn read_section(
+    node: &Node,
+    prefix: &str,
+    settings: &mut Settings,
+    warnings: &mut Vec<String>,
+) -> Result<(), Problem> {
     let mapping = match node {
         Node::Null => return Ok(()),
         Node::Mapping(mapping) => mapping,
         _ if prefix.is_empty() => return Err(Problem::Syntax(NOT_A_MAPPING.to_owned())),
-        _ => return Err(Problem::Value { key: prefix.trim_end_matches('.').to_owned(), expected: NOT_A_MAPPING.to_owned() }),
+        _ => {
+            return Err(Problem::Value {
+                key: prefix.trim_end_matches('.').to_owned(),
+                expected: NOT_A_MAPPING.to_owned(),
+            });
+        }
     };
-    // Keys are case-insensitive. Of two that differ only in case, the last in this order counts, as in etcd.
+    // Keys are case-insensitive. Of two that differ only in case, the last in this order counts, as
+    // in etcd.
     for (name, value) in mapping {
         let key = format!("{prefix}{}", name.to_ascii_lowercase());
         let heading = format!("{key}.");
-        let known = || flags::settable().filter(|_| !name.contains('.')).filter_map(|flag| Some((flag, flag.file_key?)));
+        let known = || {
+            flags::settable()
+                .filter(|_| !name.contains('.'))
+                .filter_map(|flag| Some((flag, flag.file_key?)))
+        };
         if let Some((flag, _)) = known().find(|(_, known)| *known == key) {
             match convert(flag, value) {
                 Ok(Some(value)) => settings.set(flag, value, Origin::File),
                 Ok(None) => {}
                 // etcd 3.7 does not know the key, so it starts with any value.
-                Err(expected) if former_flags::contains(flag) => warnings.push(format!("{key} is ignored: {expected}")),
+                Err(expected) if former_flags::contains(flag) => {
+                    warnings.push(format!("{key} is ignored: {expected}"))
+                }
                 Err(expected) => return Err(Problem::Value { key, expected }),
             }
         } else if known().any(|(_, known)| known.starts_with(&heading)) {
             read_section(value, &heading, settings, warnings)?;
         } else {
-            warnings.push(format!("unknown key {key} of the configuration file is ignored"));
+            warnings.push(format!(
+                "unknown key {key} of the configuration file is ignored"
+            ));
         }
     }
     Ok(())
@@ -90,17 +120,27 @@ fn read_section(node: &Node, prefix: &str, settings: &mut Settings, warnings: &m
 fn convert(flag: &Flag, node: &Node) -> Result<Option<Value>, String> {
     let text = match (flag.syntax, node) {
         (_, Node::Null) => return Ok(None),
-        (Syntax::Urls | Syntax::List, Node::List(items)) => {
-            items.iter().map(scalar).collect::<Option<Vec<_>>>().map(|items| items.join(","))
-        }
+        (Syntax::Urls | Syntax::List, Node::List(items)) => items
+            .iter()
+            .map(scalar)
+            .collect::<Option<Vec<_>>>()
+            .map(|items| items.join(",")),
         (Syntax::Text, Node::Mapping(pairs)) => {
-            let pairs = pairs.iter().map(|(key, value)| Some(format!("{key}={}", scalar(value)?)));
-            pairs.collect::<Option<Vec<_>>>().map(|pairs| pairs.join(","))
+            let pairs = pairs
+                .iter()
+                .map(|(key, value)| Some(format!("{key}={}", scalar(value)?)));
+            pairs
+                .collect::<Option<Vec<_>>>()
+                .map(|pairs| pairs.join(","))
         }
         _ => scalar(node).map(str::to_owned),
     };
     let text = text.ok_or_else(|| "expected a single value".to_owned())?;
-    let in_flag_syntax = match (flag.syntax, text.to_ascii_lowercase().as_str(), number(&text)) {
+    let in_flag_syntax = match (
+        flag.syntax,
+        text.to_ascii_lowercase().as_str(),
+        number(&text),
+    ) {
         (Syntax::Urls | Syntax::List | Syntax::Choice(_), "", _) => return Ok(None),
         (_, "0", _) if flag.name == flags::SELF_SIGNED_CERT_VALIDITY.name => return Ok(None),
         (Syntax::Bool, "y" | "yes" | "on", _) => "true".to_owned(),
@@ -109,14 +149,22 @@ fn convert(flag: &Flag, node: &Node) -> Result<Option<Value>, String> {
         (Syntax::Duration, _, Some(nanos)) => nanos + "ns",
         _ => text.clone(),
     };
-    flag.syntax.parse(&in_flag_syntax).map(Some).map_err(|expected| format!("{expected}, found \"{text}\""))
+    flag.syntax
+        .parse(&in_flag_syntax)
+        .map(Some)
+        .map_err(|expected| format!("{expected}, found \"{text}\""))
 }
 
 /// Converts a number of YAML 1.1, such as `1_000`, `0755` or `8e+9`, to decimal digits.
 fn number(text: &str) -> Option<String> {
     let text = text.replace('_', "");
-    let integer = parse_int(&text, 0).map(i128::from).or_else(|_| parse_uint(&text, 0).map(i128::from));
-    integer.map(|integer| integer.to_string()).or_else(|_| text.parse().map(|float: f64| float.to_string())).ok()
+    let integer = parse_int(&text, 0)
+        .map(i128::from)
+        .or_else(|_| parse_uint(&text, 0).map(i128::from));
+    integer
+        .map(|integer| integer.to_string())
+        .or_else(|_| text.parse().map(|float: f64| float.to_string()))
+        .ok()
 }
 
 fn scalar(node: &Node) -> Option<&str> {
@@ -156,13 +204,25 @@ feature-gates: {LeaseCheckpoint: true}
         assert_eq!(settings.get(flags::NAME), "infra0");
         assert_eq!(settings.get(flags::DATA_DIR), "/var/lib/a,b");
         assert_eq!(settings.get(flags::ELECTION_TIMEOUT), 2000);
-        assert_eq!(settings.get(flags::LISTEN_CLIENT_URLS), ["http://10.0.0.1:2379", "http://127.0.0.1:2379"]);
+        assert_eq!(
+            settings.get(flags::LISTEN_CLIENT_URLS),
+            ["http://10.0.0.1:2379", "http://127.0.0.1:2379"]
+        );
         assert_eq!(settings.get(flags::LOG_OUTPUTS), ["stderr", "/var/log/x"]);
         assert!(settings.get(flags::SOCKET_REUSE_PORT));
         assert_eq!(settings.get(flags::CERT_FILE), Some("/c".into()));
-        assert_eq!(settings.get(flags::CLIENT_CERT_ALLOWED_CN), ["alice", "bob"]);
-        assert_eq!(settings.get(flags::GRPC_KEEPALIVE_INTERVAL), Duration::from_secs(5));
-        assert_eq!(settings.get(flags::GRPC_KEEPALIVE_TIMEOUT), Duration::from_secs(7));
+        assert_eq!(
+            settings.get(flags::CLIENT_CERT_ALLOWED_CN),
+            ["alice", "bob"]
+        );
+        assert_eq!(
+            settings.get(flags::GRPC_KEEPALIVE_INTERVAL),
+            Duration::from_secs(5)
+        );
+        assert_eq!(
+            settings.get(flags::GRPC_KEEPALIVE_TIMEOUT),
+            Duration::from_secs(7)
+        );
         assert_eq!(settings.get(flags::AUTO_COMPACTION_RETENTION), "5");
         assert_eq!(settings.get(flags::FEATURE_GATES), "LeaseCheckpoint=true");
     }
@@ -183,9 +243,16 @@ feature-gates: {LeaseCheckpoint: true}
                 text.extend(["  ".repeat(depth).as_str(), key, ":\n"]);
             }
             let text = format!("{} {value}\n", text.trim_end());
-            let (settings, warnings) = parse(&text).unwrap_or_else(|error| panic!("{text}: {error:?}"));
-            assert!(settings.given().all(|(given, _)| given.name == flag.name), "{text}");
-            assert!(settings.source(flag).is_some() || flag.default.is_empty(), "{text}");
+            let (settings, warnings) =
+                parse(&text).unwrap_or_else(|error| panic!("{text}: {error:?}"));
+            assert!(
+                settings.given().all(|(given, _)| given.name == flag.name),
+                "{text}"
+            );
+            assert!(
+                settings.source(flag).is_some() || flag.default.is_empty(),
+                "{text}"
+            );
             assert_eq!(settings.value(flag), flag.default_value());
             assert!(warnings.is_empty(), "{warnings:?}");
         }
@@ -193,7 +260,13 @@ feature-gates: {LeaseCheckpoint: true}
 
     #[test]
     fn json_is_read_too() {
-        assert_eq!(parse(r#"{"name": "a", "pre-vote": false}"#).unwrap().0.get(flags::NAME), "a");
+        assert_eq!(
+            parse(r#"{"name": "a", "pre-vote": false}"#)
+                .unwrap()
+                .0
+                .get(flags::NAME),
+            "a"
+        );
     }
 
     #[test]
@@ -219,10 +292,19 @@ feature-gates: {LeaseCheckpoint: true}
     fn a_value_of_the_wrong_kind_names_its_key() {
         let error = parse("socket-options: {reuse-port: 7}").unwrap_err();
         let expected = "expected true or false, found \"7\"".to_owned();
-        assert_eq!(error, Problem::Value { key: "socket-options.reuse-port".to_owned(), expected });
+        assert_eq!(
+            error,
+            Problem::Value {
+                key: "socket-options.reuse-port".to_owned(),
+                expected
+            }
+        );
         assert!(matches!(parse("- a\n- b\n"), Err(Problem::Syntax(_))));
         assert!(matches!(parse("a: [1\n"), Err(Problem::Syntax(_))));
-        assert!(matches!(parse("name: {a: [1]}"), Err(Problem::Value { .. })));
+        assert!(matches!(
+            parse("name: {a: [1]}"),
+            Err(Problem::Value { .. })
+        ));
     }
 
     #[test]
@@ -235,7 +317,10 @@ feature-gates: {LeaseCheckpoint: true}
         ];
         quorate_testing::mangle::never_panics_on_text(&good, |text| {
             if let Ok((settings, _)) = parse(text) {
-                assert!(settings.given().all(|(flag, _)| flag.file_key.is_some()), "{text}");
+                assert!(
+                    settings.given().all(|(flag, _)| flag.file_key.is_some()),
+                    "{text}"
+                );
             }
         });
     }

@@ -171,7 +171,9 @@ impl Syntax {
     /// What was expected instead, for the end of the error message.
     pub(crate) fn parse(self, text: &str) -> Result<Value, String> {
         match self {
-            Syntax::Bool => parse_bool(text).map(Value::Bool).map_err(|_| "expected true or false".to_owned()),
+            Syntax::Bool => parse_bool(text)
+                .map(Value::Bool)
+                .map_err(|_| "expected true or false".to_owned()),
             Syntax::Number { min, max } => parse_int(text, 0)
                 .map(i128::from)
                 .or_else(|_| parse_uint(text, 0).map(i128::from))
@@ -179,18 +181,25 @@ impl Syntax {
                 .filter(|value| (min..=max).contains(value))
                 .map(Value::Number)
                 .ok_or_else(|| format!("expected a whole number from {min} to {max}")),
-            Syntax::Duration => parse_nanos(text)
-                .map(Value::Duration)
-                .map_err(|_| "expected a duration such as 100ms, 5s or 1h30m (a number needs its unit)".to_owned()),
+            Syntax::Duration => parse_nanos(text).map(Value::Duration).map_err(|_| {
+                "expected a duration such as 100ms, 5s or 1h30m (a number needs its unit)"
+                    .to_owned()
+            }),
             Syntax::Text | Syntax::Anything => Ok(Value::Text(text.to_owned())),
-            Syntax::Choice(words) => match words.iter().find(|word| word.eq_ignore_ascii_case(text)) {
-                Some(word) => Ok(Value::Text((*word).to_owned())),
-                None => Err(format!("expected one of {}", quoted(words))),
-            },
+            Syntax::Choice(words) => {
+                match words.iter().find(|word| word.eq_ignore_ascii_case(text)) {
+                    Some(word) => Ok(Value::Text((*word).to_owned())),
+                    None => Err(format!("expected one of {}", quoted(words))),
+                }
+            }
             Syntax::Urls if text.is_empty() => Ok(Value::List(Vec::new())),
-            Syntax::Urls => urls::parse_list(text).map(Value::List).map_err(|error| error.to_string()),
+            Syntax::Urls => urls::parse_list(text)
+                .map(Value::List)
+                .map_err(|error| error.to_string()),
             Syntax::List if text.is_empty() => Ok(Value::List(Vec::new())),
-            Syntax::List => Ok(Value::List(text.split(',').map(|word| word.trim().to_owned()).collect())),
+            Syntax::List => Ok(Value::List(
+                text.split(',').map(|word| word.trim().to_owned()).collect(),
+            )),
         }
     }
 
@@ -211,53 +220,97 @@ impl Syntax {
 // These methods run at compile time, so a failed assertion is a compile error.
 impl Flag {
     /// Defines a flag that works and has the same name in the configuration file.
-    pub(crate) const fn new(name: &'static str, syntax: Syntax, default: &'static str, help: &'static str) -> Self {
-        Self { name, syntax, default, file_key: Some(name), support: Support::Built, deprecation: None, successor: None, help }
+    pub(crate) const fn new(
+        name: &'static str,
+        syntax: Syntax,
+        default: &'static str,
+        help: &'static str,
+    ) -> Self {
+        Self {
+            name,
+            syntax,
+            default,
+            file_key: Some(name),
+            support: Support::Built,
+            deprecation: None,
+            successor: None,
+            help,
+        }
     }
 
     /// Accepts only these words.
     pub(crate) const fn one_of(self, words: &'static [&'static str]) -> Self {
-        assert!(matches!(self.syntax, Syntax::Text), "one_of needs the type String");
-        Self { syntax: Syntax::Choice(words), ..self }
+        assert!(
+            matches!(self.syntax, Syntax::Text),
+            "one_of needs the type String"
+        );
+        Self {
+            syntax: Syntax::Choice(words),
+            ..self
+        }
     }
 
     /// Accepts only URLs.
     pub(crate) const fn urls(self) -> Self {
-        assert!(matches!(self.syntax, Syntax::List), "urls needs the type List");
-        Self { syntax: Syntax::Urls, ..self }
+        assert!(
+            matches!(self.syntax, Syntax::List),
+            "urls needs the type List"
+        );
+        Self {
+            syntax: Syntax::Urls,
+            ..self
+        }
     }
 
     /// Accepts only numbers up to `limit`.
     pub(crate) const fn at_most(self, limit: i128) -> Self {
         match self.syntax {
-            Syntax::Number { min, max } if limit <= max => Self { syntax: Syntax::Number { min, max: limit }, ..self },
+            Syntax::Number { min, max } if limit <= max => Self {
+                syntax: Syntax::Number { min, max: limit },
+                ..self
+            },
             _ => panic!("at_most needs an integer type that can hold the limit"),
         }
     }
 
     /// Sets the key in the configuration file.
     pub(crate) const fn file_key(self, key: &'static str) -> Self {
-        Self { file_key: Some(key), ..self }
+        Self {
+            file_key: Some(key),
+            ..self
+        }
     }
 
     /// Leaves the flag out of the configuration file.
     pub(crate) const fn not_in_file(self) -> Self {
-        Self { file_key: None, ..self }
+        Self {
+            file_key: None,
+            ..self
+        }
     }
 
     /// Accepts the flag, but warns that it has no effect.
     pub(crate) const fn no_effect(self, why: &'static str) -> Self {
-        Self { support: Support::NoEffect(why), ..self }
+        Self {
+            support: Support::NoEffect(why),
+            ..self
+        }
     }
 
     /// Refuses every value except the default.
     pub(crate) const fn refused(self, why: &'static str) -> Self {
-        Self { support: Support::Refused(why), ..self }
+        Self {
+            support: Support::Refused(why),
+            ..self
+        }
     }
 
     /// Warns that the flag is deprecated whenever it is given.
     pub(crate) const fn deprecated(self, warning: &'static str) -> Self {
-        Self { deprecation: Some(warning), ..self }
+        Self {
+            deprecation: Some(warning),
+            ..self
+        }
     }
 
     /// The name of its environment variable.
@@ -267,7 +320,9 @@ impl Flag {
 
     /// The default as a value. A test parses all of them.
     pub(crate) fn default_value(&self) -> Value {
-        self.syntax.parse(self.default).expect("every default in the table is of its flag's syntax")
+        self.syntax
+            .parse(self.default)
+            .expect("every default in the table is of its flag's syntax")
     }
 }
 
@@ -276,13 +331,21 @@ pub(crate) const fn kebab_case<const N: usize>(constant: &str) -> [u8; N] {
     let (mut name, mut at) = ([0; N], 0);
     while at < N {
         let byte = constant.as_bytes()[at];
-        name[at] = if byte == b'_' { b'-' } else { byte.to_ascii_lowercase() };
+        name[at] = if byte == b'_' {
+            b'-'
+        } else {
+            byte.to_ascii_lowercase()
+        };
         at += 1;
     }
     name
 }
 
 fn quoted(words: &[&str]) -> String {
-    let words: Vec<String> = words.iter().filter(|word| !word.is_empty()).map(|word| format!("\"{word}\"")).collect();
+    let words: Vec<String> = words
+        .iter()
+        .filter(|word| !word.is_empty())
+        .map(|word| format!("\"{word}\""))
+        .collect();
     words.join(", ")
 }

@@ -1,6 +1,6 @@
-//! All flags of the server: the 113 of etcd 3.7, seven of our own (such as `audit-log`, `enable-v2`,
-//! `client-cert-allowed-cn`, `max-unread-bytes`), and the names that etcd accepts and ignores.
-//! [`former_flags`] has those of earlier releases.
+//! All flags of the server: the 113 of etcd 3.7, seven of our own (such as `audit-log`,
+//! `enable-v2`, `client-cert-allowed-cn`, `max-unread-bytes`), and the names that etcd accepts and
+//! ignores. [`former_flags`] has those of earlier releases.
 //!
 //! To add a flag, add one entry to the table:
 //!
@@ -40,7 +40,8 @@ pub(crate) fn shown() -> impl Iterator<Item = &'static Flag> {
 // Reasons why several flags have no effect.
 const LOG_IS_TRUNCATED: &str = "the raft log is truncated automatically";
 const COMPACTS_IN_STEPS: &str = "compaction always works in small steps beside the requests";
-const STATE_IS_BATCHED: &str = "the log makes writes durable, and the state is written later in large batches";
+const STATE_IS_BATCHED: &str =
+    "the log makes writes durable, and the state is written later in large batches";
 const PEERS_HAVE_HEARTBEATS: &str = "connections between members have their own heartbeats";
 const CALLS_NO_CLIENT_PORT: &str = "this server never calls its own client port";
 
@@ -258,7 +259,9 @@ pub(crate) const IGNORED: &[Flag] = &[
 ];
 
 const fn ignored(name: &'static str) -> Flag {
-    Flag::new(name, Syntax::Anything, "", "Do nothing").not_in_file().no_effect(IGNORED_BY_ETCD)
+    Flag::new(name, Syntax::Anything, "", "Do nothing")
+        .not_in_file()
+        .no_effect(IGNORED_BY_ETCD)
 }
 
 #[cfg(test)]
@@ -271,7 +274,10 @@ mod tests {
     fn flag_counts_match_etcd() {
         assert_eq!(shown().count(), 113 + 7);
         assert_eq!(IGNORED.len(), 15);
-        assert_eq!(all().map(|flag| flag.name).collect::<BTreeSet<_>>().len(), 128 + 7 + former_flags::ALL.len());
+        assert_eq!(
+            all().map(|flag| flag.name).collect::<BTreeSet<_>>().len(),
+            128 + 7 + former_flags::ALL.len()
+        );
     }
 
     #[test]
@@ -286,14 +292,23 @@ mod tests {
     #[test]
     fn every_default_is_valid() {
         for flag in all() {
-            assert_eq!(flag.syntax.parse(flag.default).err(), None, "--{}", flag.name);
+            assert_eq!(
+                flag.syntax.parse(flag.default).err(),
+                None,
+                "--{}",
+                flag.name
+            );
         }
     }
 
     #[test]
     fn help_lines_are_imperative_sentences_without_a_full_stop() {
         for flag in shown() {
-            assert!(flag.help.starts_with(|c: char| c.is_ascii_uppercase()), "--{}", flag.name);
+            assert!(
+                flag.help.starts_with(|c: char| c.is_ascii_uppercase()),
+                "--{}",
+                flag.name
+            );
             assert!(!flag.help.ends_with('.'), "--{}", flag.name);
         }
     }

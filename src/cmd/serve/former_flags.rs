@@ -16,42 +16,121 @@ const NO_V2_PROXY: &str = "there is no v2 proxy; use `gateway` or `grpc-proxy`";
 /// The URL of a v2 discovery service. It only matters at the first start.
 pub(crate) const DISCOVERY: Flag = unused("discovery", "it only matters at the first start");
 /// The prefix of the keys that etcd shows in its v2 API, if that is on.
-pub(crate) const V2_PREFIX: Flag = unused("experimental-enable-v2v3", "the keys with this prefix are ordinary keys");
+pub(crate) const V2_PREFIX: Flag = unused(
+    "experimental-enable-v2v3",
+    "the keys with this prefix are ordinary keys",
+);
 
 pub(crate) const ALL: &[Flag] = &[
-    renamed("experimental-backend-bbolt-freelist-type", &flags::BACKEND_BBOLT_FREELIST_TYPE.0),
-    renamed("experimental-bootstrap-defrag-threshold-megabytes", &flags::BOOTSTRAP_DEFRAG_THRESHOLD_MEGABYTES.0),
-    renamed("experimental-compact-hash-check-time", &flags::COMPACT_HASH_CHECK_TIME.0),
-    renamed("experimental-compaction-batch-limit", &flags::COMPACTION_BATCH_LIMIT.0),
-    renamed("experimental-compaction-sleep-interval", &flags::COMPACTION_SLEEP_INTERVAL.0),
-    renamed("experimental-corrupt-check-time", &flags::CORRUPT_CHECK_TIME.0),
-    renamed("experimental-distributed-tracing-address", &flags::DISTRIBUTED_TRACING_ADDRESS.0),
-    renamed("experimental-distributed-tracing-instance-id", &flags::DISTRIBUTED_TRACING_INSTANCE_ID.0),
-    renamed("experimental-distributed-tracing-sampling-rate", &flags::DISTRIBUTED_TRACING_SAMPLING_RATE.0),
-    renamed("experimental-distributed-tracing-service-name", &flags::DISTRIBUTED_TRACING_SERVICE_NAME.0),
-    renamed("experimental-downgrade-check-time", &flags::DOWNGRADE_CHECK_TIME.0),
-    renamed("experimental-enable-distributed-tracing", &flags::ENABLE_DISTRIBUTED_TRACING.0),
+    renamed(
+        "experimental-backend-bbolt-freelist-type",
+        &flags::BACKEND_BBOLT_FREELIST_TYPE.0,
+    ),
+    renamed(
+        "experimental-bootstrap-defrag-threshold-megabytes",
+        &flags::BOOTSTRAP_DEFRAG_THRESHOLD_MEGABYTES.0,
+    ),
+    renamed(
+        "experimental-compact-hash-check-time",
+        &flags::COMPACT_HASH_CHECK_TIME.0,
+    ),
+    renamed(
+        "experimental-compaction-batch-limit",
+        &flags::COMPACTION_BATCH_LIMIT.0,
+    ),
+    renamed(
+        "experimental-compaction-sleep-interval",
+        &flags::COMPACTION_SLEEP_INTERVAL.0,
+    ),
+    renamed(
+        "experimental-corrupt-check-time",
+        &flags::CORRUPT_CHECK_TIME.0,
+    ),
+    renamed(
+        "experimental-distributed-tracing-address",
+        &flags::DISTRIBUTED_TRACING_ADDRESS.0,
+    ),
+    renamed(
+        "experimental-distributed-tracing-instance-id",
+        &flags::DISTRIBUTED_TRACING_INSTANCE_ID.0,
+    ),
+    renamed(
+        "experimental-distributed-tracing-sampling-rate",
+        &flags::DISTRIBUTED_TRACING_SAMPLING_RATE.0,
+    ),
+    renamed(
+        "experimental-distributed-tracing-service-name",
+        &flags::DISTRIBUTED_TRACING_SERVICE_NAME.0,
+    ),
+    renamed(
+        "experimental-downgrade-check-time",
+        &flags::DOWNGRADE_CHECK_TIME.0,
+    ),
+    renamed(
+        "experimental-enable-distributed-tracing",
+        &flags::ENABLE_DISTRIBUTED_TRACING.0,
+    ),
     renamed("experimental-memory-mlock", &flags::MEMORY_MLOCK.0),
-    renamed("experimental-peer-skip-client-san-verification", &flags::PEER_SKIP_CLIENT_SAN_VERIFICATION.0),
-    renamed("experimental-snapshot-catchup-entries", &flags::SNAPSHOT_CATCHUP_ENTRIES.0)
-        .file_key("experimental-snapshot-catch-up-entries"),
-    renamed("experimental-warning-apply-duration", &flags::WARNING_APPLY_DURATION.0),
-    renamed("experimental-warning-unary-request-duration", &flags::WARNING_UNARY_REQUEST_DURATION.0),
-    renamed("experimental-watch-progress-notify-interval", &flags::WATCH_PROGRESS_NOTIFY_INTERVAL.0),
+    renamed(
+        "experimental-peer-skip-client-san-verification",
+        &flags::PEER_SKIP_CLIENT_SAN_VERIFICATION.0,
+    ),
+    renamed(
+        "experimental-snapshot-catchup-entries",
+        &flags::SNAPSHOT_CATCHUP_ENTRIES.0,
+    )
+    .file_key("experimental-snapshot-catch-up-entries"),
+    renamed(
+        "experimental-warning-apply-duration",
+        &flags::WARNING_APPLY_DURATION.0,
+    ),
+    renamed(
+        "experimental-warning-unary-request-duration",
+        &flags::WARNING_UNARY_REQUEST_DURATION.0,
+    ),
+    renamed(
+        "experimental-watch-progress-notify-interval",
+        &flags::WATCH_PROGRESS_NOTIFY_INTERVAL.0,
+    ),
     renamed("log-output", &flags::LOG_OUTPUTS.0),
-    switch("experimental-compact-hash-check-enabled", Successor::Gate("CompactHashCheck")),
-    switch("experimental-enable-lease-checkpoint", Successor::Gate("LeaseCheckpoint")),
-    switch("experimental-enable-lease-checkpoint-persist", Successor::Gate("LeaseCheckpointPersist")),
-    switch("experimental-initial-corrupt-check", Successor::Gate("InitialCorruptCheck")),
-    switch("experimental-stop-grpc-service-on-defrag", Successor::Gate("StopGRPCServiceOnDefrag")),
-    switch("experimental-txn-mode-write-with-shared-buffer", Successor::Gate("TxnModeWriteWithSharedBuffer")),
+    switch(
+        "experimental-compact-hash-check-enabled",
+        Successor::Gate("CompactHashCheck"),
+    ),
+    switch(
+        "experimental-enable-lease-checkpoint",
+        Successor::Gate("LeaseCheckpoint"),
+    ),
+    switch(
+        "experimental-enable-lease-checkpoint-persist",
+        Successor::Gate("LeaseCheckpointPersist"),
+    ),
+    switch(
+        "experimental-initial-corrupt-check",
+        Successor::Gate("InitialCorruptCheck"),
+    ),
+    switch(
+        "experimental-stop-grpc-service-on-defrag",
+        Successor::Gate("StopGRPCServiceOnDefrag"),
+    ),
+    switch(
+        "experimental-txn-mode-write-with-shared-buffer",
+        Successor::Gate("TxnModeWriteWithSharedBuffer"),
+    ),
     switch("debug", Successor::DebugLevel),
-    Flag::new("next-cluster-version-compatible", Syntax::Bool, "false", "").no_effect("there are no downgrades to etcd 3.4"),
+    Flag::new("next-cluster-version-compatible", Syntax::Bool, "false", "")
+        .no_effect("there are no downgrades to etcd 3.4"),
     unused("log-package-levels", "there is only --log-level"),
     DISCOVERY,
     unused("discovery-proxy", "there is no v2 discovery"),
     V2_PREFIX,
-    Flag::new("proxy", Syntax::Choice(&["off", "on", "readonly"]), "off", "").refused(NO_V2_PROXY),
+    Flag::new(
+        "proxy",
+        Syntax::Choice(&["off", "on", "readonly"]),
+        "off",
+        "",
+    )
+    .refused(NO_V2_PROXY),
     unused("proxy-dial-timeout", NO_V2_PROXY),
     unused("proxy-failure-wait", NO_V2_PROXY),
     unused("proxy-read-timeout", NO_V2_PROXY),
@@ -69,8 +148,13 @@ pub(crate) fn contains(flag: &Flag) -> bool {
 pub(crate) fn pass_on(settings: &mut Settings) -> Vec<String> {
     let mut warnings = Vec::new();
     for flag in ALL {
-        let (Some(successor), Some(source)) = (flag.successor, settings.source(flag)) else { continue };
-        let (value, is_on) = (settings.value(flag), settings.value(flag) == Value::Bool(true));
+        let (Some(successor), Some(source)) = (flag.successor, settings.source(flag)) else {
+            continue;
+        };
+        let (value, is_on) = (
+            settings.value(flag),
+            settings.value(flag) == Value::Bool(true),
+        );
         let instead = match successor {
             Successor::Flag(new) => {
                 if settings.source(new).is_none() {
@@ -91,18 +175,31 @@ pub(crate) fn pass_on(settings: &mut Settings) -> Vec<String> {
                 "log-level=debug".to_owned()
             }
         };
-        let when = if flag.name.starts_with("experimental-") { " in v3.6 and will be decommissioned in v3.7" } else { "" };
-        warnings.push(format!("--{} is deprecated{when}. Use '--{instead}' instead.", flag.name));
+        let when = if flag.name.starts_with("experimental-") {
+            " in v3.6 and will be decommissioned in v3.7"
+        } else {
+            ""
+        };
+        warnings.push(format!(
+            "--{} is deprecated{when}. Use '--{instead}' instead.",
+            flag.name
+        ));
     }
     warnings
 }
 
 const fn renamed(name: &'static str, new: &'static Flag) -> Flag {
-    Flag { successor: Some(Successor::Flag(new)), ..Flag::new(name, new.syntax, new.default, "") }
+    Flag {
+        successor: Some(Successor::Flag(new)),
+        ..Flag::new(name, new.syntax, new.default, "")
+    }
 }
 
 const fn switch(name: &'static str, successor: Successor) -> Flag {
-    Flag { successor: Some(successor), ..Flag::new(name, Syntax::Bool, "false", "") }
+    Flag {
+        successor: Some(successor),
+        ..Flag::new(name, Syntax::Bool, "false", "")
+    }
 }
 
 const fn unused(name: &'static str, why: &'static str) -> Flag {

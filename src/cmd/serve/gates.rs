@@ -23,7 +23,8 @@ const GATES: [&str; 11] = [
 /// The gates with an effect here.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct Gates {
-    /// Whether the leader replicates the remaining time of leases. `None` leaves that to the server.
+    /// Whether the leader replicates the remaining time of leases. `None` leaves that to the
+    /// server.
     pub lease_checkpoint: Option<bool>,
     /// Whether a member compares its data with that of the other members before it serves clients.
     pub initial_corrupt_check: bool,
@@ -36,12 +37,23 @@ pub(crate) struct Gates {
 /// Parses `Name=true,Other=false`. The last mention of a gate counts.
 pub(crate) fn parse(text: &str) -> Result<Gates, ConfigError> {
     let mut given = BTreeMap::new();
-    for part in text.split(',').map(str::trim).filter(|part| !part.is_empty()) {
-        let malformed = || ConfigError::Gate { part: part.to_owned() };
+    for part in text
+        .split(',')
+        .map(str::trim)
+        .filter(|part| !part.is_empty())
+    {
+        let malformed = || ConfigError::Gate {
+            part: part.to_owned(),
+        };
         let (name, value) = part.split_once('=').ok_or_else(malformed)?;
-        let (name, on) = (name.trim(), parse_bool(value.trim()).map_err(|_| malformed())?);
+        let (name, on) = (
+            name.trim(),
+            parse_bool(value.trim()).map_err(|_| malformed())?,
+        );
         if !GATES.contains(&name) {
-            return Err(ConfigError::UnknownGate { name: name.to_owned() });
+            return Err(ConfigError::UnknownGate {
+                name: name.to_owned(),
+            });
         }
         given.insert(name, on);
     }
@@ -50,7 +62,10 @@ pub(crate) fn parse(text: &str) -> Result<Gates, ConfigError> {
         return Err(ConfigError::CheckpointPersistAlone);
     }
     Ok(Gates {
-        lease_checkpoint: given.get("LeaseCheckpoint").copied().or(is_on("AllAlpha", false).then_some(true)),
+        lease_checkpoint: given
+            .get("LeaseCheckpoint")
+            .copied()
+            .or(is_on("AllAlpha", false).then_some(true)),
         initial_corrupt_check: is_on("InitialCorruptCheck", is_on("AllAlpha", false)),
         compact_hash_check: is_on("CompactHashCheck", true),
         set_member_local_addr: is_on("SetMemberLocalAddr", is_on("AllAlpha", false)),
@@ -64,15 +79,30 @@ mod tests {
     #[test]
     fn lease_checkpoints_are_left_to_the_server_unless_given() {
         assert_eq!(parse("").unwrap().lease_checkpoint, None);
-        assert_eq!(parse("LeaseCheckpoint=true,LeaseCheckpointPersist=true").unwrap().lease_checkpoint, Some(true));
-        assert_eq!(parse(" LeaseCheckpoint=false ").unwrap().lease_checkpoint, Some(false));
-        assert_eq!(parse("LeaseCheckpoint=false,LeaseCheckpointPersist=1"), Err(ConfigError::CheckpointPersistAlone));
+        assert_eq!(
+            parse("LeaseCheckpoint=true,LeaseCheckpointPersist=true")
+                .unwrap()
+                .lease_checkpoint,
+            Some(true)
+        );
+        assert_eq!(
+            parse(" LeaseCheckpoint=false ").unwrap().lease_checkpoint,
+            Some(false)
+        );
+        assert_eq!(
+            parse("LeaseCheckpoint=false,LeaseCheckpointPersist=1"),
+            Err(ConfigError::CheckpointPersistAlone)
+        );
     }
 
     #[test]
     fn the_corruption_check_is_off_unless_turned_on() {
         assert!(!parse("").unwrap().initial_corrupt_check);
-        assert!(parse("InitialCorruptCheck=true").unwrap().initial_corrupt_check);
+        assert!(
+            parse("InitialCorruptCheck=true")
+                .unwrap()
+                .initial_corrupt_check
+        );
     }
 
     #[test]
@@ -83,19 +113,41 @@ mod tests {
 
     #[test]
     fn unknown_and_malformed_gates_are_refused() {
-        assert_eq!(parse("Nope=true"), Err(ConfigError::UnknownGate { name: "Nope".to_owned() }));
-        assert_eq!(parse("LeaseCheckpoint"), Err(ConfigError::Gate { part: "LeaseCheckpoint".to_owned() }));
-        assert_eq!(parse("LeaseCheckpoint=maybe"), Err(ConfigError::Gate { part: "LeaseCheckpoint=maybe".to_owned() }));
+        assert_eq!(
+            parse("Nope=true"),
+            Err(ConfigError::UnknownGate {
+                name: "Nope".to_owned()
+            })
+        );
+        assert_eq!(
+            parse("LeaseCheckpoint"),
+            Err(ConfigError::Gate {
+                part: "LeaseCheckpoint".to_owned()
+            })
+        );
+        assert_eq!(
+            parse("LeaseCheckpoint=maybe"),
+            Err(ConfigError::Gate {
+                part: "LeaseCheckpoint=maybe".to_owned()
+            })
+        );
     }
 
     #[test]
     fn mangled_gates_are_known_or_refused() {
         quorate_testing::mangle::never_panics_on_text(
-            &["LeaseCheckpoint=true,TxnModeWriteWithSharedBuffer=false", "=,="],
+            &[
+                "LeaseCheckpoint=true,TxnModeWriteWithSharedBuffer=false",
+                "=,=",
+            ],
             |text| {
                 let is_known = |part: &str| GATES.iter().any(|name| part.starts_with(name));
                 assert!(
-                    parse(text).is_err() || text.split(',').map(str::trim).all(|part| part.is_empty() || is_known(part)),
+                    parse(text).is_err()
+                        || text
+                            .split(',')
+                            .map(str::trim)
+                            .all(|part| part.is_empty() || is_known(part)),
                     "{text}"
                 );
             },

@@ -26,7 +26,8 @@ Examples:
 ";
 
 /// Printed after an error on the command line.
-pub(crate) const USAGE: &str = "Usage: quorate serve [FLAGS]; see quorate serve --help for all flags";
+pub(crate) const USAGE: &str =
+    "Usage: quorate serve [FLAGS]; see quorate serve --help for all flags";
 
 /// The complete help text.
 pub(crate) fn text() -> String {
@@ -36,9 +37,19 @@ pub(crate) fn text() -> String {
         for flag in section.flags {
             let placeholder = flag.syntax.placeholder();
             let space = if placeholder.is_empty() { "" } else { " " };
-            let default = if flag.default.is_empty() { String::new() } else { format!(" [default: {}]", flag.default) };
-            writeln!(text, "  --{}{space}{placeholder}\n      {}{default}{}", flag.name, flag.help, support_note(flag))
-                .expect("a String takes every write");
+            let default = if flag.default.is_empty() {
+                String::new()
+            } else {
+                format!(" [default: {}]", flag.default)
+            };
+            writeln!(
+                text,
+                "  --{}{space}{placeholder}\n      {}{default}{}",
+                flag.name,
+                flag.help,
+                support_note(flag)
+            )
+            .expect("a String takes every write");
         }
     }
     text
@@ -46,9 +57,16 @@ pub(crate) fn text() -> String {
 
 /// The definition for clap, from which completions and the manual page are made.
 pub(crate) fn command() -> Command {
-    let args =
-        flags::SECTIONS.iter().flat_map(|section| section.flags.iter().map(move |flag| arg(flag).help_heading(section.title)));
-    Command::new("serve").about("Run a server").disable_version_flag(true).args(args)
+    let args = flags::SECTIONS.iter().flat_map(|section| {
+        section
+            .flags
+            .iter()
+            .map(move |flag| arg(flag).help_heading(section.title))
+    });
+    Command::new("serve")
+        .about("Run a server")
+        .disable_version_flag(true)
+        .args(args)
 }
 
 /// Returns [`command`] with the hidden flags added, for reading the command line.
@@ -57,16 +75,33 @@ pub(crate) fn parser() -> Command {
 }
 
 fn arg(flag: &Flag) -> Arg {
-    let mut arg = Arg::new(flag.name).long(flag.name).help(format!("{}{}", flag.help, support_note(flag)));
+    let mut arg =
+        Arg::new(flag.name)
+            .long(flag.name)
+            .help(format!("{}{}", flag.help, support_note(flag)));
     arg = if flag.syntax.is_bare() {
-        arg.num_args(0..=1).require_equals(true).default_missing_value("true").value_name("BOOL").value_parser(["true", "false"])
+        arg.num_args(0..=1)
+            .require_equals(true)
+            .default_missing_value("true")
+            .value_name("BOOL")
+            .value_parser(["true", "false"])
     } else {
         arg.value_name(flag.syntax.placeholder())
     };
     if let Syntax::Choice(words) = flag.syntax {
-        arg = arg.value_parser(words.iter().copied().filter(|word| !word.is_empty()).collect::<Vec<_>>());
+        arg = arg.value_parser(
+            words
+                .iter()
+                .copied()
+                .filter(|word| !word.is_empty())
+                .collect::<Vec<_>>(),
+        );
     }
-    if flag.default.is_empty() { arg } else { arg.default_value(flag.default) }
+    if flag.default.is_empty() {
+        arg
+    } else {
+        arg.default_value(flag.default)
+    }
 }
 
 fn support_note(flag: &Flag) -> &'static str {
@@ -85,7 +120,11 @@ mod tests {
     fn the_help_text_has_every_flag_with_its_default() {
         let text = text();
         for flag in flags::shown() {
-            assert!(text.contains(&format!("\n  --{}", flag.name)), "--{}", flag.name);
+            assert!(
+                text.contains(&format!("\n  --{}", flag.name)),
+                "--{}",
+                flag.name
+            );
         }
         assert!(text.contains(
             "--heartbeat-interval NUMBER\n      Set the milliseconds between two heartbeats of the leader [default: 100]\n"
@@ -97,6 +136,12 @@ mod tests {
     fn clap_command_is_valid_and_complete() {
         let command = command();
         command.clone().debug_assert();
-        assert_eq!(command.get_arguments().filter(|arg| arg.get_id() != "help").count(), 120);
+        assert_eq!(
+            command
+                .get_arguments()
+                .filter(|arg| arg.get_id() != "help")
+                .count(),
+            120
+        );
     }
 }

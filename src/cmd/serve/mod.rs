@@ -6,8 +6,8 @@
 //! file       YAML ─────────┘                 └─────► LogConfig ────► logging
 //! ```
 //!
-//! - [`mod@flags`] defines every flag once, with its type. [`flag`] has the parts of a definition, and
-//!   [`help`] prints them. [`former_flags`] has the flags of earlier releases of etcd.
+//! - [`mod@flags`] defines every flag once, with its type. [`flag`] has the parts of a definition,
+//!   and [`help`] prints them. [`former_flags`] has the flags of earlier releases of etcd.
 //! - [`config`] checks the values together, with [`tls`], [`users`], [`discovery`] and
 //!   [`gates`] for their groups of flags.
 //! - [`signals`] stops the server, and [`restart`] starts it again for a repair.
@@ -72,7 +72,10 @@ pub(crate) fn run(program: Program, args: &[OsString]) -> ExitCode {
         Err(error) => {
             // Scripts delete the data directory after the level `fatal`. So it is only for a member
             // that has no data, or that its cluster has removed.
-            if matches!(error.downcast_ref(), Some(startup::ServeError::Join(_) | startup::ServeError::Removed { .. })) {
+            if matches!(
+                error.downcast_ref(),
+                Some(startup::ServeError::Join(_) | startup::ServeError::Removed { .. })
+            ) {
                 tracing::error!(target: FATAL, %error, "the server cannot continue");
             } else {
                 tracing::error!(target: EXIT, %error, "the server cannot continue");
@@ -86,12 +89,22 @@ pub(crate) fn run(program: Program, args: &[OsString]) -> ExitCode {
 }
 
 fn start(program: Program, mut settings: Settings) -> anyhow::Result<()> {
-    let read = add_other_sources(&mut settings).map(|warnings| [warnings, former_flags::pass_on(&mut settings)].concat());
+    let read = add_other_sources(&mut settings)
+        .map(|warnings| [warnings, former_flags::pass_on(&mut settings)].concat());
     // An error in the settings is logged too, with the default log configuration.
-    let log = if read.is_ok() { config::log_config(&settings) } else { Ok(LogConfig::default()) };
+    let log = if read.is_ok() {
+        config::log_config(&settings)
+    } else {
+        Ok(LogConfig::default())
+    };
     let mut in_effect = log.clone().unwrap_or_default();
-    if program == Program::Quorate && settings.source(flags::LOG_FORMAT).is_none() && in_effect.outputs.iter().all(is_terminal) {
-        in_effect.format = LogFormat::Terminal { colour: std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty()) };
+    if program == Program::Quorate
+        && settings.source(flags::LOG_FORMAT).is_none()
+        && in_effect.outputs.iter().all(is_terminal)
+    {
+        in_effect.format = LogFormat::Terminal {
+            colour: std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty()),
+        };
     }
     let set_log_level = Arc::new(super::support::logging::install(&in_effect)?);
     let mut warnings = read?;
@@ -114,9 +127,19 @@ fn start(program: Program, mut settings: Settings) -> anyhow::Result<()> {
     );
     let stop = startup::CancellationToken::new();
     let signalled = signals::watch(stop.clone())?;
-    match startup::run(server, stop, startup::Hooks { ready: super::support::notify::notify_ready, set_log_level }) {
+    match startup::run(
+        server,
+        stop,
+        startup::Hooks {
+            ready: super::support::notify::notify_ready,
+            set_log_level,
+        },
+    ) {
         Err(startup::ServeError::Damaged(reason)) if !signalled.is_cancelled() => {
-            anyhow::bail!("{reason}; start this member again to repair it ({})", restart::restart())
+            anyhow::bail!(
+                "{reason}; start this member again to repair it ({})",
+                restart::restart()
+            )
         }
         ended => Ok(ended?),
     }
@@ -134,7 +157,9 @@ fn is_terminal(output: &LogOutput) -> bool {
 fn add_other_sources(settings: &mut Settings) -> Result<Vec<String>, error::ConfigError> {
     let from_environment = || std::env::vars_os();
     let path = match settings.get(flags::CONFIG_FILE) {
-        path if path.is_empty() => from_environment().find(|(name, _)| name == "ETCD_CONFIG_FILE").map(|(_, path)| path),
+        path if path.is_empty() => from_environment()
+            .find(|(name, _)| name == "ETCD_CONFIG_FILE")
+            .map(|(_, path)| path),
         path => Some(path.into()),
     };
     match path.filter(|path| !path.is_empty()) {
@@ -142,13 +167,18 @@ fn add_other_sources(settings: &mut Settings) -> Result<Vec<String>, error::Conf
         Some(path) => {
             let (read, mut warnings) = file::read(Path::new(&path))?;
             let given = std::mem::replace(settings, read);
-            for flag in flags::settable().filter(|flag| ![flags::CONFIG_FILE.name, flags::VERSION.name].contains(&flag.name)) {
+            for flag in flags::settable()
+                .filter(|flag| ![flags::CONFIG_FILE.name, flags::VERSION.name].contains(&flag.name))
+            {
                 let on_command_line = given.source(flag).map(|_| format!("--{}", flag.name));
-                let variable = Some(flag.env_name()).filter(|name| std::env::var_os(name).is_some_and(|value| !value.is_empty()));
+                let variable = Some(flag.env_name())
+                    .filter(|name| std::env::var_os(name).is_some_and(|value| !value.is_empty()));
                 let ignored = on_command_line.into_iter().chain(variable);
-                warnings.extend(
-                    ignored.map(|name| format!("{name} is ignored, because all settings come from the configuration file")),
-                );
+                warnings.extend(ignored.map(|name| {
+                    format!(
+                        "{name} is ignored, because all settings come from the configuration file"
+                    )
+                }));
             }
             settings.leftover = given.leftover;
             settings.command_line = given.command_line;

@@ -12,9 +12,15 @@ use rustix::io::{FdFlags, fcntl_setfd};
 pub(crate) fn restart() -> io::Error {
     let mut args = env::args_os();
     // If an upgrade has replaced the program's file, the running program is used again.
-    let program = env::current_exe().ok().filter(|path| path.exists()).unwrap_or_else(|| "/proc/self/exe".into());
+    let program = env::current_exe()
+        .ok()
+        .filter(|path| path.exists())
+        .unwrap_or_else(|| "/proc/self/exe".into());
     match close_files_on_exec() {
-        Ok(()) => Command::new(program).arg0(args.next().unwrap_or_default()).args(args).exec(),
+        Ok(()) => Command::new(program)
+            .arg0(args.next().unwrap_or_default())
+            .args(args)
+            .exec(),
         Err(error) => error,
     }
 }

@@ -47,17 +47,26 @@ impl Settings {
     pub(crate) fn from_args(args: &[OsString]) -> Result<(Self, Action), CliError> {
         let mistake = |text: String| CliError::new(Kind::Usage, text);
         if let Some(arg) = args.iter().find(|arg| arg.to_str().is_none()) {
-            return Err(mistake(format!("the argument {} is not valid UTF-8", arg.display())));
+            return Err(mistake(format!(
+                "the argument {} is not valid UTF-8",
+                arg.display()
+            )));
         }
-        let texts: Vec<String> = args.iter().map(|arg| arg.to_string_lossy().into_owned()).collect();
-        let line = command_line::read(&help::parser(), Personality::Etcd, args).map_err(|error| error.with_kind(Kind::Usage))?;
+        let texts: Vec<String> = args
+            .iter()
+            .map(|arg| arg.to_string_lossy().into_owned())
+            .collect();
+        let line = command_line::read(&help::parser(), Personality::Etcd, args)
+            .map_err(|error| error.with_kind(Kind::Usage))?;
         let mut settings = Self {
             given: BTreeMap::new(),
             leftover: texts[texts.len() - line.args.len()..].to_vec(),
             command_line: without_secrets(&texts),
         };
         for (name, text) in line.flags {
-            let flag = flags::all().find(|flag| flag.name == name).expect("the parser has the flags of the table");
+            let flag = flags::all()
+                .find(|flag| flag.name == name)
+                .expect("the parser has the flags of the table");
             let mut text = text.to_string_lossy();
             if flag.name == flags::FEATURE_GATES.name && settings.source(flag).is_some() {
                 // Only this flag adds to its earlier values.
@@ -66,10 +75,19 @@ impl Settings {
                 text = flag.default.into();
             }
             let value = flag.syntax.parse(&text);
-            let value = value.map_err(|expected| mistake(format!("invalid value \"{text}\" for --{name}: {expected}")))?;
+            let value = value.map_err(|expected| {
+                mistake(format!("invalid value \"{text}\" for --{name}: {expected}"))
+            })?;
             settings.set(flag, value, Origin::CommandLine);
         }
-        Ok((settings, if line.help.is_some() { Action::Help } else { Action::Run }))
+        Ok((
+            settings,
+            if line.help.is_some() {
+                Action::Help
+            } else {
+                Action::Run
+            },
+        ))
     }
 
     /// Sets a value and replaces an older one.
@@ -94,7 +112,9 @@ impl Settings {
 
     /// Returns the value of a flag of any type, or its default.
     pub(crate) fn value(&self, flag: &Flag) -> Value {
-        self.given.get(flag.name).map_or_else(|| flag.default_value(), |(_, value, _)| value.clone())
+        self.given
+            .get(flag.name)
+            .map_or_else(|| flag.default_value(), |(_, value, _)| value.clone())
     }
 }
 
@@ -106,9 +126,15 @@ fn without_secrets(args: &[String]) -> Vec<String> {
         if std::mem::take(&mut hide_next) {
             return "***".to_owned();
         }
-        let Some(rest) = arg.trim_start_matches('-').strip_prefix(SECRET) else { return arg.clone() };
+        let Some(rest) = arg.trim_start_matches('-').strip_prefix(SECRET) else {
+            return arg.clone();
+        };
         hide_next = rest.is_empty();
-        if rest.starts_with('=') { format!("--{SECRET}=***") } else { arg.clone() }
+        if rest.starts_with('=') {
+            format!("--{SECRET}=***")
+        } else {
+            arg.clone()
+        }
     };
     args.iter().map(hide).collect()
 }
@@ -127,11 +153,22 @@ mod tests {
 
     #[test]
     fn value_follows_equals_sign_or_is_next_argument() {
-        for args in [&["--name=a b"][..], &["--name", "a b"], &["-name=a b"], &["-name", "a b"]] {
+        for args in [
+            &["--name=a b"][..],
+            &["--name", "a b"],
+            &["-name=a b"],
+            &["-name", "a b"],
+        ] {
             assert_eq!(settings(args).get(flags::NAME), "a b");
         }
-        assert_eq!(settings(&["--name", "--data-dir"]).get(flags::NAME), "--data-dir");
-        assert_eq!(settings(&["--initial-cluster=a=http://h:1"]).get(flags::INITIAL_CLUSTER), "a=http://h:1");
+        assert_eq!(
+            settings(&["--name", "--data-dir"]).get(flags::NAME),
+            "--data-dir"
+        );
+        assert_eq!(
+            settings(&["--initial-cluster=a=http://h:1"]).get(flags::INITIAL_CLUSTER),
+            "a=http://h:1"
+        );
         assert_eq!(settings(&["--name="]).get(flags::NAME), "");
     }
 
@@ -146,12 +183,18 @@ mod tests {
 
     #[test]
     fn the_last_of_several_wins() {
-        assert_eq!(settings(&["--name=a", "--name", "b", "-name=c"]).get(flags::NAME), "c");
+        assert_eq!(
+            settings(&["--name=a", "--name", "b", "-name=c"]).get(flags::NAME),
+            "c"
+        );
     }
 
     #[test]
     fn first_non_flag_ends_the_flags() {
-        assert_eq!(settings(&["--name=a", "gateway", "--name=b"]).leftover, ["gateway", "--name=b"]);
+        assert_eq!(
+            settings(&["--name=a", "gateway", "--name=b"]).leftover,
+            ["gateway", "--name=b"]
+        );
         assert_eq!(settings(&["--", "--name=b"]).leftover, ["--name=b"]);
         assert_eq!(settings(&["-"]).leftover, ["-"]);
         assert_eq!(settings(&["gateway"]).get(flags::NAME), "default");
@@ -177,8 +220,14 @@ mod tests {
     #[test]
     fn an_unknown_flag_is_refused_with_the_nearest_name() {
         let error = read(&["--listen-client-url=http://h:1"]).unwrap_err();
-        assert_eq!(error.to_string(), "unknown flag --listen-client-url; did you mean --listen-client-urls?");
-        assert_eq!(read(&["--qqq"]).unwrap_err().to_string(), "unknown flag --qqq");
+        assert_eq!(
+            error.to_string(),
+            "unknown flag --listen-client-url; did you mean --listen-client-urls?"
+        );
+        assert_eq!(
+            read(&["--qqq"]).unwrap_err().to_string(),
+            "unknown flag --qqq"
+        );
         assert!(read(&["--experimental-name=a"]).is_err());
     }
 
@@ -190,8 +239,14 @@ mod tests {
                 &["--election-timeout=soon"],
                 "invalid value \"soon\" for --election-timeout: expected a whole number from 0 to 18446744073709551615",
             ),
-            (&["--pre-vote=maybe"], "invalid value \"maybe\" for --pre-vote: expected true or false"),
-            (&["--log-format=xml"], "invalid value \"xml\" for --log-format: expected one of \"json\", \"console\""),
+            (
+                &["--pre-vote=maybe"],
+                "invalid value \"maybe\" for --pre-vote: expected true or false",
+            ),
+            (
+                &["--log-format=xml"],
+                "invalid value \"xml\" for --log-format: expected one of \"json\", \"console\"",
+            ),
             (&["---name=a"], "bad flag syntax: ---name=a"),
             (&["-=a"], "bad flag syntax: --=a"),
         ] {
@@ -201,9 +256,24 @@ mod tests {
 
     #[test]
     fn the_command_line_is_kept_without_secrets() {
-        let kept =
-            settings(&["--name=a", "--discovery-password=secret", "-discovery-password", "secret", "--pre-vote"]).command_line;
-        assert_eq!(kept, ["--name=a", "--discovery-password=***", "-discovery-password", "***", "--pre-vote"]);
+        let kept = settings(&[
+            "--name=a",
+            "--discovery-password=secret",
+            "-discovery-password",
+            "secret",
+            "--pre-vote",
+        ])
+        .command_line;
+        assert_eq!(
+            kept,
+            [
+                "--name=a",
+                "--discovery-password=***",
+                "-discovery-password",
+                "***",
+                "--pre-vote"
+            ]
+        );
     }
 
     #[test]
@@ -216,7 +286,10 @@ mod tests {
     #[test]
     fn no_arguments_panic() {
         let good = "--name=a\n-name\nb\n--auto-tls\n--election-timeout=1000\n--log-outputs=a,b\n--grpc-keepalive-interval=1h2m\n--\nrest";
-        let good = [good.into(), "--initial-cluster=a=http://b:1,c=unix://d".into()];
+        let good = [
+            good.into(),
+            "--initial-cluster=a=http://b:1,c=unix://d".into(),
+        ];
         // Each case builds the parser of all flags.
         quorate_testing::mangle::never_panics_with_cases(200, &good, |bytes| {
             let text = String::from_utf8_lossy(bytes);

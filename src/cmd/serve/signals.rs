@@ -9,7 +9,8 @@ use tokio::{
 
 use quorate_core::startup::CancellationToken;
 
-/// By the convention of shells, a process ended by a signal exits with this plus the signal's number.
+/// By the convention of shells, a process ended by a signal exits with this plus the signal's
+/// number.
 const SIGNAL_EXIT_BASE: i32 = 128;
 
 /// Stops the server at the first signal. Runs on a separate thread, because the server's threads
@@ -23,25 +24,33 @@ pub(crate) fn watch(stop: CancellationToken) -> io::Result<CancellationToken> {
     let runtime = runtime::Builder::new_current_thread().enable_io().build()?;
     let (mut terminate, mut interrupt) = {
         let _entered = runtime.enter();
-        (signal(SignalKind::terminate())?, signal(SignalKind::interrupt())?)
+        (
+            signal(SignalKind::terminate())?,
+            signal(SignalKind::interrupt())?,
+        )
     };
-    thread::Builder::new().name("signals".to_owned()).spawn(move || {
-        runtime.block_on(async {
-            let mut next = async || {
-                tokio::select! {
-                    _ = terminate.recv() => (SignalKind::terminate(), "SIGTERM"),
-                    _ = interrupt.recv() => (SignalKind::interrupt(), "SIGINT"),
-                }
-            };
-            let (_, name) = next().await;
-            tracing::info!(signal = name, "stopping on a signal");
-            on_signal.cancel();
-            stop.cancel();
-            let (kind, name) = next().await;
-            tracing::warn!(signal = name, "received a second signal; exiting immediately");
-            #[expect(clippy::exit, reason = "who asks twice wants no tidy end")]
-            std::process::exit(SIGNAL_EXIT_BASE + kind.as_raw_value());
-        });
-    })?;
+    thread::Builder::new()
+        .name("signals".to_owned())
+        .spawn(move || {
+            runtime.block_on(async {
+                let mut next = async || {
+                    tokio::select! {
+                        _ = terminate.recv() => (SignalKind::terminate(), "SIGTERM"),
+                        _ = interrupt.recv() => (SignalKind::interrupt(), "SIGINT"),
+                    }
+                };
+                let (_, name) = next().await;
+                tracing::info!(signal = name, "stopping on a signal");
+                on_signal.cancel();
+                stop.cancel();
+                let (kind, name) = next().await;
+                tracing::warn!(
+                    signal = name,
+                    "received a second signal; exiting immediately"
+                );
+                #[expect(clippy::exit, reason = "who asks twice wants no tidy end")]
+                std::process::exit(SIGNAL_EXIT_BASE + kind.as_raw_value());
+            });
+        })?;
     Ok(signalled)
 }

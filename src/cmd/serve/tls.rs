@@ -10,7 +10,9 @@ use super::{
 use crate::cmd::support::urls;
 use quorate_core::{
     config::{ListenAddress, ListenUrl, ServerConfig, UrlAddress},
-    security::tls::{AutoTls, ClientTlsSettings, IdentityFiles, Protocols, TlsError, TlsSettings, TlsVersion},
+    security::tls::{
+        AutoTls, ClientTlsSettings, IdentityFiles, Protocols, TlsError, TlsSettings, TlsVersion,
+    },
 };
 
 /// The flags that exist both for the client port and for the peer port.
@@ -60,16 +62,25 @@ const PEER_PORT: PortFlags = PortFlags {
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 pub(crate) enum TlsFlagError {
     #[error("--{given} needs --{missing} too")]
-    Incomplete { given: &'static str, missing: &'static str },
+    Incomplete {
+        given: &'static str,
+        missing: &'static str,
+    },
     #[error("--{auth} needs --{ca} to verify client certificates")]
-    NoAuthority { auth: &'static str, ca: &'static str },
+    NoAuthority {
+        auth: &'static str,
+        ca: &'static str,
+    },
     #[error(
         "--peer-auto-tls creates a self-signed certificate, but --peer-client-cert-auth, --peer-trusted-ca-file and \
          --peer-crl-file require certificates signed by a CA; remove these flags or --peer-auto-tls"
     )]
     AutoAndAuthority,
     #[error("--{cn} and --{hostname} exclude each other; leave one out")]
-    TwoKindsOfNames { cn: &'static str, hostname: &'static str },
+    TwoKindsOfNames {
+        cn: &'static str,
+        hostname: &'static str,
+    },
     #[error("--self-signed-cert-validity must be from 1 to {YEARS_MAX}")]
     Validity,
     #[error(transparent)]
@@ -86,20 +97,46 @@ pub(crate) fn settings(
     warnings: &mut Vec<String>,
 ) -> Result<(TlsSettings, TlsSettings), TlsFlagError> {
     let protocols = protocols(settings, warnings)?;
-    let listening = [&server.listen_client, &server.listen_client_http, &server.listen_metrics];
+    let listening = [
+        &server.listen_client,
+        &server.listen_client_http,
+        &server.listen_metrics,
+    ];
     let client_urls: Vec<&ListenUrl> = listening.into_iter().flatten().collect();
     let peer_urls: Vec<&ListenUrl> = server.listen_peer.iter().collect();
     let mut client = port_settings(settings, &CLIENT_PORT, &client_urls, &protocols, warnings)?;
     let mut peer = port_settings(settings, &PEER_PORT, &peer_urls, &protocols, warnings)?;
     peer.skip_client_san = settings.get(flags::PEER_SKIP_CLIENT_SAN_VERIFICATION);
-    client.auto = auto(settings, &CLIENT_PORT, server, &client_urls, &server.advertise_client_urls, &client, warnings)?;
-    peer.auto = auto(settings, &PEER_PORT, server, &peer_urls, &server.initial_advertise_peer_urls, &peer, warnings)?;
+    client.auto = auto(
+        settings,
+        &CLIENT_PORT,
+        server,
+        &client_urls,
+        &server.advertise_client_urls,
+        &client,
+        warnings,
+    )?;
+    peer.auto = auto(
+        settings,
+        &PEER_PORT,
+        server,
+        &peer_urls,
+        &server.initial_advertise_peer_urls,
+        &peer,
+        warnings,
+    )?;
     if peer.auto.is_some() && (peer.demands_certificates() || peer.crl.is_some()) {
         return Err(TlsFlagError::AutoAndAuthority);
     }
-    for (port, urls, tls) in [(&CLIENT_PORT, &client_urls, &client), (&PEER_PORT, &peer_urls, &peer)] {
+    for (port, urls, tls) in [
+        (&CLIENT_PORT, &client_urls, &client),
+        (&PEER_PORT, &peer_urls, &peer),
+    ] {
         if urls.iter().any(|url| url.tls) && tls.client_cert_auth && tls.ca.is_none() {
-            return Err(TlsFlagError::NoAuthority { auth: port.client_cert_auth.name, ca: port.ca.name });
+            return Err(TlsFlagError::NoAuthority {
+                auth: port.client_cert_auth.name,
+                ca: port.ca.name,
+            });
         }
         warn_of_plain_urls(port, urls, tls, warnings);
         warn_of_unused_names(port, urls, tls, warnings);
@@ -123,8 +160,13 @@ pub(crate) fn discovery(settings: &Settings) -> Result<ClientTlsSettings, TlsFla
 
 /// Whether endpoints of a discovery service without a scheme use TLS.
 pub(crate) fn discovery_by_default(settings: &Settings) -> bool {
-    let files = [flags::DISCOVERY_CERT, flags::DISCOVERY_KEY, flags::DISCOVERY_CACERT];
-    !settings.get(flags::DISCOVERY_INSECURE_TRANSPORT) || files.iter().any(|flag| settings.get(*flag).is_some())
+    let files = [
+        flags::DISCOVERY_CERT,
+        flags::DISCOVERY_KEY,
+        flags::DISCOVERY_CACERT,
+    ];
+    !settings.get(flags::DISCOVERY_INSECURE_TRANSPORT)
+        || files.iter().any(|flag| settings.get(*flag).is_some())
 }
 
 /// The TLS settings of one port. If none of its URLs uses TLS, errors in the flags become warnings,
@@ -136,17 +178,25 @@ fn port_settings(
     protocols: &Protocols,
     warnings: &mut Vec<String>,
 ) -> Result<TlsSettings, TlsFlagError> {
-    let (allowed_cns, mut allowed_hostnames) = (settings.get(port.allowed_cn), settings.get(port.allowed_hostname));
+    let (allowed_cns, mut allowed_hostnames) = (
+        settings.get(port.allowed_cn),
+        settings.get(port.allowed_hostname),
+    );
     let is_secured = urls.iter().any(|url| url.tls);
     let mut warn_if_plain = |error: TlsFlagError| {
         if is_secured {
             return Err(error);
         }
-        warnings.push(format!("{error}; that has no effect yet, as nothing is served with TLS there"));
+        warnings.push(format!(
+            "{error}; that has no effect yet, as nothing is served with TLS there"
+        ));
         Ok(())
     };
     if !allowed_cns.is_empty() && !allowed_hostnames.is_empty() {
-        warn_if_plain(TlsFlagError::TwoKindsOfNames { cn: port.allowed_cn.name, hostname: port.allowed_hostname.name })?;
+        warn_if_plain(TlsFlagError::TwoKindsOfNames {
+            cn: port.allowed_cn.name,
+            hostname: port.allowed_hostname.name,
+        })?;
         allowed_hostnames.clear();
     }
     let shown = match identity(settings, port.cert, port.key) {
@@ -174,8 +224,14 @@ fn identity(
     match (settings.get(cert), settings.get(key)) {
         (Some(cert), Some(key)) => Ok(Some(IdentityFiles { cert, key })),
         (None, None) => Ok(None),
-        (Some(_), None) => Err(TlsFlagError::Incomplete { given: cert.name, missing: key.name }),
-        (None, Some(_)) => Err(TlsFlagError::Incomplete { given: key.name, missing: cert.name }),
+        (Some(_), None) => Err(TlsFlagError::Incomplete {
+            given: cert.name,
+            missing: key.name,
+        }),
+        (None, Some(_)) => Err(TlsFlagError::Incomplete {
+            given: key.name,
+            missing: cert.name,
+        }),
     }
 }
 
@@ -192,27 +248,46 @@ fn auto(
         return Ok(None);
     }
     if tls.identity.is_some() {
-        warnings.push(format!("--{} has no effect: a certificate is configured", port.auto.name));
+        warnings.push(format!(
+            "--{} has no effect: a certificate is configured",
+            port.auto.name
+        ));
         return Ok(None);
     }
     let years = settings.get(flags::SELF_SIGNED_CERT_VALIDITY);
-    let validity_years = u32::try_from(years).ok().filter(|_| (1..=YEARS_MAX).contains(&years)).ok_or(TlsFlagError::Validity)?;
+    let validity_years = u32::try_from(years)
+        .ok()
+        .filter(|_| (1..=YEARS_MAX).contains(&years))
+        .ok_or(TlsFlagError::Validity)?;
     let mut hosts = vec!["localhost".to_owned()];
     hosts.extend(listening.iter().filter_map(|url| match &url.address {
         ListenAddress::Tcp(address) => Some(address.ip().to_string()),
         ListenAddress::Unix(_) => None,
     }));
-    hosts.extend(advertised.iter().filter_map(|url| match urls::parse(url).ok()?.address {
-        UrlAddress::Tcp { host, .. } => Some(host),
-        UrlAddress::Unix(_) => None,
-    }));
+    hosts.extend(
+        advertised
+            .iter()
+            .filter_map(|url| match urls::parse(url).ok()?.address {
+                UrlAddress::Tcp { host, .. } => Some(host),
+                UrlAddress::Unix(_) => None,
+            }),
+    );
     hosts.sort();
     hosts.dedup();
-    Ok(Some(AutoTls { dir: server.data_dir.join(port.auto_dir), hosts, validity_years }))
+    Ok(Some(AutoTls {
+        dir: server.data_dir.join(port.auto_dir),
+        hosts,
+        validity_years,
+    }))
 }
 
 /// Warns of URLs without TLS although TLS flags are set.
-fn warn_of_plain_urls(port: &PortFlags, urls: &[&ListenUrl], tls: &TlsSettings, warnings: &mut Vec<String>) {
+fn warn_of_plain_urls(
+    port: &PortFlags,
+    urls: &[&ListenUrl],
+    tls: &TlsSettings,
+    warnings: &mut Vec<String>,
+) {
     for url in urls.iter().filter(|url| !url.tls) {
         if tls.can_serve() {
             let (url, cert, auto) = (&url.text, port.cert.name, port.auto.name);
@@ -220,26 +295,44 @@ fn warn_of_plain_urls(port: &PortFlags, urls: &[&ListenUrl], tls: &TlsSettings, 
         }
         if tls.demands_certificates() {
             let url = &url.text;
-            warnings.push(format!("{url} is served without TLS, so no certificate is required there"));
+            warnings.push(format!(
+                "{url} is served without TLS, so no certificate is required there"
+            ));
         }
     }
 }
 
 /// Warns of allowed names without authorities: then no client certificate is requested, so the
 /// names have no effect.
-fn warn_of_unused_names(port: &PortFlags, urls: &[&ListenUrl], tls: &TlsSettings, warnings: &mut Vec<String>) {
+fn warn_of_unused_names(
+    port: &PortFlags,
+    urls: &[&ListenUrl],
+    tls: &TlsSettings,
+    warnings: &mut Vec<String>,
+) {
     let has_names = !tls.allowed_cns.is_empty() || !tls.allowed_hostnames.is_empty();
     if has_names && tls.ca.is_none() && urls.iter().any(|url| url.tls) {
-        let (cn, hostname, ca) = (port.allowed_cn.name, port.allowed_hostname.name, port.ca.name);
-        warnings.push(format!("--{cn} and --{hostname} have no effect without --{ca}: no certificate is required"));
+        let (cn, hostname, ca) = (
+            port.allowed_cn.name,
+            port.allowed_hostname.name,
+            port.ca.name,
+        );
+        warnings.push(format!(
+            "--{cn} and --{hostname} have no effect without --{ca}: no certificate is required"
+        ));
     }
 }
 
 /// Whether the members' certificates are issued for the discovery domain instead of their own
 /// names. Source: etcd 3.7, `server/embed/config.go`.
 fn server_name_by_domain(server: &ServerConfig) -> bool {
-    matches!(server.cluster_source, quorate_core::config::ClusterSource::Srv(_))
-        && server.initial_advertise_peer_urls.iter().any(|url| url.starts_with("https://"))
+    matches!(
+        server.cluster_source,
+        quorate_core::config::ClusterSource::Srv(_)
+    ) && server
+        .initial_advertise_peer_urls
+        .iter()
+        .any(|url| url.starts_with("https://"))
 }
 
 fn protocols(settings: &Settings, warnings: &mut Vec<String>) -> Result<Protocols, TlsFlagError> {
@@ -254,7 +347,9 @@ fn protocols(settings: &Settings, warnings: &mut Vec<String>) -> Result<Protocol
         cipher_suites: settings.get(flags::CIPHER_SUITES),
     };
     for suite in protocols.check()? {
-        warnings.push(format!("--cipher-suites: {suite} is insecure and is ignored"));
+        warnings.push(format!(
+            "--cipher-suites: {suite} is insecure and is ignored"
+        ));
     }
     Ok(protocols)
 }
@@ -267,9 +362,13 @@ mod tests {
     use crate::cmd::serve::config::server_config;
 
     fn plan(args: &[&str]) -> Result<(ServerConfig, Vec<String>), String> {
-        let settings = Settings::from_args(&args.iter().map(OsString::from).collect::<Vec<_>>()).unwrap().0;
+        let settings = Settings::from_args(&args.iter().map(OsString::from).collect::<Vec<_>>())
+            .unwrap()
+            .0;
         let mut warnings = Vec::new();
-        server_config(&settings, &mut warnings).map(|server| (server, warnings)).map_err(|error| error.to_string())
+        server_config(&settings, &mut warnings)
+            .map(|server| (server, warnings))
+            .map_err(|error| error.to_string())
     }
 
     const PEER: [&str; 3] = [
@@ -277,7 +376,10 @@ mod tests {
         "--initial-advertise-peer-urls=https://127.0.0.1:1",
         "--initial-cluster=default=https://127.0.0.1:1",
     ];
-    const HTTPS: [&str; 2] = ["--listen-client-urls=https://127.0.0.1:1", "--advertise-client-urls=https://db.example:1"];
+    const HTTPS: [&str; 2] = [
+        "--listen-client-urls=https://127.0.0.1:1",
+        "--advertise-client-urls=https://db.example:1",
+    ];
 
     #[test]
     fn files_versions_and_names_reach_the_server() {
@@ -296,8 +398,17 @@ mod tests {
         ])
         .unwrap();
         let tls = &server.client_tls;
-        assert_eq!(tls.identity, Some(IdentityFiles { cert: "c".into(), key: "k".into() }));
-        assert_eq!((tls.ca.clone(), tls.crl.clone()), (Some("ca".into()), Some("crl".into())));
+        assert_eq!(
+            tls.identity,
+            Some(IdentityFiles {
+                cert: "c".into(),
+                key: "k".into()
+            })
+        );
+        assert_eq!(
+            (tls.ca.clone(), tls.crl.clone()),
+            (Some("ca".into()), Some("crl".into()))
+        );
         assert!(tls.client_cert_auth);
         assert_eq!(tls.allowed_hostnames, ["a", "b"]);
         assert_eq!(tls.protocols.min, TlsVersion::Tls13);
@@ -309,18 +420,53 @@ mod tests {
     #[test]
     fn incomplete_and_contradicting_flags_are_refused() {
         for (args, text) in [
-            (&[HTTPS[0], HTTPS[1], "--cert-file=c"][..], "--cert-file needs --key-file too"),
-            (&[PEER[0], PEER[1], PEER[2], "--peer-key-file=k"], "--peer-key-file needs --peer-cert-file too"),
-            (&[HTTPS[0], HTTPS[1], "--auto-tls", "--client-cert-auth"], "--client-cert-auth needs --trusted-ca-file"),
-            (&["--peer-auto-tls", "--peer-trusted-ca-file=c"], "--peer-auto-tls creates a self-signed certificate"),
-            (&[PEER[0], PEER[1], PEER[2], "--peer-cert-allowed-cn=a", "--peer-cert-allowed-hostname=b"], "exclude each other"),
             (
-                &[HTTPS[0], HTTPS[1], "--client-cert-allowed-cn=a", "--client-cert-allowed-hostname=b"],
+                &[HTTPS[0], HTTPS[1], "--cert-file=c"][..],
+                "--cert-file needs --key-file too",
+            ),
+            (
+                &[PEER[0], PEER[1], PEER[2], "--peer-key-file=k"],
+                "--peer-key-file needs --peer-cert-file too",
+            ),
+            (
+                &[HTTPS[0], HTTPS[1], "--auto-tls", "--client-cert-auth"],
+                "--client-cert-auth needs --trusted-ca-file",
+            ),
+            (
+                &["--peer-auto-tls", "--peer-trusted-ca-file=c"],
+                "--peer-auto-tls creates a self-signed certificate",
+            ),
+            (
+                &[
+                    PEER[0],
+                    PEER[1],
+                    PEER[2],
+                    "--peer-cert-allowed-cn=a",
+                    "--peer-cert-allowed-hostname=b",
+                ],
+                "exclude each other",
+            ),
+            (
+                &[
+                    HTTPS[0],
+                    HTTPS[1],
+                    "--client-cert-allowed-cn=a",
+                    "--client-cert-allowed-hostname=b",
+                ],
                 "--client-cert-allowed-cn and",
             ),
-            (&["--auto-tls", "--self-signed-cert-validity=0"], "--self-signed-cert-validity must be from 1"),
-            (&["--cipher-suites=NONE"], "there is no TLS cipher suite \"NONE\""),
-            (&["--tls-min-version=TLS1.3", "--tls-max-version=TLS1.2"], "above the maximum"),
+            (
+                &["--auto-tls", "--self-signed-cert-validity=0"],
+                "--self-signed-cert-validity must be from 1",
+            ),
+            (
+                &["--cipher-suites=NONE"],
+                "there is no TLS cipher suite \"NONE\"",
+            ),
+            (
+                &["--tls-min-version=TLS1.3", "--tls-max-version=TLS1.2"],
+                "above the maximum",
+            ),
         ] {
             let error = plan(args).unwrap_err();
             assert!(error.contains(text), "{args:?}: {error}");
@@ -331,9 +477,18 @@ mod tests {
     #[test]
     fn incomplete_flags_without_tls_cause_warnings() {
         for (args, text) in [
-            (&["--cert-file=c"][..], "--cert-file needs --key-file too; that has no effect yet"),
-            (&["--peer-key-file=k"], "--peer-key-file needs --peer-cert-file too; that has no effect yet"),
-            (&["--peer-cert-allowed-cn=a", "--peer-cert-allowed-hostname=b"], "exclude each other"),
+            (
+                &["--cert-file=c"][..],
+                "--cert-file needs --key-file too; that has no effect yet",
+            ),
+            (
+                &["--peer-key-file=k"],
+                "--peer-key-file needs --peer-cert-file too; that has no effect yet",
+            ),
+            (
+                &["--peer-cert-allowed-cn=a", "--peer-cert-allowed-hostname=b"],
+                "exclude each other",
+            ),
         ] {
             let (_, warnings) = plan(args).unwrap();
             assert!(warnings[0].contains(text), "{args:?}: {warnings:?}");
@@ -348,12 +503,30 @@ mod tests {
 
     #[test]
     fn flags_without_effect_cause_warnings() {
-        let tls = [HTTPS[0], HTTPS[1], "--cert-file=c", "--key-file=k", "--client-cert-allowed-hostname=a"];
+        let tls = [
+            HTTPS[0],
+            HTTPS[1],
+            "--cert-file=c",
+            "--key-file=k",
+            "--client-cert-allowed-hostname=a",
+        ];
         let (_, warnings) = plan(&tls).unwrap();
-        assert!(warnings[0].contains("--client-cert-allowed-hostname have no effect without --trusted-ca-file"), "{warnings:?}");
-        let (_, warnings) = plan(&["--cert-file=c", "--key-file=k", "--trusted-ca-file=ca"]).unwrap();
-        assert!(warnings[0].contains("http://localhost:2379 is served without TLS, though --cert-file"), "{warnings:?}");
-        assert!(warnings[1].contains("no certificate is required"), "{warnings:?}");
+        assert!(
+            warnings[0].contains(
+                "--client-cert-allowed-hostname have no effect without --trusted-ca-file"
+            ),
+            "{warnings:?}"
+        );
+        let (_, warnings) =
+            plan(&["--cert-file=c", "--key-file=k", "--trusted-ca-file=ca"]).unwrap();
+        assert!(
+            warnings[0].contains("http://localhost:2379 is served without TLS, though --cert-file"),
+            "{warnings:?}"
+        );
+        assert!(
+            warnings[1].contains("no certificate is required"),
+            "{warnings:?}"
+        );
     }
 
     #[test]
@@ -361,6 +534,9 @@ mod tests {
         let (server, _) = plan(&[HTTPS[0], HTTPS[1], "--auto-tls", "--data-dir=d"]).unwrap();
         let auto = server.client_tls.auto.unwrap();
         assert_eq!(auto.hosts, ["127.0.0.1", "db.example", "localhost"]);
-        assert_eq!((auto.dir, auto.validity_years), ("d/fixtures/client".into(), 1));
+        assert_eq!(
+            (auto.dir, auto.validity_years),
+            ("d/fixtures/client".into(), 1)
+        );
     }
 }

@@ -29,13 +29,19 @@ pub(crate) enum UserFlagError {
 }
 
 /// The settings for authentication and audit.
-pub(crate) fn auth_config(settings: &Settings, warnings: &mut Vec<String>) -> Result<AuthConfig, UserFlagError> {
+pub(crate) fn auth_config(
+    settings: &Settings,
+    warnings: &mut Vec<String>,
+) -> Result<AuthConfig, UserFlagError> {
     let default = AuthConfig::default();
     let cost = settings.get(flags::BCRYPT_COST);
     let bcrypt_cost = if BCRYPT_COSTS.contains(&cost) {
         u32::try_from(cost).expect("between 4 and 31")
     } else {
-        warnings.push(format!("--bcrypt-cost={cost} is not between 4 and 31; using {}", default.bcrypt_cost));
+        warnings.push(format!(
+            "--bcrypt-cost={cost} is not between 4 and 31; using {}",
+            default.bcrypt_cost
+        ));
         default.bcrypt_cost
     };
     Ok(AuthConfig {
@@ -65,11 +71,17 @@ fn tokens(text: &str, warnings: &mut Vec<String>) -> Result<TokenConfig, UserFla
     }
 }
 
-fn jwt<'a>(options: impl Iterator<Item = &'a str>, warnings: &mut Vec<String>) -> Result<JwtConfig, UserFlagError> {
+fn jwt<'a>(
+    options: impl Iterator<Item = &'a str>,
+    warnings: &mut Vec<String>,
+) -> Result<JwtConfig, UserFlagError> {
     let (mut sign_method, mut public_key, mut private_key, mut ttl) = (None, None, None, None);
     for option in options {
         let wrong = || UserFlagError::Option(option.to_owned());
-        let (name, value) = option.split_once('=').filter(|(_, value)| !value.is_empty()).ok_or_else(wrong)?;
+        let (name, value) = option
+            .split_once('=')
+            .filter(|(_, value)| !value.is_empty())
+            .ok_or_else(wrong)?;
         let slot = match name {
             "sign-method" => &mut sign_method,
             "pub-key" => &mut public_key,
@@ -77,7 +89,9 @@ fn jwt<'a>(options: impl Iterator<Item = &'a str>, warnings: &mut Vec<String>) -
             "ttl" => &mut ttl,
             // As in etcd, an unknown option causes only a warning.
             _ => {
-                warnings.push(format!("--auth-token: there is no option {name}; it has no effect"));
+                warnings.push(format!(
+                    "--auth-token: there is no option {name}; it has no effect"
+                ));
                 continue;
             }
         };
@@ -96,7 +110,9 @@ fn jwt<'a>(options: impl Iterator<Item = &'a str>, warnings: &mut Vec<String>) -
         },
     };
     Ok(JwtConfig {
-        sign_method: sign_method.ok_or(UserFlagError::Missing("sign-method"))?.to_owned(),
+        sign_method: sign_method
+            .ok_or(UserFlagError::Missing("sign-method"))?
+            .to_owned(),
         public_key: public_key.map(PathBuf::from),
         private_key: private_key.map(PathBuf::from),
         ttl,
@@ -113,10 +129,20 @@ mod tests {
         assert_eq!(read(""), Ok(TokenConfig::None));
         assert_eq!(read("simple"), Ok(TokenConfig::Simple));
         let config = read("jwt,pub-key=a.pem,sign-method=RS256,priv-key=b.pem,ttl=10m").unwrap();
-        let TokenConfig::Jwt(jwt) = config else { panic!("{config:?}") };
-        assert_eq!((jwt.sign_method.as_str(), jwt.ttl), ("RS256", Duration::from_secs(600)));
-        assert_eq!((jwt.public_key.unwrap(), jwt.private_key.unwrap()), ("a.pem".into(), "b.pem".into()));
-        let TokenConfig::Jwt(jwt) = read("jwt,priv-key=a,sign-method=HS256").unwrap() else { panic!("no signed token") };
+        let TokenConfig::Jwt(jwt) = config else {
+            panic!("{config:?}")
+        };
+        assert_eq!(
+            (jwt.sign_method.as_str(), jwt.ttl),
+            ("RS256", Duration::from_secs(600))
+        );
+        assert_eq!(
+            (jwt.public_key.unwrap(), jwt.private_key.unwrap()),
+            ("a.pem".into(), "b.pem".into())
+        );
+        let TokenConfig::Jwt(jwt) = read("jwt,priv-key=a,sign-method=HS256").unwrap() else {
+            panic!("no signed token")
+        };
         assert_eq!(jwt.ttl, JWT_TTL);
     }
 
@@ -124,7 +150,10 @@ mod tests {
     fn unknown_token_options_cause_warnings() {
         let mut warnings = Vec::new();
         assert!(tokens("jwt,priv-key=a,kid=b,sign-method=HS256", &mut warnings).is_ok());
-        assert_eq!(warnings, ["--auth-token: there is no option kid; it has no effect"]);
+        assert_eq!(
+            warnings,
+            ["--auth-token: there is no option kid; it has no effect"]
+        );
     }
 
     #[test]
@@ -134,9 +163,15 @@ mod tests {
             ("jwt", UserFlagError::Missing("pub-key or priv-key")),
             ("jwt,pub-key=a", UserFlagError::Missing("sign-method")),
             ("jwt,pub-key", UserFlagError::Option("pub-key".into())),
-            ("jwt,pub-key=a,pub-key=b,sign-method=RS256", UserFlagError::Option("pub-key=b".into())),
+            (
+                "jwt,pub-key=a,pub-key=b,sign-method=RS256",
+                UserFlagError::Option("pub-key=b".into()),
+            ),
             ("jwt,key=a", UserFlagError::Missing("pub-key or priv-key")),
-            ("jwt,pub-key=a,sign-method=RS256,ttl=0s", UserFlagError::Ttl("0s".into())),
+            (
+                "jwt,pub-key=a,sign-method=RS256,ttl=0s",
+                UserFlagError::Ttl("0s".into()),
+            ),
         ] {
             assert_eq!(tokens(text, &mut Vec::new()), Err(error), "{text}");
         }

@@ -5,7 +5,9 @@
 
 use std::{collections::BTreeMap, fmt};
 
-use serde::de::{Deserialize, Deserializer, EnumAccess, IgnoredAny, MapAccess, SeqAccess, VariantAccess, Visitor};
+use serde::de::{
+    Deserialize, Deserializer, EnumAccess, IgnoredAny, MapAccess, SeqAccess, VariantAccess, Visitor,
+};
 
 /// A part of a file. Numbers and truth values are texts, because the flag decides their type.
 #[derive(Debug)]
@@ -18,7 +20,9 @@ pub(crate) enum Node {
 
 /// Parses the first document of a file.
 pub(crate) fn parse(text: &str) -> Result<Node, serde_norway::Error> {
-    serde_norway::Deserializer::from_str(text.trim_start_matches('\u{feff}')).next().map_or(Ok(Node::Null), Node::deserialize)
+    serde_norway::Deserializer::from_str(text.trim_start_matches('\u{feff}'))
+        .next()
+        .map_or(Ok(Node::Null), Node::deserialize)
 }
 
 /// Whether a file has a second document that is not empty.
@@ -65,7 +69,9 @@ impl<'de> Visitor<'de> for NodeVisitor {
     }
 
     fn visit_seq<A: SeqAccess<'de>>(self, mut items: A) -> Result<Node, A::Error> {
-        std::iter::from_fn(|| items.next_element().transpose()).collect::<Result<_, _>>().map(Node::List)
+        std::iter::from_fn(|| items.next_element().transpose())
+            .collect::<Result<_, _>>()
+            .map(Node::List)
     }
 
     fn visit_map<A: MapAccess<'de>>(self, mut entries: A) -> Result<Node, A::Error> {
@@ -76,8 +82,17 @@ impl<'de> Visitor<'de> for NodeVisitor {
                 continue;
             }
             // In a list of merges the first counts.
-            for merged in (if let Node::List(list) = value { list } else { vec![value] }).into_iter().rev() {
-                let Node::Mapping(merged) = merged else { return Err(serde::de::Error::custom("<< needs a mapping")) };
+            for merged in (if let Node::List(list) = value {
+                list
+            } else {
+                vec![value]
+            })
+            .into_iter()
+            .rev()
+            {
+                let Node::Mapping(merged) = merged else {
+                    return Err(serde::de::Error::custom("<< needs a mapping"));
+                };
                 mapping.extend(merged);
             }
         }

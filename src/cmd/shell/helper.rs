@@ -10,7 +10,9 @@ use crate::cmd::{
         self,
         candidates::{self, Candidates},
     },
-    support::{args::operands::Operand, client::Client, context::Context, error::CliError, gotext::quote},
+    support::{
+        args::operands::Operand, client::Client, context::Context, error::CliError, gotext::quote,
+    },
 };
 use bytes::Bytes;
 use clap::Command;
@@ -37,7 +39,13 @@ pub(crate) struct Helper {
 impl Helper {
     pub(crate) fn new(context: &Context, scope: &Scope) -> Result<Self, CliError> {
         let client = Client::new(&completion::lookup_flags(&context.global, &context.line))?;
-        Ok(Self { commands: scope.commands.clone(), client, prefix: Bytes::new(), variables: Vec::new(), is_secret: false })
+        Ok(Self {
+            commands: scope.commands.clone(),
+            client,
+            prefix: Bytes::new(),
+            variables: Vec::new(),
+            is_secret: false,
+        })
     }
 
     /// Copies the current prefix and the variable names from the shell.
@@ -45,19 +53,44 @@ impl Helper {
         self.prefix = scope.prefix.clone();
         self.variables.clear();
         for (name, row) in &scope.variables {
-            self.variables.extend(row.iter().map(|(field, _)| format!("${name}.{field}")).chain([format!("${name}")]));
+            self.variables.extend(
+                row.iter()
+                    .map(|(field, _)| format!("${name}.{field}"))
+                    .chain([format!("${name}")]),
+            );
         }
     }
 
     fn candidates(&self, before: &[Token<'_>], word: &str) -> Vec<String> {
-        let known = |names: &[&str]| names.iter().filter(|name| name.starts_with(word)).map(|name| (*name).to_owned()).collect();
-        let words: Vec<&str> = current_command(before).iter().map(|token| token.text).collect();
+        let known = |names: &[&str]| {
+            names
+                .iter()
+                .filter(|name| name.starts_with(word))
+                .map(|name| (*name).to_owned())
+                .collect()
+        };
+        let words: Vec<&str> = current_command(before)
+            .iter()
+            .map(|token| token.text)
+            .collect();
         match words[..] {
-            _ if word.starts_with('$') => known(&self.variables.iter().map(String::as_str).collect::<Vec<_>>()),
+            _ if word.starts_with('$') => known(
+                &self
+                    .variables
+                    .iter()
+                    .map(String::as_str)
+                    .collect::<Vec<_>>(),
+            ),
             [] if is_transaction(before) => known(&["put", "get", "del"]),
-            [] => [known(&BUILT_IN.map(|(name, _)| name)), self.arguments(&[], word)].concat(),
+            [] => [
+                known(&BUILT_IN.map(|(name, _)| name)),
+                self.arguments(&[], word),
+            ]
+            .concat(),
             ["cd"] | ["if", .., "("] => self.look_up(Operand::Key, word),
-            ["if"] | ["if", .., "and"] => known(&["mod(", "create(", "version(", "value(", "lease("]),
+            ["if"] | ["if", .., "and"] => {
+                known(&["mod(", "create(", "version(", "value(", "lease("])
+            }
             ["if", ..] => known(&["and", "then"]),
             ["\\timing"] => known(&["on", "off"]),
             ["\\format"] => self.arguments(&["--output"], word),
@@ -66,21 +99,45 @@ impl Helper {
     }
 
     fn arguments(&self, before: &[&str], word: &str) -> Vec<String> {
-        match candidates::find(&self.commands, &before.iter().map(OsString::from).collect::<Vec<_>>(), word) {
+        match candidates::find(
+            &self.commands,
+            &before.iter().map(OsString::from).collect::<Vec<_>>(),
+            word,
+        ) {
             Candidates::Known(names) => names,
             Candidates::Live(operand, _) => self.look_up(operand, word),
         }
     }
 
     fn look_up(&self, operand: Operand, word: &str) -> Vec<String> {
-        let base = if word.starts_with('/') { &[] } else { &self.prefix[..] };
-        let names = Handle::current().block_on(candidates::look_up(&self.client, operand, base, word));
-        let is_plain = |name: &str| !name.starts_with(['-', '#']) && !name.contains(|c| " \"'$\\()=!<>;".contains(c));
-        names.into_iter().map(|name| if is_plain(&name) { name } else { quote(name.as_bytes()).replace('$', "\\$") }).collect()
+        let base = if word.starts_with('/') {
+            &[]
+        } else {
+            &self.prefix[..]
+        };
+        let names =
+            Handle::current().block_on(candidates::look_up(&self.client, operand, base, word));
+        let is_plain = |name: &str| {
+            !name.starts_with(['-', '#']) && !name.contains(|c| " \"'$\\()=!<>;".contains(c))
+        };
+        names
+            .into_iter()
+            .map(|name| {
+                if is_plain(&name) {
+                    name
+                } else {
+                    quote(name.as_bytes()).replace('$', "\\$")
+                }
+            })
+            .collect()
     }
 
     fn style_of(&self, before: &[Token<'_>], text: &str) -> Style {
-        let mut names = self.commands.get_subcommands().map(Command::get_name).chain(BUILT_IN.map(|(name, _)| name));
+        let mut names = self
+            .commands
+            .get_subcommands()
+            .map(Command::get_name)
+            .chain(BUILT_IN.map(|(name, _)| name));
         match text {
             "and" | "then" | "else" if is_transaction(before) => Style::new().bold(),
             _ if text.starts_with(['"', '\'']) => Style::new().green(),
@@ -94,29 +151,52 @@ impl Helper {
 }
 
 fn is_transaction(tokens: &[Token<'_>]) -> bool {
-    lexer::split_let(tokens).1.first().is_some_and(|token| token.text == "if")
+    lexer::split_let(tokens)
+        .1
+        .first()
+        .is_some_and(|token| token.text == "if")
 }
 
 /// The tokens of the last command: without `let`, and in a transaction only the last operation.
 fn current_command<'a, 't>(tokens: &'a [Token<'t>]) -> &'a [Token<'t>] {
-    let is_separator = |token: &Token<'_>| matches!(token.text, "then" | "else" | ";") && is_transaction(tokens);
-    lexer::split_let(tokens).1.rsplit(is_separator).next().unwrap_or_default()
+    let is_separator =
+        |token: &Token<'_>| matches!(token.text, "then" | "else" | ";") && is_transaction(tokens);
+    lexer::split_let(tokens)
+        .1
+        .rsplit(is_separator)
+        .next()
+        .unwrap_or_default()
 }
 
 impl Completer for Helper {
     type Candidate = Pair;
 
-    fn complete(&self, line: &str, cursor: usize, _: &rustyline::Context<'_>) -> rustyline::Result<(usize, Vec<Pair>)> {
+    fn complete(
+        &self,
+        line: &str,
+        cursor: usize,
+        _: &rustyline::Context<'_>,
+    ) -> rustyline::Result<(usize, Vec<Pair>)> {
         if self.is_secret {
             return Ok((cursor, Vec::new()));
         }
         let mut before = lexer::tokens(&line[..cursor]);
         let word = before.pop_if(|token| token.end() == cursor && !matches!(token.text, "(" | ";"));
-        let word = word.unwrap_or(Token { start: cursor, text: "" });
-        let pairs = self.candidates(&before, word.text.trim_matches(['"', '\''])).into_iter().map(|name| {
-            let continues = name.trim_end_matches('"').ends_with(['/', '(']) || line[..word.start].ends_with('(');
-            Pair { replacement: format!("{name}{}", if continues { "" } else { " " }), display: name }
+        let word = word.unwrap_or(Token {
+            start: cursor,
+            text: "",
         });
+        let pairs = self
+            .candidates(&before, word.text.trim_matches(['"', '\'']))
+            .into_iter()
+            .map(|name| {
+                let continues = name.trim_end_matches('"').ends_with(['/', '('])
+                    || line[..word.start].ends_with('(');
+                Pair {
+                    replacement: format!("{name}{}", if continues { "" } else { " " }),
+                    display: name,
+                }
+            });
         Ok((word.start, pairs.collect()))
     }
 }
@@ -128,7 +208,12 @@ impl Highlighter for Helper {
         }
         let (tokens, mut text, mut end) = (lexer::tokens(line), String::new(), 0);
         for (at, token) in tokens.iter().enumerate() {
-            text += &format!("{}{}", &line[end..token.start], self.style_of(&tokens[..at], token.text).apply_to(token.text));
+            text += &format!(
+                "{}{}",
+                &line[end..token.start],
+                self.style_of(&tokens[..at], token.text)
+                    .apply_to(token.text)
+            );
             end = token.end();
         }
         (text + &line[end..]).into()
@@ -145,8 +230,14 @@ impl Highlighter for Helper {
 
 impl Validator for Helper {
     fn validate(&self, context: &mut ValidationContext<'_>) -> rustyline::Result<ValidationResult> {
-        let is_continued = !self.is_secret && context.input().ends_with('\\') && lexer::is_continued(context.input());
-        Ok(if is_continued { ValidationResult::Incomplete } else { ValidationResult::Valid(None) })
+        let is_continued = !self.is_secret
+            && context.input().ends_with('\\')
+            && lexer::is_continued(context.input());
+        Ok(if is_continued {
+            ValidationResult::Incomplete
+        } else {
+            ValidationResult::Valid(None)
+        })
     }
 }
 

@@ -80,7 +80,9 @@ impl Interpreter {
         let tokens = lexer::tokens(statement);
         let (name, tokens) = lexer::split_let(&tokens);
         if name.is_some_and(|name| !name.chars().all(is_name_character)) {
-            return Err(invalid("the name of a variable can have letters, digits and _"));
+            return Err(invalid(
+                "the name of a variable can have letters, digits and _",
+            ));
         }
         if name.is_none() && self.run_built_in(tokens)? {
             return Ok(());
@@ -90,24 +92,36 @@ impl Interpreter {
         let start = Instant::now();
         let done = Box::pin(self.run_request(tokens)).await;
         if self.shows_time {
-            note(format_args!("Time: {:.2} ms", start.elapsed().as_secs_f64() * 1e3));
+            note(format_args!(
+                "Time: {:.2} ms",
+                start.elapsed().as_secs_f64() * 1e3
+            ));
         }
         // Without a result, a variable must not keep its old value.
         let result = self.result.lock().take().filter(|_| done.is_ok());
         for name in name.into_iter().chain(["_"]) {
             self.scope.variables.remove(name);
-            self.scope.variables.extend(result.clone().map(|row| (name.to_owned(), row)));
+            self.scope
+                .variables
+                .extend(result.clone().map(|row| (name.to_owned(), row)));
         }
         done.inspect_err(|error| self.client.reconnect(&error.to_string()))?;
         match name {
-            Some(name) if result.is_none() => Err(invalid(format!("there is no result for ${name}"))),
+            Some(name) if result.is_none() => {
+                Err(invalid(format!("there is no result for ${name}")))
+            }
             _ => Ok(()),
         }
     }
 
     /// Returns `false` if the tokens are not a built-in command.
     fn run_built_in(&mut self, tokens: &[Token<'_>]) -> Result<bool, CliError> {
-        let usage = |name: &str| BUILT_IN.iter().find(|(known, _)| *known == name).map(|(_, usage)| usage);
+        let usage = |name: &str| {
+            BUILT_IN
+                .iter()
+                .find(|(known, _)| *known == name)
+                .map(|(_, usage)| usage)
+        };
         match tokens.iter().map(|token| token.text).collect::<Vec<_>>()[..] {
             [] => {}
             ["if", _, ..] => return Ok(false),
@@ -115,63 +129,111 @@ impl Interpreter {
             ["cd"] => self.scope.prefix.clear(),
             ["cd", _] => self.scope.change_directory(&tokens[1])?,
             ["pwd"] => {
-                let (prefix, output) = (&self.scope.prefix, self.context(Line::default())?.output()?);
-                output.result(&printable(prefix), row!["prefix" => Cell::Key(prefix.clone())])?;
+                let (prefix, output) =
+                    (&self.scope.prefix, self.context(Line::default())?.output()?);
+                output.result(
+                    &printable(prefix),
+                    row!["prefix" => Cell::Key(prefix.clone())],
+                )?;
             }
-            ["jobs"] => self.context(Line::default())?.output()?.rows(&self.jobs.rows())?,
+            ["jobs"] => self
+                .context(Line::default())?
+                .output()?
+                .rows(&self.jobs.rows())?,
             ["stop", number] => self.jobs.stop(number)?,
             ["\\timing"] => {
                 self.shows_time = !self.shows_time;
-                note(if self.shows_time { "Timing is on" } else { "Timing is off" });
+                note(if self.shows_time {
+                    "Timing is on"
+                } else {
+                    "Timing is off"
+                });
             }
             ["\\timing", state @ ("on" | "off")] => self.shows_time = state == "on",
             ["\\format"] => self.set_layout(None),
-            ["\\format", layout] if Layout::from_str(layout, false).is_ok() => self.set_layout(Some(layout)),
+            ["\\format", layout] if Layout::from_str(layout, false).is_ok() => {
+                self.set_layout(Some(layout))
+            }
             ["help", "commands"] => print_help(Personality::Quorate, &[], false)?,
-            ["help" | "\\?", ref topic @ ..] if topic.first().is_none_or(|name| usage(name).is_some()) => {
+            ["help" | "\\?", ref topic @ ..]
+                if topic.first().is_none_or(|name| usage(name).is_some()) =>
+            {
                 output::line(help::SCRIPTING.trim_end())?;
             }
             ref words @ ["help", ..] => {
-                try_client(Personality::Quorate, &words.iter().map(OsString::from).collect::<Vec<_>>())?;
+                try_client(
+                    Personality::Quorate,
+                    &words.iter().map(OsString::from).collect::<Vec<_>>(),
+                )?;
             }
-            [name, ..] => return usage(name).map_or(Ok(false), |usage| Err(invalid(format!("usage: {usage}")))),
+            [name, ..] => {
+                return usage(name)
+                    .map_or(Ok(false), |usage| Err(invalid(format!("usage: {usage}"))));
+            }
         }
         Ok(true)
     }
 
     fn set_layout(&mut self, layout: Option<&str>) {
-        self.flags.retain(|(name, _)| name != "output" && name != "write-out");
-        self.flags.extend(layout.map(|layout| ("output".into(), layout.into())));
+        self.flags
+            .retain(|(name, _)| name != "output" && name != "write-out");
+        self.flags
+            .extend(layout.map(|layout| ("output".into(), layout.into())));
     }
 
     async fn run_request(&mut self, tokens: &[Token<'_>]) -> Result<(), CliError> {
         if let [Token { text: "if", .. }, rest @ ..] = tokens {
-            let (request, output) = (transaction::parse(&self.scope, rest)?, self.context(Line::default())?.output()?);
-            return output.print(Reply::Txn(&until_signal(requests::txn(&self.client, request)).await?));
+            let (request, output) = (
+                transaction::parse(&self.scope, rest)?,
+                self.context(Line::default())?.output()?,
+            );
+            return output.print(Reply::Txn(
+                &until_signal(requests::txn(&self.client, request)).await?,
+            ));
         }
-        if tokens.iter().rev().skip(1).any(|token| token.text.ends_with(';')) {
-            return Err(invalid("write one command on each line, or put the word with ; in quotes"));
+        if tokens
+            .iter()
+            .rev()
+            .skip(1)
+            .any(|token| token.text.ends_with(';'))
+        {
+            return Err(invalid(
+                "write one command on each line, or put the word with ; in quotes",
+            ));
         }
         let line = self.scope.command(tokens)?;
         ignored::check_lock(Personality::Quorate, &line)?;
-        if line.help.is_some() || command_line::command_at(&self.scope.commands, &line.path).has_subcommands() {
+        if line.help.is_some()
+            || command_line::command_at(&self.scope.commands, &line.path).has_subcommands()
+        {
             return print_help(Personality::Quorate, &line.path, line.help == Some(true));
         }
         check_usable(&line)?;
         let handles_signals = HANDLE_SIGNALS.contains(&line.path[0].as_str());
         let command = Box::pin(self.run_command(line));
-        if handles_signals { command.await } else { until_signal(command).await }
+        if handles_signals {
+            command.await
+        } else {
+            until_signal(command).await
+        }
     }
 
     async fn run_command(&mut self, mut line: Line) -> Result<(), CliError> {
-        let is_renewed = line.path == ["lease", "grant"] || line.path == ["lease", "keep-alive"] && !line.has("once");
+        let is_renewed = line.path == ["lease", "grant"]
+            || line.path == ["lease", "keep-alive"] && !line.has("once");
         if is_renewed {
             self.jobs.check_capacity()?;
-            line.flags.extend((line.path[1] == "keep-alive").then(|| ("once".into(), "true".into())));
+            line.flags
+                .extend((line.path[1] == "keep-alive").then(|| ("once".into(), "true".into())));
         }
         let verb = line.fill::<Cli>(&self.scope.commands)?.verb;
         let mut context = self.context(line.clone())?;
-        ignored::check(Personality::Quorate, &self.scope.commands, &line, &context.line)?;
+        ignored::check(
+            Personality::Quorate,
+            &self.scope.commands,
+            &line,
+            &context.line,
+        )?;
         if line.path == ["lease", "revoke"]
             && let [id] = &line.args[..]
             && let Ok(id) = parse_int(&id.to_string_lossy(), 16)
@@ -183,7 +245,8 @@ impl Interpreter {
             Verb::Watch(args) if context.line.before_dashes.is_none() => {
                 let mut watch = args.into_watch()?;
                 // The watch must see the next command, even if its stream opens later.
-                let (_, revision) = requests::get(&context.session()?.client, &watch.key, 0).await?;
+                let (_, revision) =
+                    requests::get(&context.session()?.client, &watch.key, 0).await?;
                 if watch.start_revision == 0 {
                     watch.start_revision = revision + 1;
                 }
@@ -192,7 +255,11 @@ impl Interpreter {
             verb => dispatch(verb, &context).await?,
         }
         if is_renewed {
-            let id = self.result.lock().as_ref().and_then(|row| parse_int(&row.first()?.1.text(Decode::Auto), 16).ok());
+            let id = self
+                .result
+                .lock()
+                .as_ref()
+                .and_then(|row| parse_int(&row.first()?.1.text(Decode::Auto), 16).ok());
             let id = id.ok_or_else(|| invalid("the server has not named the lease"))?;
             self.jobs.stop_renewing(id);
             self.jobs.start(Job::Lease(id), &context)?;
@@ -200,24 +267,38 @@ impl Interpreter {
         Ok(())
     }
 
-    /// Adds the shell's flags to a command. It shares the connection unless its own flags affect it.
+    /// Adds the shell's flags to a command. It shares the connection unless its own flags affect
+    /// it.
     fn context(&self, mut line: Line) -> Result<Context, CliError> {
-        let shares_client = global::flags_of(&line).iter().all(|(name, _)| OUTPUT_FLAGS.contains(&name.as_str()));
+        let shares_client = global::flags_of(&line)
+            .iter()
+            .all(|(name, _)| OUTPUT_FLAGS.contains(&name.as_str()));
         let is_replaced = |name: &str| match name {
             "password" | "auth-jwt-token" if line.has("user") => true,
             "discovery-srv" if line.has("endpoints") => true,
             "output" | "decode" if line.has("write-out") => true,
             _ => line.has(name),
         };
-        let inherited: Vec<_> = self.flags.iter().filter(|(name, _)| !is_replaced(name)).cloned().collect();
+        let inherited: Vec<_> = self
+            .flags
+            .iter()
+            .filter(|(name, _)| !is_replaced(name))
+            .cloned()
+            .collect();
         line.flags.extend(inherited);
-        let shell = Some(ShellLink { client: shares_client.then(|| self.client.clone()), first_row: self.result.clone() });
+        let shell = Some(ShellLink {
+            client: shares_client.then(|| self.client.clone()),
+            first_row: self.result.clone(),
+        });
         let global = Global::of_line(&line)?;
         // The next line of the script would be sent as the password.
         if global.asks_for_password() && !io::stdin().is_terminal() {
             return Err(invalid("there is no terminal to ask for the password"));
         }
-        Ok(Context { shell, ..Context::new(Personality::Quorate, global, line) })
+        Ok(Context {
+            shell,
+            ..Context::new(Personality::Quorate, global, line)
+        })
     }
 }
 
@@ -225,19 +306,26 @@ impl Interpreter {
 fn check_usable(line: &Line) -> Result<(), CliError> {
     let has_password = line.has("new-user-password")
         || line.has("no-password")
-        || line.args.first().is_some_and(|name| name.as_encoded_bytes().contains(&b':'));
+        || line
+            .args
+            .first()
+            .is_some_and(|name| name.as_encoded_bytes().contains(&b':'));
     let reason = match line.path.join(" ").as_str() {
         "txn" => "write a transaction as: if mod(k) = 3 then put k new else get k",
         "put" if line.args.len() < 2 && !line.has("file") && !line.has("ignore-value") => {
             "put needs a key, and a value or --file"
         }
-        "del" if line.args.len() == 2 && !line.has("range") && !line.has("dry-run") => transaction::UNCONFIRMED_RANGE,
+        "del" if line.args.len() == 2 && !line.has("range") && !line.has("dry-run") => {
+            transaction::UNCONFIRMED_RANGE
+        }
         "watch" if line.has("interactive") => "watches in the shell need no --interactive",
         "import" if line.args == ["-"] => "import needs a file in the shell",
         "user add" | "user passwd" if !has_password && !io::stdin().is_terminal() => {
             "there is no terminal to ask for the password"
         }
-        name if name == "shell" || TOOLS.contains(&name) => "this command cannot run inside the shell",
+        name if name == "shell" || TOOLS.contains(&name) => {
+            "this command cannot run inside the shell"
+        }
         _ => return Ok(()),
     };
     Err(invalid(reason))

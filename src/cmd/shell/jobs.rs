@@ -50,25 +50,49 @@ pub(crate) struct Jobs {
 
 impl Jobs {
     pub(crate) fn new(printer: JobPrinter) -> Self {
-        Self { running: BTreeMap::new(), started: 0, failure: None, printer: Arc::new(Mutex::new(printer)) }
+        Self {
+            running: BTreeMap::new(),
+            started: 0,
+            failure: None,
+            printer: Arc::new(Mutex::new(printer)),
+        }
     }
 
     /// Fails if a job has failed since the first call. Scripts call it between their statements.
     pub(crate) fn check_failures(&mut self) -> Result<(), CliError> {
-        self.failure.get_or_insert_default().get().map_or(Ok(()), |text| Err(CliError::new(Kind::General, text.clone())))
+        self.failure
+            .get_or_insert_default()
+            .get()
+            .map_or(Ok(()), |text| {
+                Err(CliError::new(Kind::General, text.clone()))
+            })
     }
 
     /// Fails if no further job can be started.
     pub(crate) fn check_capacity(&mut self) -> Result<(), CliError> {
         self.running.retain(|_, (_, stop)| !stop.is_closed());
-        if self.running.len() < JOBS_MAX { Ok(()) } else { Err(invalid(format!("{JOBS_MAX} jobs are running; stop one first"))) }
+        if self.running.len() < JOBS_MAX {
+            Ok(())
+        } else {
+            Err(invalid(format!(
+                "{JOBS_MAX} jobs are running; stop one first"
+            )))
+        }
     }
 
     pub(crate) fn start(&mut self, job: Job, context: &Context) -> Result<(), CliError> {
         self.check_capacity()?;
         self.started += 1;
-        let (number, printer, (stop, stopped)) = (self.started, self.printer.clone(), oneshot::channel());
-        let (context, client, runtime) = (Context { shell: None, ..context.clone() }, Client::new(&context.global)?, runtime()?);
+        let (number, printer, (stop, stopped)) =
+            (self.started, self.printer.clone(), oneshot::channel());
+        let (context, client, runtime) = (
+            Context {
+                shell: None,
+                ..context.clone()
+            },
+            Client::new(&context.global)?,
+            runtime()?,
+        );
         note(format_args!("[{number}] {}", job.title()));
         self.running.insert(number, (job.clone(), stop));
         let failure = self.failure.clone();
@@ -89,8 +113,12 @@ impl Jobs {
     }
 
     pub(crate) fn stop(&mut self, number: &str) -> Result<(), CliError> {
-        let job = number.parse().ok().and_then(|number| self.running.remove(&number));
-        job.map(drop).ok_or_else(|| invalid(format!("there is no job {number}")))
+        let job = number
+            .parse()
+            .ok()
+            .and_then(|number| self.running.remove(&number));
+        job.map(drop)
+            .ok_or_else(|| invalid(format!("there is no job {number}")))
     }
 
     pub(crate) fn stop_renewing(&mut self, lease: i64) {
@@ -98,29 +126,51 @@ impl Jobs {
     }
 
     pub(crate) fn rows(&self) -> Vec<Row<'static>> {
-        let running = self.running.iter().filter(|(_, (_, stop))| !stop.is_closed());
-        running.map(|(number, (job, _))| row!["job" => *number, "task" => job.title()]).collect()
+        let running = self
+            .running
+            .iter()
+            .filter(|(_, (_, stop))| !stop.is_closed());
+        running
+            .map(|(number, (job, _))| row!["job" => *number, "task" => job.title()])
+            .collect()
     }
 }
 
 impl Job {
     fn title(&self) -> String {
         match self {
-            Self::Watch(watch) if watch.range_end.is_empty() => format!("watching {}", printable(&watch.key)),
+            Self::Watch(watch) if watch.range_end.is_empty() => {
+                format!("watching {}", printable(&watch.key))
+            }
             Self::Watch(watch) => format!("watching a range from {}", printable(&watch.key)),
             Self::Lease(id) => format!("renewing lease {}", Hex16(*id)),
         }
     }
 
     /// Runs until it fails.
-    async fn run(self, number: u64, context: &Context, client: Client, printer: &Mutex<JobPrinter>) -> Result<(), CliError> {
-        let session = Session { client, output: context.output()? };
+    async fn run(
+        self,
+        number: u64,
+        context: &Context,
+        client: Client,
+        printer: &Mutex<JobPrinter>,
+    ) -> Result<(), CliError> {
+        let session = Session {
+            client,
+            output: context.output()?,
+        };
         let mut watcher = Watcher::new(&session.client);
         match self {
             Self::Watch(watch) => watcher.add(watch),
             Self::Lease(id) => {
-                renew_until_expired(&session.client, id, context.global.command_timeout, |_| Ok(())).await?;
-                return Err(CliError::new(Kind::General, format!("lease {} has expired or was revoked", Hex16(id))));
+                renew_until_expired(&session.client, id, context.global.command_timeout, |_| {
+                    Ok(())
+                })
+                .await?;
+                return Err(CliError::new(
+                    Kind::General,
+                    format!("lease {} has expired or was revoked", Hex16(id)),
+                ));
             }
         }
         loop {
@@ -141,14 +191,29 @@ fn events(number: u64, output: &Output, reply: &WatchResponse) -> Result<String,
         return Ok(String::from_utf8_lossy(&text).into_owned());
     }
     let (mut text, decode) = (String::new(), output.decode());
-    for (event, kv) in reply.events.iter().filter_map(|event| Some((event, event.kv.as_ref()?))) {
+    for (event, kv) in reply
+        .events
+        .iter()
+        .filter_map(|event| Some((event, event.kv.as_ref()?)))
+    {
         let key = style(Cell::Key(kv.key.clone()).display(decode)).cyan();
         let change = match event.r#type() {
-            EventType::Put => format!("{} {key} = {}", style("PUT").green(), decode.display(&kv.value)),
+            EventType::Put => format!(
+                "{} {key} = {}",
+                style("PUT").green(),
+                decode.display(&kv.value)
+            ),
             EventType::Delete => format!("{} {key}", style("DELETE").red()),
         };
-        let previous = event.prev_kv.as_ref().map(|kv| format!(", was {}", decode.display(&kv.value))).unwrap_or_default();
-        text += &format!("[{number}] {change} (revision {}{previous})\n", kv.mod_revision);
+        let previous = event
+            .prev_kv
+            .as_ref()
+            .map(|kv| format!(", was {}", decode.display(&kv.value)))
+            .unwrap_or_default();
+        text += &format!(
+            "[{number}] {change} (revision {}{previous})\n",
+            kv.mod_revision
+        );
     }
     Ok(text)
 }

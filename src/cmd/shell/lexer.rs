@@ -22,7 +22,10 @@ pub(crate) fn tokens(line: &str) -> Vec<Token<'_>> {
     while !rest.is_empty() && !rest.starts_with('#') {
         let (text, tail) = rest.split_at(token_length(rest, signs));
         if text != "\\" || !tail.starts_with(['\r', '\n']) {
-            tokens.push(Token { start: line.len() - rest.len(), text });
+            tokens.push(Token {
+                start: line.len() - rest.len(),
+                text,
+            });
         }
         match text {
             "if" if split_let(&tokens).1.len() == 1 => signs = "()=!<>",
@@ -37,21 +40,31 @@ pub(crate) fn tokens(line: &str) -> Vec<Token<'_>> {
 /// Separates `let NAME =` from the command.
 pub(crate) fn split_let<'a, 't>(tokens: &'a [Token<'t>]) -> (Option<&'t str>, &'a [Token<'t>]) {
     match tokens {
-        [Token { text: "let", .. }, name, Token { text: "=", .. }, command @ ..] => (Some(name.text), command),
+        [
+            Token { text: "let", .. },
+            name,
+            Token { text: "=", .. },
+            command @ ..,
+        ] => (Some(name.text), command),
         _ => (None, tokens),
     }
 }
 
 /// Whether the last word is a backslash.
 pub(crate) fn is_continued(text: &str) -> bool {
-    let text = text.strip_suffix('\n').unwrap_or(text).trim_end_matches('\r');
+    let text = text
+        .strip_suffix('\n')
+        .unwrap_or(text)
+        .trim_end_matches('\r');
     text.ends_with('\\') && tokens(text).last().is_some_and(|token| token.text == "\\")
 }
 
 /// The position of the opening quote in the word at the start of `text`.
 pub(crate) fn opening_quote(text: &str) -> Option<usize> {
     let flag_end = text.find(|c: char| !c.is_ascii_alphanumeric() && c != '-');
-    let at = flag_end.filter(|at| text.starts_with('-') && text[*at..].starts_with('=')).map_or(0, |at| at + 1);
+    let at = flag_end
+        .filter(|at| text.starts_with('-') && text[*at..].starts_with('='))
+        .map_or(0, |at| at + 1);
     text[at..].starts_with(['"', '\'']).then_some(at)
 }
 
@@ -59,15 +72,27 @@ pub(crate) fn opening_quote(text: &str) -> Option<usize> {
 pub(crate) fn closing_quote(text: &str, opening: usize) -> Option<usize> {
     let (bytes, mut at) = (text.as_bytes(), opening + 1);
     while *bytes.get(at)? != bytes[opening] {
-        at += if bytes[at] == b'\\' && bytes[opening] == b'"' { 2 } else { 1 };
+        at += if bytes[at] == b'\\' && bytes[opening] == b'"' {
+            2
+        } else {
+            1
+        };
     }
     Some(at)
 }
 
 fn token_length(text: &str, signs: &str) -> usize {
     if text.starts_with(|c| signs.contains(c)) {
-        return if text.starts_with(['!', '<', '>', '=']) && text[1..].starts_with('=') { 2 } else { 1 };
+        return if text.starts_with(['!', '<', '>', '=']) && text[1..].starts_with('=') {
+            2
+        } else {
+            1
+        };
     }
-    let from = opening_quote(text).map_or(0, |opening| closing_quote(text, opening).unwrap_or(text.len()));
-    text[from..].find(|c: char| c.is_ascii_whitespace() || signs.contains(c)).map_or(text.len(), |at| from + at)
+    let from = opening_quote(text).map_or(0, |opening| {
+        closing_quote(text, opening).unwrap_or(text.len())
+    });
+    text[from..]
+        .find(|c: char| c.is_ascii_whitespace() || signs.contains(c))
+        .map_or(text.len(), |at| from + at)
 }

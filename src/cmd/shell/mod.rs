@@ -39,8 +39,8 @@ const STATEMENT_BYTES_MAX: usize = 16 << 20;
 
 /// Run commands interactively, or from a script
 ///
-/// The shell has history, completion of keys, variables, transactions as text, and watches in the background. A script stops at its
-/// first error. `quorate help scripting` describes the language.
+/// The shell has history, completion of keys, variables, transactions as text, and watches in the
+/// background. A script stops at its first error. `quorate help scripting` describes the language.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     /// Script to run instead of standard input
@@ -52,28 +52,54 @@ impl Args {
         let mut context = context.clone();
         if context.global.asks_for_password() {
             if self.file.is_none() && !io::stdin().is_terminal() {
-                return Err(CliError::bad_args("standard input is the script, so the password must be given by --password"));
+                return Err(CliError::bad_args(
+                    "standard input is the script, so the password must be given by --password",
+                ));
             }
             context.global.password = terminal::ask_password("Password: ")?;
-            context.line.flags.push(("password".into(), context.global.password.clone().into()));
+            context
+                .line
+                .flags
+                .push(("password".into(), context.global.password.clone().into()));
         }
         let script: Box<dyn AsyncRead + Unpin> = match &self.file {
-            Some(path) => Box::new(tokio::fs::File::open(path).await.map_err(CliError::of_file(path))?),
+            Some(path) => Box::new(
+                tokio::fs::File::open(path)
+                    .await
+                    .map_err(CliError::of_file(path))?,
+            ),
             None if io::stdin().is_terminal() => return prompt::run(context).await,
             None => Box::new(tokio::io::stdin()),
         };
-        run_script(Interpreter::new(context, Box::new(print))?, BufReader::new(script)).await
+        run_script(
+            Interpreter::new(context, Box::new(print))?,
+            BufReader::new(script),
+        )
+        .await
     }
 }
 
-async fn run_script(mut shell: Interpreter, mut script: BufReader<Box<dyn AsyncRead + Unpin>>) -> Result<(), CliError> {
-    // This listener also receives signals between commands, and those that a command handles itself.
+async fn run_script(
+    mut shell: Interpreter,
+    mut script: BufReader<Box<dyn AsyncRead + Unpin>>,
+) -> Result<(), CliError> {
+    // This listener also receives signals between commands, and those that a command handles
+    // itself.
     let mut signals = Signals::listen()?;
     let mut lines = 0;
     while !shell.has_ended {
         let first_line = lines + 1;
         let at_line = |error: CliError| {
-            error.wrapped(|text| format!("line {first_line}: {}", if text.is_empty() { "the command failed" } else { text }))
+            error.wrapped(|text| {
+                format!(
+                    "line {first_line}: {}",
+                    if text.is_empty() {
+                        "the command failed"
+                    } else {
+                        text
+                    }
+                )
+            })
         };
         let statement = tokio::select! {
             biased;
@@ -91,11 +117,19 @@ async fn run_script(mut shell: Interpreter, mut script: BufReader<Box<dyn AsyncR
 }
 
 /// Reads a line and its continuations. The result is empty at the end of the script.
-async fn read_statement(script: &mut BufReader<Box<dyn AsyncRead + Unpin>>) -> Result<String, CliError> {
+async fn read_statement(
+    script: &mut BufReader<Box<dyn AsyncRead + Unpin>>,
+) -> Result<String, CliError> {
     let (mut text, mut script) = (String::new(), script.take(STATEMENT_BYTES_MAX as u64));
     while text.is_empty() || lexer::is_continued(&text) {
-        match script.read_line(&mut text).await.map_err(|error| invalid(error.to_string()))? {
-            _ if text.len() == STATEMENT_BYTES_MAX => return Err(invalid(format!("longer than {STATEMENT_BYTES_MAX} bytes"))),
+        match script
+            .read_line(&mut text)
+            .await
+            .map_err(|error| invalid(error.to_string()))?
+        {
+            _ if text.len() == STATEMENT_BYTES_MAX => {
+                return Err(invalid(format!("longer than {STATEMENT_BYTES_MAX} bytes")));
+            }
             0 if text.is_empty() => break,
             0 => return Err(invalid("the script ends after a \\")),
             _ => {}

@@ -13,7 +13,8 @@ use rustix::{
     termios::{OptionalActions, tcgetattr, tcsetattr},
 };
 use rustyline::{
-    ColorMode, CompletionType, Config, ExternalPrinter, config::Configurer, error::ReadlineError, history::FileHistory,
+    ColorMode, CompletionType, Config, ExternalPrinter, config::Configurer, error::ReadlineError,
+    history::FileHistory,
 };
 use std::{
     env, fs, io,
@@ -27,37 +28,70 @@ type Editor = rustyline::Editor<Helper, FileHistory>;
 /// Limit of lines in the history. The oldest ones are removed.
 const HISTORY_LINES_MAX: usize = 5000;
 /// Lines with these texts may have credentials, and stay out of the history.
-const SECRET: [&str; 6] = ["password", "--user", "-from-user", "-dest-user", "-discovery-user", "jwt-token"];
+const SECRET: [&str; 6] = [
+    "password",
+    "--user",
+    "-from-user",
+    "-dest-user",
+    "-discovery-user",
+    "jwt-token",
+];
 /// Switches off the mode in which the terminal marks pasted text.
 const END_PASTE_MODE: &str = "\x1b[?2004l";
 
 /// Reads and runs statements until the user ends the shell.
 pub(crate) async fn run(context: Context) -> Result<(), CliError> {
-    let config = Config::builder().max_history_size(HISTORY_LINES_MAX).map_err(failure)?;
-    let config = config.history_ignore_space(true).completion_type(CompletionType::List).build();
+    let config = Config::builder()
+        .max_history_size(HISTORY_LINES_MAX)
+        .map_err(failure)?;
+    let config = config
+        .history_ignore_space(true)
+        .completion_type(CompletionType::List)
+        .build();
     let editor = Arc::new(Mutex::new(Editor::with_config(config).map_err(failure)?));
     let printer: JobPrinter = match editor.lock().create_external_printer() {
         Ok(mut printer) => {
             let editor = Arc::downgrade(&editor);
-            SHELL_EDITOR.get_or_init(|| Box::new(move |prompt| Some(read_password(&mut *editor.upgrade()?.try_lock()?, prompt))));
+            SHELL_EDITOR.get_or_init(|| {
+                Box::new(move |prompt| {
+                    Some(read_password(&mut *editor.upgrade()?.try_lock()?, prompt))
+                })
+            });
             Box::new(move |text| printer.print(text).map_err(io::Error::other))
         }
         // The output is not a terminal that can redraw the prompt.
         Err(_) => Box::new(super::jobs::print),
     };
     let mut shell = Interpreter::new(context.clone(), printer)?;
-    editor.lock().set_helper(Some(Helper::new(&context, &shell.scope)?));
+    editor
+        .lock()
+        .set_helper(Some(Helper::new(&context, &shell.scope)?));
     shell.client.check_reachable().await?;
-    let mut history = history_file().filter(|path| is_usable(path, load_history(&mut editor.lock(), path)));
-    note(format_args!("Using {}. Type help for help, Ctrl-D to leave.", context.global.endpoints.join(", ")));
+    let mut history =
+        history_file().filter(|path| is_usable(path, load_history(&mut editor.lock(), path)));
+    note(format_args!(
+        "Using {}. Type help for help, Ctrl-D to leave.",
+        context.global.endpoints.join(", ")
+    ));
 
-    let (mut terminate, settings) = (signal(SignalKind::terminate())?, tcgetattr(io::stdin()).map_err(io::Error::from)?);
+    let (mut terminate, settings) = (
+        signal(SignalKind::terminate())?,
+        tcgetattr(io::stdin()).map_err(io::Error::from)?,
+    );
     while !shell.has_ended {
-        editor.lock().helper_mut().expect("the helper is set above").update(&shell.scope);
-        let prompt = format!("{}> ", format!("quorate {}", printable(&shell.scope.prefix)).trim_end());
+        editor
+            .lock()
+            .helper_mut()
+            .expect("the helper is set above")
+            .update(&shell.scope);
+        let prompt = format!(
+            "{}> ",
+            format!("quorate {}", printable(&shell.scope.prefix)).trim_end()
+        );
         // The editor blocks, and this thread must serve the connections meanwhile.
         let reader = Arc::clone(&editor);
-        let reading = async { tokio::task::spawn_blocking(move || reader.lock().readline(&prompt)).await };
+        let reading =
+            async { tokio::task::spawn_blocking(move || reader.lock().readline(&prompt)).await };
         let line = tokio::select! {
             biased;
             _ = terminate.recv() => {
@@ -93,9 +127,16 @@ pub(crate) async fn run(context: Context) -> Result<(), CliError> {
 /// Reads a line without showing it. Ctrl-C raises SIGINT, as it does outside the editor.
 fn read_password(editor: &mut Editor, prompt: &str) -> io::Result<String> {
     let set_secret = |editor: &mut Editor, is_secret| {
-        editor.helper_mut().expect("the helper is set before any command runs").is_secret = is_secret;
+        editor
+            .helper_mut()
+            .expect("the helper is set before any command runs")
+            .is_secret = is_secret;
         // Without colours the editor would not ask the helper how to show the line.
-        editor.set_color_mode(if is_secret { ColorMode::Forced } else { ColorMode::Enabled });
+        editor.set_color_mode(if is_secret {
+            ColorMode::Forced
+        } else {
+            ColorMode::Enabled
+        });
     };
     set_secret(editor, true);
     let line = editor.readline(prompt);
@@ -105,7 +146,9 @@ fn read_password(editor: &mut Editor, prompt: &str) -> io::Result<String> {
         return Err(io::ErrorKind::Interrupted.into());
     }
     // Pasted text may end with a line break.
-    Ok(line.map_err(io::Error::other)?.replace(char::is_control, ""))
+    Ok(line
+        .map_err(io::Error::other)?
+        .replace(char::is_control, ""))
 }
 
 async fn run_lines(shell: &mut Interpreter, text: &str) -> Result<(), CliError> {
@@ -120,22 +163,40 @@ async fn run_lines(shell: &mut Interpreter, text: &str) -> Result<(), CliError> 
 }
 
 fn has_credentials(text: &str) -> bool {
-    let adds_user = text.contains(':') && text.split_whitespace().any(|word| "user".starts_with(word));
+    let adds_user =
+        text.contains(':') && text.split_whitespace().any(|word| "user".starts_with(word));
     adds_user || SECRET.iter().any(|secret| text.contains(secret))
 }
 
 fn history_file() -> Option<PathBuf> {
-    let state = env::var_os("XDG_STATE_HOME").map(PathBuf::from).filter(|path| path.is_absolute());
-    Some(state.or_else(|| Some(env::home_dir()?.join(".local/state")))?.join("quorate/history"))
+    let state = env::var_os("XDG_STATE_HOME")
+        .map(PathBuf::from)
+        .filter(|path| path.is_absolute());
+    Some(
+        state
+            .or_else(|| Some(env::home_dir()?.join(".local/state")))?
+            .join("quorate/history"),
+    )
 }
 
 fn load_history(editor: &mut Editor, path: &Path) -> rustyline::Result<()> {
     fs::create_dir_all(path.with_file_name(""))?;
-    if path.exists() { editor.load_history(path) } else { Ok(()) }
+    if path.exists() {
+        editor.load_history(path)
+    } else {
+        Ok(())
+    }
 }
 
 fn is_usable(path: &Path, access: rustyline::Result<()>) -> bool {
-    access.inspect_err(|error| note(format_args!("Warning: the history is not saved: {}: {error}", path.display()))).is_ok()
+    access
+        .inspect_err(|error| {
+            note(format_args!(
+                "Warning: the history is not saved: {}: {error}",
+                path.display()
+            ))
+        })
+        .is_ok()
 }
 
 fn failure(error: ReadlineError) -> CliError {

@@ -41,12 +41,18 @@ pub(crate) struct Scope {
 
 impl Scope {
     pub(crate) fn new() -> Self {
-        Self { commands: parser_definitions(Personality::Quorate), prefix: Bytes::new(), variables: BTreeMap::new() }
+        Self {
+            commands: parser_definitions(Personality::Quorate),
+            prefix: Bytes::new(),
+            variables: BTreeMap::new(),
+        }
     }
 
     /// Parses a command, and makes its keys absolute.
     pub(crate) fn command(&self, tokens: &[Token<'_>]) -> Result<Line, CliError> {
-        let changes_ranges = tokens.iter().any(|token| matches!(token.text, "del" | "mv" | "cp"));
+        let changes_ranges = tokens
+            .iter()
+            .any(|token| matches!(token.text, "del" | "mv" | "cp"));
         let mut words = Vec::new();
         for token in tokens {
             let mut word = self.word(token)?;
@@ -56,34 +62,57 @@ impl Scope {
             if self.begins_with_key(token) {
                 word.insert(0, ABSOLUTE_MARK);
                 word.insert(0, DATA_MARK);
-            } else if matches!(word.first(), Some(&(b'-' | DATA_MARK))) && !token.text.starts_with('-') {
+            } else if matches!(word.first(), Some(&(b'-' | DATA_MARK)))
+                && !token.text.starts_with('-')
+            {
                 word.insert(0, DATA_MARK);
             }
             // One leading mark is removed from every value after parsing. So a value in
             // `--flag=value` that begins with this byte gets a second one.
-            let value_at = word.iter().position(|byte| *byte == b'=').filter(|_| token.text.starts_with('-')).map(|at| at + 1);
+            let value_at = word
+                .iter()
+                .position(|byte| *byte == b'=')
+                .filter(|_| token.text.starts_with('-'))
+                .map(|at| at + 1);
             if let Some(at) = value_at.filter(|at| word.get(*at) == Some(&DATA_MARK)) {
                 word.insert(at, DATA_MARK);
             }
             words.push(OsString::from_vec(word));
         }
         let mut line = command_line::read(&self.commands, Personality::Quorate, &words)?;
-        let is_absolute: Vec<bool> =
-            line.args.iter().map(|arg| arg.as_bytes().starts_with(&[DATA_MARK, ABSOLUTE_MARK])).collect();
-        for word in line.args.iter_mut().chain(line.flags.iter_mut().map(|(_, value)| value)) {
-            if let [DATA_MARK, ABSOLUTE_MARK, data @ ..] | [DATA_MARK, data @ ..] = word.as_bytes() {
+        let is_absolute: Vec<bool> = line
+            .args
+            .iter()
+            .map(|arg| arg.as_bytes().starts_with(&[DATA_MARK, ABSOLUTE_MARK]))
+            .collect();
+        for word in line
+            .args
+            .iter_mut()
+            .chain(line.flags.iter_mut().map(|(_, value)| value))
+        {
+            if let [DATA_MARK, ABSOLUTE_MARK, data @ ..] | [DATA_MARK, data @ ..] = word.as_bytes()
+            {
                 *word = OsString::from_vec(data.to_vec());
             }
         }
         if line.has("from-key") && !self.prefix.is_empty() {
-            return Err(invalid("--from-key would reach beyond the prefix; leave it with cd first"));
+            return Err(invalid(
+                "--from-key would reach beyond the prefix; leave it with cd first",
+            ));
         }
         if line.args.is_empty() && operand(&line.path, 0) == Some(Operand::Prefix) {
             line.args.push(OsString::new());
         }
-        let operands = line.before_dashes.filter(|_| line.path == ["watch"]).unwrap_or(usize::MAX);
+        let operands = line
+            .before_dashes
+            .filter(|_| line.path == ["watch"])
+            .unwrap_or(usize::MAX);
         for (at, arg) in line.args.iter_mut().enumerate().take(operands) {
-            if matches!(operand(&line.path, at), Some(Operand::Key | Operand::Prefix)) && is_absolute.get(at) != Some(&true) {
+            if matches!(
+                operand(&line.path, at),
+                Some(Operand::Key | Operand::Prefix)
+            ) && is_absolute.get(at) != Some(&true)
+            {
                 *arg = OsString::from_vec(self.key(arg.as_bytes()));
             }
         }
@@ -94,14 +123,20 @@ impl Scope {
     pub(crate) fn key_of(&self, token: &Token<'_>) -> Result<Vec<u8>, CliError> {
         self.refuse_empty_variables(token)?;
         let word = self.word(token)?;
-        Ok(if self.begins_with_key(token) { word } else { self.key(&word) })
+        Ok(if self.begins_with_key(token) {
+            word
+        } else {
+            self.key(&word)
+        })
     }
 
     /// Refuses an empty variable in a prefix, which would select more keys than the script means.
     fn refuse_empty_variables(&self, token: &Token<'_>) -> Result<(), CliError> {
         let mut names = token.text.split('$').skip(1).map(|rest| split_name(rest).0);
         match names.find(|name| self.variable(name).is_ok_and(|value| value.is_empty())) {
-            Some(name) if !token.text.starts_with('\'') => Err(invalid(format!("${name} is empty, and could select all keys"))),
+            Some(name) if !token.text.starts_with('\'') => Err(invalid(format!(
+                "${name} is empty, and could select all keys"
+            ))),
             _ => Ok(()),
         }
     }
@@ -109,17 +144,31 @@ impl Scope {
     /// Whether a token begins with a key from an earlier result. Such a key is already absolute.
     fn begins_with_key(&self, token: &Token<'_>) -> bool {
         let variable = token.text.trim_start_matches('"').strip_prefix('$');
-        variable.is_some_and(|text| matches!(self.cell(split_name(text).0), Ok(Cell::Key(key)) if !key.is_empty()))
+        variable.is_some_and(
+            |text| matches!(self.cell(split_name(text).0), Ok(Cell::Key(key)) if !key.is_empty()),
+        )
     }
 
     /// Makes a key absolute. Below a prefix, leading `.` and `..` work as in paths.
     fn key(&self, mut name: &[u8]) -> Vec<u8> {
-        let mut base = if name.starts_with(b"/") { &[] } else { &self.prefix[..] };
+        let mut base = if name.starts_with(b"/") {
+            &[]
+        } else {
+            &self.prefix[..]
+        };
         while let Some((_, parent)) = base.split_last() {
-            let first = name.split_inclusive(|byte| *byte == b'/').next().unwrap_or_default();
+            let first = name
+                .split_inclusive(|byte| *byte == b'/')
+                .next()
+                .unwrap_or_default();
             match first {
                 b"." | b"./" => {}
-                b".." | b"../" => base = &base[..parent.iter().rposition(|byte| *byte == b'/').map_or(0, |at| at + 1)],
+                b".." | b"../" => {
+                    base = &base[..parent
+                        .iter()
+                        .rposition(|byte| *byte == b'/')
+                        .map_or(0, |at| at + 1)]
+                }
                 _ => break,
             }
             name = &name[first.len()..];
@@ -139,31 +188,58 @@ impl Scope {
         if *text == "\\" {
             return Err(invalid("a \\ continues a line only as its last character"));
         }
-        let Some(opening) = lexer::opening_quote(text) else { return self.expand(text, false) };
+        let Some(opening) = lexer::opening_quote(text) else {
+            return self.expand(text, false);
+        };
         let closing = lexer::closing_quote(text, opening);
-        let closing = closing.ok_or_else(|| invalid(format!("the closing quote is missing: {}", text.trim_end())))?;
+        let closing = closing
+            .ok_or_else(|| invalid(format!("the closing quote is missing: {}", text.trim_end())))?;
         if closing + 1 != text.len() {
-            return Err(invalid(format!("a space must follow the closing quote: {text}")));
+            return Err(invalid(format!(
+                "a space must follow the closing quote: {text}"
+            )));
         }
         let inner = &text[opening + 1..closing];
-        let inner = if text.ends_with('"') { self.expand(inner, true)? } else { inner.into() };
+        let inner = if text.ends_with('"') {
+            self.expand(inner, true)?
+        } else {
+            inner.into()
+        };
         Ok([&text.as_bytes()[..opening], &inner].concat())
     }
 
     fn expand(&self, mut text: &str, has_escapes: bool) -> Result<Vec<u8>, CliError> {
         let mut word = Vec::new();
         loop {
-            let (literal, rest) = text.split_once('$').map_or((text, None), |(literal, rest)| (literal, Some(rest)));
-            let is_escaped = has_escapes && (literal.len() - literal.trim_end_matches('\\').len()) % 2 == 1;
+            let (literal, rest) = text
+                .split_once('$')
+                .map_or((text, None), |(literal, rest)| (literal, Some(rest)));
+            let is_escaped =
+                has_escapes && (literal.len() - literal.trim_end_matches('\\').len()) % 2 == 1;
             if has_escapes {
-                let quoted = format!("\"{}\"", &literal[..literal.len() - usize::from(is_escaped)]);
-                word.extend(unquote(quoted.as_bytes()).ok_or_else(|| invalid(format!("invalid escape in {quoted}")))?.0);
+                let quoted = format!(
+                    "\"{}\"",
+                    &literal[..literal.len() - usize::from(is_escaped)]
+                );
+                word.extend(
+                    unquote(quoted.as_bytes())
+                        .ok_or_else(|| invalid(format!("invalid escape in {quoted}")))?
+                        .0,
+                );
             } else {
                 word.extend(literal.bytes());
             }
             let Some(rest) = rest else { return Ok(word) };
-            let (name, tail) = if is_escaped { ("", rest) } else { split_name(rest) };
-            word.extend(if name.is_empty() { "$".into() } else { self.variable(name)? });
+            let (name, tail) = if is_escaped {
+                ("", rest)
+            } else {
+                split_name(rest)
+            };
+            word.extend(if name.is_empty() {
+                "$".into()
+            } else {
+                self.variable(name)?
+            });
             text = tail;
         }
     }
@@ -178,14 +254,25 @@ impl Scope {
     }
 
     fn cell(&self, path: &str) -> Result<&Cell, CliError> {
-        let (name, field) = path.split_once('.').map_or((path, None), |(name, field)| (name, Some(field)));
-        let row = self.variables.get(name).ok_or_else(|| invalid(format!("${name} is not set")))?;
-        let cell = row.iter().find(|(name, _)| name == field.unwrap_or("value")).or(row.first().filter(|_| field.is_none()));
+        let (name, field) = path
+            .split_once('.')
+            .map_or((path, None), |(name, field)| (name, Some(field)));
+        let row = self
+            .variables
+            .get(name)
+            .ok_or_else(|| invalid(format!("${name} is not set")))?;
+        let cell = row
+            .iter()
+            .find(|(name, _)| name == field.unwrap_or("value"))
+            .or(row.first().filter(|_| field.is_none()));
         match cell {
             Some((_, cell)) => Ok(cell),
             None => {
                 let fields: Vec<&str> = row.iter().map(|(name, _)| name.as_str()).collect();
-                Err(invalid(format!("${path} does not exist; the fields are {}", fields.join(", "))))
+                Err(invalid(format!(
+                    "${path} does not exist; the fields are {}",
+                    fields.join(", ")
+                )))
             }
         }
     }
@@ -197,8 +284,12 @@ pub(crate) fn is_name_character(c: char) -> bool {
 
 /// Splits the text after a `$` into the variable with its field, and the rest.
 fn split_name(text: &str) -> (&str, &str) {
-    text.strip_prefix('{').and_then(|text| text.split_once('}')).unwrap_or_else(|| {
-        let end = text.find(|c| !is_name_character(c) && c != '.').unwrap_or(text.len());
-        text.split_at(text[..end].trim_end_matches('.').len())
-    })
+    text.strip_prefix('{')
+        .and_then(|text| text.split_once('}'))
+        .unwrap_or_else(|| {
+            let end = text
+                .find(|c| !is_name_character(c) && c != '.')
+                .unwrap_or(text.len());
+            text.split_at(text[..end].trim_end_matches('.').len())
+        })
 }

@@ -14,7 +14,8 @@ use crate::cmd::{
 use quorate_proto::etcdserverpb::{Compare, RequestOp, TxnRequest, request_op::Request};
 
 /// The refusal of `del KEY END` without `--range`.
-pub(crate) const UNCONFIRMED_RANGE: &str = "del with two keys deletes all keys between them; confirm that with --range";
+pub(crate) const UNCONFIRMED_RANGE: &str =
+    "del with two keys deletes all keys between them; confirm that with --range";
 const EXAMPLE: &str = "Example: if mod(k) = 3 then put k new else get k";
 
 /// Parses the tokens after `if`.
@@ -22,13 +23,20 @@ pub(crate) fn parse(scope: &Scope, tokens: &[Token<'_>]) -> Result<TxnRequest, C
     let [condition, branches] = split(tokens, "then")[..] else {
         return Err(invalid("a transaction needs exactly one \"then\"").hint(EXAMPLE));
     };
-    let compare = split(condition, "and").into_iter().map(|tokens| compare(scope, tokens)).collect::<Result<_, _>>()?;
+    let compare = split(condition, "and")
+        .into_iter()
+        .map(|tokens| compare(scope, tokens))
+        .collect::<Result<_, _>>()?;
     let (success, failure) = match split(branches, "else")[..] {
         [success] => (branch(scope, success)?, Vec::new()),
         [success, failure] => (branch(scope, success)?, branch(scope, failure)?),
         _ => return Err(invalid("a transaction can have only one \"else\"").hint(EXAMPLE)),
     };
-    Ok(TxnRequest { compare, success, failure })
+    Ok(TxnRequest {
+        compare,
+        success,
+        failure,
+    })
 }
 
 fn split<'a, 't>(tokens: &'a [Token<'t>], keyword: &str) -> Vec<&'a [Token<'t>]> {
@@ -36,38 +44,70 @@ fn split<'a, 't>(tokens: &'a [Token<'t>], keyword: &str) -> Vec<&'a [Token<'t>]>
 }
 
 fn compare(scope: &Scope, tokens: &[Token<'_>]) -> Result<Compare, CliError> {
-    let [target, Token { text: "(", .. }, key, Token { text: ")", .. }, operator, value] = tokens else {
+    let [
+        target,
+        Token { text: "(", .. },
+        key,
+        Token { text: ")", .. },
+        operator,
+        value,
+    ] = tokens
+    else {
         let text: Vec<&str> = tokens.iter().map(|token| token.text).collect();
         return Err(invalid(format!("malformed comparison: {}", text.join(" "))).hint(EXAMPLE));
     };
     let (key, value) = (quote(&scope.key_of(key)?), quote(&scope.word(value)?));
-    script::compare(format!("{}({key}) {} {value}", target.text, operator.text), Personality::Quorate)
+    script::compare(
+        format!("{}({key}) {} {value}", target.text, operator.text),
+        Personality::Quorate,
+    )
 }
 
 fn branch(scope: &Scope, tokens: &[Token<'_>]) -> Result<Vec<RequestOp>, CliError> {
-    let operations = split(tokens, ";").into_iter().filter(|tokens| !tokens.is_empty());
-    let requests = operations.map(|tokens| operation(scope, tokens)).collect::<Result<Vec<_>, _>>()?;
+    let operations = split(tokens, ";")
+        .into_iter()
+        .filter(|tokens| !tokens.is_empty());
+    let requests = operations
+        .map(|tokens| operation(scope, tokens))
+        .collect::<Result<Vec<_>, _>>()?;
     if requests.is_empty() {
         return Err(invalid("an operation must follow \"then\" and \"else\"").hint(EXAMPLE));
     }
     for request in &requests {
         if let Request::RequestPut(put) = request
-            && requests.iter().filter(|other| writes(other, &put.key)).count() > 1
+            && requests
+                .iter()
+                .filter(|other| writes(other, &put.key))
+                .count()
+                > 1
         {
-            return Err(invalid(format!("{} is written twice in one branch", quote(&put.key))));
+            return Err(invalid(format!(
+                "{} is written twice in one branch",
+                quote(&put.key)
+            )));
         }
     }
-    Ok(requests.into_iter().map(|request| RequestOp { request: Some(request) }).collect())
+    Ok(requests
+        .into_iter()
+        .map(|request| RequestOp {
+            request: Some(request),
+        })
+        .collect())
 }
 
 fn operation(scope: &Scope, tokens: &[Token<'_>]) -> Result<Request, CliError> {
     let line = scope.command(tokens)?;
     // A forgotten semicolon would otherwise drop the next operation.
     if line.args.len() > 2 {
-        return Err(invalid(format!("too many arguments for {}; separate operations by ;", tokens[0].text)));
+        return Err(invalid(format!(
+            "too many arguments for {}; separate operations by ;",
+            tokens[0].text
+        )));
     }
     if line.help.is_some() || !global::flags_of(&line).is_empty() {
-        return Err(invalid("an operation in a transaction takes no global options"));
+        return Err(invalid(
+            "an operation in a transaction takes no global options",
+        ));
     }
     ignored::check_operation(Personality::Quorate, &scope.commands, &line)?;
     Ok(match line.fill::<Cli>(&scope.commands)?.verb {
@@ -77,7 +117,12 @@ fn operation(scope: &Scope, tokens: &[Token<'_>]) -> Result<Request, CliError> {
             return Err(invalid(UNCONFIRMED_RANGE));
         }
         Verb::Del(args) => Request::RequestDeleteRange(args.request()?),
-        _ => return Err(invalid(format!("a transaction can run put, get and del, but not {}", tokens[0].text))),
+        _ => {
+            return Err(invalid(format!(
+                "a transaction can run put, get and del, but not {}",
+                tokens[0].text
+            )));
+        }
     })
 }
 

@@ -25,8 +25,10 @@ pub(crate) struct Args {
 
 impl Args {
     pub(crate) async fn run(self, output: &Output) -> Result<(), CliError> {
-        let hash =
-            with_file(one_path("snapshot hashkv", &self.args)?, |path| backup::hash_kv(&path, self.rev).map_err(failure)).await?;
+        let hash = with_file(one_path("snapshot hashkv", &self.args)?, |path| {
+            backup::hash_kv(&path, self.rev).map_err(failure)
+        })
+        .await?;
         output.print(Reply::FileHash(&hash))
     }
 }

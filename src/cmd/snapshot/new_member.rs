@@ -15,7 +15,12 @@ use quorate_core::offline::new_cluster::NewCluster;
 #[derive(Clone, Debug, clap::Args)]
 pub(crate) struct NewMemberArgs {
     /// Data directory to write, absent or empty; by default the member's name with ".etcd"
-    #[arg(long, value_name = "DIR", default_value = "", hide_default_value = true)]
+    #[arg(
+        long,
+        value_name = "DIR",
+        default_value = "",
+        hide_default_value = true
+    )]
     data_dir: OsString,
 
     /// Set the name of the member that the directory is for
@@ -27,7 +32,11 @@ pub(crate) struct NewMemberArgs {
     initial_advertise_peer_urls: String,
 
     /// Name the members of the new cluster as a list of NAME=URL
-    #[arg(long, value_name = "LIST", default_value = "default=http://localhost:2380")]
+    #[arg(
+        long,
+        value_name = "LIST",
+        default_value = "default=http://localhost:2380"
+    )]
     initial_cluster: String,
 
     /// Set a token that distinguishes this cluster from others
@@ -37,7 +46,11 @@ pub(crate) struct NewMemberArgs {
 
 impl NewMemberArgs {
     pub(crate) fn data_dir(&self) -> PathBuf {
-        if self.data_dir.is_empty() { format!("{}.etcd", self.name).into() } else { self.data_dir.clone().into() }
+        if self.data_dir.is_empty() {
+            format!("{}.etcd", self.name).into()
+        } else {
+            self.data_dir.clone().into()
+        }
     }
 
     /// Returns the new cluster.
@@ -45,10 +58,13 @@ impl NewMemberArgs {
     /// # Errors
     /// If the flags are malformed or contradict each other.
     pub(crate) fn cluster(&self) -> Result<NewCluster, CliError> {
-        let bad = |flag: &str, error: &dyn std::fmt::Display| CliError::new(Kind::BadArgs, format!("--{flag}: {error}"));
+        let bad = |flag: &str, error: &dyn std::fmt::Display| {
+            CliError::new(Kind::BadArgs, format!("--{flag}: {error}"))
+        };
         let own = urls::parse_list(&self.initial_advertise_peer_urls);
         let own = own.map_err(|error| bad("initial-advertise-peer-urls", &error))?;
-        let members = initial_cluster(&self.initial_cluster).map_err(|error| bad("initial-cluster", &error))?;
+        let members = initial_cluster(&self.initial_cluster)
+            .map_err(|error| bad("initial-cluster", &error))?;
         NewCluster::of(&self.name, &own, &members, &self.initial_cluster_token)
             .map_err(|error| CliError::caused(Kind::BadArgs, error))
     }

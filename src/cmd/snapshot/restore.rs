@@ -16,9 +16,9 @@ use quorate_core::offline::{
 
 /// Make the data directory of a new cluster's member from a snapshot
 ///
-/// For a cluster of several members, run this once for each of them, with the same snapshot and the same --initial-cluster. The
-/// snapshot may come from quorate or from etcd. Keys with their history, leases, users and roles are kept. The alarms of the
-/// old members are removed.
+/// For a cluster of several members, run this once for each of them, with the same snapshot and the
+/// same --initial-cluster. The snapshot may come from quorate or from etcd. Keys with their
+/// history, leases, users and roles are kept. The alarms of the old members are removed.
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate snapshot restore [options] <filename>")]
 pub(crate) struct Args {
@@ -34,14 +34,28 @@ pub(crate) struct Args {
     skip_hash_check: bool,
 
     /// Not used; etcd's initial size of the memory map
-    #[arg(long, value_name = "BYTES", default_value = "10737418240", hide_default_value = true)]
+    #[arg(
+        long,
+        value_name = "BYTES",
+        default_value = "10737418240",
+        hide_default_value = true
+    )]
     initial_memory_map_size: u64,
 }
 
 impl Args {
     pub(crate) async fn run(self, output: &Output) -> Result<(), CliError> {
         let path = one_path("snapshot restore", &self.args)?;
-        with_file(path, |path| self.target.fill(output, Source::Backup { path, skip_hash_check: self.skip_hash_check })).await
+        with_file(path, |path| {
+            self.target.fill(
+                output,
+                Source::Backup {
+                    path,
+                    skip_hash_check: self.skip_hash_check,
+                },
+            )
+        })
+        .await
     }
 }
 
@@ -52,18 +66,25 @@ pub(crate) struct RestoreTarget {
     member: NewMemberArgs,
 
     /// Write the raft log to this directory instead, absent or empty
-    #[arg(long, value_name = "DIR", default_value = "", hide_default_value = true)]
+    #[arg(
+        long,
+        value_name = "DIR",
+        default_value = "",
+        hide_default_value = true
+    )]
     wal_dir: OsString,
 
     /// Raise the revision by this amount; needs --mark-compacted
     #[arg(long, alias = "revision-bump", value_name = "COUNT", default_value = "0", value_parser = flag_int)]
     bump_revision: i64,
 
-    /// Mark all history as compacted, so that watches from an old revision end with an error; needs --bump-revision
+    /// Mark all history as compacted, so that watches from an old revision end with an error; needs
+    /// --bump-revision
     #[arg(long)]
     mark_compacted: bool,
 
-    /// Keep the revision and the history, also of a continuous backup; watches that are resumed may then miss changes
+    /// Keep the revision and the history, also of a continuous backup; watches that are resumed may
+    /// then miss changes
     #[arg(long, conflicts_with_all = ["bump_revision", "mark_compacted"])]
     keep_revision: bool,
 }
@@ -76,7 +97,9 @@ impl RestoreTarget {
         }
         let has_several_members = self.member.cluster()?.members.len() > 1;
         if has_several_members && self.bump_revision == 0 && !self.keep_revision {
-            let error = CliError::bad_args("members that are restored separately would begin at different revisions");
+            let error = CliError::bad_args(
+                "members that are restored separately would begin at different revisions",
+            );
             return Err(
                 error.hint("Make one file with --snapshot-file. Then run `quorate snapshot restore` with it for each member.")
             );
@@ -90,7 +113,9 @@ impl RestoreTarget {
             from,
             to: DataPaths {
                 data_dir: self.member.data_dir(),
-                wal_dir: Some(self.wal_dir).filter(|path| !path.is_empty()).map(Into::into),
+                wal_dir: Some(self.wal_dir)
+                    .filter(|path| !path.is_empty())
+                    .map(Into::into),
             },
             cluster: self.member.cluster()?,
             bump_revision: self.bump_revision,
@@ -117,7 +142,15 @@ impl RestoreTarget {
 }
 
 /// Reports what the restore has changed by itself, and what clients may not notice.
-fn explain(wanted: &Restore, Restored { data_revision, revision, seen_revision, alarms }: &Restored) {
+fn explain(
+    wanted: &Restore,
+    Restored {
+        data_revision,
+        revision,
+        seen_revision,
+        alarms,
+    }: &Restored,
+) {
     for (kind, member) in alarms {
         if let Some(alarm) = kind.public_type() {
             note(format_args!(

@@ -18,7 +18,8 @@ use quorate_core::offline::backup::{BackupError, IncomingBackup};
 
 /// Save a snapshot of one member to a file
 ///
-/// The file has the format of etcd's snapshots: it can be restored by quorate and by etcd. It gets its name when it is complete.
+/// The file has the format of etcd's snapshots: it can be restored by quorate and by etcd. It gets
+/// its name when it is complete.
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate snapshot save <filename>")]
 pub(crate) struct Args {
@@ -33,26 +34,42 @@ impl Args {
         context.output()?;
         let endpoints = &context.global.endpoints;
         if endpoints.len() != 1 {
-            let text = format!("snapshot must be requested to one selected node, not multiple [{}]", endpoints.join(" "));
+            let text = format!(
+                "snapshot must be requested to one selected node, not multiple [{}]",
+                endpoints.join(" ")
+            );
             return Err(interrupted(text));
         }
         let version = until_signal(Box::pin(save_anywhere(context, &path))).await?;
         if context.global.output.is_some() {
-            return context.output()?.rows(&[output::row!["file" => path.to_string_lossy(), "version" => version]]);
+            return context
+                .output()?
+                .rows(&[output::row!["file" => path.to_string_lossy(), "version" => version]]);
         }
         output::line(&format!("Snapshot saved at {}", path.display()))?;
-        if version.is_empty() { Ok(()) } else { output::line(&format!("Server version {version}")) }
+        if version.is_empty() {
+            Ok(())
+        } else {
+            output::line(&format!("Server version {version}"))
+        }
     }
 }
 
 /// Like [`save`], where `path` may be a URL. Only a complete and checked file is uploaded.
 async fn save_anywhere(context: &Context, path: &Path) -> Result<String, CliError> {
-    let Some((store, name)) = object_at(path)? else { return save(context, path).await };
+    let Some((store, name)) = object_at(path)? else {
+        return save(context, path).await;
+    };
     restrict_new_files();
     let folder = tempfile::tempdir().map_err(quorate_backup::Error::Scratch)?;
     let local = folder.path().join("snapshot.db");
     let version = save(context, &local).await?;
-    store.put(&name, &mut std::fs::File::open(&local).map_err(CliError::of_file(&local))?).await?;
+    store
+        .put(
+            &name,
+            &mut std::fs::File::open(&local).map_err(CliError::of_file(&local))?,
+        )
+        .await?;
     Ok(version)
 }
 
@@ -63,12 +80,27 @@ async fn save_anywhere(context: &Context, path: &Path) -> Result<String, CliErro
 /// If the server cannot be reached or sends no complete backup, or the file cannot be written.
 pub(crate) async fn save(context: &Context, path: &Path) -> Result<String, CliError> {
     let client = Client::new(&context.global)?;
-    let deadline = context.line.has("command-timeout").then(|| client.deadline());
-    let call = client.call_until(deadline, Retry::Idempotent, SnapshotRequest {}, async |connection, request| {
-        // The request may be repeated until the first piece has arrived.
-        let mut pieces = connection.maintenance().snapshot(request).await?.into_inner();
-        Ok(Response::new((pieces.message().await?.unwrap_or_default(), pieces)))
-    });
+    let deadline = context
+        .line
+        .has("command-timeout")
+        .then(|| client.deadline());
+    let call = client.call_until(
+        deadline,
+        Retry::Idempotent,
+        SnapshotRequest {},
+        async |connection, request| {
+            // The request may be repeated until the first piece has arrived.
+            let mut pieces = connection
+                .maintenance()
+                .snapshot(request)
+                .await?
+                .into_inner();
+            Ok(Response::new((
+                pieces.message().await?.unwrap_or_default(),
+                pieces,
+            )))
+        },
+    );
     let (mut piece, mut pieces) = call.await.map_err(|error| interrupted(error.to_string()))?;
     let saving = async {
         let total = piece.remaining_bytes + piece.blob.len() as u64;
@@ -78,7 +110,11 @@ pub(crate) async fn save(context: &Context, path: &Path) -> Result<String, CliEr
         loop {
             file.add(&piece.blob).map_err(failure)?;
             bar.inc(piece.blob.len() as u64);
-            match pieces.message().await.map_err(|status| interrupted(rpc_error::text(&status)))? {
+            match pieces
+                .message()
+                .await
+                .map_err(|status| interrupted(rpc_error::text(&status)))?
+            {
                 Some(next) => piece = next,
                 None => break,
             }
@@ -88,7 +124,9 @@ pub(crate) async fn save(context: &Context, path: &Path) -> Result<String, CliEr
         Ok(piece.version)
     };
     match deadline {
-        Some(deadline) => timeout_at(deadline, saving).await.map_err(|_| interrupted("context deadline exceeded"))?,
+        Some(deadline) => timeout_at(deadline, saving)
+            .await
+            .map_err(|_| interrupted("context deadline exceeded"))?,
         None => saving.await,
     }
 }

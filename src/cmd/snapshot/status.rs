@@ -20,7 +20,10 @@ pub(crate) struct Args {
 
 impl Args {
     pub(crate) async fn run(self, output: &Output) -> Result<(), CliError> {
-        let status = with_file(one_path("snapshot status", &self.args)?, |path| backup::status(&path).map_err(failure)).await?;
+        let status = with_file(one_path("snapshot status", &self.args)?, |path| {
+            backup::status(&path).map_err(failure)
+        })
+        .await?;
         output.print(Reply::FileStatus(&status))
     }
 }

@@ -18,32 +18,63 @@ use std::{
 
 /// Returns the only argument, a file or directory.
 pub(crate) fn one_path(command: &str, args: &[OsString]) -> Result<PathBuf, CliError> {
-    let [path] = args else { return Err(CliError::bad_args(format!("{command} expects one argument, a path"))) };
-    if path.is_empty() { Err(CliError::bad_args("the path is empty")) } else { Ok(path.into()) }
+    let [path] = args else {
+        return Err(CliError::bad_args(format!(
+            "{command} expects one argument, a path"
+        )));
+    };
+    if path.is_empty() {
+        Err(CliError::bad_args("the path is empty"))
+    } else {
+        Ok(path.into())
+    }
 }
 
 /// Parses a duration of at least a second. It may be a number of days.
 pub(crate) fn parse_period(text: &str) -> Result<Duration, String> {
-    let days = text.strip_suffix('d').and_then(|days| days.parse::<u16>().ok());
-    let period = days.map_or_else(|| parse_duration(text), |days| Ok(Duration::from_hours(24 * u64::from(days))))?;
-    if period < Duration::from_secs(1) { Err("it must be at least 1s".into()) } else { Ok(period) }
+    let days = text
+        .strip_suffix('d')
+        .and_then(|days| days.parse::<u16>().ok());
+    let period = days.map_or_else(
+        || parse_duration(text),
+        |days| Ok(Duration::from_hours(24 * u64::from(days))),
+    )?;
+    if period < Duration::from_secs(1) {
+        Err("it must be at least 1s".into())
+    } else {
+        Ok(period)
+    }
 }
 
-const ENDPOINTS: [&str; 5] =
-    ["AWS_ENDPOINT", "AWS_ENDPOINT_URL", "AWS_ENDPOINT_URL_S3", "AZURE_ENDPOINT", "AZURE_STORAGE_ENDPOINT"];
+const ENDPOINTS: [&str; 5] = [
+    "AWS_ENDPOINT",
+    "AWS_ENDPOINT_URL",
+    "AWS_ENDPOINT_URL_S3",
+    "AZURE_ENDPOINT",
+    "AZURE_STORAGE_ENDPOINT",
+];
 
 /// Opens the place of a backup. With `create`, a local folder is created.
 pub(crate) fn open_store(place: &str, create: bool) -> Result<Store, CliError> {
-    let family =
-        [("s3:", "AWS_"), ("gs:", "GOOGLE_"), ("az:", "AZURE_")].into_iter().find(|(scheme, _)| place.starts_with(scheme));
+    let family = [("s3:", "AWS_"), ("gs:", "GOOGLE_"), ("az:", "AZURE_")]
+        .into_iter()
+        .find(|(scheme, _)| place.starts_with(scheme));
     // The library does not name the variable that it cannot use.
     for (name, value) in std::env::vars_os() {
         let (name, value) = (name.to_string_lossy(), value.to_string_lossy());
-        let is_url = || value.parse::<http::Uri>().is_ok_and(|url| matches!(url.scheme_str(), Some("http" | "https")));
+        let is_url = || {
+            value
+                .parse::<http::Uri>()
+                .is_ok_and(|url| matches!(url.scheme_str(), Some("http" | "https")))
+        };
         let problem = match family {
             Some((_, prefix)) if !name.starts_with(prefix) || value.starts_with('{') => continue,
-            Some(_) if value.trim() != value || value.contains(char::is_control) => "has a line break or spaces at an end",
-            Some(_) if ENDPOINTS.contains(&&*name) && !is_url() => "is no URL that begins with http:// or https://",
+            Some(_) if value.trim() != value || value.contains(char::is_control) => {
+                "has a line break or spaces at an end"
+            }
+            Some(_) if ENDPOINTS.contains(&&*name) && !is_url() => {
+                "is no URL that begins with http:// or https://"
+            }
             _ => continue,
         };
         return Err(CliError::bad_args(format!("the variable {name} {problem}")));
@@ -58,24 +89,38 @@ pub(crate) fn restrict_new_files() {
 
 /// Returns the store and the name of the object, if the argument is a URL.
 pub(crate) fn object_at(path: &Path) -> Result<Option<(Store, String)>, CliError> {
-    let Some(url) = path.to_str().filter(|text| Store::is_url(text)) else { return Ok(None) };
+    let Some(url) = path.to_str().filter(|text| Store::is_url(text)) else {
+        return Ok(None);
+    };
     match url.rsplit_once('/') {
-        Some((folder, name)) if !name.is_empty() && !folder.ends_with(":/") => {
-            Ok(Some((open_store(folder, false)?, percent_decode_str(name).decode_utf8_lossy().into())))
-        }
-        _ => Err(CliError::bad_args(format!("{url} names no object; add a name, as in s3://bucket/backup.db"))),
+        Some((folder, name)) if !name.is_empty() && !folder.ends_with(":/") => Ok(Some((
+            open_store(folder, false)?,
+            percent_decode_str(name).decode_utf8_lossy().into(),
+        ))),
+        _ => Err(CliError::bad_args(format!(
+            "{url} names no object; add a name, as in s3://bucket/backup.db"
+        ))),
     }
 }
 
 /// Runs `work` on a snapshot file. If `path` is a URL, the file is downloaded first.
-pub(crate) async fn with_file<T>(path: PathBuf, work: impl FnOnce(PathBuf) -> Result<T, CliError>) -> Result<T, CliError> {
-    let Some((store, name)) = object_at(&path)? else { return work(path) };
+pub(crate) async fn with_file<T>(
+    path: PathBuf,
+    work: impl FnOnce(PathBuf) -> Result<T, CliError>,
+) -> Result<T, CliError> {
+    let Some((store, name)) = object_at(&path)? else {
+        return work(path);
+    };
     let (mut file, url) = (scratch_file()?, path.to_string_lossy());
     if !Box::pin(store.get(&name, &mut file, &|_| true)).await? {
-        return Err(CliError::new(Kind::General, format!("{url} does not exist")));
+        return Err(CliError::new(
+            Kind::General,
+            format!("{url} does not exist"),
+        ));
     }
     let local = path_of(&file);
-    work(local.clone()).map_err(|error| error.wrapped(|text| text.replace(&*local.to_string_lossy(), &url)))
+    work(local.clone())
+        .map_err(|error| error.wrapped(|text| text.replace(&*local.to_string_lossy(), &url)))
 }
 
 /// Returns a path for a temporary file that has no name.
@@ -101,7 +146,9 @@ pub(crate) fn failure(error: BackupError) -> CliError {
 
 /// A progress bar for bytes. It is shown if standard error is a terminal.
 pub(crate) fn progress_bar(title: &'static str) -> ProgressBar {
-    let style = ProgressStyle::with_template("{msg} {wide_bar} {bytes}/{total_bytes} {bytes_per_sec} {eta}");
+    let style = ProgressStyle::with_template(
+        "{msg} {wide_bar} {bytes}/{total_bytes} {bytes_per_sec} {eta}",
+    );
     ProgressBar::with_draw_target(Some(0), ProgressDrawTarget::stderr())
         .with_style(style.expect("the template is a constant that parses"))
         .with_message(title)

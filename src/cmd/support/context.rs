@@ -36,10 +36,23 @@ impl Context {
     /// `--decode`. As `quorate`, it fails at once unless `--command-timeout` is given.
     pub(crate) fn new(personality: Personality, global: Global, line: Line) -> Self {
         let global = match personality {
-            Personality::Quorate => Global { fails_fast: !line.has("command-timeout"), explains_timeouts: true, ..global },
-            _ => Global { output: None, decode: None, ..global },
+            Personality::Quorate => Global {
+                fails_fast: !line.has("command-timeout"),
+                explains_timeouts: true,
+                ..global
+            },
+            _ => Global {
+                output: None,
+                decode: None,
+                ..global
+            },
         };
-        Self { personality, global, line, shell: None }
+        Self {
+            personality,
+            global,
+            line,
+            shell: None,
+        }
     }
 
     /// Checks the global flags and creates the client and the output. Does not connect yet.
@@ -49,7 +62,10 @@ impl Context {
     /// (1), an empty certificate flag (128).
     pub(crate) fn session(&self) -> Result<Session, CliError> {
         let shared = self.shell.as_ref().and_then(|shell| shell.client.clone());
-        Ok(Session { output: self.output()?, client: shared.map_or_else(|| Client::new(&self.global), Ok)? })
+        Ok(Session {
+            output: self.output()?,
+            client: shared.map_or_else(|| Client::new(&self.global), Ok)?,
+        })
     }
 
     /// Only the output, for commands that create one client for each endpoint.
@@ -58,13 +74,25 @@ impl Context {
     /// As [`Context::session`].
     pub(crate) fn output(&self) -> Result<Output, CliError> {
         self.global.refuse_empty_files(&self.line)?;
-        let (format, layout, decode) = (self.global.format()?, self.global.output, self.global.decode);
+        let (format, layout, decode) = (
+            self.global.format()?,
+            self.global.output,
+            self.global.decode,
+        );
         if decode.is_some() && layout.is_none() && format != Format::Simple {
-            return Err(CliError::bad_args("--decode does not apply to the formats of --write-out; use --output"));
+            return Err(CliError::bad_args(
+                "--decode does not apply to the formats of --write-out; use --output",
+            ));
         }
         let has_format = layout.is_some() || self.line.has("write-out");
-        let is_for_person = self.personality == Personality::Quorate && !has_format && io::stdout().is_terminal();
+        let is_for_person =
+            self.personality == Personality::Quorate && !has_format && io::stdout().is_terminal();
         let first_row = self.shell.as_ref().map(|shell| shell.first_row.clone());
-        Ok(Output::new(format, self.global.hex).with(RowOptions { layout, decode, is_for_person, first_row }))
+        Ok(Output::new(format, self.global.hex).with(RowOptions {
+            layout,
+            decode,
+            is_for_person,
+            first_row,
+        }))
     }
 }

@@ -15,7 +15,9 @@ use super::{
     signals::Signals,
 };
 use crate::cmd::lease;
-use quorate_proto::etcdserverpb::{LeaseGrantRequest, LeaseRevokeRequest, RangeRequest, RangeResponse};
+use quorate_proto::etcdserverpb::{
+    LeaseGrantRequest, LeaseRevokeRequest, RangeRequest, RangeResponse,
+};
 use std::{pin::Pin, time::Duration};
 use tokio::time::{Instant, sleep};
 use tonic::{Code, Request, Response, Status};
@@ -38,11 +40,18 @@ impl<'c> Lease<'c> {
     /// Grants a lease. Fails if the server refuses, or does not respond in time.
     async fn grant(client: &'c Client, ttl: i64, dial_timeout: Duration) -> Result<Self, CliError> {
         let request = LeaseGrantRequest { ttl, id: 0 };
-        let id = call!(client, Idempotent, lease.lease_grant(request)).await?.id;
+        let id = call!(client, Idempotent, lease.lease_grant(request))
+            .await?
+            .id;
         // The first renewal may take as long as the lease lives. The renewal adds one second to
         // this limit, so one is subtracted here.
         let patience = dial_timeout.max(Duration::from_secs(ttl.unsigned_abs().saturating_sub(1)));
-        Ok(Self { client, id, renewals: Box::pin(lease::renew_until_expired(client, id, patience, |_| Ok(()))), is_lost: false })
+        Ok(Self {
+            client,
+            id,
+            renewals: Box::pin(lease::renew_until_expired(client, id, patience, |_| Ok(()))),
+            is_lost: false,
+        })
     }
 
     pub(crate) fn is_lost(&self) -> bool {
@@ -64,7 +73,11 @@ impl<'c> Lease<'c> {
     /// Refusals by the server, except that the lease no longer exists.
     pub(crate) async fn revoke(self) -> Result<(), CliError> {
         // Another client may hold the lock by now, so the loss must be reported without a wait.
-        if self.is_lost { Ok(()) } else { self.try_revoke().await }
+        if self.is_lost {
+            Ok(())
+        } else {
+            self.try_revoke().await
+        }
     }
 
     /// Revokes the lease, with retries for as long as it may live. Otherwise the old entry would
@@ -83,7 +96,13 @@ impl<'c> Lease<'c> {
 
     async fn try_revoke(&self) -> Result<(), CliError> {
         // Idempotent: a second revocation finds no such lease.
-        match call!(self.client, Idempotent, lease.lease_revoke(LeaseRevokeRequest { id: self.id })).await {
+        match call!(
+            self.client,
+            Idempotent,
+            lease.lease_revoke(LeaseRevokeRequest { id: self.id })
+        )
+        .await
+        {
             Err(error) if error.to_string() != LEASE_NOT_FOUND => Err(error.into()),
             _ => Ok(()),
         }
@@ -163,12 +182,19 @@ pub(crate) fn is_unavailable(status: &Status) -> bool {
 /// The lock and election services report their own errors with the code Unknown. Only the message
 /// is printed.
 fn refusal(status: &Status) -> CliError {
-    let text = if rpc_error::code(status) == Code::Unknown { status.message().to_owned() } else { rpc_error::text(status) };
+    let text = if rpc_error::code(status) == Code::Unknown {
+        status.message().to_owned()
+    } else {
+        rpc_error::text(status)
+    };
     CliError::new(Kind::General, text)
 }
 
 /// Reads one key.
 pub(crate) async fn get_key(client: &Client, key: bytes::Bytes) -> Result<RangeResponse, CliError> {
-    let request = RangeRequest { key, ..RangeRequest::default() };
+    let request = RangeRequest {
+        key,
+        ..RangeRequest::default()
+    };
     Ok(call!(client, Idempotent, kv.range(request)).await?)
 }

@@ -69,12 +69,20 @@ pub(crate) struct CliError {
 
 impl CliError {
     pub(crate) fn new(kind: Kind, text: impl Into<String>) -> Self {
-        Self { kind, cause: Some(anyhow::Error::msg(text.into())), hint: None }
+        Self {
+            kind,
+            cause: Some(anyhow::Error::msg(text.into())),
+            hint: None,
+        }
     }
 
     /// A failure with an error chain as its cause.
     pub(crate) fn caused(kind: Kind, cause: impl Into<anyhow::Error>) -> Self {
-        Self { kind, cause: Some(cause.into()), hint: None }
+        Self {
+            kind,
+            cause: Some(cause.into()),
+            hint: None,
+        }
     }
 
     pub(crate) fn bad_args(text: impl Into<String>) -> Self {
@@ -88,7 +96,11 @@ impl CliError {
 
     /// A failure whose details are already on stderr.
     pub(crate) fn already_reported(kind: Kind) -> Self {
-        Self { kind, cause: None, hint: None }
+        Self {
+            kind,
+            cause: None,
+            hint: None,
+        }
     }
 
     /// The same failure with another kind.
@@ -106,7 +118,10 @@ impl CliError {
     /// The same failure with its text embedded in another one.
     pub(crate) fn wrapped(self, wrap: impl FnOnce(&str) -> String) -> Self {
         let text = wrap(&self.to_string());
-        Self { cause: Some(anyhow::Error::msg(text)), ..self }
+        Self {
+            cause: Some(anyhow::Error::msg(text)),
+            ..self
+        }
     }
 
     pub(crate) fn kind(&self) -> Kind {
@@ -143,7 +158,11 @@ impl fmt::Display for CliError {
 /// Errors while writing our own output.
 impl From<io::Error> for CliError {
     fn from(error: io::Error) -> Self {
-        let kind = if error.kind() == io::ErrorKind::BrokenPipe { Kind::BrokenPipe } else { Kind::Io };
+        let kind = if error.kind() == io::ErrorKind::BrokenPipe {
+            Kind::BrokenPipe
+        } else {
+            Kind::Io
+        };
         Self::caused(kind, error)
     }
 }
@@ -154,7 +173,14 @@ mod tests {
 
     #[test]
     fn exit_codes_match_etcdctl() {
-        let codes = [Kind::General, Kind::Connection, Kind::InvalidInput, Kind::Unsupported, Kind::Interrupted, Kind::Io];
+        let codes = [
+            Kind::General,
+            Kind::Connection,
+            Kind::InvalidInput,
+            Kind::Unsupported,
+            Kind::Interrupted,
+            Kind::Io,
+        ];
         assert_eq!(codes.map(Kind::code), [1, 2, 3, 4, 5, 6]);
         assert_eq!(Kind::BadArgs.code(), 128);
     }
@@ -168,6 +194,9 @@ mod tests {
     #[test]
     fn causes_are_joined_on_one_line() {
         let chain = anyhow::Error::msg("connection refused").context("dialing 127.0.0.1:1");
-        assert_eq!(CliError::caused(Kind::General, chain).to_string(), "dialing 127.0.0.1:1: connection refused");
+        assert_eq!(
+            CliError::caused(Kind::General, chain).to_string(),
+            "dialing 127.0.0.1:1: connection refused"
+        );
     }
 }

@@ -20,7 +20,10 @@ pub(crate) fn text(arg: &OsStr) -> String {
 
 /// Exactly `N` arguments, which must be UTF-8. `needs` is the command's error text for any other
 /// number.
-pub(crate) fn texts<const N: usize>(args: &[OsString], needs: &str) -> Result<[String; N], CliError> {
+pub(crate) fn texts<const N: usize>(
+    args: &[OsString],
+    needs: &str,
+) -> Result<[String; N], CliError> {
     let texts: Vec<String> = args.iter().map(|arg| name(arg)).collect::<Result<_, _>>()?;
     texts.try_into().map_err(|_| CliError::bad_args(needs))
 }
@@ -30,7 +33,9 @@ pub(crate) fn texts<const N: usize>(args: &[OsString], needs: &str) -> Result<[S
 /// # Errors
 /// It is not UTF-8, so that it could not be sent unchanged: exit code 128.
 pub(crate) fn name(arg: &OsStr) -> Result<String, CliError> {
-    arg.to_str().map(str::to_owned).ok_or_else(|| CliError::bad_args("names and passwords must be valid UTF-8"))
+    arg.to_str()
+        .map(str::to_owned)
+        .ok_or_else(|| CliError::bad_args("names and passwords must be valid UTF-8"))
 }
 
 /// The key and range end of `<key> [range_end]` with `--prefix` or `--from-key`. `needs` is the
@@ -47,14 +52,18 @@ pub(crate) fn range(
 ) -> Result<(Bytes, Bytes), CliError> {
     let count = args.len();
     let mut args = args.into_iter().map(bytes);
-    let Some(key) = args.next().filter(|_| count <= args_max) else { return Err(CliError::bad_args(needs)) };
+    let Some(key) = args.next().filter(|_| count <= args_max) else {
+        return Err(CliError::bad_args(needs));
+    };
     if prefix && from_key {
-        return Err(CliError::bad_args("`--prefix` and `--from-key` cannot be set at the same time, choose one"));
+        return Err(CliError::bad_args(
+            "`--prefix` and `--from-key` cannot be set at the same time, choose one",
+        ));
     }
     match args.next() {
-        Some(_) if prefix || from_key => {
-            Err(CliError::bad_args("too many arguments, only accept one argument when `--prefix` or `--from-key` is set"))
-        }
+        Some(_) if prefix || from_key => Err(CliError::bad_args(
+            "too many arguments, only accept one argument when `--prefix` or `--from-key` is set",
+        )),
         Some(end) => Ok((key, end)),
         None => Ok(open_range(key, prefix, from_key)),
     }
@@ -89,7 +98,14 @@ mod tests {
     use super::*;
 
     fn of(words: &[&str], prefix: bool, from_key: bool) -> Result<(Bytes, Bytes), String> {
-        range(words.iter().map(Into::into).collect(), 2, prefix, from_key, "needs a key").map_err(|error| error.to_string())
+        range(
+            words.iter().map(Into::into).collect(),
+            2,
+            prefix,
+            from_key,
+            "needs a key",
+        )
+        .map_err(|error| error.to_string())
     }
 
     #[test]
@@ -106,9 +122,16 @@ mod tests {
     #[test]
     fn contradicting_arguments_are_refused() {
         assert_eq!(of(&[], false, false).unwrap_err(), "needs a key");
-        assert_eq!(of(&["a", "b", "c"], false, false).unwrap_err(), "needs a key");
+        assert_eq!(
+            of(&["a", "b", "c"], false, false).unwrap_err(),
+            "needs a key"
+        );
         assert!(of(&["a"], true, true).unwrap_err().contains("choose one"));
-        assert!(of(&["a", "b"], true, false).unwrap_err().starts_with("too many arguments"));
+        assert!(
+            of(&["a", "b"], true, false)
+                .unwrap_err()
+                .starts_with("too many arguments")
+        );
     }
 
     #[test]

@@ -27,11 +27,17 @@ pub(crate) async fn renew_once(
 ) -> Result<Response<LeaseKeepAliveResponse>, Status> {
     let (metadata, extensions, message) = request.into_parts();
     let request = Request::from_parts(metadata, extensions, tokio_stream::once(message));
-    let mut replies = connection.lease().lease_keep_alive(request).await?.into_inner();
+    let mut replies = connection
+        .lease()
+        .lease_keep_alive(request)
+        .await?
+        .into_inner();
     match replies.message().await? {
         Some(reply) if reply.ttl > 0 => Ok(Response::new(reply)),
         Some(_) => Err(Status::not_found(LEASE_NOT_FOUND)),
-        None => Err(Status::unavailable("the keep-alive stream ended without an answer")),
+        None => Err(Status::unavailable(
+            "the keep-alive stream ended without an answer",
+        )),
     }
 }
 
@@ -67,19 +73,36 @@ pub(crate) async fn renew_until_expired(
     }
 }
 
-/// Renews through another endpoint after a delay. The stream stays open, because it may only be slow.
-async fn renew_elsewhere(client: &Client, id: i64, delay: Duration) -> Option<LeaseKeepAliveResponse> {
+/// Renews through another endpoint after a delay. The stream stays open, because it may only be
+/// slow.
+async fn renew_elsewhere(
+    client: &Client,
+    id: i64,
+    delay: Duration,
+) -> Option<LeaseKeepAliveResponse> {
     if !client.has_other_endpoints() {
         return None;
     }
     sleep(delay).await;
     client.fail_over("a renewal is overdue");
     // Errors are ignored here, because the stream gets the same refusal and reports it.
-    client.call_until(Some(Instant::now() + delay), Retry::Idempotent, LeaseKeepAliveRequest { id }, renew_once).await.ok()
+    client
+        .call_until(
+            Some(Instant::now() + delay),
+            Retry::Idempotent,
+            LeaseKeepAliveRequest { id },
+            renew_once,
+        )
+        .await
+        .ok()
 }
 
 /// Renews on one stream after another, until the server refuses.
-async fn renew_on_streams(client: &Client, id: i64, renewals: &mpsc::Sender<LeaseKeepAliveResponse>) -> CliError {
+async fn renew_on_streams(
+    client: &Client,
+    id: i64,
+    renewals: &mpsc::Sender<LeaseKeepAliveResponse>,
+) -> CliError {
     loop {
         let Err(status) = renew_on_stream(client, id, renewals).await;
         if client.has_outdated_credentials(&status) && client.login_error().is_none() {
@@ -95,8 +118,13 @@ async fn renew_on_streams(client: &Client, id: i64, renewals: &mpsc::Sender<Leas
 
 /// Whether the same renewal would fail again. etcd's client tries again after every error.
 fn is_refusal(status: &Status) -> bool {
-    use Code::{FailedPrecondition, InvalidArgument, PermissionDenied, Unauthenticated, Unimplemented};
-    matches!(status.code(), FailedPrecondition | InvalidArgument | PermissionDenied | Unauthenticated | Unimplemented)
+    use Code::{
+        FailedPrecondition, InvalidArgument, PermissionDenied, Unauthenticated, Unimplemented,
+    };
+    matches!(
+        status.code(),
+        FailedPrecondition | InvalidArgument | PermissionDenied | Unauthenticated | Unimplemented
+    )
 }
 
 async fn renew_on_stream(
@@ -110,15 +138,24 @@ async fn renew_on_stream(
     }
     // The first renewal opens the stream, because the server does not respond before.
     let (requests, receiver) = mpsc::channel(1);
-    requests.try_send(LeaseKeepAliveRequest { id }).expect("a new channel has room for one");
+    requests
+        .try_send(LeaseKeepAliveRequest { id })
+        .expect("a new channel has room for one");
     let mut request = Request::new(ReceiverStream::new(receiver));
     require_leader(&mut request);
-    let mut replies = connection.lease().lease_keep_alive(request).await?.into_inner();
+    let mut replies = connection
+        .lease()
+        .lease_keep_alive(request)
+        .await?
+        .into_inner();
     let ended = || Status::unavailable("the keep-alive stream ended");
     loop {
         let reply = replies.message().await?.ok_or_else(ended)?;
         renewals.send(reply).await.map_err(|_| ended())?;
         sleep(Duration::from_secs(reply.ttl.unsigned_abs()) / 3).await;
-        requests.send(LeaseKeepAliveRequest { id }).await.map_err(|_| ended())?;
+        requests
+            .send(LeaseKeepAliveRequest { id })
+            .await
+            .map_err(|_| ended())?;
     }
 }

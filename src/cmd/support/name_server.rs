@@ -17,7 +17,9 @@ pub(crate) struct NameServerError(String);
 /// # Errors
 /// The environment variable is malformed.
 pub(crate) fn name_server() -> Result<Option<SocketAddr>, NameServerError> {
-    let Some(value) = env::var_os(VARIABLE).filter(|value| !value.is_empty()) else { return Ok(None) };
+    let Some(value) = env::var_os(VARIABLE).filter(|value| !value.is_empty()) else {
+        return Ok(None);
+    };
     let text = value.to_string_lossy().into_owned();
     text.parse().map(Some).map_err(|_| NameServerError(text))
 }

@@ -16,7 +16,9 @@ use std::{
 /// Sends `READY=1` to the socket in `NOTIFY_SOCKET`. A failure is only logged, because clients can
 /// reach the server all the same.
 pub(crate) fn notify_ready() {
-    let Some(socket) = env::var_os("NOTIFY_SOCKET") else { return };
+    let Some(socket) = env::var_os("NOTIFY_SOCKET") else {
+        return;
+    };
     if let Err(error) = send(&socket, b"READY=1\n") {
         tracing::warn!(%error, ?socket, "systemd could not be notified that the server is ready");
     }
@@ -28,7 +30,9 @@ fn send(socket: &OsStr, message: &[u8]) -> io::Result<()> {
         [b'@', name @ ..] => SocketAddr::from_abstract_name(name)?,
         _ => SocketAddr::from_pathname(socket)?,
     };
-    UnixDatagram::unbound()?.send_to_addr(message, &address).map(drop)
+    UnixDatagram::unbound()?
+        .send_to_addr(message, &address)
+        .map(drop)
 }
 
 #[cfg(test)]
@@ -38,7 +42,8 @@ mod tests {
     #[test]
     fn abstract_sockets_are_notified() {
         let name = format!("quorate-notify-{}", std::process::id());
-        let systemd = UnixDatagram::bind_addr(&SocketAddr::from_abstract_name(&name).unwrap()).unwrap();
+        let systemd =
+            UnixDatagram::bind_addr(&SocketAddr::from_abstract_name(&name).unwrap()).unwrap();
         send(OsStr::new(&format!("@{name}")), b"READY=1\n").unwrap();
         let mut message = [0; 16];
         let len = systemd.recv(&mut message).unwrap();

@@ -68,7 +68,8 @@ const KNOWN: [&str; 57] = [
 ];
 
 /// A watch or read below the compact revision.
-pub(crate) const REQUIRED_COMPACTED: &str = "etcdserver: mvcc: required revision has been compacted";
+pub(crate) const REQUIRED_COMPACTED: &str =
+    "etcdserver: mvcc: required revision has been compacted";
 /// A watch or read above the current revision.
 pub(crate) const REQUIRED_FUTURE: &str = "etcdserver: mvcc: required revision is a future revision";
 /// The lease does not exist, or no longer.
@@ -79,13 +80,22 @@ pub(crate) fn text(status: &Status) -> String {
     if KNOWN.contains(&status.message()) {
         return status.message().to_owned();
     }
-    let message = lost_connection(status).map(|cause| format!("error reading from server: {cause}"));
-    format!("rpc error: code = {} desc = {}", code_name(code(status)), message.as_deref().unwrap_or(status.message()))
+    let message =
+        lost_connection(status).map(|cause| format!("error reading from server: {cause}"));
+    format!(
+        "rpc error: code = {} desc = {}",
+        code_name(code(status)),
+        message.as_deref().unwrap_or(status.message())
+    )
 }
 
 /// The status code that gRPC clients in Go report. tonic has none for lost connections.
 pub(crate) fn code(status: &Status) -> Code {
-    if lost_connection(status).is_some() { Code::Unavailable } else { status.code() }
+    if lost_connection(status).is_some() {
+        Code::Unavailable
+    } else {
+        status.code()
+    }
 }
 
 /// The cause of a lost connection, if that is why the request failed. tonic's own message does not
@@ -99,8 +109,15 @@ fn lost_connection(status: &Status) -> Option<String> {
         if let Some(error) = error.downcast_ref::<h2::Error>() {
             // The first bytes from the server were not HTTP/2.
             let is_other = error.is_go_away() && error.is_library();
-            let other = || format!("{error}: the response is not HTTP/2; the server may require TLS (https://)");
-            return error.get_io().map(ToString::to_string).or_else(|| is_other.then(other));
+            let other = || {
+                format!(
+                    "{error}: the response is not HTTP/2; the server may require TLS (https://)"
+                )
+            };
+            return error
+                .get_io()
+                .map(ToString::to_string)
+                .or_else(|| is_other.then(other));
         }
         cause = error.source();
     }
@@ -121,11 +138,19 @@ pub(crate) fn is_connection_error(status: &Status) -> bool {
 pub(crate) fn was_not_processed(status: &Status) -> bool {
     let mut cause = std::error::Error::source(status);
     while let Some(error) = cause {
-        if error.is::<tonic::ConnectError>() || error.downcast_ref::<hyper::Error>().is_some_and(hyper::Error::is_canceled) {
+        if error.is::<tonic::ConnectError>()
+            || error
+                .downcast_ref::<hyper::Error>()
+                .is_some_and(hyper::Error::is_canceled)
+        {
             return true;
         }
         if let Some(error) = error.downcast_ref::<h2::Error>() {
-            let unprocessed = if error.is_go_away() { h2::Reason::NO_ERROR } else { h2::Reason::REFUSED_STREAM };
+            let unprocessed = if error.is_go_away() {
+                h2::Reason::NO_ERROR
+            } else {
+                h2::Reason::REFUSED_STREAM
+            };
             return error.is_remote() && error.reason() == Some(unprocessed);
         }
         cause = error.source();
@@ -165,13 +190,22 @@ mod tests {
         let known = Status::failed_precondition("etcdserver: bad leader transferee");
         assert_eq!(text(&known), "etcdserver: bad leader transferee");
         let other = Status::invalid_argument("etcdserver: permission not given");
-        assert_eq!(text(&other), "rpc error: code = InvalidArgument desc = etcdserver: permission not given");
-        assert_eq!(text(&Status::cancelled("x")), "rpc error: code = Canceled desc = x");
+        assert_eq!(
+            text(&other),
+            "rpc error: code = InvalidArgument desc = etcdserver: permission not given"
+        );
+        assert_eq!(
+            text(&Status::cancelled("x")),
+            "rpc error: code = Canceled desc = x"
+        );
     }
 
     #[test]
     fn lost_connection_is_unavailable_with_its_cause() {
-        let cause = std::io::Error::new(std::io::ErrorKind::InvalidData, "remote error: tls: certificate required");
+        let cause = std::io::Error::new(
+            std::io::ErrorKind::InvalidData,
+            "remote error: tls: certificate required",
+        );
         let lost = Status::from_error(Box::new(cause));
         assert_eq!(code(&lost), Code::Unavailable);
         let expected = "rpc error: code = Unavailable desc = error reading from server: remote error: tls: certificate required";

@@ -39,13 +39,21 @@ pub(crate) fn to_listen(text: &str) -> Result<ListenUrl, UrlError> {
     let parsed = parse(text)?;
     let address = match parsed.address {
         UrlAddress::Unix(path) => ListenAddress::Unix(path),
-        UrlAddress::Tcp { host, port } if host == "localhost" => ListenAddress::Tcp((Ipv4Addr::LOCALHOST, port).into()),
+        UrlAddress::Tcp { host, port } if host == "localhost" => {
+            ListenAddress::Tcp((Ipv4Addr::LOCALHOST, port).into())
+        }
         UrlAddress::Tcp { host, port } => {
-            let ip: IpAddr = host.parse().map_err(|_| UrlError::ListenName(text.to_owned()))?;
+            let ip: IpAddr = host
+                .parse()
+                .map_err(|_| UrlError::ListenName(text.to_owned()))?;
             ListenAddress::Tcp((ip, port).into())
         }
     };
-    Ok(ListenUrl { text: text.to_owned(), address, tls: parsed.tls })
+    Ok(ListenUrl {
+        text: text.to_owned(),
+        address,
+        tls: parsed.tls,
+    })
 }
 
 /// Whether both lists have the same addresses. Names are resolved only if the texts differ.
@@ -60,11 +68,17 @@ pub(crate) fn same_places(left: &[String], right: &[String]) -> bool {
 
 /// A comparable form of a URL: the address of its host, or the text if the host does not resolve.
 fn resolve(text: &str) -> String {
-    let Ok(ParsedUrl { tls, address: UrlAddress::Tcp { host, port } }) = parse(text) else {
+    let Ok(ParsedUrl {
+        tls,
+        address: UrlAddress::Tcp { host, port },
+    }) = parse(text)
+    else {
         return text.to_owned();
     };
-    let first: Option<SocketAddr> =
-        (host.as_str(), port).to_socket_addrs().ok().and_then(|found| found.min_by_key(|a| !a.is_ipv4()));
+    let first: Option<SocketAddr> = (host.as_str(), port)
+        .to_socket_addrs()
+        .ok()
+        .and_then(|found| found.min_by_key(|a| !a.is_ipv4()));
     first.map_or_else(|| text.to_owned(), |address| format!("{tls} {address}"))
 }
 
@@ -81,29 +95,62 @@ mod tests {
     #[test]
     fn listening_needs_an_address_localhost_or_a_socket() {
         let address = |text| to_listen(text).map(|url| url.address);
-        assert_eq!(address("http://localhost:0"), Ok(ListenAddress::Tcp("127.0.0.1:0".parse().unwrap())));
-        assert_eq!(address("http://[::1]:2379"), Ok(ListenAddress::Tcp("[::1]:2379".parse().unwrap())));
-        assert_eq!(address("unix:///run/q.sock"), Ok(ListenAddress::Unix("/run/q.sock".into())));
-        assert_eq!(address("unix://localhost:m1"), Ok(ListenAddress::Unix("localhost:m1".into())));
-        assert!(matches!(address("http://db.example:2379"), Err(UrlError::ListenName(_))));
-        assert!(matches!(address("http://:2379"), Err(UrlError::NoUrl(NoUrl::HostPort(_)))));
-        assert!(to_listen("https://127.0.0.1:2379").unwrap().tls && !to_listen("unix:///s").unwrap().tls);
+        assert_eq!(
+            address("http://localhost:0"),
+            Ok(ListenAddress::Tcp("127.0.0.1:0".parse().unwrap()))
+        );
+        assert_eq!(
+            address("http://[::1]:2379"),
+            Ok(ListenAddress::Tcp("[::1]:2379".parse().unwrap()))
+        );
+        assert_eq!(
+            address("unix:///run/q.sock"),
+            Ok(ListenAddress::Unix("/run/q.sock".into()))
+        );
+        assert_eq!(
+            address("unix://localhost:m1"),
+            Ok(ListenAddress::Unix("localhost:m1".into()))
+        );
+        assert!(matches!(
+            address("http://db.example:2379"),
+            Err(UrlError::ListenName(_))
+        ));
+        assert!(matches!(
+            address("http://:2379"),
+            Err(UrlError::NoUrl(NoUrl::HostPort(_)))
+        ));
+        assert!(
+            to_listen("https://127.0.0.1:2379").unwrap().tls
+                && !to_listen("unix:///s").unwrap().tls
+        );
     }
 
     #[test]
     fn a_name_and_its_address_are_the_same_place() {
         let list = |text: &str| vec![text.to_owned()];
-        assert!(same_places(&list("http://localhost:2380"), &list("http://127.0.0.1:2380")));
-        assert!(!same_places(&list("http://127.0.0.1:2381"), &list("http://127.0.0.1:2380")));
-        assert!(!same_places(&list("https://127.0.0.1:2380"), &list("http://127.0.0.1:2380")));
+        assert!(same_places(
+            &list("http://localhost:2380"),
+            &list("http://127.0.0.1:2380")
+        ));
+        assert!(!same_places(
+            &list("http://127.0.0.1:2381"),
+            &list("http://127.0.0.1:2380")
+        ));
+        assert!(!same_places(
+            &list("https://127.0.0.1:2380"),
+            &list("http://127.0.0.1:2380")
+        ));
     }
 
     #[test]
     fn mangled_lists_are_refused_or_round_trip() {
-        quorate_testing::mangle::never_panics_on_text(&["http://a:1,https://[::1]:2", "unix://x:1"], |text| {
-            if let Ok(urls) = parse_list(text) {
-                assert_eq!(parse_list(&urls.join(",")), Ok(urls), "{text}");
-            }
-        });
+        quorate_testing::mangle::never_panics_on_text(
+            &["http://a:1,https://[::1]:2", "unix://x:1"],
+            |text| {
+                if let Ok(urls) = parse_list(text) {
+                    assert_eq!(parse_list(&urls.join(",")), Ok(urls), "{text}");
+                }
+            },
+        );
     }
 }

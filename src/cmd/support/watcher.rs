@@ -12,7 +12,8 @@ use super::{
 };
 use bytes::Bytes;
 use quorate_proto::etcdserverpb::{
-    WatchCreateRequest, WatchProgressRequest, WatchRequest, WatchResponse, watch_request::RequestUnion,
+    WatchCreateRequest, WatchProgressRequest, WatchRequest, WatchResponse,
+    watch_request::RequestUnion,
 };
 use std::{collections::VecDeque, ffi::OsString, time::Duration};
 use tokio::{sync::mpsc, time::sleep};
@@ -73,7 +74,11 @@ impl<'c> Watcher<'c> {
     /// Watches one key from a revision on.
     pub(crate) fn of_key(client: &'c Client, key: &Bytes, start_revision: i64) -> Self {
         let mut watcher = Self::new(client);
-        watcher.add(Watch { key: key.clone(), start_revision, ..Watch::default() });
+        watcher.add(Watch {
+            key: key.clone(),
+            start_revision,
+            ..Watch::default()
+        });
         watcher
     }
 
@@ -88,7 +93,8 @@ impl<'c> Watcher<'c> {
     /// Requests a progress notification. It arrives as a reply without events.
     pub(crate) fn ask_progress(&mut self) {
         let request = progress_request();
-        // One queued request is enough, because it is answered with the progress at that later time.
+        // One queued request is enough, because it is answered with the progress at that later
+        // time.
         if !self.unsent.contains(&request) {
             self.unsent.push_back(request);
         }
@@ -126,7 +132,9 @@ impl<'c> Watcher<'c> {
             match message {
                 Ok(Some(reply)) => self.deliver(reply),
                 Ok(None) => self.reconnect("the stream ended").await,
-                Err(status) if is_retryable(self.client, &status) => self.reconnect(&rpc_error::text(&status)).await,
+                Err(status) if is_retryable(self.client, &status) => {
+                    self.reconnect(&rpc_error::text(&status)).await
+                }
                 Err(status) => self.cancel_all(&rpc_error::text(&status)),
             }
         }
@@ -153,18 +161,28 @@ impl<'c> Watcher<'c> {
         // The server responds only after the first request, so the creations must be sent before.
         let (requests, receiver) = mpsc::channel(self.entries.len() + REQUESTS_MAX);
         for entry in &self.entries {
-            requests.try_send(create_request(&entry.watch)).expect("the channel has room for every entry");
+            requests
+                .try_send(create_request(&entry.watch))
+                .expect("the channel has room for every entry");
         }
         let mut request = Request::new(ReceiverStream::new(receiver));
         require_leader(&mut request);
         match connection.watch().watch(request).await {
             Ok(replies) => {
                 let pending = (0..self.entries.len()).collect();
-                self.stream = Some(Stream { requests, replies: replies.into_inner(), pending });
+                self.stream = Some(Stream {
+                    requests,
+                    replies: replies.into_inner(),
+                    pending,
+                });
                 self.warned = false;
-                self.unsent.retain(|request| !matches!(request.request_union, Some(RequestUnion::CreateRequest(_))));
+                self.unsent.retain(|request| {
+                    !matches!(request.request_union, Some(RequestUnion::CreateRequest(_)))
+                });
             }
-            Err(status) if is_retryable(self.client, &status) => self.reconnect(&rpc_error::text(&status)).await,
+            Err(status) if is_retryable(self.client, &status) => {
+                self.reconnect(&rpc_error::text(&status)).await
+            }
             Err(status) => self.cancel_all(&rpc_error::text(&status)),
         }
     }
@@ -174,7 +192,9 @@ impl<'c> Watcher<'c> {
         let stream = self.stream.as_mut().expect("a reply comes from a stream");
         let revision = reply.header.unwrap_or_default().revision;
         if reply.created {
-            let Some(at) = stream.pending.pop_front() else { return };
+            let Some(at) = stream.pending.pop_front() else {
+                return;
+            };
             if reply.canceled {
                 self.remove(at, reply);
                 return;
@@ -194,13 +214,29 @@ impl<'c> Watcher<'c> {
             }
             return;
         }
-        let Some(at) = self.entries.iter().position(|entry| entry.id == Some(reply.watch_id)) else { return };
+        let Some(at) = self
+            .entries
+            .iter()
+            .position(|entry| entry.id == Some(reply.watch_id))
+        else {
+            return;
+        };
         if reply.canceled || reply.compact_revision != 0 {
-            self.remove(at, WatchResponse { canceled: true, ..reply });
+            self.remove(
+                at,
+                WatchResponse {
+                    canceled: true,
+                    ..reply
+                },
+            );
             return;
         }
         let entry = &mut self.entries[at];
-        let last = reply.events.last().and_then(|event| event.kv.as_ref()).map_or(revision, |kv| kv.mod_revision);
+        let last = reply
+            .events
+            .last()
+            .and_then(|event| event.kv.as_ref())
+            .map_or(revision, |kv| kv.mod_revision);
         entry.mark_delivered(last);
         self.ready.push_back((entry.watch.clone(), reply));
     }
@@ -208,7 +244,12 @@ impl<'c> Watcher<'c> {
     /// Removes a watch that the server has cancelled.
     fn remove(&mut self, at: usize, reply: WatchResponse) {
         let entry = self.entries.remove(at);
-        for later in self.stream.iter_mut().flat_map(|stream| &mut stream.pending).filter(|later| **later > at) {
+        for later in self
+            .stream
+            .iter_mut()
+            .flat_map(|stream| &mut stream.pending)
+            .filter(|later| **later > at)
+        {
             *later -= 1;
         }
         self.ready.push_back((entry.watch, reply));
@@ -217,7 +258,11 @@ impl<'c> Watcher<'c> {
     fn cancel_all(&mut self, reason: &str) {
         self.stream = None;
         for entry in self.entries.drain(..) {
-            let reply = WatchResponse { canceled: true, cancel_reason: reason.to_owned(), ..Default::default() };
+            let reply = WatchResponse {
+                canceled: true,
+                cancel_reason: reason.to_owned(),
+                ..Default::default()
+            };
             self.ready.push_back((entry.watch, reply));
         }
     }
@@ -238,7 +283,9 @@ impl Entry {
 }
 
 fn progress_request() -> WatchRequest {
-    WatchRequest { request_union: Some(RequestUnion::ProgressRequest(WatchProgressRequest {})) }
+    WatchRequest {
+        request_union: Some(RequestUnion::ProgressRequest(WatchProgressRequest {})),
+    }
 }
 
 fn create_request(watch: &Watch) -> WatchRequest {
@@ -250,10 +297,13 @@ fn create_request(watch: &Watch) -> WatchRequest {
         prev_kv: watch.prev_kv,
         ..Default::default()
     };
-    WatchRequest { request_union: Some(RequestUnion::CreateRequest(request)) }
+    WatchRequest {
+        request_union: Some(RequestUnion::CreateRequest(request)),
+    }
 }
 
-/// Whether another stream may succeed: the connection was lost, or the member has no leader or is a learner.
+/// Whether another stream may succeed: the connection was lost, or the member has no leader or is a
+/// learner.
 fn is_retryable(client: &Client, status: &Status) -> bool {
     rpc_error::is_connection_error(status)
         || client.can_leave_learner(status)
@@ -275,7 +325,10 @@ pub(crate) struct Watch {
 
 /// The error for a watch that the server has cancelled.
 pub(crate) fn cancellation(reply: &WatchResponse) -> CliError {
-    CliError::new(Kind::Interrupted, format!("watch was canceled ({})", reason(reply)))
+    CliError::new(
+        Kind::Interrupted,
+        format!("watch was canceled ({})", reason(reply)),
+    )
 }
 
 pub(crate) fn reason(reply: &WatchResponse) -> &str {

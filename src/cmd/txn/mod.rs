@@ -23,9 +23,10 @@ const END_WAIT: Duration = Duration::from_secs(1);
 
 /// Run operations in one transaction
 ///
-/// Reads three blocks from standard input, each ended by an empty line: compares, operations to run if all of them hold,
-/// and operations to run otherwise. A compare is written as mod("key") > "0", its target one of create, mod, version, value
-/// or lease; an operation is a put, get or del command.
+/// Reads three blocks from standard input, each ended by an empty line: compares, operations to run
+/// if all of them hold, and operations to run otherwise. A compare is written as mod("key") > "0",
+/// its target one of create, mod, version, value or lease; an operation is a put, get or del
+/// command.
 #[derive(Clone, Debug, clap::Args)]
 #[command(override_usage = "quorate txn [options]")]
 pub(crate) struct Args {
@@ -46,11 +47,21 @@ impl Args {
         let mut input = BufReader::new(io::stdin());
         let request = read(&mut input, self.interactive, context.personality)?;
         // A person, or a script for etcdctl, may wait for the result before it ends the input.
-        let reads_to_end = context.personality == Personality::Quorate && !self.interactive && !io::stdin().is_terminal();
-        let has_more = if reads_to_end { has_text_soon(input)? } else { has_text(input.buffer())? };
+        let reads_to_end = context.personality == Personality::Quorate
+            && !self.interactive
+            && !io::stdin().is_terminal();
+        let has_more = if reads_to_end {
+            has_text_soon(input)?
+        } else {
+            has_text(input.buffer())?
+        };
         if has_more {
             let remedy = "Write one transaction, with no empty line inside a block";
-            ignored::report(context.personality, "the lines after the third block have no effect", remedy)?;
+            ignored::report(
+                context.personality,
+                "the lines after the third block have no effect",
+                remedy,
+            )?;
         }
         // Without a time limit: after a timeout it would be unknown whether the transaction was
         // executed.
@@ -63,8 +74,18 @@ impl Args {
 ///
 /// # Errors
 /// A malformed line, or input that ends before the third block: exit code 3.
-fn read(input: &mut dyn BufRead, interactive: bool, personality: Personality) -> Result<TxnRequest, CliError> {
-    let prompt = |text| if interactive { output::line(text) } else { Ok(()) };
+fn read(
+    input: &mut dyn BufRead,
+    interactive: bool,
+    personality: Personality,
+) -> Result<TxnRequest, CliError> {
+    let prompt = |text| {
+        if interactive {
+            output::line(text)
+        } else {
+            Ok(())
+        }
+    };
     let mut request = TxnRequest::default();
     prompt("compares:")?;
     for line in block(input)? {
@@ -83,8 +104,13 @@ fn read(input: &mut dyn BufRead, interactive: bool, personality: Personality) ->
 
 /// Whether the input has anything but white space.
 fn has_text(input: impl BufRead) -> Result<bool, CliError> {
-    let first = input.bytes().find(|byte| !byte.as_ref().is_ok_and(u8::is_ascii_whitespace));
-    Ok(first.transpose().map_err(|error| CliError::caused(Kind::InvalidInput, error))?.is_some())
+    let first = input
+        .bytes()
+        .find(|byte| !byte.as_ref().is_ok_and(u8::is_ascii_whitespace));
+    Ok(first
+        .transpose()
+        .map_err(|error| CliError::caused(Kind::InvalidInput, error))?
+        .is_some())
 }
 
 /// Like [`has_text`], but input that arrives after [`END_WAIT`] does not count.
@@ -103,9 +129,12 @@ fn block(input: &mut dyn BufRead) -> Result<Vec<Vec<u8>>, CliError> {
     let mut lines = Vec::new();
     loop {
         let mut line = Vec::new();
-        let read = input.read_until(b'\n', &mut line).map_err(|error| CliError::caused(Kind::InvalidInput, error))?;
+        let read = input
+            .read_until(b'\n', &mut line)
+            .map_err(|error| CliError::caused(Kind::InvalidInput, error))?;
         if read == 0 || !line.ends_with(b"\n") {
-            return Err(CliError::new(Kind::InvalidInput, "EOF").hint("End each of the three blocks with an empty line"));
+            return Err(CliError::new(Kind::InvalidInput, "EOF")
+                .hint("End each of the three blocks with an empty line"));
         }
         match line.trim_ascii() {
             b"" => return Ok(lines),
@@ -125,7 +154,14 @@ mod tests {
     #[test]
     fn three_blocks_make_a_transaction() {
         let request = read_text("mod(\"t\") > \"0\"\n\n  put t 2\nget t\n\nput t 3\n\n").unwrap();
-        assert_eq!((request.compare.len(), request.success.len(), request.failure.len()), (1, 2, 1));
+        assert_eq!(
+            (
+                request.compare.len(),
+                request.success.len(),
+                request.failure.len()
+            ),
+            (1, 2, 1)
+        );
         assert_eq!(read_text("\n\n\n").unwrap(), TxnRequest::default());
     }
 
@@ -133,13 +169,20 @@ mod tests {
     fn bytes_that_are_not_utf8_are_kept() {
         let mut raw = &b"value(\"\xff\") = \"\xfe\"\n\nput \xff '\xfd'\n\n\n"[..];
         let escaped = "value(\"\\xff\") = \"\\xfe\"\n\nput \"\\xff\" \"\\xfd\"\n\n\n";
-        assert_eq!(read(&mut raw, false, Personality::Etcdctl).unwrap(), read_text(escaped).unwrap());
+        assert_eq!(
+            read(&mut raw, false, Personality::Etcdctl).unwrap(),
+            read_text(escaped).unwrap()
+        );
     }
 
     #[test]
     fn an_early_end_of_input_is_invalid() {
         for text in ["", "\n\n", "\n\nput a b\n", "\n\nput a b"] {
-            assert_eq!(read_text(text).unwrap_err().kind(), Kind::InvalidInput, "{text:?}");
+            assert_eq!(
+                read_text(text).unwrap_err().kind(),
+                Kind::InvalidInput,
+                "{text:?}"
+            );
         }
     }
 }

@@ -38,36 +38,65 @@ enum Verb {
 ///
 /// # Errors
 /// The line is malformed. `quorate txn` can also compare leases, given in hexadecimal.
-pub(crate) fn compare(line: impl AsRef<[u8]>, personality: Personality) -> Result<Compare, CliError> {
+pub(crate) fn compare(
+    line: impl AsRef<[u8]>,
+    personality: Personality,
+) -> Result<Compare, CliError> {
     let (bytes, line) = (line.as_ref(), String::from_utf8_lossy(line.as_ref()));
     let malformed = || CliError::new(Kind::InvalidInput, format!("malformed comparison: {line}"));
     let (target, rest) = split_once(bytes, |&byte| byte == b'(').ok_or_else(malformed)?;
     let (key, rest) = unquote(rest).ok_or_else(malformed)?;
-    let rest = rest.strip_prefix(b") ").ok_or_else(malformed)?.trim_ascii_start();
+    let rest = rest
+        .strip_prefix(b") ")
+        .ok_or_else(malformed)?
+        .trim_ascii_start();
     let (operator, rest) = split_once(rest, u8::is_ascii_whitespace).ok_or_else(malformed)?;
     let (value, rest) = unquote(rest.trim_ascii_start()).ok_or_else(malformed)?;
     if !rest.trim_ascii().is_empty() {
-        ignored::report(personality, "text after the value of a compare has no effect", "Write one compare on each line")?;
+        ignored::report(
+            personality,
+            "text after the value of a compare has no effect",
+            "Write one compare on each line",
+        )?;
     }
-    let (target, operator) = (&*String::from_utf8_lossy(target), &*String::from_utf8_lossy(operator));
+    let (target, operator) = (
+        &*String::from_utf8_lossy(target),
+        &*String::from_utf8_lossy(operator),
+    );
 
     let number = |base| {
         let text = String::from_utf8_lossy(&value);
         parse_int(&text, base).map_err(|error| {
-            CliError::new(Kind::InvalidInput, format!("invalid txn compare request: {line}")).hint(error.to_string())
+            CliError::new(
+                Kind::InvalidInput,
+                format!("invalid txn compare request: {line}"),
+            )
+            .hint(error.to_string())
         })
     };
     let (target, union) = match target {
         "ver" | "version" => (CompareTarget::Version, TargetUnion::Version(number(10)?)),
-        "c" | "create" => (CompareTarget::Create, TargetUnion::CreateRevision(number(10)?)),
+        "c" | "create" => (
+            CompareTarget::Create,
+            TargetUnion::CreateRevision(number(10)?),
+        ),
         "m" | "mod" => (CompareTarget::Mod, TargetUnion::ModRevision(number(10)?)),
         "val" | "value" => (CompareTarget::Value, TargetUnion::Value(value.into())),
-        "lease" if personality == Personality::Quorate => (CompareTarget::Lease, TargetUnion::Lease(number(16)?)),
+        "lease" if personality == Personality::Quorate => {
+            (CompareTarget::Lease, TargetUnion::Lease(number(16)?))
+        }
         "lease" => {
-            let error = CliError::new(Kind::Connection, format!("etcdctl cannot compare leases: {line}"));
+            let error = CliError::new(
+                Kind::Connection,
+                format!("etcdctl cannot compare leases: {line}"),
+            );
             return Err(error.hint("Use quorate txn, with the lease in hexadecimal"));
         }
-        _ => return Err(malformed().hint(format!("Unknown target {target}: use create, mod, version, value or lease"))),
+        _ => {
+            return Err(malformed().hint(format!(
+                "Unknown target {target}: use create, mod, version, value or lease"
+            )));
+        }
     };
     let result = match operator {
         "=" => CompareResult::Equal,
@@ -75,8 +104,15 @@ pub(crate) fn compare(line: impl AsRef<[u8]>, personality: Personality) -> Resul
         ">" => CompareResult::Greater,
         "<" => CompareResult::Less,
         _ => {
-            let kind = if personality == Personality::Etcdctl { Kind::Connection } else { Kind::InvalidInput };
-            return Err(CliError::new(kind, format!("unknown operator {operator} in: {line}")).hint("Use =, !=, > or <"));
+            let kind = if personality == Personality::Etcdctl {
+                Kind::Connection
+            } else {
+                Kind::InvalidInput
+            };
+            return Err(
+                CliError::new(kind, format!("unknown operator {operator} in: {line}"))
+                    .hint("Use =, !=, > or <"),
+            );
         }
     };
     Ok(Compare {
@@ -92,15 +128,18 @@ pub(crate) fn compare(line: impl AsRef<[u8]>, personality: Personality) -> Resul
 ///
 /// # Errors
 /// A malformed line: exit code 3. Wrong arguments of a command: as for that command.
-pub(crate) fn operation(line: impl AsRef<[u8]>, personality: Personality) -> Result<RequestOp, CliError> {
+pub(crate) fn operation(
+    line: impl AsRef<[u8]>,
+    personality: Personality,
+) -> Result<RequestOp, CliError> {
     let (bytes, line) = (line.as_ref(), String::from_utf8_lossy(line.as_ref()));
     let invalid = || CliError::new(Kind::InvalidInput, format!("invalid txn request: {line}"));
     let words = words(bytes, personality)?;
     if words.len() < 2 {
         return Err(invalid().hint("Write put, get or del with its arguments"));
     }
-    let (root, read, operation) =
-        command_line::parse::<OperationLine>(&words).map_err(|error| invalid().hint(error.to_string()))?;
+    let (root, read, operation) = command_line::parse::<OperationLine>(&words)
+        .map_err(|error| invalid().hint(error.to_string()))?;
     ignored::check_operation(personality, &root, &read)?;
     let request = match operation.verb {
         // Standard input holds the transaction, so a value cannot be read from there.
@@ -108,7 +147,9 @@ pub(crate) fn operation(line: impl AsRef<[u8]>, personality: Personality) -> Res
         Verb::Get(args) => Request::RequestRange(args.request()?),
         Verb::Del(args) => Request::RequestDeleteRange(args.request()?),
     };
-    Ok(RequestOp { request: Some(request) })
+    Ok(RequestOp {
+        request: Some(request),
+    })
 }
 
 #[cfg(test)]
@@ -124,29 +165,71 @@ mod tests {
     #[test]
     fn compares_are_parsed() {
         let cases = [
-            (r#"mod("t") > "5""#, CompareTarget::Mod, CompareResult::Greater, TargetUnion::ModRevision(5)),
-            (r#"m("t") < "5""#, CompareTarget::Mod, CompareResult::Less, TargetUnion::ModRevision(5)),
-            (r#"create("t") = "0""#, CompareTarget::Create, CompareResult::Equal, TargetUnion::CreateRevision(0)),
-            (r#"ver("t") != "2""#, CompareTarget::Version, CompareResult::NotEqual, TargetUnion::Version(2)),
-            (r#"val("t")  =  "a\x00b""#, CompareTarget::Value, CompareResult::Equal, TargetUnion::Value("a\0b".into())),
+            (
+                r#"mod("t") > "5""#,
+                CompareTarget::Mod,
+                CompareResult::Greater,
+                TargetUnion::ModRevision(5),
+            ),
+            (
+                r#"m("t") < "5""#,
+                CompareTarget::Mod,
+                CompareResult::Less,
+                TargetUnion::ModRevision(5),
+            ),
+            (
+                r#"create("t") = "0""#,
+                CompareTarget::Create,
+                CompareResult::Equal,
+                TargetUnion::CreateRevision(0),
+            ),
+            (
+                r#"ver("t") != "2""#,
+                CompareTarget::Version,
+                CompareResult::NotEqual,
+                TargetUnion::Version(2),
+            ),
+            (
+                r#"val("t")  =  "a\x00b""#,
+                CompareTarget::Value,
+                CompareResult::Equal,
+                TargetUnion::Value("a\0b".into()),
+            ),
         ];
         for (line, target, result, union) in cases {
             let compare = compare(line, Personality::Etcdctl).unwrap();
-            assert_eq!((compare.target(), compare.result()), (target, result), "{line}");
-            assert_eq!((compare.key.as_ref(), compare.target_union), (b"t".as_slice(), Some(union)), "{line}");
+            assert_eq!(
+                (compare.target(), compare.result()),
+                (target, result),
+                "{line}"
+            );
+            assert_eq!(
+                (compare.key.as_ref(), compare.target_union),
+                (b"t".as_slice(), Some(union)),
+                "{line}"
+            );
         }
     }
 
     #[test]
     fn malformed_compares_are_refused() {
         let of = |line| refused(compare(line, Personality::Etcdctl));
-        assert_eq!(of("nonsense"), (Kind::InvalidInput, "malformed comparison: nonsense".to_owned()));
+        assert_eq!(
+            of("nonsense"),
+            (
+                Kind::InvalidInput,
+                "malformed comparison: nonsense".to_owned()
+            )
+        );
         assert_eq!(of(r#"mod(t) > "0""#).0, Kind::InvalidInput);
         assert_eq!(of(r#"mod("t") > 0"#).0, Kind::InvalidInput);
         assert_eq!(of(r#"mod("t")> "0""#).0, Kind::InvalidInput);
         assert_eq!(of(r#"age("t") > "0""#).0, Kind::InvalidInput);
         let text = r#"invalid txn compare request: mod("t") > "x""#;
-        assert_eq!(of(r#"mod("t") > "x""#), (Kind::InvalidInput, text.to_owned()));
+        assert_eq!(
+            of(r#"mod("t") > "x""#),
+            (Kind::InvalidInput, text.to_owned())
+        );
     }
 
     #[test]
@@ -157,23 +240,57 @@ mod tests {
 
     #[test]
     fn operations_are_parsed_with_their_flags() {
-        let of = |line| operation(line, Personality::Quorate).unwrap().request.unwrap();
-        let put = PutRequest { key: "t".into(), value: "a b".into(), prev_kv: true, ..Default::default() };
+        let of = |line| {
+            operation(line, Personality::Quorate)
+                .unwrap()
+                .request
+                .unwrap()
+        };
+        let put = PutRequest {
+            key: "t".into(),
+            value: "a b".into(),
+            prev_kv: true,
+            ..Default::default()
+        };
         assert_eq!(of(r#"put t "a b" --prev-kv"#), Request::RequestPut(put));
-        let get = RangeRequest { key: "t".into(), range_end: "u".into(), limit: 2, ..Default::default() };
+        let get = RangeRequest {
+            key: "t".into(),
+            range_end: "u".into(),
+            limit: 2,
+            ..Default::default()
+        };
         assert_eq!(of("get t --prefix --limit=2"), Request::RequestRange(get));
-        let del = DeleteRangeRequest { key: "a".into(), range_end: "b".into(), prev_kv: false };
+        let del = DeleteRangeRequest {
+            key: "a".into(),
+            range_end: "b".into(),
+            prev_kv: false,
+        };
         assert_eq!(of("del 'a' b"), Request::RequestDeleteRange(del));
     }
 
     #[test]
     fn malformed_operations_are_refused() {
         let text = "invalid txn request: frobnicate t".to_owned();
-        assert_eq!(refused(operation("frobnicate t", Personality::Quorate)), (Kind::InvalidInput, text));
-        assert_eq!(refused(operation("put t 1 --nosuch", Personality::Quorate)).0, Kind::InvalidInput);
-        assert_eq!(refused(operation("get", Personality::Quorate)).0, Kind::InvalidInput);
-        assert_eq!(refused(operation("del a b c", Personality::Quorate)).0, Kind::BadArgs);
-        assert_eq!(refused(operation("put a", Personality::Quorate)).0, Kind::BadArgs);
+        assert_eq!(
+            refused(operation("frobnicate t", Personality::Quorate)),
+            (Kind::InvalidInput, text)
+        );
+        assert_eq!(
+            refused(operation("put t 1 --nosuch", Personality::Quorate)).0,
+            Kind::InvalidInput
+        );
+        assert_eq!(
+            refused(operation("get", Personality::Quorate)).0,
+            Kind::InvalidInput
+        );
+        assert_eq!(
+            refused(operation("del a b c", Personality::Quorate)).0,
+            Kind::BadArgs
+        );
+        assert_eq!(
+            refused(operation("put a", Personality::Quorate)).0,
+            Kind::BadArgs
+        );
     }
 
     #[test]
@@ -188,9 +305,15 @@ mod tests {
         ];
         quorate_testing::mangle::never_panics_on_text(&good, |text| {
             if !text.contains(['"', '\'']) {
-                assert_eq!(words(text, Personality::Quorate).unwrap(), text.split_ascii_whitespace().collect::<Vec<_>>());
+                assert_eq!(
+                    words(text, Personality::Quorate).unwrap(),
+                    text.split_ascii_whitespace().collect::<Vec<_>>()
+                );
             }
-            _ = (words(text, Personality::Quorate), operation(text, Personality::Quorate));
+            _ = (
+                words(text, Personality::Quorate),
+                operation(text, Personality::Quorate),
+            );
             _ = compare(text, Personality::Quorate);
         });
     }

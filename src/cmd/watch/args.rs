@@ -28,7 +28,9 @@ impl Environment {
         match (&self.key, &self.range_end) {
             (None, Some(end)) => {
                 let end = quote(end.as_bytes());
-                Err(CliError::bad_args(format!("ETCDCTL_WATCH_KEY is empty but got ETCDCTL_WATCH_RANGE_END={end}")))
+                Err(CliError::bad_args(format!(
+                    "ETCDCTL_WATCH_KEY is empty but got ETCDCTL_WATCH_RANGE_END={end}"
+                )))
             }
             _ => Ok(()),
         }
@@ -68,17 +70,30 @@ pub(crate) fn from_arguments(
 ///
 /// # Errors
 /// Wrong arguments: exit code 128.
-pub(crate) fn from_line(words: &[OsString], environment: &Environment) -> Result<Result<Watch, CliError>, CliError> {
-    let (_, read, line) = command_line::parse::<InteractiveLine>(words).map_err(|error| CliError::bad_args(error.to_string()))?;
+pub(crate) fn from_line(
+    words: &[OsString],
+    environment: &Environment,
+) -> Result<Result<Watch, CliError>, CliError> {
+    let (_, read, line) = command_line::parse::<InteractiveLine>(words)
+        .map_err(|error| CliError::bad_args(error.to_string()))?;
     let (args, command) = split(line.args, read.before_dashes)?;
     watch(args, command, &line.options, environment)
 }
 
 /// Separates the arguments from the command.
-fn split(mut args: Vec<OsString>, before_dashes: Option<usize>) -> Result<(Vec<OsString>, Vec<OsString>), CliError> {
-    let Some(at) = before_dashes else { return Ok((args, Vec::new())) };
+fn split(
+    mut args: Vec<OsString>,
+    before_dashes: Option<usize>,
+) -> Result<(Vec<OsString>, Vec<OsString>), CliError> {
+    let Some(at) = before_dashes else {
+        return Ok((args, Vec::new()));
+    };
     let command = args.split_off(at);
-    if command.is_empty() { Err(CliError::bad_args(NO_COMMAND)) } else { Ok((args, command)) }
+    if command.is_empty() {
+        Err(CliError::bad_args(NO_COMMAND))
+    } else {
+        Ok((args, command))
+    }
 }
 
 fn watch(
@@ -89,14 +104,20 @@ fn watch(
 ) -> Result<Result<Watch, CliError>, CliError> {
     let args = match &environment.key {
         Some(_) if !args.is_empty() => return Err(CliError::bad_args(CONFLICT)),
-        Some(key) => std::iter::once(key.clone()).chain(environment.range_end.clone()).collect(),
+        Some(key) => std::iter::once(key.clone())
+            .chain(environment.range_end.clone())
+            .collect(),
         None => args,
     };
     let mut args = args.into_iter().map(bytes);
-    let Some(key) = args.next() else { return Err(CliError::bad_args(COUNT)) };
+    let Some(key) = args.next() else {
+        return Err(CliError::bad_args(COUNT));
+    };
     let (key, range_end) = match args.next() {
         Some(_) if options.prefix => {
-            return Ok(Err(CliError::bad_args("`range_end` and `--prefix` are mutually exclusive")));
+            return Ok(Err(CliError::bad_args(
+                "`range_end` and `--prefix` are mutually exclusive",
+            )));
         }
         Some(_) if args.next().is_some() => return Ok(Err(CliError::bad_args(COUNT))),
         Some(end) => (key, end),
@@ -142,20 +163,33 @@ mod tests {
     }
 
     fn environment(key: &str) -> Environment {
-        Environment { key: (!key.is_empty()).then(|| key.into()), range_end: None }
+        Environment {
+            key: (!key.is_empty()).then(|| key.into()),
+            range_end: None,
+        }
     }
 
     fn of(words: &str, dashes: Option<usize>, key: &str) -> Result<Watch, String> {
-        from_arguments(list(words), dashes, &Options::default(), &environment(key)).map_err(|error| {
-            assert_eq!(error.kind(), crate::cmd::support::error::Kind::BadArgs);
-            error.to_string()
-        })
+        from_arguments(list(words), dashes, &Options::default(), &environment(key)).map_err(
+            |error| {
+                assert_eq!(error.kind(), crate::cmd::support::error::Kind::BadArgs);
+                error.to_string()
+            },
+        )
     }
 
-    #[expect(clippy::unnecessary_wraps, reason = "compared with what parsing answers")]
+    #[expect(
+        clippy::unnecessary_wraps,
+        reason = "compared with what parsing answers"
+    )]
     fn expected(key: &str, end: &str, command: &str) -> Result<Watch, String> {
         let (key, range_end) = (Bytes::from(key.to_owned()), Bytes::from(end.to_owned()));
-        Ok(Watch { key, range_end, command: list(command), ..Default::default() })
+        Ok(Watch {
+            key,
+            range_end,
+            command: list(command),
+            ..Default::default()
+        })
     }
 
     #[test]
@@ -169,7 +203,10 @@ mod tests {
     fn environment_replaces_missing_key() {
         assert_eq!(of("", None, "k"), expected("k", "", ""));
         assert_eq!(of("echo x", Some(0), "k"), expected("k", "", "echo x"));
-        let both = Environment { key: Some("k".into()), range_end: Some("m".into()) };
+        let both = Environment {
+            key: Some("k".into()),
+            range_end: Some("m".into()),
+        };
         let watch = from_arguments(Vec::new(), None, &Options::default(), &both).unwrap();
         assert_eq!(Ok(watch), expected("k", "m", ""));
     }
@@ -181,16 +218,30 @@ mod tests {
         assert_eq!(of("a", Some(1), "").unwrap_err(), NO_COMMAND);
         assert_eq!(of("a", None, "k").unwrap_err(), CONFLICT);
         assert_eq!(of("a b c", None, "").unwrap_err(), COUNT);
-        assert!(Environment { key: None, range_end: Some("m".into()) }.check().is_err());
+        assert!(
+            Environment {
+                key: None,
+                range_end: Some("m".into())
+            }
+            .check()
+            .is_err()
+        );
     }
 
     #[test]
     fn interactive_line_has_flags() {
         let words = list("--rev=5 a/ --prefix -- echo x");
         let watch = from_line(&words, &Environment::default()).unwrap().unwrap();
-        assert_eq!((watch.start_revision, watch.range_end.as_ref()), (5, b"a0".as_slice()));
+        assert_eq!(
+            (watch.start_revision, watch.range_end.as_ref()),
+            (5, b"a0".as_slice())
+        );
         assert_eq!(watch.command, list("echo x"));
         assert!(from_line(&list("a --nosuch"), &Environment::default()).is_err());
-        assert!(from_line(&list("a b --prefix"), &Environment::default()).unwrap().is_err());
+        assert!(
+            from_line(&list("a b --prefix"), &Environment::default())
+                .unwrap()
+                .is_err()
+        );
     }
 }

@@ -17,16 +17,30 @@ use tokio::process::Command;
 ///
 /// # Errors
 /// The command cannot be started, or fails: exit code 1.
-pub(crate) async fn run(command: &[OsString], revision: i64, event: &Event) -> Result<(), CliError> {
-    let Some((program, args)) = command.split_first() else { return Ok(()) };
-    let status = Command::new(program).args(args).envs(variables(revision, event)).stdin(Stdio::null()).status().await;
+pub(crate) async fn run(
+    command: &[OsString],
+    revision: i64,
+    event: &Event,
+) -> Result<(), CliError> {
+    let Some((program, args)) = command.split_first() else {
+        return Ok(());
+    };
+    let status = Command::new(program)
+        .args(args)
+        .envs(variables(revision, event))
+        .stdin(Stdio::null())
+        .status()
+        .await;
     let problem = match status {
         Ok(status) if status.success() => return Ok(()),
         Ok(status) => status.to_string(),
         Err(error) => error.to_string(),
     };
     let words: Vec<String> = command.iter().map(|word| quote(word.as_bytes())).collect();
-    note(format_args!("command [{}] error ({problem})", words.join(" ")));
+    note(format_args!(
+        "command [{}] error ({problem})",
+        words.join(" ")
+    ));
     Err(CliError::already_reported(Kind::General))
 }
 
@@ -50,8 +64,16 @@ mod tests {
 
     #[test]
     fn event_is_quoted_in_the_environment() {
-        let kv = KeyValue { key: "k".into(), value: "a\nb".into(), ..Default::default() };
-        let event = Event { r#type: EventType::Put.into(), kv: Some(kv), prev_kv: None };
+        let kv = KeyValue {
+            key: "k".into(),
+            value: "a\nb".into(),
+            ..Default::default()
+        };
+        let event = Event {
+            r#type: EventType::Put.into(),
+            kv: Some(kv),
+            prev_kv: None,
+        };
         let values = variables(7, &event).map(|(_, value)| value.into_string().unwrap());
         assert_eq!(values, ["7", r#""PUT""#, r#""k""#, r#""a\nb""#]);
     }

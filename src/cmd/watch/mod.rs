@@ -25,10 +25,12 @@ use tokio::io::{AsyncBufReadExt, BufReader};
 /// Watch a key or a range of keys
 ///
 /// A command after -- is run for every event. ETCD_WATCH_REVISION, ETCD_WATCH_EVENT_TYPE,
-/// ETCD_WATCH_KEY and ETCD_WATCH_VALUE in its environment describe the event. ETCDCTL_WATCH_KEY and ETCDCTL_WATCH_RANGE_END
-/// can replace the arguments.
+/// ETCD_WATCH_KEY and ETCD_WATCH_VALUE in its environment describe the event. ETCDCTL_WATCH_KEY and
+/// ETCDCTL_WATCH_RANGE_END can replace the arguments.
 #[derive(Clone, Debug, clap::Args)]
-#[command(override_usage = "quorate watch [options] [key or prefix] [range_end] [--] [exec-command arg1 arg2 ...]")]
+#[command(
+    override_usage = "quorate watch [options] [key or prefix] [range_end] [--] [exec-command arg1 arg2 ...]"
+)]
 pub(crate) struct Args {
     /// Key, the end of the range (exclusive), and a command after --
     #[arg(value_name = "KEY [RANGE_END] [-- COMMAND]", num_args = 0..)]
@@ -45,18 +47,30 @@ pub(crate) struct Args {
 impl Args {
     /// The watch in the arguments, which have no command.
     pub(crate) fn into_watch(self) -> Result<Watch, CliError> {
-        args::from_arguments(self.args, None, &self.options, &args::Environment::default())
+        args::from_arguments(
+            self.args,
+            None,
+            &self.options,
+            &args::Environment::default(),
+        )
     }
 
     pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         let variable = |name| env::var_os(name).filter(|value| !value.is_empty());
-        let environment =
-            args::Environment { key: variable("ETCDCTL_WATCH_KEY"), range_end: variable("ETCDCTL_WATCH_RANGE_END") };
+        let environment = args::Environment {
+            key: variable("ETCDCTL_WATCH_KEY"),
+            range_end: variable("ETCDCTL_WATCH_RANGE_END"),
+        };
         environment.check()?;
         if self.interactive {
             return interactive(&context.session()?, &environment, context.personality).await;
         }
-        let watch = args::from_arguments(self.args, context.line.before_dashes, &self.options, &environment)?;
+        let watch = args::from_arguments(
+            self.args,
+            context.line.before_dashes,
+            &self.options,
+            &environment,
+        )?;
         let session = context.session()?;
         session.client.check_reachable().await?;
         let mut watcher = Watcher::new(&session.client);
@@ -65,12 +79,19 @@ impl Args {
             let (watch, reply) = watcher.next().await;
             show(&session, &watch, &reply).await?;
         }
-        Err(CliError::new(Kind::Interrupted, "watch is canceled by the server"))
+        Err(CliError::new(
+            Kind::Interrupted,
+            "watch is canceled by the server",
+        ))
     }
 }
 
 /// Runs commands from standard input until it ends.
-async fn interactive(session: &Session, environment: &args::Environment, personality: Personality) -> Result<(), CliError> {
+async fn interactive(
+    session: &Session,
+    environment: &args::Environment,
+    personality: Personality,
+) -> Result<(), CliError> {
     let mut lines = BufReader::new(tokio::io::stdin()).split(b'\n');
     let mut watcher = Watcher::new(&session.client);
     loop {
@@ -103,7 +124,9 @@ fn command(
         Some(b"watch") => {
             let words: Vec<OsString> = words.collect();
             if words.is_empty() && environment.key.is_none() {
-                note(format_args!("Invalid command {line} (command type or key is not provided)"));
+                note(format_args!(
+                    "Invalid command {line} (command type or key is not provided)"
+                ));
                 return Ok(());
             }
             match args::from_line(&words, environment)? {
@@ -113,7 +136,9 @@ fn command(
         }
         Some(b"progress") => watcher.ask_progress(),
         Some(_) => note(format_args!("Invalid command {line} (only support watch)")),
-        None => note(format_args!("Invalid command: {line} (watch and progress supported)")),
+        None => note(format_args!(
+            "Invalid command: {line} (watch and progress supported)"
+        )),
     }
     Ok(())
 }
@@ -127,8 +152,15 @@ async fn show(session: &Session, watch: &Watch, reply: &WatchResponse) -> Result
         note(format_args!("watch was canceled ({})", reason(reply)));
     }
     let revision = reply.header.unwrap_or_default().revision;
-    if reply.events.is_empty() && !reply.canceled && !reply.created && reply.compact_revision == 0 && revision != 0 {
-        session.output.remark(&format!("progress notify: {revision}"))?;
+    if reply.events.is_empty()
+        && !reply.canceled
+        && !reply.created
+        && reply.compact_revision == 0
+        && revision != 0
+    {
+        session
+            .output
+            .remark(&format!("progress notify: {revision}"))?;
     }
     session.output.print(Reply::Watch(reply))?;
     for event in &reply.events {

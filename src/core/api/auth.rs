@@ -7,14 +7,17 @@ use base64::{Engine, prelude::BASE64_STANDARD};
 use quorate_proto::{
     authpb::{Permission, permission::Type},
     etcdserverpb::{
-        AuthDisableRequest, AuthDisableResponse, AuthEnableRequest, AuthEnableResponse, AuthRoleAddRequest, AuthRoleAddResponse,
-        AuthRoleDeleteRequest, AuthRoleDeleteResponse, AuthRoleGetRequest, AuthRoleGetResponse, AuthRoleGrantPermissionRequest,
-        AuthRoleGrantPermissionResponse, AuthRoleListRequest, AuthRoleListResponse, AuthRoleRevokePermissionRequest,
-        AuthRoleRevokePermissionResponse, AuthStatusRequest, AuthStatusResponse, AuthUserAddRequest, AuthUserAddResponse,
-        AuthUserChangePasswordRequest, AuthUserChangePasswordResponse, AuthUserDeleteRequest, AuthUserDeleteResponse,
-        AuthUserGetRequest, AuthUserGetResponse, AuthUserGrantRoleRequest, AuthUserGrantRoleResponse, AuthUserListRequest,
-        AuthUserListResponse, AuthUserRevokeRoleRequest, AuthUserRevokeRoleResponse, AuthenticateRequest, AuthenticateResponse,
-        ResponseHeader, auth_server,
+        AuthDisableRequest, AuthDisableResponse, AuthEnableRequest, AuthEnableResponse,
+        AuthRoleAddRequest, AuthRoleAddResponse, AuthRoleDeleteRequest, AuthRoleDeleteResponse,
+        AuthRoleGetRequest, AuthRoleGetResponse, AuthRoleGrantPermissionRequest,
+        AuthRoleGrantPermissionResponse, AuthRoleListRequest, AuthRoleListResponse,
+        AuthRoleRevokePermissionRequest, AuthRoleRevokePermissionResponse, AuthStatusRequest,
+        AuthStatusResponse, AuthUserAddRequest, AuthUserAddResponse, AuthUserChangePasswordRequest,
+        AuthUserChangePasswordResponse, AuthUserDeleteRequest, AuthUserDeleteResponse,
+        AuthUserGetRequest, AuthUserGetResponse, AuthUserGrantRoleRequest,
+        AuthUserGrantRoleResponse, AuthUserListRequest, AuthUserListResponse,
+        AuthUserRevokeRoleRequest, AuthUserRevokeRoleResponse, AuthenticateRequest,
+        AuthenticateResponse, ResponseHeader, auth_server,
     },
 };
 use tonic::{Request, Response, Status};
@@ -49,10 +52,20 @@ impl AuthService {
     }
 
     /// Replicates a change and returns the response header.
-    async fn change(&self, credentials: &RequestCredentials, command: AuthCommand) -> Result<Option<ResponseHeader>, Status> {
+    async fn change(
+        &self,
+        credentials: &RequestCredentials,
+        command: AuthCommand,
+    ) -> Result<Option<ResponseHeader>, Status> {
         let command = Command::Auth(command);
         let change = || Change::of_command(&command);
-        let caller = audited::check(&self.server, credentials, change, credentials.caller(&self.server)).await?;
+        let caller = audited::check(
+            &self.server,
+            credentials,
+            change,
+            credentials.caller(&self.server),
+        )
+        .await?;
         match audited::propose(&self.server, credentials, caller, command).await? {
             Reply::UsersChanged { revision, .. } => Ok(self.server.header_at(revision)),
             reply => Err(unexpected_reply(&reply)),
@@ -97,69 +110,144 @@ impl AuthService {
 
 #[tonic::async_trait]
 impl auth_server::Auth for AuthService {
-    async fn auth_enable(&self, request: Request<AuthEnableRequest>) -> Result<Response<AuthEnableResponse>, Status> {
+    async fn auth_enable(
+        &self,
+        request: Request<AuthEnableRequest>,
+    ) -> Result<Response<AuthEnableResponse>, Status> {
         let (credentials, request) = accept_request(&self.server, request)?;
-        let header = self.change(&credentials, AuthCommand::Enable(request)).await?;
+        let header = self
+            .change(&credentials, AuthCommand::Enable(request))
+            .await?;
         Ok(Response::new(AuthEnableResponse { header }))
     }
 
-    async fn auth_disable(&self, request: Request<AuthDisableRequest>) -> Result<Response<AuthDisableResponse>, Status> {
+    async fn auth_disable(
+        &self,
+        request: Request<AuthDisableRequest>,
+    ) -> Result<Response<AuthDisableResponse>, Status> {
         let (credentials, request) = accept_request(&self.server, request)?;
-        let header = self.change(&credentials, AuthCommand::Disable(request)).await?;
+        let header = self
+            .change(&credentials, AuthCommand::Disable(request))
+            .await?;
         Ok(Response::new(AuthDisableResponse { header }))
     }
 
-    async fn auth_status(&self, request: Request<AuthStatusRequest>) -> Result<Response<AuthStatusResponse>, Status> {
+    async fn auth_status(
+        &self,
+        request: Request<AuthStatusRequest>,
+    ) -> Result<Response<AuthStatusResponse>, Status> {
         let (credentials, AuthStatusRequest {}) = accept_request(&self.server, request)?;
         let read = |store: &AuthStore| Ok((store.is_enabled(), store.revision()));
         let needs_root = self.server.state.is_etcd_mode_before("3.7");
-        let check = |store: &AuthStore, author: &Author| if needs_root { store.check_root(author) } else { Ok(()) };
+        let check = |store: &AuthStore, author: &Author| {
+            if needs_root {
+                store.check_root(author)
+            } else {
+                Ok(())
+            }
+        };
         let (header, (enabled, auth_revision)) = self.read_store(&credentials, check, read).await?;
-        Ok(Response::new(AuthStatusResponse { header, enabled, auth_revision }))
+        Ok(Response::new(AuthStatusResponse {
+            header,
+            enabled,
+            auth_revision,
+        }))
     }
 
-    async fn authenticate(&self, request: Request<AuthenticateRequest>) -> Result<Response<AuthenticateResponse>, Status> {
+    async fn authenticate(
+        &self,
+        request: Request<AuthenticateRequest>,
+    ) -> Result<Response<AuthenticateResponse>, Status> {
         check_metadata(&self.server, request.metadata().as_ref())?;
-        let credentials = RequestCredentials::of_stream(request.metadata().as_ref(), request.extensions());
+        let credentials =
+            RequestCredentials::of_stream(request.metadata().as_ref(), request.extensions());
         let AuthenticateRequest { name, password } = request.into_inner();
         let caller = async { Ok(credentials.anonymous_caller(&self.server)) };
-        let change = self.server.auth.audit().map(|_| Change::login(&name)).unwrap_or_default();
-        let (server, login) = (self.server.clone(), Login { name, password, source: credentials.source() });
+        let change = self
+            .server
+            .auth
+            .audit()
+            .map(|_| Change::login(&name))
+            .unwrap_or_default();
+        let (server, login) = (
+            self.server.clone(),
+            Login {
+                name,
+                password,
+                source: credentials.source(),
+            },
+        );
         let logging_in = async move { authenticate(&server, login).await.map_err(Status::from) };
-        let IssuedToken { token, revision } =
-            audited::run(&self.server, &credentials, || change.clone(), caller, logging_in).await?;
-        Ok(Response::new(AuthenticateResponse { header: self.server.header_at(revision), token }))
+        let IssuedToken { token, revision } = audited::run(
+            &self.server,
+            &credentials,
+            || change.clone(),
+            caller,
+            logging_in,
+        )
+        .await?;
+        Ok(Response::new(AuthenticateResponse {
+            header: self.server.header_at(revision),
+            token,
+        }))
     }
 
-    async fn user_add(&self, request: Request<AuthUserAddRequest>) -> Result<Response<AuthUserAddResponse>, Status> {
+    async fn user_add(
+        &self,
+        request: Request<AuthUserAddRequest>,
+    ) -> Result<Response<AuthUserAddResponse>, Status> {
         let (credentials, mut request) = accept_request(&self.server, request)?;
         if !request.options.is_some_and(|options| options.no_password) {
             let change = || Change::user_add(&request.name);
-            request.hashed_password = self.hash_new_password(&credentials, &request.password, change).await?;
+            request.hashed_password = self
+                .hash_new_password(&credentials, &request.password, change)
+                .await?;
         }
         request.password = String::new();
-        let header = self.change(&credentials, AuthCommand::UserAdd(request)).await?;
+        let header = self
+            .change(&credentials, AuthCommand::UserAdd(request))
+            .await?;
         Ok(Response::new(AuthUserAddResponse { header }))
     }
 
-    async fn user_get(&self, request: Request<AuthUserGetRequest>) -> Result<Response<AuthUserGetResponse>, Status> {
+    async fn user_get(
+        &self,
+        request: Request<AuthUserGetRequest>,
+    ) -> Result<Response<AuthUserGetResponse>, Status> {
         let (credentials, AuthUserGetRequest { name }) = accept_request(&self.server, request)?;
         let check = |store: &AuthStore, author: &Author| store.check_user_get(author, &name);
-        let read = |store: &AuthStore| Ok(store.user(&name).ok_or(AuthRefusal::UserNotFound)?.roles().to_vec());
+        let read = |store: &AuthStore| {
+            Ok(store
+                .user(&name)
+                .ok_or(AuthRefusal::UserNotFound)?
+                .roles()
+                .to_vec())
+        };
         let (header, roles) = self.read_store(&credentials, check, read).await?;
         Ok(Response::new(AuthUserGetResponse { header, roles }))
     }
 
-    async fn user_list(&self, request: Request<AuthUserListRequest>) -> Result<Response<AuthUserListResponse>, Status> {
+    async fn user_list(
+        &self,
+        request: Request<AuthUserListRequest>,
+    ) -> Result<Response<AuthUserListResponse>, Status> {
         let (credentials, AuthUserListRequest {}) = accept_request(&self.server, request)?;
-        let read = |store: &AuthStore| Ok(store.users().map(|user| user.name().to_owned()).collect());
-        let (header, users) = self.read_store(&credentials, AuthStore::check_root, read).await?;
+        let read =
+            |store: &AuthStore| Ok(store.users().map(|user| user.name().to_owned()).collect());
+        let (header, users) = self
+            .read_store(&credentials, AuthStore::check_root, read)
+            .await?;
         Ok(Response::new(AuthUserListResponse { header, users }))
     }
 
-    async fn user_delete(&self, request: Request<AuthUserDeleteRequest>) -> Result<Response<AuthUserDeleteResponse>, Status> {
+    async fn user_delete(
+        &self,
+        request: Request<AuthUserDeleteRequest>,
+    ) -> Result<Response<AuthUserDeleteResponse>, Status> {
         let (credentials, request) = accept_request(&self.server, request)?;
-        let header = self.change(&credentials, AuthCommand::UserDelete(request)).await?;
+        let header = self
+            .change(&credentials, AuthCommand::UserDelete(request))
+            .await?;
         Ok(Response::new(AuthUserDeleteResponse { header }))
     }
 
@@ -172,10 +260,14 @@ impl auth_server::Auth for AuthService {
         // `server/etcdserver/v3_server.go`.
         if !request.password.is_empty() {
             let change = || Change::user_change_password(&request.name);
-            request.hashed_password = self.hash_new_password(&credentials, &request.password, change).await?;
+            request.hashed_password = self
+                .hash_new_password(&credentials, &request.password, change)
+                .await?;
             request.password = String::new();
         }
-        let header = self.change(&credentials, AuthCommand::UserChangePassword(request)).await?;
+        let header = self
+            .change(&credentials, AuthCommand::UserChangePassword(request))
+            .await?;
         Ok(Response::new(AuthUserChangePasswordResponse { header }))
     }
 
@@ -184,7 +276,9 @@ impl auth_server::Auth for AuthService {
         request: Request<AuthUserGrantRoleRequest>,
     ) -> Result<Response<AuthUserGrantRoleResponse>, Status> {
         let (credentials, request) = accept_request(&self.server, request)?;
-        let header = self.change(&credentials, AuthCommand::UserGrantRole(request)).await?;
+        let header = self
+            .change(&credentials, AuthCommand::UserGrantRole(request))
+            .await?;
         Ok(Response::new(AuthUserGrantRoleResponse { header }))
     }
 
@@ -193,38 +287,63 @@ impl auth_server::Auth for AuthService {
         request: Request<AuthUserRevokeRoleRequest>,
     ) -> Result<Response<AuthUserRevokeRoleResponse>, Status> {
         let (credentials, request) = accept_request(&self.server, request)?;
-        let header = self.change(&credentials, AuthCommand::UserRevokeRole(request)).await?;
+        let header = self
+            .change(&credentials, AuthCommand::UserRevokeRole(request))
+            .await?;
         Ok(Response::new(AuthUserRevokeRoleResponse { header }))
     }
 
-    async fn role_add(&self, request: Request<AuthRoleAddRequest>) -> Result<Response<AuthRoleAddResponse>, Status> {
+    async fn role_add(
+        &self,
+        request: Request<AuthRoleAddRequest>,
+    ) -> Result<Response<AuthRoleAddResponse>, Status> {
         let (credentials, request) = accept_request(&self.server, request)?;
-        let header = self.change(&credentials, AuthCommand::RoleAdd(request)).await?;
+        let header = self
+            .change(&credentials, AuthCommand::RoleAdd(request))
+            .await?;
         Ok(Response::new(AuthRoleAddResponse { header }))
     }
 
-    async fn role_get(&self, request: Request<AuthRoleGetRequest>) -> Result<Response<AuthRoleGetResponse>, Status> {
-        let (credentials, AuthRoleGetRequest { role: name }) = accept_request(&self.server, request)?;
+    async fn role_get(
+        &self,
+        request: Request<AuthRoleGetRequest>,
+    ) -> Result<Response<AuthRoleGetResponse>, Status> {
+        let (credentials, AuthRoleGetRequest { role: name }) =
+            accept_request(&self.server, request)?;
         let check = |store: &AuthStore, author: &Author| store.check_role_get(author, &name);
         let shows_full_access = name == ROOT && !self.server.state.is_etcd_mode_before("3.6");
         let read = |store: &AuthStore| {
             let role = store.role(&name).ok_or(AuthRefusal::RoleNotFound)?;
-            Ok(if shows_full_access { vec![full_access()] } else { role.key_permission.clone() })
+            Ok(if shows_full_access {
+                vec![full_access()]
+            } else {
+                role.key_permission.clone()
+            })
         };
         let (header, perm) = self.read_store(&credentials, check, read).await?;
         Ok(Response::new(AuthRoleGetResponse { header, perm }))
     }
 
-    async fn role_list(&self, request: Request<AuthRoleListRequest>) -> Result<Response<AuthRoleListResponse>, Status> {
+    async fn role_list(
+        &self,
+        request: Request<AuthRoleListRequest>,
+    ) -> Result<Response<AuthRoleListResponse>, Status> {
         let (credentials, AuthRoleListRequest {}) = accept_request(&self.server, request)?;
         let read = |store: &AuthStore| Ok(store.role_names().map(str::to_owned).collect());
-        let (header, roles) = self.read_store(&credentials, AuthStore::check_root, read).await?;
+        let (header, roles) = self
+            .read_store(&credentials, AuthStore::check_root, read)
+            .await?;
         Ok(Response::new(AuthRoleListResponse { header, roles }))
     }
 
-    async fn role_delete(&self, request: Request<AuthRoleDeleteRequest>) -> Result<Response<AuthRoleDeleteResponse>, Status> {
+    async fn role_delete(
+        &self,
+        request: Request<AuthRoleDeleteRequest>,
+    ) -> Result<Response<AuthRoleDeleteResponse>, Status> {
         let (credentials, request) = accept_request(&self.server, request)?;
-        let header = self.change(&credentials, AuthCommand::RoleDelete(request)).await?;
+        let header = self
+            .change(&credentials, AuthCommand::RoleDelete(request))
+            .await?;
         Ok(Response::new(AuthRoleDeleteResponse { header }))
     }
 
@@ -233,7 +352,9 @@ impl auth_server::Auth for AuthService {
         request: Request<AuthRoleGrantPermissionRequest>,
     ) -> Result<Response<AuthRoleGrantPermissionResponse>, Status> {
         let (credentials, request) = accept_request(&self.server, request)?;
-        let header = self.change(&credentials, AuthCommand::RoleGrantPermission(request)).await?;
+        let header = self
+            .change(&credentials, AuthCommand::RoleGrantPermission(request))
+            .await?;
         Ok(Response::new(AuthRoleGrantPermissionResponse { header }))
     }
 
@@ -242,12 +363,18 @@ impl auth_server::Auth for AuthService {
         request: Request<AuthRoleRevokePermissionRequest>,
     ) -> Result<Response<AuthRoleRevokePermissionResponse>, Status> {
         let (credentials, request) = accept_request(&self.server, request)?;
-        let header = self.change(&credentials, AuthCommand::RoleRevokePermission(request)).await?;
+        let header = self
+            .change(&credentials, AuthCommand::RoleRevokePermission(request))
+            .await?;
         Ok(Response::new(AuthRoleRevokePermissionResponse { header }))
     }
 }
 
 /// The permission shown for the role root: all keys.
 fn full_access() -> Permission {
-    Permission { perm_type: Type::Readwrite.into(), key: Default::default(), range_end: vec![0].into() }
+    Permission {
+        perm_type: Type::Readwrite.into(),
+        key: Default::default(),
+        range_end: vec![0].into(),
+    }
 }

@@ -4,9 +4,9 @@ use std::{sync::Arc, time::Duration};
 
 use quorate_proto::{
     etcdserverpb::{
-        Member, MemberAddRequest, MemberAddResponse, MemberListRequest, MemberListResponse, MemberPromoteRequest,
-        MemberPromoteResponse, MemberRemoveRequest, MemberRemoveResponse, MemberUpdateRequest, MemberUpdateResponse,
-        cluster_server,
+        Member, MemberAddRequest, MemberAddResponse, MemberListRequest, MemberListResponse,
+        MemberPromoteRequest, MemberPromoteResponse, MemberRemoveRequest, MemberRemoveResponse,
+        MemberUpdateRequest, MemberUpdateResponse, cluster_server,
     },
     metadata::WAS_REMOVED,
     peer::PromoteVerdict,
@@ -57,14 +57,35 @@ impl ClusterService {
     /// "Permission denied" unless the caller is root, "given member URLs are invalid", "Peer URLs
     /// already exists", "member ID already exist", "too many learner members", "not enough started
     /// members", "unhealthy cluster", or a timeout.
-    pub async fn add(&self, credentials: &RequestCredentials, request: MemberAddRequest) -> Result<MemberAddResponse, Status> {
+    pub async fn add(
+        &self,
+        credentials: &RequestCredentials,
+        request: MemberAddRequest,
+    ) -> Result<MemberAddResponse, Status> {
         let change = || Change::of("member add", request.peer_ur_ls.join(","));
-        let check = async { check_peer_urls(&request.peer_ur_ls).ok_or_else(|| ApiError::InvalidMemberUrls.into()) };
+        let check = async {
+            check_peer_urls(&request.peer_ur_ls).ok_or_else(|| ApiError::InvalidMemberUrls.into())
+        };
         let urls = audited::check(&self.server, credentials, change, check).await?;
         let (server, is_learner) = (self.server.clone(), request.is_learner);
-        let adding = async move { add_member(&server, urls, is_learner).await.map_err(Status::from) };
-        let member = audited::run(&self.server, credentials, change, credentials.require_root(&self.server), adding).await?;
-        Ok(MemberAddResponse { header: Some(self.server.header()), member: Some(to_wire(member)), members: self.members() })
+        let adding = async move {
+            add_member(&server, urls, is_learner)
+                .await
+                .map_err(Status::from)
+        };
+        let member = audited::run(
+            &self.server,
+            credentials,
+            change,
+            credentials.require_root(&self.server),
+            adding,
+        )
+        .await?;
+        Ok(MemberAddResponse {
+            header: Some(self.server.header()),
+            member: Some(to_wire(member)),
+            members: self.members(),
+        })
     }
 
     /// Removes a member.
@@ -81,11 +102,21 @@ impl ClusterService {
         let change = || Change::of("member remove", format!("{id:x}"));
         let server = self.server.clone();
         let removing = async move { remove_member(&server, id).await.map_err(Status::from) };
-        audited::run(&self.server, credentials, change, credentials.require_root(&self.server), removing).await?;
+        audited::run(
+            &self.server,
+            credentials,
+            change,
+            credentials.require_root(&self.server),
+            removing,
+        )
+        .await?;
         let mut members = self.members();
         // If this member was the one removed, it may stop before its own list shows that.
         members.retain(|member| member.id != id);
-        Ok(MemberRemoveResponse { header: Some(self.server.header()), members })
+        Ok(MemberRemoveResponse {
+            header: Some(self.server.header()),
+            members,
+        })
     }
 
     /// Promotes a learner to a voting member.
@@ -106,11 +137,27 @@ impl ClusterService {
         let (service, token) = (self.clone(), credentials.token().map(str::to_owned));
         let promoting = async move {
             let limit = service.server.limits.request_timeout;
-            let promoted = service.server.clock.timeout(limit, service.promote_at_leader(id, token)).await;
-            promoted.unwrap_or(Err(ChangeError::Unavailable(Unavailable::Timeout))).map_err(Status::from)
+            let promoted = service
+                .server
+                .clock
+                .timeout(limit, service.promote_at_leader(id, token))
+                .await;
+            promoted
+                .unwrap_or(Err(ChangeError::Unavailable(Unavailable::Timeout)))
+                .map_err(Status::from)
         };
-        audited::run(&self.server, credentials, change, credentials.require_root(&self.server), promoting).await?;
-        Ok(MemberPromoteResponse { header: Some(self.server.header()), members: self.members() })
+        audited::run(
+            &self.server,
+            credentials,
+            change,
+            credentials.require_root(&self.server),
+            promoting,
+        )
+        .await?;
+        Ok(MemberPromoteResponse {
+            header: Some(self.server.header()),
+            members: self.members(),
+        })
     }
 
     async fn promote_at_leader(&self, id: u64, token: Option<String>) -> Result<(), ChangeError> {
@@ -127,12 +174,22 @@ impl ClusterService {
                         self.server.linearizable().await?;
                         return Ok(());
                     }
-                    Ok(PromoteVerdict::LearnerNotReady) => return Err(ChangeError::LearnerNotReady),
-                    Ok(PromoteVerdict::MemberNotFound) => return Err(Refusal::MemberNotFound.into()),
-                    Ok(PromoteVerdict::MemberNotLearner) => return Err(Refusal::MemberNotLearner.into()),
-                    Ok(PromoteVerdict::NotEnoughStarted) => return Err(Refusal::NotEnoughStarted.into()),
+                    Ok(PromoteVerdict::LearnerNotReady) => {
+                        return Err(ChangeError::LearnerNotReady);
+                    }
+                    Ok(PromoteVerdict::MemberNotFound) => {
+                        return Err(Refusal::MemberNotFound.into());
+                    }
+                    Ok(PromoteVerdict::MemberNotLearner) => {
+                        return Err(Refusal::MemberNotLearner.into());
+                    }
+                    Ok(PromoteVerdict::NotEnoughStarted) => {
+                        return Err(Refusal::NotEnoughStarted.into());
+                    }
                     Ok(PromoteVerdict::NotLeader) => {}
-                    Err(error) => tracing::debug!(%error, "the leader did not answer a promotion request; asking again"),
+                    Err(error) => {
+                        tracing::debug!(%error, "the leader did not answer a promotion request; asking again")
+                    }
                 }
             }
             self.server.clock.sleep(PROMOTE_PAUSE).await;
@@ -157,49 +214,86 @@ impl From<ChangeError> for Status {
             ChangeError::Unavailable(error) => error.into(),
             ChangeError::Unhealthy => ApiError::Unhealthy.into(),
             ChangeError::LearnerNotReady => ApiError::LearnerNotReady.into(),
-            ChangeError::NotLeader => Self::new(Code::Unavailable, ApiError::NotLeader.code_and_text().1),
+            ChangeError::NotLeader => {
+                Self::new(Code::Unavailable, ApiError::NotLeader.code_and_text().1)
+            }
         }
     }
 }
 
 #[tonic::async_trait]
 impl cluster_server::Cluster for ClusterService {
-    async fn member_list(&self, request: Request<MemberListRequest>) -> Result<Response<MemberListResponse>, Status> {
-        let removed_member_query =
-            request.metadata().get_bin(WAS_REMOVED).and_then(|who| String::from_utf8(who.to_bytes().ok()?.into()).ok());
+    async fn member_list(
+        &self,
+        request: Request<MemberListRequest>,
+    ) -> Result<Response<MemberListResponse>, Status> {
+        let removed_member_query = request
+            .metadata()
+            .get_bin(WAS_REMOVED)
+            .and_then(|who| String::from_utf8(who.to_bytes().ok()?.into()).ok());
         let (credentials, request) = accept_request(&self.server, request)?;
         credentials.require_user(&self.server).await?;
         if request.linearizable {
             self.server.linearizable().await?;
         }
-        let mut response = Response::new(MemberListResponse { header: Some(self.server.header()), members: self.members() });
+        let mut response = Response::new(MemberListResponse {
+            header: Some(self.server.header()),
+            members: self.members(),
+        });
         if let Some(who) = removed_member_query {
-            let answer = if self.server.state.members.read().was_removed(&who) { "true" } else { "false" };
-            response.metadata_mut().insert_bin(WAS_REMOVED, MetadataValue::from_bytes(answer.as_bytes()));
+            let answer = if self.server.state.members.read().was_removed(&who) {
+                "true"
+            } else {
+                "false"
+            };
+            response
+                .metadata_mut()
+                .insert_bin(WAS_REMOVED, MetadataValue::from_bytes(answer.as_bytes()));
         }
         Ok(response)
     }
 
-    async fn member_add(&self, request: Request<MemberAddRequest>) -> Result<Response<MemberAddResponse>, Status> {
+    async fn member_add(
+        &self,
+        request: Request<MemberAddRequest>,
+    ) -> Result<Response<MemberAddResponse>, Status> {
         let (credentials, request) = accept_request(&self.server, request)?;
         self.add(&credentials, request).await.map(Response::new)
     }
 
-    async fn member_remove(&self, request: Request<MemberRemoveRequest>) -> Result<Response<MemberRemoveResponse>, Status> {
+    async fn member_remove(
+        &self,
+        request: Request<MemberRemoveRequest>,
+    ) -> Result<Response<MemberRemoveResponse>, Status> {
         let (credentials, request) = accept_request(&self.server, request)?;
         self.remove(&credentials, request).await.map(Response::new)
     }
 
-    async fn member_update(&self, request: Request<MemberUpdateRequest>) -> Result<Response<MemberUpdateResponse>, Status> {
+    async fn member_update(
+        &self,
+        request: Request<MemberUpdateRequest>,
+    ) -> Result<Response<MemberUpdateResponse>, Status> {
         let (credentials, request) = accept_request(&self.server, request)?;
         let command = Command::MemberUpdate(request);
         let change = || Change::of_command(&command);
-        let caller = audited::check(&self.server, &credentials, change, credentials.require_root(&self.server)).await?;
+        let caller = audited::check(
+            &self.server,
+            &credentials,
+            change,
+            credentials.require_root(&self.server),
+        )
+        .await?;
         audited::propose(&self.server, &credentials, caller, command).await?;
-        Ok(Response::new(MemberUpdateResponse { header: Some(self.server.header()), members: self.members() }))
+        Ok(Response::new(MemberUpdateResponse {
+            header: Some(self.server.header()),
+            members: self.members(),
+        }))
     }
 
-    async fn member_promote(&self, request: Request<MemberPromoteRequest>) -> Result<Response<MemberPromoteResponse>, Status> {
+    async fn member_promote(
+        &self,
+        request: Request<MemberPromoteRequest>,
+    ) -> Result<Response<MemberPromoteResponse>, Status> {
         let (credentials, request) = accept_request(&self.server, request)?;
         self.promote(&credentials, request).await.map(Response::new)
     }

@@ -6,9 +6,10 @@ use std::time::Duration;
 use quorate_proto::{
     etcdserverpb::{TxnResponse, alarm_request::AlarmAction},
     storage::{
-        ActivityRequest, ActivityResponse, EndEtcdModeRequest, EndEtcdModeResponse, ListQuotasRequest, Quota, Quotas,
-        ReadTreeRequest, ReadTreeResponse, RepairRequest, RepairResponse, TreeChangesRequest, TreeChangesResponse, UsageRequest,
-        UsageResponse, WriteTreeRequest, storage_server,
+        ActivityRequest, ActivityResponse, EndEtcdModeRequest, EndEtcdModeResponse,
+        ListQuotasRequest, Quota, Quotas, ReadTreeRequest, ReadTreeResponse, RepairRequest,
+        RepairResponse, TreeChangesRequest, TreeChangesResponse, UsageRequest, UsageResponse,
+        WriteTreeRequest, storage_server,
     },
 };
 use tonic::{Request, Response, Status};
@@ -69,13 +70,26 @@ impl ExtensionsService {
     }
 
     fn quotas(&self) -> Response<Quotas> {
-        Response::new(Quotas { quotas: self.server.state.quotas.read().iter().cloned().collect() })
+        Response::new(Quotas {
+            quotas: self.server.state.quotas.read().iter().cloned().collect(),
+        })
     }
 
     /// Checks that the caller is root, and that the connected voters are a quorum without `member`.
-    async fn check_repair(&self, credentials: &RequestCredentials, member: u64) -> Result<Caller, Status> {
+    async fn check_repair(
+        &self,
+        credentials: &RequestCredentials,
+        member: u64,
+    ) -> Result<Caller, Status> {
         let caller = credentials.require_root(&self.server).await?;
-        let damaged = self.server.state.members.read().get(member).cloned().ok_or(ApiError::MemberNotFound)?;
+        let damaged = self
+            .server
+            .state
+            .members
+            .read()
+            .get(member)
+            .cloned()
+            .ok_or(ApiError::MemberNotFound)?;
         if self.server.state.is_etcd_mode() {
             return Err(Status::failed_precondition(format!(
                 "quorate: in etcd mode a damaged member must be replaced: `quorate member replace {member:x} {} --peer-urls={}`",
@@ -84,17 +98,27 @@ impl ExtensionsService {
             )));
         }
         check_upgraded(&self.server)?;
-        if has_quorum_without(&self.server, member) { Ok(caller) } else { Err(ApiError::TooManyDamaged.into()) }
+        if has_quorum_without(&self.server, member) {
+            Ok(caller)
+        } else {
+            Err(ApiError::TooManyDamaged.into())
+        }
     }
 }
 
 /// Refuses a command that a member of an earlier build would stop at, or ignore.
 pub(super) fn check_upgraded(server: &ServerHandle) -> Result<(), Status> {
-    let is_old = |id| server.transport.version_of(id).is_some_and(|version| format_of(&version) < 2);
+    let is_old = |id| {
+        server
+            .transport
+            .version_of(id)
+            .is_some_and(|version| format_of(&version) < 2)
+    };
     match server.members().iter().find(|member| is_old(member.id)) {
-        Some(old) => {
-            Err(Status::failed_precondition(format!("quorate: member {:x} runs an earlier build; upgrade it first", old.id)))
-        }
+        Some(old) => Err(Status::failed_precondition(format!(
+            "quorate: member {:x} runs an earlier build; upgrade it first",
+            old.id
+        ))),
         None => Ok(()),
     }
 }
@@ -113,83 +137,167 @@ fn count_usage(store: &MvccStore, quota: &Quota) -> Read<PrefixQuotaChange> {
 
 #[tonic::async_trait]
 impl storage_server::Storage for ExtensionsService {
-    async fn usage(&self, request: Request<UsageRequest>) -> Result<Response<UsageResponse>, Status> {
+    async fn usage(
+        &self,
+        request: Request<UsageRequest>,
+    ) -> Result<Response<UsageResponse>, Status> {
         let (credentials, UsageRequest { prefix, depth }) = accept_request(&self.server, request)?;
         credentials.require_root(&self.server).await?;
-        self.read(&credentials, move |store| store.read_at(0, |view| usage_by_prefix(view.disk()?, &prefix, depth as usize)))
-            .await
-            .map(Response::new)
+        self.read(&credentials, move |store| {
+            store.read_at(0, |view| {
+                usage_by_prefix(view.disk()?, &prefix, depth as usize)
+            })
+        })
+        .await
+        .map(Response::new)
     }
 
-    async fn activity(&self, request: Request<ActivityRequest>) -> Result<Response<ActivityResponse>, Status> {
-        let (credentials, ActivityRequest { millis, depth }) = accept_request(&self.server, request)?;
+    async fn activity(
+        &self,
+        request: Request<ActivityRequest>,
+    ) -> Result<Response<ActivityResponse>, Status> {
+        let (credentials, ActivityRequest { millis, depth }) =
+            accept_request(&self.server, request)?;
         credentials.require_root(&self.server).await?;
         if millis > ACTIVITY_MILLIS_MAX {
-            return Err(Status::invalid_argument(format!("quorate: millis is {millis}, and the limit is {ACTIVITY_MILLIS_MAX}")));
+            return Err(Status::invalid_argument(format!(
+                "quorate: millis is {millis}, and the limit is {ACTIVITY_MILLIS_MAX}"
+            )));
         }
-        let end = self.server.clock.sleep(Duration::from_millis(millis.into()));
-        Ok(Response::new(self.server.metrics.activity.observe(depth as usize, end).await?))
+        let end = self
+            .server
+            .clock
+            .sleep(Duration::from_millis(millis.into()));
+        Ok(Response::new(
+            self.server
+                .metrics
+                .activity
+                .observe(depth as usize, end)
+                .await?,
+        ))
     }
 
     async fn set_quota(&self, request: Request<Quota>) -> Result<Response<Quotas>, Status> {
         let (credentials, quota) = accept_request(&self.server, request)?;
-        let caller =
-            audited::check(&self.server, &credentials, || Change::plain("quota"), credentials.require_root(&self.server)).await?;
+        let caller = audited::check(
+            &self.server,
+            &credentials,
+            || Change::plain("quota"),
+            credentials.require_root(&self.server),
+        )
+        .await?;
         check_upgraded(&self.server)?;
         let change = match (quota.keys_max, quota.bytes_max) {
-            (0, 0) => PrefixQuotaChange { quota, counted_at: 0 },
-            _ => self.read(&credentials, move |store| count_usage(store, &quota)).await?,
+            (0, 0) => PrefixQuotaChange {
+                quota,
+                counted_at: 0,
+            },
+            _ => {
+                self.read(&credentials, move |store| count_usage(store, &quota))
+                    .await?
+            }
         };
         audited::propose(&self.server, &credentials, caller, Command::Quota(change)).await?;
         Ok(self.quotas())
     }
 
-    async fn list_quotas(&self, request: Request<ListQuotasRequest>) -> Result<Response<Quotas>, Status> {
+    async fn list_quotas(
+        &self,
+        request: Request<ListQuotasRequest>,
+    ) -> Result<Response<Quotas>, Status> {
         let (credentials, ListQuotasRequest {}) = accept_request(&self.server, request)?;
         credentials.require_root(&self.server).await?;
         self.server.linearizable().await?;
         Ok(self.quotas())
     }
 
-    async fn read_tree(&self, request: Request<ReadTreeRequest>) -> Result<Response<ReadTreeResponse>, Status> {
+    async fn read_tree(
+        &self,
+        request: Request<ReadTreeRequest>,
+    ) -> Result<Response<ReadTreeResponse>, Status> {
         let (credentials, request) = accept_request(&self.server, request)?;
-        tree::read(self.server.clone(), credentials, request).await.map(Response::new)
+        tree::read(self.server.clone(), credentials, request)
+            .await
+            .map(Response::new)
     }
 
-    async fn read_tree_changes(&self, request: Request<TreeChangesRequest>) -> Result<Response<TreeChangesResponse>, Status> {
+    async fn read_tree_changes(
+        &self,
+        request: Request<TreeChangesRequest>,
+    ) -> Result<Response<TreeChangesResponse>, Status> {
         let (credentials, request) = accept_request(&self.server, request)?;
-        tree::read_changes(self.server.clone(), credentials, request).await.map(Response::new)
+        tree::read_changes(self.server.clone(), credentials, request)
+            .await
+            .map(Response::new)
     }
 
-    async fn write_tree(&self, request: Request<WriteTreeRequest>) -> Result<Response<TxnResponse>, Status> {
+    async fn write_tree(
+        &self,
+        request: Request<WriteTreeRequest>,
+    ) -> Result<Response<TxnResponse>, Status> {
         let (credentials, request) = accept_request(&self.server, request)?;
-        tree::write(self.server.clone(), credentials, request).await.map(Response::new)
+        tree::write(self.server.clone(), credentials, request)
+            .await
+            .map(Response::new)
     }
 
-    async fn repair(&self, request: Request<RepairRequest>) -> Result<Response<RepairResponse>, Status> {
+    async fn repair(
+        &self,
+        request: Request<RepairRequest>,
+    ) -> Result<Response<RepairResponse>, Status> {
         let (credentials, RepairRequest { member }) = accept_request(&self.server, request)?;
-        let command = Command::Alarm(AlarmKind::RepairRequested.request(AlarmAction::Activate, member));
+        let command =
+            Command::Alarm(AlarmKind::RepairRequested.request(AlarmAction::Activate, member));
         let change = || Change::of_command(&command);
-        let caller = audited::check(&self.server, &credentials, change, self.check_repair(&credentials, member)).await?;
+        let caller = audited::check(
+            &self.server,
+            &credentials,
+            change,
+            self.check_repair(&credentials, member),
+        )
+        .await?;
         audited::propose(&self.server, &credentials, caller, command).await?;
         Ok(Response::new(RepairResponse {}))
     }
 
-    async fn end_etcd_mode(&self, request: Request<EndEtcdModeRequest>) -> Result<Response<EndEtcdModeResponse>, Status> {
+    async fn end_etcd_mode(
+        &self,
+        request: Request<EndEtcdModeRequest>,
+    ) -> Result<Response<EndEtcdModeResponse>, Status> {
         let (credentials, EndEtcdModeRequest {}) = accept_request(&self.server, request)?;
         let change = || Change::of_command(&Command::EndEtcdMode);
-        let caller = audited::check(&self.server, &credentials, change, credentials.require_root(&self.server)).await?;
+        let caller = audited::check(
+            &self.server,
+            &credentials,
+            change,
+            credentials.require_root(&self.server),
+        )
+        .await?;
         self.server.linearizable().await?;
         let was_on = self.server.state.is_etcd_mode();
         // Members of earlier builds would stop at the entry. They are never in etcd mode.
         if was_on {
             // A member of etcd would stop at it too.
             let describe = |member: &quorate_state::membership::Member| {
-                let is_etcd =
-                    self.server.transport.runs_etcd(member.id) && self.server.transport.active_since(member.id).is_some();
-                format!("{} ({:x}) {}", member.name, member.id, if is_etcd { "still runs etcd" } else { "cannot be reached" })
+                let is_etcd = self.server.transport.runs_etcd(member.id)
+                    && self.server.transport.active_since(member.id).is_some();
+                format!(
+                    "{} ({:x}) {}",
+                    member.name,
+                    member.id,
+                    if is_etcd {
+                        "still runs etcd"
+                    } else {
+                        "cannot be reached"
+                    }
+                )
             };
-            let others: Vec<_> = self.server.possible_etcd_members().iter().map(describe).collect();
+            let others: Vec<_> = self
+                .server
+                .possible_etcd_members()
+                .iter()
+                .map(describe)
+                .collect();
             if !others.is_empty() {
                 return Err(Status::failed_precondition(format!(
                     "{}{}",

@@ -17,14 +17,26 @@ impl HealthCheck {
 
 #[tonic::async_trait]
 impl Health for HealthCheck {
-    async fn check(&self, request: Request<HealthCheckRequest>) -> Result<Response<HealthCheckResponse>, Status> {
+    async fn check(
+        &self,
+        request: Request<HealthCheckRequest>,
+    ) -> Result<Response<HealthCheckResponse>, Status> {
         let checked = self.0.check(request).await;
-        checked.map_err(|status| if status.code() == Code::NotFound { Status::not_found("unknown service") } else { status })
+        checked.map_err(|status| {
+            if status.code() == Code::NotFound {
+                Status::not_found("unknown service")
+            } else {
+                status
+            }
+        })
     }
 
     type WatchStream = <HealthService as Health>::WatchStream;
 
-    async fn watch(&self, request: Request<HealthCheckRequest>) -> Result<Response<Self::WatchStream>, Status> {
+    async fn watch(
+        &self,
+        request: Request<HealthCheckRequest>,
+    ) -> Result<Response<Self::WatchStream>, Status> {
         self.0.watch(request).await
     }
 }
@@ -38,11 +50,25 @@ mod tests {
     #[tokio::test]
     async fn unknown_service_is_not_found() {
         let reporter = HealthReporter::new();
-        reporter.set_service_status("", ServingStatus::Serving).await;
+        reporter
+            .set_service_status("", ServingStatus::Serving)
+            .await;
         let health = HealthCheck::new(reporter);
-        let check = async |service: &str| health.check(Request::new(HealthCheckRequest { service: service.into() })).await;
-        assert_eq!(check("").await.unwrap().into_inner().status, ServingStatus::Serving as i32);
+        let check = async |service: &str| {
+            health
+                .check(Request::new(HealthCheckRequest {
+                    service: service.into(),
+                }))
+                .await
+        };
+        assert_eq!(
+            check("").await.unwrap().into_inner().status,
+            ServingStatus::Serving as i32
+        );
         let unknown = check("etcdserverpb.KV").await.unwrap_err();
-        assert_eq!((unknown.code(), unknown.message()), (Code::NotFound, "unknown service"));
+        assert_eq!(
+            (unknown.code(), unknown.message()),
+            (Code::NotFound, "unknown service")
+        );
     }
 }

@@ -17,8 +17,9 @@ use futures_util::{
 use http::Request;
 use prost::Message;
 use quorate_proto::etcdserverpb::{
-    LeaseGrantRequest, LeaseGrantResponse, LeaseKeepAliveRequest, LeaseKeepAliveResponse, LeaseLeasesRequest,
-    LeaseLeasesResponse, LeaseRevokeRequest, LeaseRevokeResponse, LeaseStatus, LeaseTimeToLiveRequest, LeaseTimeToLiveResponse,
+    LeaseGrantRequest, LeaseGrantResponse, LeaseKeepAliveRequest, LeaseKeepAliveResponse,
+    LeaseLeasesRequest, LeaseLeasesResponse, LeaseRevokeRequest, LeaseRevokeResponse, LeaseStatus,
+    LeaseTimeToLiveRequest, LeaseTimeToLiveResponse,
 };
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
@@ -84,23 +85,50 @@ impl LeaseService {
         request: LeaseGrantRequest,
     ) -> Result<LeaseGrantResponse, Status> {
         let ttl = request.ttl.max(self.server.limits.lease_ttl_secs_min);
-        let id = if request.id == 0 { random_lease_id() } else { request.id };
+        let id = if request.id == 0 {
+            random_lease_id()
+        } else {
+            request.id
+        };
         let command = Command::LeaseGrant(LeaseGrantRequest { ttl, id });
         let change = || Change::of_command(&command);
-        let caller = audited::check(&self.server, credentials, change, self.check_grant(credentials, ttl)).await?;
+        let caller = audited::check(
+            &self.server,
+            credentials,
+            change,
+            self.check_grant(credentials, ttl),
+        )
+        .await?;
         match audited::propose(&self.server, credentials, caller, command).await? {
-            Reply::LeaseGranted { revision, id, ttl_secs } => {
+            Reply::LeaseGranted {
+                revision,
+                id,
+                ttl_secs,
+            } => {
                 let header = self.server.header_at(revision);
-                Ok(LeaseGrantResponse { header, id, ttl: ttl_secs, error: String::new() })
+                Ok(LeaseGrantResponse {
+                    header,
+                    id,
+                    ttl: ttl_secs,
+                    error: String::new(),
+                })
             }
             reply => Err(unexpected_reply(&reply)),
         }
     }
 
-    async fn check_grant(&self, credentials: &RequestCredentials, ttl: i64) -> Result<Caller, Status> {
+    async fn check_grant(
+        &self,
+        credentials: &RequestCredentials,
+        ttl: i64,
+    ) -> Result<Caller, Status> {
         check_space(&self.server, LEASE_COST_BYTES).await?;
         let caller = credentials.require_user(&self.server).await?;
-        if ttl > limits::LEASE_TTL_SECS_MAX { Err(ApiError::LeaseTtlTooLarge.into()) } else { Ok(caller) }
+        if ttl > limits::LEASE_TTL_SECS_MAX {
+            Err(ApiError::LeaseTtlTooLarge.into())
+        } else {
+            Ok(caller)
+        }
     }
 
     /// Serves `LeaseRevoke`.
@@ -115,9 +143,17 @@ impl LeaseService {
     ) -> Result<LeaseRevokeResponse, Status> {
         let command = Command::LeaseRevoke(request);
         let change = || Change::of_command(&command);
-        let caller = audited::check(&self.server, credentials, change, credentials.caller(&self.server)).await?;
+        let caller = audited::check(
+            &self.server,
+            credentials,
+            change,
+            credentials.caller(&self.server),
+        )
+        .await?;
         match audited::propose(&self.server, credentials, caller, command).await? {
-            Reply::LeaseRevoked { revision, .. } => Ok(LeaseRevokeResponse { header: self.server.header_at(revision) }),
+            Reply::LeaseRevoked { revision, .. } => Ok(LeaseRevokeResponse {
+                header: self.server.header_at(revision),
+            }),
             reply => Err(unexpected_reply(&reply)),
         }
     }
@@ -130,13 +166,27 @@ impl LeaseService {
     /// # Errors
     /// "Invalid auth token", or "permission denied" for the first lease. "No leader" or "request
     /// timed out" if no leader responds. An unknown lease is no error: its TTL is 0.
-    pub async fn keep_alive(&self, credentials: &RequestCredentials, ids: &[i64]) -> Result<Vec<LeaseKeepAliveResponse>, Status> {
+    pub async fn keep_alive(
+        &self,
+        credentials: &RequestCredentials,
+        ids: &[i64],
+    ) -> Result<Vec<LeaseKeepAliveResponse>, Status> {
         let caller = credentials.require_user(&self.server).await?;
-        let ids = &ids[..count_permitted(&self.server, &caller.author, ids, AuthStore::check_lease_write).await?];
+        let ids = &ids[..count_permitted(
+            &self.server,
+            &caller.author,
+            ids,
+            AuthStore::check_lease_write,
+        )
+        .await?];
         // As in etcd, the header shows the revision before the renewal.
         let header = self.server.header_at(0);
         let ttls = self.renew(ids).await?;
-        Ok(ids.iter().zip(ttls).map(|(&id, ttl)| LeaseKeepAliveResponse { header, id, ttl }).collect())
+        Ok(ids
+            .iter()
+            .zip(ttls)
+            .map(|(&id, ttl)| LeaseKeepAliveResponse { header, id, ttl })
+            .collect())
     }
 
     /// Serves `LeaseTimeToLive`.
@@ -156,18 +206,35 @@ impl LeaseService {
         let judged_at = self.server.state.auth.revision();
         let caller = credentials.require_user(&self.server).await?;
         if keys {
-            count_permitted(&self.server, &caller.author, &[id], AuthStore::check_lease_read).await?;
+            count_permitted(
+                &self.server,
+                &caller.author,
+                &[id],
+                AuthStore::check_lease_read,
+            )
+            .await?;
         }
-        let has_many_keys = keys && read_lessor(&self.server, None, move |lessor| has_many_keys(lessor, id)).await?;
-        let _turn = if has_many_keys { Some(admit_long_read(&self.server, credentials).await?) } else { None };
+        let has_many_keys = keys
+            && read_lessor(&self.server, None, move |lessor| has_many_keys(lessor, id)).await?;
+        let _turn = if has_many_keys {
+            Some(admit_long_read(&self.server, credentials).await?)
+        } else {
+            None
+        };
         let here = || lease_time_left_here(&self.server, id, keys);
-        let reply = self.ask_leader(here, |leader| self.link.lease_time_to_live(leader, id, keys)).await?;
+        let reply = self
+            .ask_leader(here, |leader| {
+                self.link.lease_time_to_live(leader, id, keys)
+            })
+            .await?;
         if keys && self.server.state.auth.is_enabled() {
             // The leader may return keys that were attached after the first check, or are not yet
             // applied here.
             let auth = self.server.state.auth.read();
-            auth.check_auth_revision(judged_at).map_err(ApiError::from)?;
-            auth.check_attached_read(&caller.author, &reply.keys).map_err(ApiError::from)?;
+            auth.check_auth_revision(judged_at)
+                .map_err(ApiError::from)?;
+            auth.check_attached_read(&caller.author, &reply.keys)
+                .map_err(ApiError::from)?;
         }
         Ok(LeaseTimeToLiveResponse {
             header: self.server.header_at(0),
@@ -189,20 +256,37 @@ impl LeaseService {
         let _turn = admit_long_read(&self.server, credentials).await?;
         let server = self.server.clone();
         let leases = run_blocking(move || list_leases(&server, &caller.author)).await?;
-        Ok(LeaseLeasesResponse { header: self.server.header_at(0), leases })
+        Ok(LeaseLeasesResponse {
+            header: self.server.header_at(0),
+            leases,
+        })
     }
 
     /// Serves `LeaseKeepAlive`, and returns its responses.
-    pub(crate) fn open_stream(self, request: Request<RequestBody>) -> Result<impl Stream<Item = Renewed>, Status> {
+    pub(crate) fn open_stream(
+        self,
+        request: Request<RequestBody>,
+    ) -> Result<impl Stream<Item = Renewed>, Status> {
         let (head, body) = request.into_parts();
         let credentials = RequestCredentials::of_stream_body(&head.headers, &body);
         let requests = Requests::new(&head.headers, body, self.server.limits.message_bytes_max())?;
         check_metadata(&self.server, &head.headers)?;
         let (ids, responses) = Default::default();
-        let renewals =
-            Box::new(Renewals { service: self, credentials: credentials.clone(), requests, ids, responses, end: None });
-        let next = |mut renewals: Box<Renewals>| async { Ok(renewals.next().await?.map(|response| (response, renewals))) };
-        Ok(renew_ahead(stream::try_unfold(renewals, next).boxed(), credentials))
+        let renewals = Box::new(Renewals {
+            service: self,
+            credentials: credentials.clone(),
+            requests,
+            ids,
+            responses,
+            end: None,
+        });
+        let next = |mut renewals: Box<Renewals>| async {
+            Ok(renewals.next().await?.map(|response| (response, renewals)))
+        };
+        Ok(renew_ahead(
+            stream::try_unfold(renewals, next).boxed(),
+            credentials,
+        ))
     }
 
     /// Renews leases at the leader. Returns the TTL of each in seconds, or 0 if there is no such
@@ -212,7 +296,12 @@ impl LeaseService {
         while ttls.len() < ids.len() {
             let left = &ids[ttls.len()..];
             let here = || renew_leases_here(&self.server, left);
-            ttls.extend(self.ask_leader(here, |leader| self.link.lease_keep_alive(leader, left.to_vec())).await?);
+            ttls.extend(
+                self.ask_leader(here, |leader| {
+                    self.link.lease_keep_alive(leader, left.to_vec())
+                })
+                .await?,
+            );
         }
         Ok(ttls)
     }
@@ -221,7 +310,11 @@ impl LeaseService {
     /// member, else with `there`.
     ///
     /// If the leader loses its leadership or its connection, the next leader is asked.
-    async fn ask_leader<T, H>(&self, here: impl Fn() -> H, there: impl Fn(u64) -> LeaderFuture<T>) -> Result<T, Status>
+    async fn ask_leader<T, H>(
+        &self,
+        here: impl Fn() -> H,
+        there: impl Fn(u64) -> LeaderFuture<T>,
+    ) -> Result<T, Status>
     where
         H: Future<Output = Result<Option<T>, Unavailable>>,
     {
@@ -244,14 +337,20 @@ impl LeaseService {
             }
             if self.server.clock.now() >= deadline {
                 let leader = self.server.node.status().leader;
-                return Err(if leader == 0 { ApiError::NoLeader } else { ApiError::Timeout }.into());
+                return Err(if leader == 0 {
+                    ApiError::NoLeader
+                } else {
+                    ApiError::Timeout
+                }
+                .into());
             }
             self.server.clock.sleep(LEADER_POLL).await;
         }
     }
 }
 
-/// Returns the number of leases before the first one that fails `check`, or its refusal if that number is 0.
+/// Returns the number of leases before the first one that fails `check`, or its refusal if that
+/// number is 0.
 async fn count_permitted(
     server: &ServerHandle,
     author: &Author,
@@ -263,10 +362,14 @@ async fn count_permitted(
     }
     let (auth, author, ids) = (Arc::clone(&server.state.auth), author.clone(), ids.to_vec());
     let count = move |lessor: &Lessor| {
-        // Others lock in the opposite order. That is safe, because only apply writes the two, and never both at once.
+        // Others lock in the opposite order. That is safe, because only apply writes the two, and
+        // never both at once.
         let auth = auth.read();
         check(&auth, &author, ids[0], lessor).map_err(ApiError::from)?;
-        Ok(1 + ids[1..].iter().take_while(|id| check(&auth, &author, **id, lessor).is_ok()).count())
+        Ok(1 + ids[1..]
+            .iter()
+            .take_while(|id| check(&auth, &author, **id, lessor).is_ok())
+            .count())
     };
     read_lessor(server, None, count).await?
 }
@@ -286,13 +389,18 @@ struct Renewals {
 }
 
 impl Renewals {
-    /// Returns the next response. Requests that are available at the same time are renewed together.
+    /// Returns the next response. Requests that are available at the same time are renewed
+    /// together.
     async fn next(&mut self) -> Result<Option<LeaseKeepAliveResponse>, Status> {
         if self.responses.is_empty() {
             self.requests.end_long_turn().await;
             while self.end.is_none() && self.ids.len() < RENEWALS_AT_ONCE {
                 let next = self.requests.next();
-                match if self.ids.is_empty() { Some(next.await) } else { next.now_or_never() } {
+                match if self.ids.is_empty() {
+                    Some(next.await)
+                } else {
+                    next.now_or_never()
+                } {
                     Some(Ok(Some(LeaseKeepAliveRequest { id }))) => self.ids.push(id),
                     Some(end) => self.end = Some(end.map(drop)),
                     None => break,
@@ -302,7 +410,9 @@ impl Renewals {
                 return self.end.take().transpose().map(|_| None);
             }
             // In a box, so that an idle stream is small.
-            self.responses = Box::pin(self.service.keep_alive(&self.credentials, &self.ids)).await?.into();
+            self.responses = Box::pin(self.service.keep_alive(&self.credentials, &self.ids))
+                .await?
+                .into();
             self.ids.drain(..self.responses.len());
         }
         Ok(self.responses.pop_front())
@@ -312,7 +422,10 @@ impl Renewals {
 /// Lets renewals continue while the client has no capacity for their responses.
 ///
 /// The first response of a call never waits for that. So a stream with one renewal needs no queue.
-fn renew_ahead(mut responses: BoxStream<'static, Renewed>, credentials: RequestCredentials) -> impl Stream<Item = Renewed> {
+fn renew_ahead(
+    mut responses: BoxStream<'static, Renewed>,
+    credentials: RequestCredentials,
+) -> impl Stream<Item = Renewed> {
     let mut count = 0;
     stream::poll_fn(move |cx| {
         let response = ready!(responses.poll_next_unpin(cx));
@@ -353,12 +466,20 @@ fn list_leases(server: &ServerHandle, author: &Author) -> Result<Vec<LeaseStatus
     loop {
         let (auth, lessor) = (state.auth.read(), state.lessor.read());
         let known = ids.len();
-        ids.extend(lessor.after(ids.last().copied()).take(LEASES_AT_A_TIME).map(|(id, _)| id));
+        ids.extend(
+            lessor
+                .after(ids.last().copied())
+                .take(LEASES_AT_A_TIME)
+                .map(|(id, _)| id),
+        );
         if known == ids.len() {
             break;
         }
         if auth.is_enabled() {
-            ids[known..].iter().try_for_each(|id| auth.check_lease_read(author, *id, &lessor)).map_err(ApiError::from)?;
+            ids[known..]
+                .iter()
+                .try_for_each(|id| auth.check_lease_read(author, *id, &lessor))
+                .map_err(ApiError::from)?;
         }
     }
     if server.leases.is_leading() {
@@ -370,7 +491,10 @@ fn list_leases(server: &ServerHandle, author: &Author) -> Result<Vec<LeaseStatus
 
 /// Chooses an id for a lease without one. This must happen before the command is proposed, so that
 /// all members use the same id.
-#[expect(clippy::disallowed_methods, reason = "random values are chosen before the proposal, so that all members use the same")]
+#[expect(
+    clippy::disallowed_methods,
+    reason = "random values are chosen before the proposal, so that all members use the same"
+)]
 fn random_lease_id() -> i64 {
     rand::random_range(1..=i64::MAX)
 }
@@ -385,19 +509,37 @@ mod tests {
     #[tokio::test]
     async fn permission_checks_wait_for_a_write_without_blocking_their_thread() {
         let (server, out) = (isolated_server_with_users(), Generation::default());
-        let [root, other] = ["root", "other"].map(|user| Author { user: user.into(), revision: server.state.auth.revision() });
-        let count = |author, ids: &'static [i64]| Box::pin(count_permitted(&server, author, ids, AuthStore::check_lease_write));
+        let [root, other] = ["root", "other"].map(|user| Author {
+            user: user.into(),
+            revision: server.state.auth.revision(),
+        });
+        let count = |author, ids: &'static [i64]| {
+            Box::pin(count_permitted(
+                &server,
+                author,
+                ids,
+                AuthStore::check_lease_write,
+            ))
+        };
         let mut waiting = count(&other, &[5, 6, 7, 8]);
         {
             let mut applying = server.state.lessor.write();
             assert!(waiting.as_mut().now_or_never().is_none());
             assert!(matches!(count(&root, &[7]).now_or_never(), Some(Ok(1))));
             let revoke = Command::LeaseRevoke(LeaseRevokeRequest { id: 7 });
-            assert_eq!(server.state.refusal_without_user(&Author::default(), &revoke), Some(AuthRefusal::UserEmpty.into()));
+            assert_eq!(
+                server
+                    .state
+                    .refusal_without_user(&Author::default(), &revoke),
+                Some(AuthRefusal::UserEmpty.into())
+            );
             applying.grant(7, 60, &out);
             applying.attach(7, &"key".into(), Revision::new(2, 0), &out);
         }
         assert_eq!(waiting.await.unwrap(), 2);
-        assert_eq!(count(&other, &[7, 8]).await.unwrap_err().code(), tonic::Code::PermissionDenied);
+        assert_eq!(
+            count(&other, &[7, 8]).await.unwrap_err().code(),
+            tonic::Code::PermissionDenied
+        );
     }
 }

@@ -10,7 +10,8 @@ use tonic_reflection::server::Builder;
 type ResponseFuture = BoxFuture<'static, Result<Response<Body>, Infallible>>;
 type Serve = Box<dyn Fn(Request<Body>) -> ResponseFuture + Send + Sync>;
 
-/// Serves a call of version `v1` or `v1alpha`. The first one loads the descriptors, which most members never need.
+/// Serves a call of version `v1` or `v1alpha`. The first one loads the descriptors, which most
+/// members never need.
 pub(crate) static REFLECTION: LazyLock<Serve> = LazyLock::new(|| {
     let builder = || {
         Builder::configure()
@@ -18,10 +19,20 @@ pub(crate) static REFLECTION: LazyLock<Serve> = LazyLock::new(|| {
             .register_encoded_file_descriptor_set(tonic_health::pb::FILE_DESCRIPTOR_SET)
     };
     const VALID: &str = "the descriptors were made by the compiler";
-    let (v1, v1alpha) = (builder().build_v1().expect(VALID), builder().build_v1alpha().expect(VALID));
+    let (v1, v1alpha) = (
+        builder().build_v1().expect(VALID),
+        builder().build_v1alpha().expect(VALID),
+    );
     Box::new(move |request| {
-        let is_alpha = request.uri().path().starts_with("/grpc.reflection.v1alpha.");
-        if is_alpha { v1alpha.clone().call(request) } else { v1.clone().call(request) }
+        let is_alpha = request
+            .uri()
+            .path()
+            .starts_with("/grpc.reflection.v1alpha.");
+        if is_alpha {
+            v1alpha.clone().call(request)
+        } else {
+            v1.clone().call(request)
+        }
     })
 });
 

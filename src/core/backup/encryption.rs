@@ -7,7 +7,10 @@ use std::{
     sync::Arc,
 };
 
-use age::{DecryptError, Decryptor, Encryptor, Identity, IdentityFile, Recipient, pq, stream::StreamWriter, x25519};
+use age::{
+    DecryptError, Decryptor, Encryptor, Identity, IdentityFile, Recipient, pq,
+    stream::StreamWriter, x25519,
+};
 
 use crate::{
     error::{Error, Result},
@@ -22,14 +25,30 @@ impl PublicKeys {
     /// Parses keys of the form `age1…`.
     pub fn parse(keys: &[String]) -> Result<Self> {
         // The text is not repeated, because it may be a secret key.
-        let wrong = |_| Error::Key("--recipient needs a public key such as age1…; `age-keygen -y FILE` prints it".into());
+        let wrong = |_| {
+            Error::Key(
+                "--recipient needs a public key such as age1…; `age-keygen -y FILE` prints it"
+                    .into(),
+            )
+        };
         let parse = |text: &String| {
-            #[expect(deprecated, reason = "most installed versions of `age-keygen` make only X25519 keys")]
-            let classic = text.parse::<x25519::Recipient>().map(|key| Arc::new(key) as _);
-            Ok((text.clone(), classic.or_else(|_| text.parse::<pq::Recipient>().map(|key| Arc::new(key) as _)).map_err(wrong)?))
+            #[expect(
+                deprecated,
+                reason = "most installed versions of `age-keygen` make only X25519 keys"
+            )]
+            let classic = text
+                .parse::<x25519::Recipient>()
+                .map(|key| Arc::new(key) as _);
+            Ok((
+                text.clone(),
+                classic
+                    .or_else(|_| text.parse::<pq::Recipient>().map(|key| Arc::new(key) as _))
+                    .map_err(wrong)?,
+            ))
         };
         let keys = Self(keys.iter().map(parse).collect::<Result<_>>()?);
-        keys.encrypt(io::sink()).map_err(|error| Error::Key(format!("--recipient: {error}")))?;
+        keys.encrypt(io::sink())
+            .map_err(|error| Error::Key(format!("--recipient: {error}")))?;
         Ok(keys)
     }
 
@@ -51,7 +70,8 @@ impl PublicKeys {
         if self.is_empty() {
             return Ok(Encrypting::Off(to));
         }
-        let encryptor = Encryptor::with_recipients(self.0.values().map(|key| &**key as _)).map_err(io::Error::other)?;
+        let encryptor = Encryptor::with_recipients(self.0.values().map(|key| &**key as _))
+            .map_err(io::Error::other)?;
         encryptor.wrap_output(to).map(Encrypting::On)
     }
 }
@@ -98,11 +118,20 @@ impl SecretKeys {
         let read = |path: &Path| {
             let file = IdentityFile::from_buffer(BufReader::new(std::fs::File::open(path)?))?;
             let keys = file.into_identities().map_err(io::Error::other)?;
-            if keys.is_empty() { Err(io::Error::other("it has no key")) } else { Ok(keys) }
+            if keys.is_empty() {
+                Err(io::Error::other("it has no key"))
+            } else {
+                Ok(keys)
+            }
         };
         let mut keys = Vec::new();
         for path in files {
-            let unusable = |error| Error::Key(format!("{}: {error}; --identity needs a file from `age-keygen`", path.display()));
+            let unusable = |error| {
+                Error::Key(format!(
+                    "{}: {error}; --identity needs a file from `age-keygen`",
+                    path.display()
+                ))
+            };
             keys.extend(read(path).map_err(unusable)?);
         }
         Ok(Self(keys))
@@ -110,16 +139,27 @@ impl SecretKeys {
 
     /// Refuses an object that is not encrypted, unless there are no keys.
     pub(crate) fn check_encrypted(&self, object: &Object) -> Result<()> {
-        if object.is_encrypted || self.0.is_empty() { Ok(()) } else { Err(Error::NotEncrypted(Box::new(*object))) }
+        if object.is_encrypted || self.0.is_empty() {
+            Ok(())
+        } else {
+            Err(Error::NotEncrypted(Box::new(*object)))
+        }
     }
 
-    /// Returns a reader of the plain contents. It yields the whole chunks of a cut object before it fails.
-    pub(crate) fn decrypt<'a>(&self, object: &Object, stored: impl Read + 'a) -> Result<Box<dyn Read + 'a>> {
+    /// Returns a reader of the plain contents. It yields the whole chunks of a cut object before it
+    /// fails.
+    pub(crate) fn decrypt<'a>(
+        &self,
+        object: &Object,
+        stored: impl Read + 'a,
+    ) -> Result<Box<dyn Read + 'a>> {
         if !object.is_encrypted {
             return Ok(Box::new(stored));
         }
         let keys = self.0.iter().map(|key| &**key as _);
-        match Decryptor::new_buffered(BufReader::new(stored)).and_then(|decryptor| decryptor.decrypt(keys)) {
+        match Decryptor::new_buffered(BufReader::new(stored))
+            .and_then(|decryptor| decryptor.decrypt(keys))
+        {
             Ok(plain) => Ok(Box::new(plain)),
             Err(DecryptError::NoMatchingKeys) => Err(Error::WrongKey(Box::new(*object))),
             Err(error) => Err(object.damaged(error)),
@@ -127,11 +167,15 @@ impl SecretKeys {
     }
 }
 
-/// Copies the plain contents of an object to a temporary file. Only an error of the reader means damage.
+/// Copies the plain contents of an object to a temporary file. Only an error of the reader means
+/// damage.
 pub(crate) fn copy_plain(object: &Object, from: &mut dyn Read, to: &mut dyn Write) -> Result<()> {
     let mut buffer = vec![0; 1 << 16];
     loop {
-        match from.read(&mut buffer).map_err(|error| object.damaged(format_args!("it is cut or changed ({error})")))? {
+        match from
+            .read(&mut buffer)
+            .map_err(|error| object.damaged(format_args!("it is cut or changed ({error})")))?
+        {
             0 => return Ok(()),
             count => to.write_all(&buffer[..count])?,
         }

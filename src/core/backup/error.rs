@@ -7,7 +7,9 @@ use crate::{history::History, object::Object};
 /// Why a backup cannot be written or read.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
-    #[error("{0} is not a place for backups; give a local path, or a URL that begins with s3://, gs://, az:// or file:///")]
+    #[error(
+        "{0} is not a place for backups; give a local path, or a URL that begins with s3://, gs://, az:// or file:///"
+    )]
     Url(String),
     /// The store has failed or cannot be reached.
     #[error("{url}: {problem}")]
@@ -25,7 +27,10 @@ pub enum Error {
     Received(String),
     /// An object is missing, cut or changed.
     #[error("{object} cannot be used: {problem}")]
-    Damaged { object: Box<Object>, problem: String },
+    Damaged {
+        object: Box<Object>,
+        problem: String,
+    },
     #[error("{0} is encrypted to another key; give the file with its secret key as --identity")]
     WrongKey(Box<Object>),
     /// The public key does not protect a plain object from anyone who can write to the store.
@@ -37,7 +42,9 @@ pub enum Error {
     SeveralHistories(Vec<History>),
     #[error("there is no history {0:x}; `quorate backup list` shows the histories")]
     NoHistory(u64),
-    #[error("this moment may name different data, because the cluster may have been restored or replaced; {0}")]
+    #[error(
+        "this moment may name different data, because the cluster may have been restored or replaced; {0}"
+    )]
     Ambiguous(String),
     /// A moment cannot be restored. `nearest` is a sentence that names one that can.
     #[error("{problem}; {nearest}")]
@@ -47,7 +54,9 @@ pub enum Error {
 pub(crate) type Result<T, E = Error> = std::result::Result<T, E>;
 
 fn lines(histories: &[History]) -> String {
-    histories.iter().fold(String::new(), |text, history| format!("{text}\n  {history}"))
+    histories.iter().fold(String::new(), |text, history| {
+        format!("{text}\n  {history}")
+    })
 }
 
 impl Object {
@@ -57,6 +66,9 @@ impl Object {
     }
 
     pub(crate) fn damaged(&self, problem: impl Display) -> Error {
-        Error::Damaged { object: Box::new(*self), problem: problem.to_string() }
+        Error::Damaged {
+            object: Box::new(*self),
+            problem: problem.to_string(),
+        }
     }
 }

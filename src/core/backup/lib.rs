@@ -1,8 +1,10 @@
-//! Continuous backups of a cluster in an object store. `docs/internals/backup-format.md` has the format.
+//! Continuous backups of a cluster in an object store. `docs/internals/backup-format.md` has the
+//! format.
 //!
-//! A backup consists of *snapshots*, and of *segments* with the changes after them. One process writes
-//! one *run*: segments with consecutive numbers. A later process continues the run of an earlier one if
-//! the cluster still has the same events. Runs that are linked this way form a *history*.
+//! A backup consists of *snapshots*, and of *segments* with the changes after them. One process
+//! writes one *run*: segments with consecutive numbers. A later process continues the run of an
+//! earlier one if the cluster still has the same events. Runs that are linked this way form a
+//! *history*.
 //!
 //! ```text
 //!  run A   snapshot            snapshot
@@ -13,8 +15,8 @@
 //!                                     snapshot
 //! ```
 //!
-//! Objects never change, and no name is used twice. There is no index and no lock: the names describe
-//! the whole backup. So a store needs only to put, get, list and delete.
+//! Objects never change, and no name is used twice. There is no index and no lock: the names
+//! describe the whole backup. So a store needs only to put, get, list and delete.
 //!
 //! | item | purpose |
 //! |---|---|
@@ -25,7 +27,10 @@
 //! | [`Catalog`] | what the names reveal: the moments, the gaps, each [`History`], and what may be pruned |
 //! | [`Backup`] | rebuilds the database of a [`Moment`], and verifies all objects |
 
-#![expect(clippy::disallowed_methods, reason = "a backup has times and random names, and is no part of the replicated state")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "a backup has times and random names, and is no part of the replicated state"
+)]
 
 mod catalog;
 mod encryption;
@@ -44,7 +49,9 @@ mod tests;
 mod tree;
 mod verify;
 
-pub use catalog::{CLOCK_SKEW_MILLIS_MAX, Catalog, Moment, Stretch, StretchKind, UNRECORDED_MILLIS_MAX};
+pub use catalog::{
+    CLOCK_SKEW_MILLIS_MAX, Catalog, Moment, Stretch, StretchKind, UNRECORDED_MILLIS_MAX,
+};
 pub use encryption::{PublicKeys, SecretKeys};
 pub use error::Error;
 pub use history::History;

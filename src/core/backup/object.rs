@@ -14,7 +14,8 @@ pub fn now() -> Millis {
 
 /// Returns a time as in RFC 3339, in UTC.
 pub fn format_time(time: Millis) -> String {
-    jiff::Timestamp::from_millisecond(time).map_or_else(|_| time.to_string(), |time| format!("{time:.3}"))
+    jiff::Timestamp::from_millisecond(time)
+        .map_or_else(|_| time.to_string(), |time| format!("{time:.3}"))
 }
 
 /// The segments that one process writes while the cluster keeps its history.
@@ -28,7 +29,8 @@ pub(crate) struct Run {
     pub parent: u64,
     /// The number of the first segment. It follows segment `fork - 1` of the parent.
     pub fork: u64,
-    /// The [fingerprint](crate::PublicKeys::fingerprint) of the keys to which its objects are encrypted, or 0.
+    /// The [fingerprint](crate::PublicKeys::fingerprint) of the keys to which its objects are
+    /// encrypted, or 0.
     pub keys: u32,
 }
 
@@ -36,7 +38,8 @@ pub(crate) struct Run {
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Object {
     pub(crate) run: Run,
-    /// For a snapshot, the segment that was open when it was requested. No earlier one has later revisions.
+    /// For a snapshot, the segment that was open when it was requested. No earlier one has later
+    /// revisions.
     pub(crate) number: u64,
     pub is_snapshot: bool,
     pub(crate) is_encrypted: bool,
@@ -47,7 +50,8 @@ pub struct Object {
     pub(crate) began: Millis,
     /// The time of the newest contents.
     pub ended: Millis,
-    /// For a segment, its [`EventDigest`](crate::EventDigest). For a snapshot, the first 8 bytes of its SHA-256.
+    /// For a segment, its [`EventDigest`](crate::EventDigest). For a snapshot, the first 8 bytes of
+    /// its SHA-256.
     pub digest: u64,
     /// The size in the store. An object of another size is incomplete.
     pub bytes: u64,
@@ -61,14 +65,33 @@ impl Object {
         let (stem, extension) = name.split_once('.')?;
         let (stem, keys) = stem.split_once('-').unwrap_or((stem, "0"));
         let parts: Vec<_> = stem.split('_').collect();
-        let [VERSION, id, number, kind, first, last, began, ended, cluster, history, parent, fork, digest, bytes, attempt] =
-            parts[..]
+        let [
+            VERSION,
+            id,
+            number,
+            kind,
+            first,
+            last,
+            began,
+            ended,
+            cluster,
+            history,
+            parent,
+            fork,
+            digest,
+            bytes,
+            attempt,
+        ] = parts[..]
         else {
             return None;
         };
         let hex = |text| u64::from_str_radix(text, 16).ok();
         // The limit leaves room for sums and differences.
-        let decimal = |text: &str| text.parse::<i64>().ok().filter(|number| (0..i64::MAX - 1).contains(number));
+        let decimal = |text: &str| {
+            text.parse::<i64>()
+                .ok()
+                .filter(|number| (0..i64::MAX - 1).contains(number))
+        };
         let run = Run {
             id: hex(id)?,
             cluster: hex(cluster)?,
@@ -95,20 +118,33 @@ impl Object {
 
     /// Whether a name is that of a later version of the format.
     pub(crate) fn is_of_newer_format(name: &str) -> bool {
-        let version = name.strip_prefix("backup").and_then(|rest| rest.split_once('_')?.0.parse::<u8>().ok());
-        version.is_some_and(|version| version > 1) && ["_snapshot_", "_segment_"].iter().any(|kind| name.contains(kind))
+        let version = name
+            .strip_prefix("backup")
+            .and_then(|rest| rest.split_once('_')?.0.parse::<u8>().ok());
+        version.is_some_and(|version| version > 1)
+            && ["_snapshot_", "_segment_"]
+                .iter()
+                .any(|kind| name.contains(kind))
     }
 
     /// The name without what is known only after the object is written. A segment ends with it.
     pub(crate) fn identity(&self) -> String {
-        Self { bytes: 0, attempt: 0, ..*self }.to_string()
+        Self {
+            bytes: 0,
+            attempt: 0,
+            ..*self
+        }
+        .to_string()
     }
 }
 
 impl Run {
     /// A pattern for the name of a segment of this run, or of any of its snapshots.
     pub(crate) fn pattern(&self, segment: Option<u64>) -> String {
-        let rest = segment.map_or_else(|| "*_snapshot".into(), |number| format!("{number:010}_segment"));
+        let rest = segment.map_or_else(
+            || "*_snapshot".into(),
+            |number| format!("{number:010}_segment"),
+        );
         format!("{VERSION}_{:016x}_{rest}_*", self.id)
     }
 }
@@ -116,7 +152,15 @@ impl Run {
 impl fmt::Display for Object {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let Self {
-            run: Run { id, cluster, history, parent, fork, keys },
+            run:
+                Run {
+                    id,
+                    cluster,
+                    history,
+                    parent,
+                    fork,
+                    keys,
+                },
             number,
             first,
             last,
@@ -127,13 +171,27 @@ impl fmt::Display for Object {
             attempt,
             ..
         } = self;
-        let (kind, extension) = if self.is_snapshot { ("snapshot", "db") } else { ("segment", "zst") };
-        write!(f, "{VERSION}_{id:016x}_{number:010}_{kind}_{first}_{last}_{began}_{ended}_")?;
-        write!(f, "{cluster:x}_{history:x}_{parent:x}_{fork}_{digest:x}_{bytes}_{attempt:x}")?;
+        let (kind, extension) = if self.is_snapshot {
+            ("snapshot", "db")
+        } else {
+            ("segment", "zst")
+        };
+        write!(
+            f,
+            "{VERSION}_{id:016x}_{number:010}_{kind}_{first}_{last}_{began}_{ended}_"
+        )?;
+        write!(
+            f,
+            "{cluster:x}_{history:x}_{parent:x}_{fork}_{digest:x}_{bytes}_{attempt:x}"
+        )?;
         if *keys != 0 {
             write!(f, "-{keys:x}")?;
         }
         write!(f, ".{extension}")?;
-        if self.is_encrypted { f.write_str(".age") } else { Ok(()) }
+        if self.is_encrypted {
+            f.write_str(".age")
+        } else {
+            Ok(())
+        }
     }
 }

@@ -27,10 +27,13 @@ impl EventDigest {
         self.0 = crc32c::crc32c_append(self.0, &event.encode_to_vec());
     }
 
-    /// Returns the number for the name of a segment. It depends on the keys, so that a reader of names cannot test
-    /// guesses of the events.
+    /// Returns the number for the name of a segment. It depends on the keys, so that a reader of
+    /// names cannot test guesses of the events.
     pub fn finish(self, keys: &PublicKeys) -> u64 {
-        let hash = digest(&SHA256, &[keys.text().as_bytes(), &self.0.to_le_bytes()].concat());
+        let hash = digest(
+            &SHA256,
+            &[keys.text().as_bytes(), &self.0.to_le_bytes()].concat(),
+        );
         u64::from_be_bytes(*hash.as_ref().first_chunk().expect("SHA-256 has 32 bytes"))
     }
 }
@@ -56,16 +59,49 @@ impl Recorder {
     /// Begins a history, whose first event will follow `revision`.
     pub fn begin(keys: PublicKeys, cluster: u64, revision: i64, now: Millis) -> Self {
         let id = run_id(now);
-        let run = Run { id, cluster, history: id, parent: 0, fork: 0, keys: keys.fingerprint() };
-        Self::with(keys, Object { run, last: revision, ended: now, ..Object::default() })
+        let run = Run {
+            id,
+            cluster,
+            history: id,
+            parent: 0,
+            fork: 0,
+            keys: keys.fingerprint(),
+        };
+        Self::with(
+            keys,
+            Object {
+                run,
+                last: revision,
+                ended: now,
+                ..Object::default()
+            },
+        )
     }
 
     /// Begins a run that continues another. `earlier` has its segments, from the newest backwards.
-    pub fn resume<'a>(keys: PublicKeys, earlier: impl Iterator<Item = &'a Object>, now: Millis) -> Option<Self> {
+    pub fn resume<'a>(
+        keys: PublicKeys,
+        earlier: impl Iterator<Item = &'a Object>,
+        now: Millis,
+    ) -> Option<Self> {
         let mut earlier = earlier.peekable();
         let tail = **earlier.peek()?;
-        let run = Run { id: run_id(now), parent: tail.run.id, fork: tail.number + 1, keys: keys.fingerprint(), ..tail.run };
-        let mut recorder = Self::with(keys, Object { run, number: run.fork, ended: tail.ended + 1, ..tail });
+        let run = Run {
+            id: run_id(now),
+            parent: tail.run.id,
+            fork: tail.number + 1,
+            keys: keys.fingerprint(),
+            ..tail.run
+        };
+        let mut recorder = Self::with(
+            keys,
+            Object {
+                run,
+                number: run.fork,
+                ended: tail.ended + 1,
+                ..tail
+            },
+        );
         for segment in earlier.take_while(|segment| segment.last > tail.last - RECENT_REVISIONS) {
             if segment.first <= segment.last {
                 recorder.recent.push_front(*segment);
@@ -75,9 +111,23 @@ impl Recorder {
     }
 
     fn with(keys: PublicKeys, at: Object) -> Self {
-        let open = Object { first: at.last + 1, began: at.ended, is_encrypted: !keys.is_empty(), ..at };
+        let open = Object {
+            first: at.last + 1,
+            began: at.ended,
+            is_encrypted: !keys.is_empty(),
+            ..at
+        };
         let (digests, polls, recent) = Default::default();
-        Self { keys, open, writer: None, bytes: 0, digests, is_within_revision: false, polls, recent }
+        Self {
+            keys,
+            open,
+            writer: None,
+            bytes: 0,
+            digests,
+            is_within_revision: false,
+            polls,
+            recent,
+        }
     }
 
     pub fn cluster(&self) -> u64 {
@@ -89,7 +139,8 @@ impl Recorder {
         &self.open
     }
 
-    /// The last sealed segments that have revisions, oldest first. The cluster must still have their events.
+    /// The last sealed segments that have revisions, oldest first. The cluster must still have
+    /// their events.
     pub fn recent(&self) -> impl Iterator<Item = &Object> {
         self.recent.iter()
     }
@@ -104,9 +155,13 @@ impl Recorder {
         self.polls.len()
     }
 
-    /// Continues on a new connection, after [`Recorder::seal`]. Nothing is known about the time up to `now`.
+    /// Continues on a new connection, after [`Recorder::seal`]. Nothing is known about the time up
+    /// to `now`.
     pub fn reconnect(&mut self, now: Millis) {
-        assert!(self.writer.is_none(), "the segment of the last connection is sealed");
+        assert!(
+            self.writer.is_none(),
+            "the segment of the last connection is sealed"
+        );
         self.polls.clear();
         self.open.ended = self.open.ended.max(now);
         self.open.began = self.open.ended;
@@ -115,7 +170,11 @@ impl Recorder {
     /// Adds an event of the revision after the last complete one.
     pub fn event(&mut self, event: Event, now: Millis) -> Result<()> {
         // A waiting poll proves that the event is older than its arrival. A revision has one time.
-        let time = if self.is_within_revision { self.open.ended } else { self.polls.front().map_or(now, |(time, _)| *time) };
+        let time = if self.is_within_revision {
+            self.open.ended
+        } else {
+            self.polls.front().map_or(now, |(time, _)| *time)
+        };
         self.is_within_revision = true;
         self.digests[1].add(&event);
         self.write(time, Content::Event(event))
@@ -123,15 +182,23 @@ impl Recorder {
 
     /// Begins a revision with its changes of directories and TTLs.
     pub fn tree(&mut self, changed: TreeRevision, now: Millis) -> Result<()> {
-        let time = self.polls.iter().find(|(_, poll)| poll.revision >= changed.revision).map_or(now, |(time, _)| *time);
+        let time = self
+            .polls
+            .iter()
+            .find(|(_, poll)| poll.revision >= changed.revision)
+            .map_or(now, |(time, _)| *time);
         self.is_within_revision = true;
         self.write(time, Content::Tree(changed))
     }
 
     /// Notes that all events up to `revision` have arrived.
     pub fn complete(&mut self, revision: i64) -> Result<()> {
-        (self.open.last, self.digests[0], self.is_within_revision) = (revision, self.digests[1], false);
-        while let Some((time, poll)) = self.polls.pop_front_if(|(_, poll)| poll.revision <= revision) {
+        (self.open.last, self.digests[0], self.is_within_revision) =
+            (revision, self.digests[1], false);
+        while let Some((time, poll)) = self
+            .polls
+            .pop_front_if(|(_, poll)| poll.revision <= revision)
+        {
             self.write(time, Content::Poll(poll))?;
         }
         Ok(())
@@ -140,7 +207,11 @@ impl Recorder {
     /// Adds a poll. The cluster had its revision at `time`.
     pub fn poll(&mut self, poll: Poll, time: Millis) -> Result<()> {
         self.polls.push_back((time, poll));
-        if self.is_within_revision { Ok(()) } else { self.complete(self.open.last) }
+        if self.is_within_revision {
+            Ok(())
+        } else {
+            self.complete(self.open.last)
+        }
     }
 
     pub fn hash(&mut self, hash: Hash) -> Result<()> {
@@ -156,17 +227,36 @@ impl Recorder {
         !self.is_within_revision
     }
 
-    /// Ends the segment, unless it is empty. The events of an incomplete revision do not count, and must be added again.
+    /// Ends the segment, unless it is empty. The events of an incomplete revision do not count, and
+    /// must be added again.
     pub fn seal(&mut self) -> Result<Option<Upload>> {
-        let Some(writer) = self.writer.take() else { return Ok(None) };
-        let upload = writer.finish(Object { digest: self.digests[0].finish(&self.keys), ..self.open })?;
-        let Object { number, first, last, ended, .. } = upload.object;
+        let Some(writer) = self.writer.take() else {
+            return Ok(None);
+        };
+        let upload = writer.finish(Object {
+            digest: self.digests[0].finish(&self.keys),
+            ..self.open
+        })?;
+        let Object {
+            number,
+            first,
+            last,
+            ended,
+            ..
+        } = upload.object;
         if first <= last {
             self.recent.push_back(upload.object);
-            self.recent.retain(|segment| segment.last > last - RECENT_REVISIONS);
+            self.recent
+                .retain(|segment| segment.last > last - RECENT_REVISIONS);
         }
         // Each segment ends later than the one before, so a time names one segment.
-        self.open = Object { number: number + 1, first: last + 1, began: ended, ended: ended + 1, ..self.open };
+        self.open = Object {
+            number: number + 1,
+            first: last + 1,
+            began: ended,
+            ended: ended + 1,
+            ..self.open
+        };
         (self.bytes, self.digests, self.is_within_revision) = Default::default();
         Ok(Some(upload))
     }
@@ -177,7 +267,10 @@ impl Recorder {
             Some(writer) => writer,
             none => none.insert(Writer::new(&self.keys)?),
         };
-        self.bytes += writer.add(&Entry { time: self.open.ended, content: Some(content) })?;
+        self.bytes += writer.add(&Entry {
+            time: self.open.ended,
+            content: Some(content),
+        })?;
         Ok(())
     }
 }

@@ -1,7 +1,8 @@
 //! Applies the entries of a chain to its snapshot, up to a moment.
 //!
-//! Events are taken up to the moment. Leases, users and prefix quotas are those of the first poll after it, so that
-//! what was removed before the moment stays removed. Later entries only add missing TTLs and passwords.
+//! Events are taken up to the moment. Leases, users and prefix quotas are those of the first poll
+//! after it, so that what was removed before the moment stays removed. Later entries only add
+//! missing TTLs and passwords.
 
 use std::{
     collections::{BTreeMap, HashMap},
@@ -15,7 +16,9 @@ use quorate_proto::{
     authpb::User,
     mvccpb::{Event, KeyValue, event::EventType},
 };
-use quorate_state::etcd::{AddRecord, EtcdFileError, Raise, Survivors, Unversioned, Users, advance, for_each_record};
+use quorate_state::etcd::{
+    AddRecord, EtcdFileError, Raise, Survivors, Unversioned, Users, advance, for_each_record,
+};
 use quorate_storage::{
     bbolt::{BboltError, Buckets, digest::DigestWriter, measure, write},
     revision::Revision,
@@ -88,9 +91,18 @@ impl Replay {
         let mut attached = HashMap::new();
         if !state.leases.is_empty() {
             let track = |record: &[u8]| {
-                // The restore refuses a malformed record. A key whose lease does not exist never expires.
+                // The restore refuses a malformed record. A key whose lease does not exist never
+                // expires.
                 let kv = KeyValue::decode(record).unwrap_or_default();
-                attach(&mut attached, &kv.key, if state.leases.contains_key(&kv.lease) { kv.lease } else { 0 });
+                attach(
+                    &mut attached,
+                    &kv.key,
+                    if state.leases.contains_key(&kv.lease) {
+                        kv.lease
+                    } else {
+                        0
+                    },
+                );
                 true
             };
             for_each_record(&snapshot.database, track).map_err(|error| base.damaged(error))?;
@@ -117,24 +129,35 @@ impl Replay {
 
     /// Whether further segments could make leases or users more exact.
     pub(crate) fn wants_more(&self) -> bool {
-        self.moment != Moment::Newest && !(self.is_polled && self.has_all_ttls && !self.lacks_passwords())
+        self.moment != Moment::Newest
+            && !(self.is_polled && self.has_all_ttls && !self.lacks_passwords())
     }
 
-    pub(crate) fn apply(&mut self, segment: &Object, entries: impl Iterator<Item = Result<Entry>>) -> Result<()> {
+    pub(crate) fn apply(
+        &mut self,
+        segment: &Object,
+        entries: impl Iterator<Item = Result<Entry>>,
+    ) -> Result<()> {
         for entry in entries {
             let Entry { time, content } = entry?;
             match content.ok_or_else(|| segment.damaged("it has an entry of an unknown kind"))? {
                 Content::Event(event) => self.event(event, time, segment)?,
                 Content::Poll(poll) => self.poll(poll, time),
                 Content::Tree(changed) => {
-                    if (self.base.last + 1..=segment.last).contains(&changed.revision) && self.reach(changed.revision, time) {
-                        self.state.tree.add(&changed).map_err(|error| segment.damaged(error))?;
+                    if (self.base.last + 1..=segment.last).contains(&changed.revision)
+                        && self.reach(changed.revision, time)
+                    {
+                        self.state
+                            .tree
+                            .add(&changed)
+                            .map_err(|error| segment.damaged(error))?;
                     }
                 }
                 Content::Hash(hash) => self.add_hash(hash),
                 Content::Passwords(users) if !self.is_polled || self.lacks_passwords() => {
                     let earlier = std::mem::replace(&mut self.passwords, users).users;
-                    self.earlier_users.extend(earlier.into_iter().map(|user| (user.name.clone(), user)));
+                    self.earlier_users
+                        .extend(earlier.into_iter().map(|user| (user.name.clone(), user)));
                 }
                 Content::Passwords(_) => {}
             }
@@ -147,7 +170,9 @@ impl Replay {
     /// Advances to a revision and time, and returns whether they are not after the moment.
     fn reach(&mut self, revision: i64, time: Millis) -> bool {
         let is_after = match self.moment {
-            Moment::Revision(last) => revision > last || (self.revision == last && time > self.time),
+            Moment::Revision(last) => {
+                revision > last || (self.revision == last && time > self.time)
+            }
             Moment::Time(last) => time > last,
             Moment::Newest => false,
         };
@@ -158,9 +183,14 @@ impl Replay {
     }
 
     fn event(&mut self, event: Event, time: Millis, segment: &Object) -> Result<()> {
-        let kv = event.kv.as_ref().ok_or_else(|| segment.damaged("it has an event without a key"))?;
+        let kv = event
+            .kv
+            .as_ref()
+            .ok_or_else(|| segment.damaged("it has an event without a key"))?;
         // A revision after the last is incomplete. The next segment has it again.
-        if (self.base.last + 1..=segment.last).contains(&kv.mod_revision) && self.reach(kv.mod_revision, time) {
+        if (self.base.last + 1..=segment.last).contains(&kv.mod_revision)
+            && self.reach(kv.mod_revision, time)
+        {
             attach(&mut self.attached, &kv.key, kv.lease);
             self.event_bytes += write_frame(&mut self.events, &event)?;
         }
@@ -169,11 +199,18 @@ impl Replay {
 
     fn poll(&mut self, poll: Poll, time: Millis) {
         let is_before = self.reach(poll.revision, time);
-        // The first poll of a connection has the compactions that nothing has followed. They may precede the moment.
+        // The first poll of a connection has the compactions that nothing has followed. They may
+        // precede the moment.
         let ends_pause = poll.has_all_leases && !self.is_polled;
         if is_before || ends_pause {
             self.state.compact_revision =
-                self.state.compact_revision.max(if poll.compact_revision > 0 { poll.compact_revision } else { -1 });
+                self.state
+                    .compact_revision
+                    .max(if poll.compact_revision > 0 {
+                        poll.compact_revision
+                    } else {
+                        -1
+                    });
         }
         for lease in poll.leases.iter().filter(|lease| lease.ttl_secs > 0) {
             if !self.is_polled || !self.ttls.contains_key(&lease.id) {
@@ -187,7 +224,9 @@ impl Replay {
         if poll.has_all_leases {
             self.state.leases.clear();
         }
-        self.state.leases.extend(poll.leases.iter().map(|lease| (lease.id, 0)));
+        self.state
+            .leases
+            .extend(poll.leases.iter().map(|lease| (lease.id, 0)));
         for id in &poll.ended_leases {
             self.state.leases.remove(id);
         }
@@ -212,11 +251,19 @@ impl Replay {
         }
     }
 
-    /// Returns the last hash that is reached for each compact revision. It covers the records of the earlier ones.
+    /// Returns the last hash that is reached for each compact revision. It covers the records of
+    /// the earlier ones.
     pub(crate) fn hashes(&self) -> BTreeMap<i64, Hash> {
-        let mut reached: Vec<_> = self.hashes.iter().filter(|hash| hash.revision <= self.revision).collect();
+        let mut reached: Vec<_> = self
+            .hashes
+            .iter()
+            .filter(|hash| hash.revision <= self.revision)
+            .collect();
         reached.sort_by_key(|hash| hash.revision);
-        reached.into_iter().map(|hash| (hash.compact_revision, *hash)).collect()
+        reached
+            .into_iter()
+            .map(|hash| (hash.compact_revision, *hash))
+            .collect()
     }
 
     fn lacks_passwords(&self) -> bool {
@@ -240,7 +287,15 @@ impl Replay {
         };
         let events = self.events.into_inner().map_err(io::Error::from)?;
         let later = |add: &mut AddRecord<'_>| records(&events, self.event_bytes, add);
-        let fill = |file: &mut dyn Buckets| advance(&self.snapshot.database, later, self.revision, &self.state, file);
+        let fill = |file: &mut dyn Buckets| {
+            advance(
+                &self.snapshot.database,
+                later,
+                self.revision,
+                &self.state,
+                file,
+            )
+        };
         let file = scratch_file()?;
         let mut writer = BufWriter::with_capacity(1 << 18, DigestWriter::new(&file));
         write_swept(&mut writer, swept_to, &fill).map_err(|error| match error {
@@ -263,11 +318,18 @@ impl Replay {
     fn settle_leases(&mut self, warn: &dyn Fn(String)) {
         let leases = &mut self.state.leases;
         leases.extend(self.attached.values().map(|id| (*id, 0)));
-        let unknown = leases.keys().filter(|id| !self.ttls.contains_key(id)).count();
+        let unknown = leases
+            .keys()
+            .filter(|id| !self.ttls.contains_key(id))
+            .count();
         if unknown > 0 {
-            warn(format!("the TTL of {unknown} of the leases was not recorded; they get {UNKNOWN_TTL_SECS} s"));
+            warn(format!(
+                "the TTL of {unknown} of the leases was not recorded; they get {UNKNOWN_TTL_SECS} s"
+            ));
         }
-        leases.iter_mut().for_each(|(id, ttl)| *ttl = self.ttls.get(id).copied().unwrap_or(UNKNOWN_TTL_SECS));
+        leases
+            .iter_mut()
+            .for_each(|(id, ttl)| *ttl = self.ttls.get(id).copied().unwrap_or(UNKNOWN_TTL_SECS));
     }
 
     /// Gives each user its password.
@@ -277,10 +339,18 @@ impl Replay {
         }
         let (users, exact) = (&mut self.state.users, std::mem::take(&mut self.passwords));
         if users.revision == exact.revision {
-            *users = Users { is_enabled: users.is_enabled, ..exact };
+            *users = Users {
+                is_enabled: users.is_enabled,
+                ..exact
+            };
             return;
         }
-        self.earlier_users.extend(exact.users.into_iter().map(|user| (user.name.clone(), user)));
+        self.earlier_users.extend(
+            exact
+                .users
+                .into_iter()
+                .map(|user| (user.name.clone(), user)),
+        );
         for user in &mut users.users {
             match self.earlier_users.remove(&user.name) {
                 Some(known) => (user.password, user.options) = (known.password, known.options),
@@ -297,7 +367,11 @@ impl Replay {
 type Fill<'a> = dyn Fn(&mut dyn Buckets) -> Result<(), EtcdFileError> + 'a;
 
 /// Writes a database without the records that a compaction at `compact_revision` deletes.
-fn write_swept(to: &mut dyn Write, compact_revision: i64, fill: &Fill<'_>) -> Result<(), EtcdFileError> {
+fn write_swept(
+    to: &mut dyn Write,
+    compact_revision: i64,
+    fill: &Fill<'_>,
+) -> Result<(), EtcdFileError> {
     let survivors = Survivors::find(compact_revision, fill)?;
     let swept = |file: &mut dyn Buckets| fill(&mut survivors.filter(file));
     write(to, measure(swept)?, swept)
@@ -318,9 +392,26 @@ fn records(mut events: &File, bytes: u64, add: &mut AddRecord<'_>) -> Result<(),
     let mut at = Revision::default();
     for event in frames::<Event>(events.take(bytes)) {
         let event = event?;
-        let (is_delete, kv) = (event.r#type() == EventType::Delete, event.kv.unwrap_or_default());
-        at = Revision::new(kv.mod_revision, if kv.mod_revision == at.main { at.sub + 1 } else { 0 });
-        let record = if is_delete { KeyValue { key: kv.key, ..KeyValue::default() } } else { kv };
+        let (is_delete, kv) = (
+            event.r#type() == EventType::Delete,
+            event.kv.unwrap_or_default(),
+        );
+        at = Revision::new(
+            kv.mod_revision,
+            if kv.mod_revision == at.main {
+                at.sub + 1
+            } else {
+                0
+            },
+        );
+        let record = if is_delete {
+            KeyValue {
+                key: kv.key,
+                ..KeyValue::default()
+            }
+        } else {
+            kv
+        };
         add(at, is_delete, &record.encode_to_vec())?;
     }
     Ok(())

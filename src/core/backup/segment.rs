@@ -4,7 +4,8 @@
 //! age( zstd( length(4) Entry, length(4) Entry, …, identity ) )
 //! ```
 //!
-//! The identity is the segment's own name. So a segment that was copied over another one is noticed.
+//! The identity is the segment's own name. So a segment that was copied over another one is
+//! noticed.
 
 use std::io::{self, BufReader, BufWriter, Read, Seek, SeekFrom, Write};
 
@@ -45,12 +46,14 @@ pub(crate) enum Content {
     /// The users of a snapshot. Only a snapshot has the hashes of their passwords.
     #[prost(message, tag = "5")]
     Passwords(Users),
-    /// The changed directories and TTLs of the HTTP keys API. They come before the events of their revision.
+    /// The changed directories and TTLs of the HTTP keys API. They come before the events of their
+    /// revision.
     #[prost(message, tag = "6")]
     Tree(TreeRevision),
 }
 
-/// What a watch does not show, as read about once a second. Its entry follows the events up to its revision.
+/// What a watch does not show, as read about once a second. Its entry follows the events up to its
+/// revision.
 #[derive(Clone, PartialEq, Message)]
 pub struct Poll {
     #[prost(int64, tag = "1")]
@@ -58,7 +61,8 @@ pub struct Poll {
     /// 0 if nothing was ever compacted.
     #[prost(int64, tag = "2")]
     pub compact_revision: i64,
-    /// Whether `leases` has all leases. Otherwise it has those that are new, or whose TTL is known now.
+    /// Whether `leases` has all leases. Otherwise it has those that are new, or whose TTL is known
+    /// now.
     #[prost(bool, tag = "3")]
     pub has_all_leases: bool,
     #[prost(message, repeated, tag = "4")]
@@ -114,16 +118,32 @@ impl Writer {
     pub(crate) fn finish(mut self, object: Object) -> io::Result<Upload> {
         self.0.write_all(object.identity().as_bytes())?;
         let mut contents = self.0.into_inner()?.finish()?.finish()?;
-        Ok(Upload { object: Object { bytes: contents.stream_position()?, ..object }, contents: Box::new(contents) })
+        Ok(Upload {
+            object: Object {
+                bytes: contents.stream_position()?,
+                ..object
+            },
+            contents: Box::new(contents),
+        })
     }
 }
 
 /// Unpacks a whole segment and checks it. Only then does it return the entries.
-pub(crate) fn unpack(object: Object, stored: impl Read, keys: &SecretKeys) -> Result<impl Iterator<Item = Result<Entry>>> {
+pub(crate) fn unpack(
+    object: Object,
+    stored: impl Read,
+    keys: &SecretKeys,
+) -> Result<impl Iterator<Item = Result<Entry>>> {
     let mut plain = spool();
-    copy_plain(&object, &mut zstd::Decoder::new(keys.decrypt(&object, stored)?)?, &mut plain)?;
+    copy_plain(
+        &object,
+        &mut zstd::Decoder::new(keys.decrypt(&object, stored)?)?,
+        &mut plain,
+    )?;
     let (expected, mut found) = (object.identity(), Vec::new());
-    let end = plain.stream_position()?.saturating_sub(expected.len() as u64);
+    let end = plain
+        .stream_position()?
+        .saturating_sub(expected.len() as u64);
     plain.seek(SeekFrom::Start(end))?;
     plain.read_to_end(&mut found)?;
     if found != expected.as_bytes() {
@@ -136,18 +156,26 @@ pub(crate) fn unpack(object: Object, stored: impl Read, keys: &SecretKeys) -> Re
 /// Writes a message after its length, and returns the size of both.
 pub(crate) fn write_frame(to: &mut impl Write, message: &impl Message) -> io::Result<u64> {
     let bytes = message.encode_to_vec();
-    to.write_all(&u32::try_from(bytes.len()).map_err(io::Error::other)?.to_le_bytes())?;
+    to.write_all(
+        &u32::try_from(bytes.len())
+            .map_err(io::Error::other)?
+            .to_le_bytes(),
+    )?;
     to.write_all(&bytes).map(|()| 4 + bytes.len() as u64)
 }
 
 /// Reads what [`write_frame`] has written, up to the limit of the reader.
-pub(crate) fn frames<M: Message + Default>(from: io::Take<impl Read>) -> impl Iterator<Item = io::Result<M>> {
+pub(crate) fn frames<M: Message + Default>(
+    from: io::Take<impl Read>,
+) -> impl Iterator<Item = io::Result<M>> {
     let (mut left, mut from) = (from.limit(), BufReader::with_capacity(1 << 16, from));
     let mut read = move |left: &mut u64| {
         let mut length = [0; 4];
         from.read_exact(&mut length)?;
         let length = u32::from_le_bytes(length);
-        *left = left.checked_sub(4 + u64::from(length)).ok_or(io::ErrorKind::UnexpectedEof)?;
+        *left = left
+            .checked_sub(4 + u64::from(length))
+            .ok_or(io::ErrorKind::UnexpectedEof)?;
         let mut bytes = vec![0; length as usize];
         from.read_exact(&mut bytes)?;
         Ok(M::decode(bytes::Bytes::from(bytes))?)

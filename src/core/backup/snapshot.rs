@@ -27,19 +27,28 @@ pub struct Snapshot {
 impl Snapshot {
     /// Checks the snapshot that a server has sent, and returns it with its users.
     pub fn received(file: File) -> Result<(Self, Users)> {
-        let read = Self::open(file).and_then(|snapshot| Users::read(&snapshot.database).map(|users| (snapshot, users)));
+        let read = Self::open(file)
+            .and_then(|snapshot| Users::read(&snapshot.database).map(|users| (snapshot, users)));
         read.map_err(|error| Error::Received(error.to_string()))
     }
 
-    /// Makes the object. `place` is the [`Recorder::place`](crate::Recorder::place) from before the request, and `time`
-    /// is when the first bytes arrived.
+    /// Makes the object. `place` is the [`Recorder::place`](crate::Recorder::place) from before the
+    /// request, and `time` is when the first bytes arrived.
     ///
     /// # Errors
     /// If the snapshot lacks revisions that were recorded before the request.
     pub fn pack(self, place: &Object, time: Millis, keys: &PublicKeys) -> Result<Upload> {
-        let Self { mut file, revision, digest, .. } = self;
+        let Self {
+            mut file,
+            revision,
+            digest,
+            ..
+        } = self;
         if revision < place.last {
-            return Err(Error::Received(format!("it has revision {revision}, but {} was recorded before", place.last)));
+            return Err(Error::Received(format!(
+                "it has revision {revision}, but {} was recorded before",
+                place.last
+            )));
         }
         if !keys.is_empty() {
             let mut encrypting = keys.encrypt(scratch_file()?)?;
@@ -48,9 +57,20 @@ impl Snapshot {
             file = encrypting.finish()?;
         }
         let bytes = file.metadata()?.len();
-        let object =
-            Object { is_snapshot: true, first: revision, last: revision, began: time, ended: time, digest, bytes, ..*place };
-        Ok(Upload { object, contents: Box::new(file) })
+        let object = Object {
+            is_snapshot: true,
+            first: revision,
+            last: revision,
+            began: time,
+            ended: time,
+            digest,
+            bytes,
+            ..*place
+        };
+        Ok(Upload {
+            object,
+            contents: Box::new(file),
+        })
     }
 
     /// Decrypts and checks a stored snapshot.
@@ -70,9 +90,17 @@ impl Snapshot {
     fn open(file: File) -> Result<Self, EtcdFileError> {
         digest::verify(&file)?;
         let mut digest = [0; 8];
-        file.read_exact_at(&mut digest, file.metadata()?.len() - digest::DIGEST_BYTES as u64)?;
+        file.read_exact_at(
+            &mut digest,
+            file.metadata()?.len() - digest::DIGEST_BYTES as u64,
+        )?;
         let database = Database::open(file.try_clone()?)?;
         check_version(&database)?;
-        Ok(Self { revision: revision_of_file(&database)?, database, file, digest: u64::from_be_bytes(digest) })
+        Ok(Self {
+            revision: revision_of_file(&database)?,
+            database,
+            file,
+            digest: u64::from_be_bytes(digest),
+        })
     }
 }

@@ -1,4 +1,5 @@
-//! Tests of the names, of pruning, and of the order of entries. `tests/cli/backup.rs` uses real clusters.
+//! Tests of the names, of pruning, and of the order of entries. `tests/cli/backup.rs` uses real
+//! clusters.
 
 use std::io::Seek;
 
@@ -19,12 +20,16 @@ use super::{
 
 fn catalog(objects: impl IntoIterator<Item = Object>) -> Catalog {
     let mut catalog = Catalog::default();
-    objects.into_iter().for_each(|object| catalog.add(object, object.bytes));
+    objects
+        .into_iter()
+        .for_each(|object| catalog.add(object, object.bytes));
     catalog.sorted()
 }
 
 fn is_restorable(catalog: &Catalog, time: Millis) -> bool {
-    catalog.goal(Moment::Time(time)).is_some_and(|goal| catalog.plan(&goal).is_some())
+    catalog
+        .goal(Moment::Time(time))
+        .is_some_and(|goal| catalog.plan(&goal).is_some())
 }
 
 /// Processes that start, fork, take snapshots and die. The revision is the time.
@@ -33,11 +38,27 @@ fn random_backup(random: &mut StdRng) -> Vec<Object> {
     for time in 1..100 {
         tails.retain(|_| random.random_ratio(14, 15));
         if tails.is_empty() || random.random_ratio(1, 15) {
-            let (id, newest) = (time as u64, objects.iter().rfind(|object| !object.is_snapshot));
+            let (id, newest) = (
+                time as u64,
+                objects.iter().rfind(|object| !object.is_snapshot),
+            );
             tails.push(match newest.filter(|_| random.random_ratio(3, 4)) {
-                Some(tail) => Object { run: Run { id, parent: tail.run.id, fork: tail.number + 1, ..tail.run }, ..*tail },
+                Some(tail) => Object {
+                    run: Run {
+                        id,
+                        parent: tail.run.id,
+                        fork: tail.number + 1,
+                        ..tail.run
+                    },
+                    ..*tail
+                },
                 None => Object {
-                    run: Run { id, history: id, fork: 1, ..Run::default() },
+                    run: Run {
+                        id,
+                        history: id,
+                        fork: 1,
+                        ..Run::default()
+                    },
                     last: time,
                     ended: time,
                     ..Object::default()
@@ -45,9 +66,19 @@ fn random_backup(random: &mut StdRng) -> Vec<Object> {
             });
         }
         for tail in &mut tails {
-            *tail = Object { number: tail.number + 1, first: tail.last + 1, last: time, began: tail.ended, ended: time, ..*tail };
+            *tail = Object {
+                number: tail.number + 1,
+                first: tail.last + 1,
+                last: time,
+                began: tail.ended,
+                ended: time,
+                ..*tail
+            };
             objects.push(*tail);
-            objects.extend(random.random_ratio(1, 8).then_some(Object { is_snapshot: true, ..*tail }));
+            objects.extend(random.random_ratio(1, 8).then_some(Object {
+                is_snapshot: true,
+                ..*tail
+            }));
         }
     }
     objects
@@ -59,14 +90,36 @@ fn prune_keeps_each_kept_moment_even_if_its_listing_misses_objects() {
     for seed in 0..300 {
         let mut random = StdRng::seed_from_u64(seed);
         let (objects, cutoff) = (random_backup(&mut random), random.random_range(1..130));
-        let listed = catalog(objects.iter().copied().filter(|_| seed % 2 == 0 || random.random_ratio(19, 20)));
+        let listed = catalog(
+            objects
+                .iter()
+                .copied()
+                .filter(|_| seed % 2 == 0 || random.random_ratio(19, 20)),
+        );
         let unneeded: Vec<_> = listed.unneeded(cutoff).copied().collect();
-        let (before, after) =
-            (catalog(objects.clone()), catalog(objects.into_iter().filter(|object| !unneeded.contains(object))));
+        let (before, after) = (
+            catalog(objects.clone()),
+            catalog(
+                objects
+                    .into_iter()
+                    .filter(|object| !unneeded.contains(object)),
+            ),
+        );
         for time in cutoff.min(99)..100 {
-            assert_eq!(is_restorable(&before, time), is_restorable(&after, time), "seed {seed}, time {time}");
+            assert_eq!(
+                is_restorable(&before, time),
+                is_restorable(&after, time),
+                "seed {seed}, time {time}"
+            );
         }
-        assert!(seed % 2 == 1 || after.snapshots.iter().all(|snapshot| after.missing_segment(snapshot).is_none()), "seed {seed}");
+        assert!(
+            seed % 2 == 1
+                || after
+                    .snapshots
+                    .iter()
+                    .all(|snapshot| after.missing_segment(snapshot).is_none()),
+            "seed {seed}"
+        );
         deleted += unneeded.len();
     }
     assert!(deleted > 10_000, "{deleted}");
@@ -84,10 +137,25 @@ fn prune_keeps_the_last_moment_of_each_history_that_no_other_continues() {
         let mut random = StdRng::seed_from_u64(seed);
         let objects = random_backup(&mut random);
         let before = catalog(objects.clone());
-        let unneeded: Vec<_> = before.unneeded(random.random_range(50..1000)).copied().collect();
-        let after = catalog(objects.into_iter().filter(|object| !unneeded.contains(object)));
-        for history in before.distinct_histories().iter().filter(|history| can_restore_end(&before, history)) {
-            assert!(can_restore_end(&after, history), "seed {seed}, history {}", history.id);
+        let unneeded: Vec<_> = before
+            .unneeded(random.random_range(50..1000))
+            .copied()
+            .collect();
+        let after = catalog(
+            objects
+                .into_iter()
+                .filter(|object| !unneeded.contains(object)),
+        );
+        for history in before
+            .distinct_histories()
+            .iter()
+            .filter(|history| can_restore_end(&before, history))
+        {
+            assert!(
+                can_restore_end(&after, history),
+                "seed {seed}, history {}",
+                history.id
+            );
             ended += usize::from(history.times[1] < 50);
         }
     }
@@ -96,142 +164,406 @@ fn prune_keeps_the_last_moment_of_each_history_that_no_other_continues() {
 
 #[test]
 fn history_is_continued_only_by_one_that_followed_the_same_cluster_at_the_same_time() {
-    let first = run(Run { id: 1, history: 1, ..Run::default() }, &[(2, 10), (3, 20)]);
-    let second = Run { id: 2, history: 2, ..Run::default() };
+    let first = run(
+        Run {
+            id: 1,
+            history: 1,
+            ..Run::default()
+        },
+        &[(2, 10), (3, 20)],
+    );
+    let second = Run {
+        id: 2,
+        history: 2,
+        ..Run::default()
+    };
     let beside = run(second, &[(2, 11), (3, 21), (4, 30)]);
-    let changed = |change: fn(Object) -> Object| beside.iter().copied().map(change).collect::<Vec<_>>();
+    let changed =
+        |change: fn(Object) -> Object| beside.iter().copied().map(change).collect::<Vec<_>>();
     for (case, other, is_continued) in [
         ("beside it", beside.clone(), true),
         ("after it", run(second, &[(2, 21), (3, 22), (4, 30)]), false),
-        ("at other revisions", run(second, &[(8, 11), (9, 21)]), false),
-        ("at its revision much later", run(second, &[(1, 11), (3, 9000), (4, 9001)]), false),
+        (
+            "at other revisions",
+            run(second, &[(8, 11), (9, 21)]),
+            false,
+        ),
+        (
+            "at its revision much later",
+            run(second, &[(1, 11), (3, 9000), (4, 9001)]),
+            false,
+        ),
         ("without a snapshot", beside[1..].to_vec(), false),
-        ("with other events", changed(|object| Object { digest: 1, ..object }), false),
-        ("with another cluster id", changed(|object| Object { run: Run { cluster: 1, ..object.run }, ..object }), false),
-        ("with another key", changed(|object| Object { run: Run { keys: 1, ..object.run }, ..object }), false),
-        ("encrypted", changed(|object| Object { is_encrypted: true, ..object }), false),
+        (
+            "with other events",
+            changed(|object| Object {
+                digest: 1,
+                ..object
+            }),
+            false,
+        ),
+        (
+            "with another cluster id",
+            changed(|object| Object {
+                run: Run {
+                    cluster: 1,
+                    ..object.run
+                },
+                ..object
+            }),
+            false,
+        ),
+        (
+            "with another key",
+            changed(|object| Object {
+                run: Run {
+                    keys: 1,
+                    ..object.run
+                },
+                ..object
+            }),
+            false,
+        ),
+        (
+            "encrypted",
+            changed(|object| Object {
+                is_encrypted: true,
+                ..object
+            }),
+            false,
+        ),
     ] {
         let catalog = catalog([first.clone(), other].concat());
-        assert_eq!(catalog.distinct_histories().len() == 1, is_continued, "{case}");
+        assert_eq!(
+            catalog.distinct_histories().len() == 1,
+            is_continued,
+            "{case}"
+        );
     }
-    let later = Object { is_snapshot: true, ..beside[3] };
+    let later = Object {
+        is_snapshot: true,
+        ..beside[3]
+    };
     let catalog = catalog([first.clone(), beside, vec![later]].concat());
-    assert_eq!(catalog.unneeded(100).filter(|object| object.run.history == 1).count(), first.len());
+    assert_eq!(
+        catalog
+            .unneeded(100)
+            .filter(|object| object.run.history == 1)
+            .count(),
+        first.len()
+    );
 }
 
 #[test]
 fn list_shows_exactly_the_times_that_can_be_restored() {
     for seed in 0..200 {
         let mut random = StdRng::seed_from_u64(seed);
-        let catalog = catalog(random_backup(&mut random).into_iter().filter(|_| random.random_ratio(19, 20)));
+        let catalog = catalog(
+            random_backup(&mut random)
+                .into_iter()
+                .filter(|_| random.random_ratio(19, 20)),
+        );
         let stretches = catalog.stretches();
         for time in 1..100 {
             let has = |kind, ends: i64| {
-                stretches.iter().any(|it| it.kind == kind && (it.times[0] + ends..=it.times[1] - ends).contains(&time))
+                stretches.iter().any(|it| {
+                    it.kind == kind && (it.times[0] + ends..=it.times[1] - ends).contains(&time)
+                })
             };
             let expected = is_restorable(&catalog, time);
-            assert_eq!(has(StretchKind::Complete, 0), expected, "seed {seed}, time {time}");
-            assert!(!(has(StretchKind::Gap, 1) && expected), "seed {seed}, time {time}");
+            assert_eq!(
+                has(StretchKind::Complete, 0),
+                expected,
+                "seed {seed}, time {time}"
+            );
+            assert!(
+                !(has(StretchKind::Gap, 1) && expected),
+                "seed {seed}, time {time}"
+            );
         }
     }
 }
 
 /// A run with a snapshot, and then one segment for each revision and its time.
 fn run(run: Run, moments: &[(i64, Millis)]) -> Vec<Object> {
-    let segment =
-        |(number, &(last, ended))| Object { run, number, first: last, last, began: ended - 1, ended, ..Object::default() };
+    let segment = |(number, &(last, ended))| Object {
+        run,
+        number,
+        first: last,
+        last,
+        began: ended - 1,
+        ended,
+        ..Object::default()
+    };
     let segments: Vec<_> = (run.fork..).zip(moments).map(segment).collect();
-    [vec![Object { is_snapshot: true, ..segments[0] }], segments].concat()
+    [
+        vec![Object {
+            is_snapshot: true,
+            ..segments[0]
+        }],
+        segments,
+    ]
+    .concat()
 }
 
 #[test]
 fn revision_that_was_recorded_twice_is_ambiguous_even_after_damage() {
-    let first = Run { id: 1, history: 1, ..Run::default() };
+    let first = Run {
+        id: 1,
+        history: 1,
+        ..Run::default()
+    };
     let is_unique = |objects: &[Object], revision| {
         let catalog = catalog(objects.iter().copied());
-        catalog.check_unique(&catalog.goal(Moment::Revision(revision)).unwrap()).is_ok_and(|rivals| rivals.is_empty())
+        catalog
+            .check_unique(&catalog.goal(Moment::Revision(revision)).unwrap())
+            .is_ok_and(|rivals| rivals.is_empty())
     };
-    let (old, other) = (run(first, &[(2, 10), (3, 20), (4, 30)]), Run { id: 2, history: 2, ..first });
-    assert!(is_unique(&[old.clone(), run(other, &[(2, 11), (3, 21)])].concat(), 3));
+    let (old, other) = (
+        run(first, &[(2, 10), (3, 20), (4, 30)]),
+        Run {
+            id: 2,
+            history: 2,
+            ..first
+        },
+    );
+    assert!(is_unique(
+        &[old.clone(), run(other, &[(2, 11), (3, 21)])].concat(),
+        3
+    ));
     let mut restored = [old, run(other, &[(2, 50), (3, 60), (4, 70), (5, 80)])].concat();
     restored.retain(|object| object.ended != 60);
     assert!(!is_unique(&restored, 3) && is_unique(&restored, 5));
 
     // The first process was cut off, and continues on the restored cluster.
-    let forked = run(Run { id: 2, parent: 1, fork: 1, ..first }, &[(3, 20), (4, 30)]);
+    let forked = run(
+        Run {
+            id: 2,
+            parent: 1,
+            fork: 1,
+            ..first
+        },
+        &[(3, 20), (4, 30)],
+    );
     let branches = [run(first, &[(2, 10), (3, 9000)]), forked.clone()].concat();
     // In a handover, the new process may read a revision after the old one.
-    assert!(is_unique(&[run(first, &[(2, 10), (3, 15)]), forked].concat(), 3));
+    assert!(is_unique(
+        &[run(first, &[(2, 10), (3, 15)]), forked].concat(),
+        3
+    ));
     assert!(!is_unique(&branches, 3));
     let catalog = catalog(branches);
-    assert_eq!(catalog.plan(&catalog.goal(Moment::Newest).unwrap()).unwrap().snapshot.run, first);
+    assert_eq!(
+        catalog
+            .plan(&catalog.goal(Moment::Newest).unwrap())
+            .unwrap()
+            .snapshot
+            .run,
+        first
+    );
 }
 
 #[test]
 fn kill_or_handover_around_a_snapshot_is_no_damage() {
-    let first = Run { id: 1, history: 1, ..Run::default() };
-    let (old, new) = (run(first, &[(2, 10), (3, 20)]), run(Run { id: 2, parent: 1, fork: 1, ..first }, &[(3, 21), (4, 30)]));
+    let first = Run {
+        id: 1,
+        history: 1,
+        ..Run::default()
+    };
+    let (old, new) = (
+        run(first, &[(2, 10), (3, 20)]),
+        run(
+            Run {
+                id: 2,
+                parent: 1,
+                fork: 1,
+                ..first
+            },
+            &[(3, 21), (4, 30)],
+        ),
+    );
     // The new process dies before its first snapshot is uploaded.
     assert!(is_restorable(&catalog([&old, &new[1..]].concat()), 30));
     // The old one is killed after one more segment, and before the first snapshot of the new one.
-    let late = Object { is_snapshot: true, ..new[2] };
+    let late = Object {
+        is_snapshot: true,
+        ..new[2]
+    };
     let stretches = catalog([&old, &new[1..], &[late]].concat()).stretches();
-    assert_eq!(stretches.iter().map(|it| (it.kind, it.times)).collect::<Vec<_>>(), [(StretchKind::Complete, [10, 30])]);
+    assert_eq!(
+        stretches
+            .iter()
+            .map(|it| (it.kind, it.times))
+            .collect::<Vec<_>>(),
+        [(StretchKind::Complete, [10, 30])]
+    );
     // A third one begins later, and dies before its snapshot too.
-    let (longer, third) =
-        (run(first, &[(2, 10), (3, 20), (4, 32), (5, 40)]), run(Run { id: 3, parent: 1, fork: 3, ..first }, &[(5, 41), (6, 50)]));
-    assert!(is_restorable(&catalog([&longer, &new[1..], &third[1..]].concat()), 50));
+    let (longer, third) = (
+        run(first, &[(2, 10), (3, 20), (4, 32), (5, 40)]),
+        run(
+            Run {
+                id: 3,
+                parent: 1,
+                fork: 3,
+                ..first
+            },
+            &[(5, 41), (6, 50)],
+        ),
+    );
+    assert!(is_restorable(
+        &catalog([&longer, &new[1..], &third[1..]].concat()),
+        50
+    ));
     // A fork does not hide that its parent lacks a segment.
     let lacking = catalog([&longer[..2], &longer[3..], &new[1..]].concat());
-    assert!(lacking.missing_segment(&longer[0]).unwrap().contains("_0000000001_segment"));
+    assert!(
+        lacking
+            .missing_segment(&longer[0])
+            .unwrap()
+            .contains("_0000000001_segment")
+    );
     // The old one dies before it seals the segment of its second snapshot.
-    let unsealed = Object { is_snapshot: true, ..old[2] };
-    assert_eq!(catalog([&old[..2], &[unsealed], &new].concat()).missing_segment(&unsealed), None);
+    let unsealed = Object {
+        is_snapshot: true,
+        ..old[2]
+    };
+    assert_eq!(
+        catalog([&old[..2], &[unsealed], &new].concat()).missing_segment(&unsealed),
+        None
+    );
 }
 
 #[test]
 fn time_at_which_no_process_followed_is_refused() {
     let catalog = catalog(run(Run::default(), &[(2, 10), (3, 4000), (9, 20_000)]));
-    assert!(is_restorable(&catalog, 3000) && !is_restorable(&catalog, 4001) && is_restorable(&catalog, 20_000));
-    assert!(catalog.problem(&catalog.goal(Moment::Time(4001)).unwrap()).ends_with("the revisions from 3 to 9"));
+    assert!(
+        is_restorable(&catalog, 3000)
+            && !is_restorable(&catalog, 4001)
+            && is_restorable(&catalog, 20_000)
+    );
+    assert!(
+        catalog
+            .problem(&catalog.goal(Moment::Time(4001)).unwrap())
+            .ends_with("the revisions from 3 to 9")
+    );
 }
 
 #[test]
 fn history_with_times_in_the_future_is_not_continued() {
     let catalog = catalog(run(Run::default(), &[(2, 10), (3, 4000), (9, 20_000)]));
-    assert_eq!(catalog.newest_segments(20_000 - CLOCK_SKEW_MILLIS_MAX).next().unwrap().last, 9);
-    assert_eq!(catalog.newest_segments(4000 - CLOCK_SKEW_MILLIS_MAX).next(), None);
+    assert_eq!(
+        catalog
+            .newest_segments(20_000 - CLOCK_SKEW_MILLIS_MAX)
+            .next()
+            .unwrap()
+            .last,
+        9
+    );
+    assert_eq!(
+        catalog.newest_segments(4000 - CLOCK_SKEW_MILLIS_MAX).next(),
+        None
+    );
 }
 
 #[test]
 fn prune_keeps_a_run_whose_end_no_other_run_has_seen() {
-    let first = Run { id: 1, history: 1, ..Run::default() };
-    let second = run(Run { id: 2, parent: 1, fork: 1, ..first }, &[(3, 20), (4, 30)]);
-    // The first process runs beside the second one, or is paused until the cluster has been restored.
+    let first = Run {
+        id: 1,
+        history: 1,
+        ..Run::default()
+    };
+    let second = run(
+        Run {
+            id: 2,
+            parent: 1,
+            fork: 1,
+            ..first
+        },
+        &[(3, 20), (4, 30)],
+    );
+    // The first process runs beside the second one, or is paused until the cluster has been
+    // restored.
     for (continues_at, is_kept) in [(21, false), (9000, true)] {
-        let mut objects = run(first, &[(2, 10), (3, continues_at), (4, continues_at + 10), (5, 20_000)]);
-        objects.push(Object { is_snapshot: true, ..objects[4] });
+        let mut objects = run(
+            first,
+            &[
+                (2, 10),
+                (3, continues_at),
+                (4, continues_at + 10),
+                (5, 20_000),
+            ],
+        );
+        objects.push(Object {
+            is_snapshot: true,
+            ..objects[4]
+        });
         let catalog = catalog([objects, second.clone()].concat());
-        let deleted = |id| catalog.unneeded(30_000).filter(|object| object.run.id == id).count();
-        assert_eq!(catalog.dead_ends(&catalog.histories()[0]).len(), usize::from(is_kept));
-        assert_eq!((deleted(1), deleted(2)), (4, if is_kept { 0 } else { second.len() }));
+        let deleted = |id| {
+            catalog
+                .unneeded(30_000)
+                .filter(|object| object.run.id == id)
+                .count()
+        };
+        assert_eq!(
+            catalog.dead_ends(&catalog.histories()[0]).len(),
+            usize::from(is_kept)
+        );
+        assert_eq!(
+            (deleted(1), deleted(2)),
+            (4, if is_kept { 0 } else { second.len() })
+        );
     }
 }
 
 #[test]
 fn list_measures_the_pause_before_a_fork_from_its_own_predecessor() {
-    let first = Run { id: 1, history: 1, ..Run::default() };
-    let (old, new) = (run(first, &[(2, 10), (3, 4000)]), run(Run { id: 2, parent: 1, fork: 1, ..first }, &[(4, 7000)]));
+    let first = Run {
+        id: 1,
+        history: 1,
+        ..Run::default()
+    };
+    let (old, new) = (
+        run(first, &[(2, 10), (3, 4000)]),
+        run(
+            Run {
+                id: 2,
+                parent: 1,
+                fork: 1,
+                ..first
+            },
+            &[(4, 7000)],
+        ),
+    );
     let catalog = catalog([old, new].concat());
     assert!(!is_restorable(&catalog, 5000));
-    assert!(catalog.stretches().iter().any(|it| (it.kind, it.times) == (StretchKind::WithoutTimes, [4000, 7000])));
+    assert!(
+        catalog
+            .stretches()
+            .iter()
+            .any(|it| (it.kind, it.times) == (StretchKind::WithoutTimes, [4000, 7000]))
+    );
 }
 
 #[test]
 fn dead_end_with_the_moments_before_a_fork_is_released_only_after_their_prune() {
-    let first = Run { id: 1, history: 1, ..Run::default() };
-    let mut objects = run(Run { id: 2, parent: 1, fork: 1, ..first }, &[(3, 9000), (4, 9010), (5, 20_000)]);
-    objects.push(Object { is_snapshot: true, ..objects[3] });
+    let first = Run {
+        id: 1,
+        history: 1,
+        ..Run::default()
+    };
+    let mut objects = run(
+        Run {
+            id: 2,
+            parent: 1,
+            fork: 1,
+            ..first
+        },
+        &[(3, 9000), (4, 9010), (5, 20_000)],
+    );
+    objects.push(Object {
+        is_snapshot: true,
+        ..objects[3]
+    });
     objects.extend(run(first, &[(2, 10), (3, 20), (4, 30)]));
     let can_release = |catalog: &Catalog| {
         let history = catalog.histories()[0];
@@ -240,12 +572,19 @@ fn dead_end_with_the_moments_before_a_fork_is_released_only_after_their_prune() 
     let before = catalog(objects.clone());
     assert!(!can_release(&before));
     let unneeded: Vec<_> = before.unneeded(30_000).copied().collect();
-    assert!(can_release(&catalog(objects.into_iter().filter(|object| !unneeded.contains(object)))));
+    assert!(can_release(&catalog(
+        objects
+            .into_iter()
+            .filter(|object| !unneeded.contains(object))
+    )));
 }
 
 #[test]
 fn segments_that_appear_during_a_listing_leave_no_hole() {
-    let objects = run(Run::default(), &[(2, 10), (3, 20), (4, 30), (5, 40), (6, 50)]);
+    let objects = run(
+        Run::default(),
+        &[(2, 10), (3, 20), (4, 30), (5, 40), (6, 50)],
+    );
     let listing = |places: &[usize]| catalog(places.iter().map(|place| objects[*place]));
     let joined = listing(&[0, 1, 2, 3, 5]).up_to(&listing(&[0, 1, 3]));
     assert_eq!(joined.segments, objects[1..=3]);
@@ -255,18 +594,44 @@ fn segments_that_appear_during_a_listing_leave_no_hole() {
 fn only_exact_names_are_objects() {
     let name = "backup1_6950000000000001_0000000012_segment_7_9_1000_2000_c1_6950000000000001_0_0_ab_123_ff-c0de.zst.age";
     let object = Object::parse(name).unwrap();
-    assert_eq!((object.number, object.first, object.last, object.ended, object.bytes), (12, 7, 9, 2000, 123));
-    for other in [format!("{name}#1"), name.replace("_7_", "_07_"), name.replace("_7_", "_-7_"), name.replace("zst", "db")] {
+    assert_eq!(
+        (
+            object.number,
+            object.first,
+            object.last,
+            object.ended,
+            object.bytes
+        ),
+        (12, 7, 9, 2000, 123)
+    );
+    for other in [
+        format!("{name}#1"),
+        name.replace("_7_", "_07_"),
+        name.replace("_7_", "_-7_"),
+        name.replace("zst", "db"),
+    ] {
         assert_eq!(Object::parse(&other), None, "{other}");
     }
 }
 
 fn event(revision: i64) -> Event {
-    Event { kv: Some(KeyValue { key: "k".into(), mod_revision: revision, ..KeyValue::default() }), ..Event::default() }
+    Event {
+        kv: Some(KeyValue {
+            key: "k".into(),
+            mod_revision: revision,
+            ..KeyValue::default()
+        }),
+        ..Event::default()
+    }
 }
 
 /// Returns the time and revision of each entry. Those of polls are negative.
-fn entries(Upload { object, mut contents }: Upload) -> Vec<(Millis, i64)> {
+fn entries(
+    Upload {
+        object,
+        mut contents,
+    }: Upload,
+) -> Vec<(Millis, i64)> {
     contents.rewind().unwrap();
     let keys = SecretKeys::default();
     let entries = unpack(object, contents, &keys).unwrap().map(Result::unwrap);
@@ -275,12 +640,17 @@ fn entries(Upload { object, mut contents }: Upload) -> Vec<(Millis, i64)> {
         Some(Content::Poll(poll)) => -poll.revision,
         _ => unreachable!(),
     };
-    entries.map(|entry| (entry.time, revision(entry.content))).collect()
+    entries
+        .map(|entry| (entry.time, revision(entry.content)))
+        .collect()
 }
 
 #[test]
 fn late_events_get_the_time_of_the_poll_that_has_seen_them() {
-    let (keys, poll) = (PublicKeys::default(), |revision| Poll { revision, ..Poll::default() });
+    let (keys, poll) = (PublicKeys::default(), |revision| Poll {
+        revision,
+        ..Poll::default()
+    });
     let mut recorder = Recorder::begin(keys.clone(), 1, 1, 10);
     recorder.poll(poll(2), 20).unwrap();
     recorder.poll(poll(3), 30).unwrap();
@@ -294,8 +664,27 @@ fn late_events_get_the_time_of_the_poll_that_has_seen_them() {
     recorder.event(event(6), 60).unwrap();
     recorder.event(event(6), 70).unwrap();
     let sealed = recorder.seal().unwrap().unwrap();
-    assert_eq!((sealed.object.first, sealed.object.last, sealed.object.digest), (2, 5, digest.finish(&keys)));
-    assert_eq!(entries(sealed), [(20, 2), (20, -2), (30, 3), (30, -3), (52, 4), (52, 5), (60, 6), (60, 6)]);
+    assert_eq!(
+        (
+            sealed.object.first,
+            sealed.object.last,
+            sealed.object.digest
+        ),
+        (2, 5, digest.finish(&keys))
+    );
+    assert_eq!(
+        entries(sealed),
+        [
+            (20, 2),
+            (20, -2),
+            (30, 3),
+            (30, -3),
+            (52, 4),
+            (52, 5),
+            (60, 6),
+            (60, 6)
+        ]
+    );
     assert_eq!(recorder.place().first, 6);
 }
 
@@ -303,10 +692,26 @@ fn late_events_get_the_time_of_the_poll_that_has_seen_them() {
 fn segment_under_another_name_is_refused() {
     let mut recorder = Recorder::begin(PublicKeys::default(), 1, 1, 10);
     recorder.event(event(2), 20).unwrap();
-    let Upload { object, mut contents } = recorder.seal().unwrap().unwrap();
+    let Upload {
+        object,
+        mut contents,
+    } = recorder.seal().unwrap().unwrap();
     contents.rewind().unwrap();
-    let error = unpack(Object { number: 1, ..object }, contents, &SecretKeys::default()).err().unwrap();
-    assert!(error.to_string().ends_with("it has the contents of another object"));
+    let error = unpack(
+        Object {
+            number: 1,
+            ..object
+        },
+        contents,
+        &SecretKeys::default(),
+    )
+    .err()
+    .unwrap();
+    assert!(
+        error
+            .to_string()
+            .ends_with("it has the contents of another object")
+    );
 }
 
 #[tokio::test]
@@ -334,7 +739,15 @@ async fn revision_that_two_runs_recorded_is_ambiguous_only_from_their_first_diff
     let record = async |recorder: &mut Recorder, changes: &[(i64, i64)], time| {
         for &(revision, version) in changes {
             let kv = event(revision).kv.map(|kv| KeyValue { version, ..kv });
-            recorder.event(Event { kv, ..Event::default() }, time).unwrap();
+            recorder
+                .event(
+                    Event {
+                        kv,
+                        ..Event::default()
+                    },
+                    time,
+                )
+                .unwrap();
             recorder.complete(revision).unwrap();
         }
         let mut upload = recorder.seal().unwrap().unwrap();
@@ -350,9 +763,19 @@ async fn revision_that_two_runs_recorded_is_ambiguous_only_from_their_first_diff
         record(&mut new, changes, 9000).await;
     }
     for revision in 2..=6 {
-        let backup = Backup::open(store.clone(), SecretKeys::default(), &drop, &|_, _| {}).await.unwrap();
+        let backup = Backup::open(store.clone(), SecretKeys::default(), &drop, &|_, _| {})
+            .await
+            .unwrap();
         // There is no snapshot, so a unique revision gets another error.
-        let error = backup.rebuild(Moment::Revision(revision)).await.err().unwrap();
-        assert_eq!(matches!(error, Error::Ambiguous(_)), revision >= 5, "{revision}: {error}");
+        let error = backup
+            .rebuild(Moment::Revision(revision))
+            .await
+            .err()
+            .unwrap();
+        assert_eq!(
+            matches!(error, Error::Ambiguous(_)),
+            revision >= 5,
+            "{revision}: {error}"
+        );
     }
 }

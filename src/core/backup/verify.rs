@@ -1,7 +1,7 @@
 //! Verifies all objects of a backup.
 //!
-//! The data is rebuilt from each snapshot up to the next one. It must have the hash of that next snapshot,
-//! and the hashes that the cluster has reported in between.
+//! The data is rebuilt from each snapshot up to the next one. It must have the hash of that next
+//! snapshot, and the hashes that the cluster has reported in between.
 
 use std::{
     collections::{HashMap, HashSet},
@@ -27,10 +27,12 @@ use crate::{
 pub struct Verified {
     pub objects: usize,
     pub bytes: u64,
-    /// The cluster's hashes that are equal to those of the rebuilt data, and the highest revision among them.
+    /// The cluster's hashes that are equal to those of the rebuilt data, and the highest revision
+    /// among them.
     pub hashes: usize,
     pub hashed_revision: i64,
-    /// The history with the newest moment. One with times in the future is taken only if there is no other.
+    /// The history with the newest moment. One with times in the future is taken only if there is
+    /// no other.
     pub newest: History,
     /// The further histories that no other one continues.
     pub ended: Vec<History>,
@@ -54,7 +56,8 @@ impl Backup<'_> {
     /// Reads all objects, and compares the rebuilt data with the hashes of the cluster.
     ///
     /// # Errors
-    /// If the store fails, a key is wrong, or no object is complete. Other damage is part of the result.
+    /// If the store fails, a key is wrong, or no object is complete. Other damage is part of the
+    /// result.
     pub async fn verify(&self) -> Result<Verified> {
         let mut ended = self.catalog.distinct_histories();
         ended.sort_by_key(|history| history.times[1] <= now() + CLOCK_SKEW_MILLIS_MAX);
@@ -63,8 +66,21 @@ impl Backup<'_> {
         let bytes = self.catalog.objects().map(|object| object.bytes).sum();
         self.bytes.set((0, bytes));
 
-        let verified = Verified { objects, bytes, hashes: 0, hashed_revision: 0, newest, ended, problems: Vec::new() };
-        let mut verifier = Verifier { backup: self, read: HashSet::new(), snapshot_hashes: HashMap::new(), verified };
+        let verified = Verified {
+            objects,
+            bytes,
+            hashes: 0,
+            hashed_revision: 0,
+            newest,
+            ended,
+            problems: Vec::new(),
+        };
+        let mut verifier = Verifier {
+            backup: self,
+            read: HashSet::new(),
+            snapshot_hashes: HashMap::new(),
+            verified,
+        };
         verifier.check_snapshots().await?;
         verifier.check_other_segments().await?;
         verifier.check_sizes();
@@ -78,9 +94,15 @@ impl Backup<'_> {
 }
 
 impl Verifier<'_> {
-    /// Checks each snapshot with its chain. The newest comes first, so that the hash at the end of a chain is known.
+    /// Checks each snapshot with its chain. The newest comes first, so that the hash at the end of
+    /// a chain is known.
     async fn check_snapshots(&mut self) -> Result<()> {
-        let Backup { catalog, store, warn, .. } = self.backup;
+        let Backup {
+            catalog,
+            store,
+            warn,
+            ..
+        } = self.backup;
         for snapshot in catalog.snapshots.iter().rev() {
             let checked = self.check_chain(snapshot).await;
             if checked.is_err() && !Catalog::read(store).await?.snapshots.contains(snapshot) {
@@ -88,7 +110,9 @@ impl Verifier<'_> {
                 continue;
             }
             self.note(checked)?;
-            self.verified.problems.extend(catalog.missing_segment(snapshot));
+            self.verified
+                .problems
+                .extend(catalog.missing_segment(snapshot));
         }
         Ok(())
     }
@@ -97,9 +121,19 @@ impl Verifier<'_> {
     async fn check_chain(&mut self, snapshot: &Object) -> Result<()> {
         let backup = self.backup;
         let contents = backup.snapshot(snapshot).await?;
-        let FileHash { hash, revision, compact_revision } =
-            hash_kv_of_file(&contents.database, 0).map_err(|error| snapshot.damaged(error))?;
-        self.snapshot_hashes.insert(id(snapshot), Hash { revision, compact_revision, hash });
+        let FileHash {
+            hash,
+            revision,
+            compact_revision,
+        } = hash_kv_of_file(&contents.database, 0).map_err(|error| snapshot.damaged(error))?;
+        self.snapshot_hashes.insert(
+            id(snapshot),
+            Hash {
+                revision,
+                compact_revision,
+                hash,
+            },
+        );
 
         let mut replay = Replay::begin(*snapshot, contents, Moment::Newest)?;
         let mut segments = pin!(backup.segments(backup.catalog.chain(snapshot)));
@@ -107,8 +141,10 @@ impl Verifier<'_> {
         while let Some((segment, entries)) = segments.next().await {
             self.read.insert(id(segment));
             replay.apply(segment, entries?)?;
-            let is_next =
-                |next: &&Object| (next.run.id, next.number) == (segment.run.id, segment.number) && next.number > snapshot.number;
+            let is_next = |next: &&Object| {
+                (next.run.id, next.number) == (segment.run.id, segment.number)
+                    && next.number > snapshot.number
+            };
             end = end.or(backup.catalog.snapshots.iter().find(is_next));
             if end.is_some_and(|next| next.last <= segment.last) {
                 break;
@@ -124,26 +160,49 @@ impl Verifier<'_> {
         let hashes = replay.hashes();
         let rebuilt = replay.finish(Purpose::Verify, &drop)?;
         let database = Database::open(rebuilt.file).map_err(|error| snapshot.damaged(error))?;
-        for &Hash { revision, compact_revision, hash: expected } in hashes.values() {
-            let hash = hash_of_file(&database, revision, compact_revision).map_err(|error| snapshot.damaged(error))?;
+        for &Hash {
+            revision,
+            compact_revision,
+            hash: expected,
+        } in hashes.values()
+        {
+            let hash = hash_of_file(&database, revision, compact_revision)
+                .map_err(|error| snapshot.damaged(error))?;
             if hash == expected {
                 self.verified.hashes += 1;
                 self.verified.hashed_revision = self.verified.hashed_revision.max(revision);
             } else {
-                let problem = format!("revision {revision} after {snapshot} has the hash {hash}, but the cluster had {expected}");
+                let problem = format!(
+                    "revision {revision} after {snapshot} has the hash {hash}, but the cluster had {expected}"
+                );
                 self.verified.problems.push(problem);
             }
         }
         Ok(())
     }
 
-    /// Reads the segments that were on no chain. A killed prune leaves such segments too, so they are no damage.
+    /// Reads the segments that were on no chain. A killed prune leaves such segments too, so they
+    /// are no damage.
     async fn check_other_segments(&mut self) -> Result<()> {
         let backup = self.backup;
-        let others: Vec<_> = backup.catalog.segments.iter().filter(|segment| !self.read.contains(&id(segment))).collect();
-        let is_repetition = |segment: &Object| backup.catalog.segment(segment.run.id, segment.number) != Some(segment);
-        let lost = others.iter().filter(|segment| segment.first <= segment.last && !is_repetition(segment));
-        if let Some((from, to)) = lost.clone().map(|segment| segment.first).min().zip(lost.map(|segment| segment.last).max()) {
+        let others: Vec<_> = backup
+            .catalog
+            .segments
+            .iter()
+            .filter(|segment| !self.read.contains(&id(segment)))
+            .collect();
+        let is_repetition = |segment: &Object| {
+            backup.catalog.segment(segment.run.id, segment.number) != Some(segment)
+        };
+        let lost = others
+            .iter()
+            .filter(|segment| segment.first <= segment.last && !is_repetition(segment));
+        if let Some((from, to)) = lost
+            .clone()
+            .map(|segment| segment.first)
+            .min()
+            .zip(lost.map(|segment| segment.last).max())
+        {
             (backup.warn)(format!(
                 "segments with revisions between {from} and {to} are on no snapshot's own chain; `backup list` shows what is certain"
             ));
@@ -152,7 +211,9 @@ impl Verifier<'_> {
         while let Some((_, entries)) = segments.next().await {
             // A segment that was listed is missing now only if it was pruned.
             if !matches!(&entries, Err(Error::Damaged { problem, .. }) if problem == MISSING) {
-                self.note(entries.and_then(|mut entries| entries.try_for_each(|entry| entry.map(drop))))?;
+                self.note(
+                    entries.and_then(|mut entries| entries.try_for_each(|entry| entry.map(drop))),
+                )?;
             }
         }
         Ok(())
@@ -169,17 +230,20 @@ impl Verifier<'_> {
         }
     }
 
-    /// Checks that the last moment of each history has its objects. Damage that is known already explains the newest one.
+    /// Checks that the last moment of each history has its objects. Damage that is known already
+    /// explains the newest one.
     fn check_last_moments(&mut self) {
         if self.verified.problems.is_empty() {
-            self.verified.problems.extend(self.last_moment_problem(&self.verified.newest));
+            self.verified
+                .problems
+                .extend(self.last_moment_problem(&self.verified.newest));
         }
         for history in &self.verified.ended {
             if let Some(problem) = self.last_moment_problem(history) {
                 let id = history.id;
-                self.verified
-                    .problems
-                    .push(format!("in history {id:x}, {problem}; if it is not needed, `backup remove` deletes it"));
+                self.verified.problems.push(format!(
+                    "in history {id:x}, {problem}; if it is not needed, `backup remove` deletes it"
+                ));
             }
         }
     }
@@ -187,8 +251,13 @@ impl Verifier<'_> {
     fn last_moment_problem(&self, history: &History) -> Option<String> {
         let mut catalog = self.backup.catalog.clone();
         catalog.keep_history(history.id);
-        let goal = catalog.goal(Moment::Newest).expect("a history has a complete object");
-        catalog.plan(&goal).is_none().then(|| catalog.problem(&goal))
+        let goal = catalog
+            .goal(Moment::Newest)
+            .expect("a history has a complete object");
+        catalog
+            .plan(&goal)
+            .is_none()
+            .then(|| catalog.problem(&goal))
     }
 
     /// Records damage, and passes other errors on.

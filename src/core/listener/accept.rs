@@ -74,12 +74,18 @@ const STOP_GRACE: Duration = Duration::from_millis(500);
 /// A service for requests with bodies `Q` and responses with bodies `A`. It is cloned for each
 /// connection.
 pub(crate) trait ConnectionService<Q, A>:
-    Service<Request<Q>, Response = Response<A>, Error = Infallible, Future: Send + Unpin> + Clone + Send + 'static
+    Service<Request<Q>, Response = Response<A>, Error = Infallible, Future: Send + Unpin>
+    + Clone
+    + Send
+    + 'static
 {
 }
 
 impl<S, Q, A> ConnectionService<Q, A> for S where
-    S: Service<Request<Q>, Response = Response<A>, Error = Infallible, Future: Send + Unpin> + Clone + Send + 'static
+    S: Service<Request<Q>, Response = Response<A>, Error = Infallible, Future: Send + Unpin>
+        + Clone
+        + Send
+        + 'static
 {
 }
 
@@ -115,7 +121,16 @@ pub(crate) async fn serve<G, GB, H>(
     H: HttpHandler,
 {
     let (tls, plain) = (listener.tls.clone(), listener.plain);
-    let server = ConnectionServer { serves, grpc, http, metrics, limits, stop, tls, plain };
+    let server = ConnectionServer {
+        serves,
+        grpc,
+        http,
+        metrics,
+        limits,
+        stop,
+        tls,
+        plain,
+    };
     let mut connections = JoinSet::new();
     let mut stopped = pin!(server.stop.cancelled());
     loop {
@@ -136,14 +151,26 @@ pub(crate) async fn serve<G, GB, H>(
             }
         };
         // Each poll of a token takes its lock, so connections do not share one.
-        let server = ConnectionServer { stop: server.stop.child_token(), ..server.clone() };
+        let server = ConnectionServer {
+            stop: server.stop.child_token(),
+            ..server.clone()
+        };
         let thread = server.limits.choose_thread();
         let counted = (slot, Arc::clone(&thread));
-        connections.spawn_on(server.serve_connection(accepted).map(|()| drop(counted)), &thread);
+        connections.spawn_on(
+            server.serve_connection(accepted).map(|()| drop(counted)),
+            &thread,
+        );
     }
     drop(listener);
-    if timeout(STOP_GRACE, all_ended(&mut connections)).await.is_err() {
-        tracing::debug!(connections = connections.len(), "closing connections with open requests");
+    if timeout(STOP_GRACE, all_ended(&mut connections))
+        .await
+        .is_err()
+    {
+        tracing::debug!(
+            connections = connections.len(),
+            "closing connections with open requests"
+        );
         connections.shutdown().await;
     }
 }
@@ -155,10 +182,25 @@ impl<G, H: HttpHandler> ConnectionServer<G, H> {
         G: ConnectionService<RequestBody, GB>,
         GB: ByteBody,
     {
-        let Self { serves, grpc, http, metrics, limits, stop, tls, plain } = self;
-        let source = remote.map(|remote| Source::from(remote.ip())).unwrap_or_default();
+        let Self {
+            serves,
+            grpc,
+            http,
+            metrics,
+            limits,
+            stop,
+            tls,
+            plain,
+        } = self;
+        let source = remote
+            .map(|remote| Source::from(remote.ip()))
+            .unwrap_or_default();
         let remote = remote.map_or_else(|| "unix".to_owned(), |remote| remote.to_string());
-        let socket = match socket.set_nodelay().and_then(|()| socket.set_keepalive()).and_then(|()| socket.into_this_runtime()) {
+        let socket = match socket
+            .set_nodelay()
+            .and_then(|()| socket.set_keepalive())
+            .and_then(|()| socket.into_this_runtime())
+        {
             Ok(socket) => socket,
             Err(error) => return tracing::debug!(remote, %error, "a connection closed immediately"),
         };
@@ -184,7 +226,11 @@ impl<G, H: HttpHandler> ConnectionServer<G, H> {
                 usage,
                 after_upgrade: AfterUpgrade::default(),
                 calls: (protocol == Protocol::Http2).then(CallQueue::default),
-                certificate: if limits.pass_certificate { stream.get_ref().peer_certificate() } else { None },
+                certificate: if limits.pass_certificate {
+                    stream.get_ref().peer_certificate()
+                } else {
+                    None
+                },
                 metrics,
                 limits,
             }),
@@ -194,7 +240,10 @@ impl<G, H: HttpHandler> ConnectionServer<G, H> {
 }
 
 /// Accepts a connection as soon as a slot is free.
-async fn accept_with_slot(listener: &Listener, limits: &ConnectionLimits) -> io::Result<(Accepted, impl Drop + use<>)> {
+async fn accept_with_slot(
+    listener: &Listener,
+    limits: &ConnectionLimits,
+) -> io::Result<(Accepted, impl Drop + use<>)> {
     let slot = limits.acquire_slot().await;
     Ok((listener.accept().await?, slot))
 }
@@ -211,11 +260,21 @@ async fn open(
 ) -> Result<(Protocol, ClientStream<Stream>), Option<String>> {
     let mut half_open = limits.handshakes.begin();
     let stream = if let Some(tls) = tls {
-        let config = || if serves == Serves::Grpc { tls.http_2() } else { tls.both() };
-        limits.handshakes.open(&mut half_open, socket, plain, config).await.map_err(|error| match error {
-            HandshakeError::Gone => None,
-            error => Some(error.to_string()),
-        })?
+        let config = || {
+            if serves == Serves::Grpc {
+                tls.http_2()
+            } else {
+                tls.both()
+            }
+        };
+        limits
+            .handshakes
+            .open(&mut half_open, socket, plain, config)
+            .await
+            .map_err(|error| match error {
+                HandshakeError::Gone => None,
+                error => Some(error.to_string()),
+            })?
     } else {
         Stream::Plain(socket)
     };
@@ -224,7 +283,9 @@ async fn open(
         None => return Err(Some(HandshakeError::Evicted.to_string())),
     };
     if protocol == Protocol::Http1 && serves == Serves::Grpc {
-        return Err(Some("only gRPC is served here, but the client uses HTTP/1".to_owned()));
+        return Err(Some(
+            "only gRPC is served here, but the client uses HTTP/1".to_owned(),
+        ));
     }
     Ok((protocol, stream))
 }
@@ -241,16 +302,31 @@ async fn handle_requests<G, GB, H>(
     H: HttpHandler,
 {
     let info = Arc::clone(&handler.connection);
-    let (ConnectionInfo { limits, metrics, address, .. }, close) = (&*info, &mut close_requested);
+    let (
+        ConnectionInfo {
+            limits,
+            metrics,
+            address,
+            ..
+        },
+        close,
+    ) = (&*info, &mut close_requested);
     let ended = match info.calls.clone() {
         None => {
             let short_calls = io.allow_half_close();
             let service = service_fn(move |request: Request<hyper::body::Incoming>| {
                 let short_call = (!H::may_wait(request.uri())).then(|| short_calls.clone());
-                handler.handle(request.map(Incoming::Http1), short_call).map(Ok::<_, Infallible>)
+                handler
+                    .handle(request.map(Incoming::Http1), short_call)
+                    .map(Ok::<_, Infallible>)
             });
-            let connection = http1_server().serve_connection(TokioIo::new(io), service).with_upgrades();
-            let ended = run_until_closed(pin!(connection), stop, close, |connection| connection.graceful_shutdown()).await;
+            let connection = http1_server()
+                .serve_connection(TokioIo::new(io), service)
+                .with_upgrades();
+            let ended = run_until_closed(pin!(connection), stop, close, |connection| {
+                connection.graceful_shutdown()
+            })
+            .await;
             match info.after_upgrade.take() {
                 Some(work) if matches!(ended, Ok(Ok(()))) => {
                     run_until_closed(pin!(work.map(Ok::<_, Infallible>)), stop, close, |_| {}).await
@@ -262,10 +338,19 @@ async fn handle_requests<G, GB, H>(
             io.usage = Some(Arc::clone(&info.usage));
             let last_read = Arc::clone(&io.last_read);
             // This does not wait for the client, because its preface has been read.
-            let Ok(mut h2) = h2_server(limits.streams_max).handshake(io).await else { return };
-            let silent = wait_until_silent(h2.ping_pong().expect("it is taken once"), last_read, limits.pings);
-            let connection =
-                pin!(Http2Connection { h2, calls: calls.clone(), handle: move |request| handler.handle(request, None) });
+            let Ok(mut h2) = h2_server(limits.streams_max).handshake(io).await else {
+                return;
+            };
+            let silent = wait_until_silent(
+                h2.ping_pong().expect("it is taken once"),
+                last_read,
+                limits.pings,
+            );
+            let connection = pin!(Http2Connection {
+                h2,
+                calls: calls.clone(),
+                handle: move |request| handler.handle(request, None)
+            });
             let connection = pin!(WithCalls::new(connection, calls));
             tokio::select! {
                 ended = run_until_closed(connection, stop, close, |mut all| all.connection().h2.graceful_shutdown()) => ended,
@@ -281,7 +366,10 @@ async fn handle_requests<G, GB, H>(
             None => tracing::debug!("remote-addr" = remote, ?error, "a connection broke"),
         },
         Err(reason) => {
-            metrics.connections_closed.with_label_values(&[reason.label()]).inc();
+            metrics
+                .connections_closed
+                .with_label_values(&[reason.label()])
+                .inc();
             limits.rejections.log_closed(remote, &reason.to_string());
         }
     }

@@ -1,8 +1,8 @@
 //! Replaces an `:authority` of HTTP/2 that the library would refuse.
 //!
-//! etcd ignores the field `:authority`, and real clients fill it with lists of addresses or paths of
-//! sockets. The `h2` library resets such calls, and has no setting for it. So [`AnyAuthority`] decodes
-//! the first request of a connection:
+//! etcd ignores the field `:authority`, and real clients fill it with lists of addresses or paths
+//! of sockets. The `h2` library resets such calls, and has no setting for it. So [`AnyAuthority`]
+//! decodes the first request of a connection:
 //!
 //! - If the library accepts its authority, all bytes of the connection pass unchanged.
 //! - Otherwise the headers of each request are decoded and encoded again, with the authority
@@ -41,7 +41,10 @@ pub(super) struct AnyAuthority {
 impl AnyAuthority {
     /// `first` is what was read so far. Unless that is [`PREFACE`], all bytes pass unchanged.
     pub(super) fn new(first: &[u8]) -> Self {
-        Self { rewriter: (first == PREFACE).then(Box::default), output: first.into() }
+        Self {
+            rewriter: (first == PREFACE).then(Box::default),
+            output: first.into(),
+        }
     }
 
     pub(super) fn poll_read(
@@ -51,7 +54,9 @@ impl AnyAuthority {
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         while self.output.is_empty() {
-            let Some(rewriter) = &mut self.rewriter else { return Pin::new(io).poll_read(cx, buffer) };
+            let Some(rewriter) = &mut self.rewriter else {
+                return Pin::new(io).poll_read(cx, buffer);
+            };
             if !rewriter.run(&mut self.output)? {
                 self.output.extend_from_slice(&rewriter.block);
                 self.output.extend_from_slice(&rewriter.input);
@@ -80,7 +85,8 @@ struct Rewriter {
 }
 
 impl Rewriter {
-    /// Moves complete frames of the input to `output`. Returns false if the rest can pass unchanged.
+    /// Moves complete frames of the input to `output`. Returns false if the rest can pass
+    /// unchanged.
     ///
     /// It stops after [`READ_BYTES`], because decoded headers may be thousands of times larger.
     fn run(&mut self, output: &mut BytesMut) -> io::Result<bool> {
@@ -123,8 +129,13 @@ impl Rewriter {
         };
         let (stream, is_last) = (headers.stream_id(), headers.is_end_stream());
         let (mut pseudo, fields) = headers.into_parts();
-        if pseudo.authority.as_deref().is_some_and(|authority| authority.parse::<Authority>().is_err()) {
-            pseudo.authority = Pseudo::request(Method::GET, Uri::from_static("http://invalid"), None).authority;
+        if pseudo
+            .authority
+            .as_deref()
+            .is_some_and(|authority| authority.parse::<Authority>().is_err())
+        {
+            pseudo.authority =
+                Pseudo::request(Method::GET, Uri::from_static("http://invalid"), None).authority;
             self.is_needed = true;
         }
         if !self.is_needed {
@@ -144,7 +155,10 @@ impl Rewriter {
     /// Leaves an invalid frame to the server, if it can still decode the client's headers.
     fn give_up(&self) -> io::Result<bool> {
         if self.is_needed {
-            Err(io::Error::new(io::ErrorKind::InvalidData, "invalid or too large HTTP/2 frame"))
+            Err(io::Error::new(
+                io::ErrorKind::InvalidData,
+                "invalid or too large HTTP/2 frame",
+            ))
         } else {
             Ok(false)
         }
@@ -166,7 +180,11 @@ fn take(bytes: &mut BytesMut, buffer: &mut ReadBuf<'_>) {
 struct Unread(BytesMut);
 
 impl AsyncRead for Unread {
-    fn poll_read(mut self: Pin<&mut Self>, _: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        _: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
         if self.0.is_empty() {
             return Poll::Pending;
         }
@@ -186,53 +204,94 @@ mod tests {
     const END_HEADERS: u8 = 4;
 
     fn frame(kind: Kind, flags: u8, stream: u32, payload: &[u8]) -> Vec<u8> {
-        [&(payload.len() as u32).to_be_bytes()[1..], &[kind as u8, flags], &stream.to_be_bytes(), payload].concat()
+        [
+            &(payload.len() as u32).to_be_bytes()[1..],
+            &[kind as u8, flags],
+            &stream.to_be_bytes(),
+            payload,
+        ]
+        .concat()
     }
 
-    /// Returns a connection with two requests. The first one has its headers in two frames, and adds
-    /// its authority to the table. The second one refers to that.
+    /// Returns a connection with two requests. The first one has its headers in two frames, and
+    /// adds its authority to the table. The second one refers to that.
     fn connection(authority: &str) -> Vec<u8> {
-        let first = [b"\x83\x86\x84\x41", &[authority.len() as u8][..], authority.as_bytes()].concat();
+        let first = [
+            b"\x83\x86\x84\x41",
+            &[authority.len() as u8][..],
+            authority.as_bytes(),
+        ]
+        .concat();
         let frames = [
             frame(Kind::Settings, 0, 0, &[]),
             frame(Kind::Headers, 0, 1, &first[..6]),
             frame(Kind::Continuation, END_HEADERS, 1, &first[6..]),
             frame(Kind::Data, END_STREAM, 1, b"body"),
-            frame(Kind::Headers, END_HEADERS | END_STREAM, 3, b"\x82\x86\x84\xbe"),
+            frame(
+                Kind::Headers,
+                END_HEADERS | END_STREAM,
+                3,
+                b"\x82\x86\x84\xbe",
+            ),
         ];
         [PREFACE, &frames.concat()].concat()
     }
 
     /// Returns what the server gets if the bytes arrive in two parts.
     fn received(bytes: &[u8], split: usize) -> io::Result<Vec<u8>> {
-        let (mut read, parts) = (Vec::new(), AsyncReadExt::chain(&bytes[..split], &bytes[split..]));
-        let (_, mut stream) = ClientStream::open(join(parts, tokio::io::sink())).now_or_never().unwrap()?;
+        let (mut read, parts) = (
+            Vec::new(),
+            AsyncReadExt::chain(&bytes[..split], &bytes[split..]),
+        );
+        let (_, mut stream) = ClientStream::open(join(parts, tokio::io::sink()))
+            .now_or_never()
+            .unwrap()?;
         // The stream pauses after some reads, to let other tasks run.
-        std::iter::repeat_with(|| stream.read_to_end(&mut read).now_or_never()).flatten().next().unwrap().map(|_| read)
+        std::iter::repeat_with(|| stream.read_to_end(&mut read).now_or_never())
+            .flatten()
+            .next()
+            .unwrap()
+            .map(|_| read)
     }
 
     #[test]
     fn valid_connections_pass_unchanged() {
-        for bytes in [connection("localhost:2379"), b"PUT /v2/keys/a HTTP/1.1\r\n\r\n".to_vec()] {
+        for bytes in [
+            connection("localhost:2379"),
+            b"PUT /v2/keys/a HTTP/1.1\r\n\r\n".to_vec(),
+        ] {
             (0..bytes.len()).for_each(|split| assert_eq!(received(&bytes, split).unwrap(), bytes));
         }
     }
 
     #[test]
     fn other_authorities_are_replaced_in_every_request() {
-        for authority in ["#initially=[127.0.0.1:2379]", "a:2379,b:2379", "run%2Fetcd.sock"] {
+        for authority in [
+            "#initially=[127.0.0.1:2379]",
+            "a:2379,b:2379",
+            "run%2Fetcd.sock",
+        ] {
             let bytes = connection(authority);
             for split in 0..bytes.len() {
                 let input = received(&bytes, split).unwrap()[PREFACE.len()..].into();
                 let mut codec = Codec::<_, Bytes>::new(join(Unread(input), Vec::new()));
-                let frames = std::iter::from_fn(|| codec.next().now_or_never()).map(|frame| match frame.unwrap().unwrap() {
-                    Frame::Headers(headers) => {
-                        format!("{} {}", headers.is_end_stream(), &*headers.into_parts().0.authority.unwrap())
+                let frames = std::iter::from_fn(|| codec.next().now_or_never()).map(|frame| {
+                    match frame.unwrap().unwrap() {
+                        Frame::Headers(headers) => {
+                            format!(
+                                "{} {}",
+                                headers.is_end_stream(),
+                                &*headers.into_parts().0.authority.unwrap()
+                            )
+                        }
+                        Frame::Data(data) => String::from_utf8_lossy(data.payload()).into_owned(),
+                        _ => "other".to_owned(),
                     }
-                    Frame::Data(data) => String::from_utf8_lossy(data.payload()).into_owned(),
-                    _ => "other".to_owned(),
                 });
-                assert_eq!(frames.collect::<Vec<_>>(), ["other", "false invalid", "body", "true invalid"]);
+                assert_eq!(
+                    frames.collect::<Vec<_>>(),
+                    ["other", "false invalid", "body", "true invalid"]
+                );
             }
         }
     }
@@ -240,16 +299,34 @@ mod tests {
     #[test]
     fn expanded_headers_are_not_buffered_in_advance() {
         // A field of 4,000 bytes enters the table. Each of the other requests repeats it 10 times.
-        let field = [&b"\x82\x86\x84\x01\x03a%b\x40\x01x\x7f\xa1\x1e"[..], &[b'v'; 4000]].concat();
+        let field = [
+            &b"\x82\x86\x84\x01\x03a%b\x40\x01x\x7f\xa1\x1e"[..],
+            &[b'v'; 4000],
+        ]
+        .concat();
         let mut bytes = frame(Kind::Headers, END_HEADERS, 1, &field);
-        bytes.extend((1..200).flat_map(|at| frame(Kind::Headers, END_HEADERS, 2 * at + 1, &[0xbe; 10])));
-        let (mut rewriter, mut output) = (Rewriter { input: bytes[..].into(), ..Rewriter::default() }, BytesMut::new());
+        bytes.extend(
+            (1..200).flat_map(|at| frame(Kind::Headers, END_HEADERS, 2 * at + 1, &[0xbe; 10])),
+        );
+        let (mut rewriter, mut output) = (
+            Rewriter {
+                input: bytes[..].into(),
+                ..Rewriter::default()
+            },
+            BytesMut::new(),
+        );
         assert!(rewriter.run(&mut output).unwrap());
-        assert!((READ_BYTES..100_000).contains(&output.len()), "{}", output.len());
+        assert!(
+            (READ_BYTES..100_000).contains(&output.len()),
+            "{}",
+            output.len()
+        );
     }
 
     #[test]
     fn mangled_connections_never_panic() {
-        quorate_testing::mangle::never_panics(&[connection("a:1,b:2")], |bytes| drop(received(bytes, bytes.len() / 2)));
+        quorate_testing::mangle::never_panics(&[connection("a:1,b:2")], |bytes| {
+            drop(received(bytes, bytes.len() / 2))
+        });
     }
 }

@@ -23,16 +23,30 @@ const BACKLOG: u32 = 4096;
 /// Why listening on an address failed.
 #[derive(Debug, Error)]
 pub enum ListenError {
-    #[error("can't listen on {url} (--{flag}): the address is in use by another process; stop it or choose another port")]
+    #[error(
+        "can't listen on {url} (--{flag}): the address is in use by another process; stop it or choose another port"
+    )]
     InUse { flag: &'static str, url: String },
     #[error("can't listen on {url} (--{flag}): {source}")]
-    Failed { flag: &'static str, url: String, source: io::Error },
+    Failed {
+        flag: &'static str,
+        url: String,
+        source: io::Error,
+    },
     #[error("can't listen on {url} (--{flag}): {} exists and is not a socket", .path.display())]
-    NotASocket { flag: &'static str, url: String, path: PathBuf },
+    NotASocket {
+        flag: &'static str,
+        url: String,
+        path: PathBuf,
+    },
     #[error(
         "{url} (--{flag}) needs a certificate and its key: set --{prefix}cert-file and --{prefix}key-file, or --{prefix}auto-tls"
     )]
-    NoCertificate { flag: &'static str, url: String, prefix: &'static str },
+    NoCertificate {
+        flag: &'static str,
+        url: String,
+        prefix: &'static str,
+    },
     /// A unix socket cannot serve both TLS and plain connections: telling them apart would require
     /// reading the first byte without consuming it.
     #[error("can't listen on {url} (--{flag}): another URL with the same path has another scheme")]
@@ -54,7 +68,10 @@ pub(crate) struct Listener {
 
 enum Socket {
     Tcp(TcpListener),
-    Unix { listener: UnixListener, _file: SocketFile },
+    Unix {
+        listener: UnixListener,
+        _file: SocketFile,
+    },
 }
 
 struct SocketFile(PathBuf);
@@ -80,13 +97,24 @@ impl Listener {
         let mut bound: Vec<Self> = Vec::new();
         for url in urls {
             let tls = match tls {
-                None if url.tls => return Err(ListenError::NoCertificate { flag, url: url.text.clone(), prefix }),
+                None if url.tls => {
+                    return Err(ListenError::NoCertificate {
+                        flag,
+                        url: url.text.clone(),
+                        prefix,
+                    });
+                }
                 tls => tls.filter(|_| url.tls).cloned(),
             };
-            let same = |listener: &&mut Self| listener.address == url.address && listener.address.is_fixed();
+            let same = |listener: &&mut Self| {
+                listener.address == url.address && listener.address.is_fixed()
+            };
             if let Some(listener) = bound.iter_mut().find(same) {
                 if matches!(url.address, ListenAddress::Unix(_)) {
-                    return Err(ListenError::MixedSocket { flag, url: url.text.clone() });
+                    return Err(ListenError::MixedSocket {
+                        flag,
+                        url: url.text.clone(),
+                    });
                 }
                 listener.plain |= !url.tls;
                 listener.tls = listener.tls.take().or(tls);
@@ -100,10 +128,21 @@ impl Listener {
     }
 
     /// Binds one address without TLS.
-    pub(crate) fn bind(url: &ListenUrl, flag: &'static str, config: &ServerConfig) -> Result<Self, ListenError> {
+    pub(crate) fn bind(
+        url: &ListenUrl,
+        flag: &'static str,
+        config: &ServerConfig,
+    ) -> Result<Self, ListenError> {
         let failed = |source: io::Error| match source.kind() {
-            io::ErrorKind::AddrInUse => ListenError::InUse { flag, url: url.text.clone() },
-            _ => ListenError::Failed { flag, url: url.text.clone(), source },
+            io::ErrorKind::AddrInUse => ListenError::InUse {
+                flag,
+                url: url.text.clone(),
+            },
+            _ => ListenError::Failed {
+                flag,
+                url: url.text.clone(),
+                source,
+            },
         };
         match &url.address {
             ListenAddress::Tcp(address) => {
@@ -113,13 +152,28 @@ impl Listener {
                     Some(rest) => format!("{rest}:{port}"),
                     None => url.text.clone(),
                 };
-                Ok(Self { socket: Socket::Tcp(listener), url: text, address: url.address.clone(), plain: true, tls: None })
+                Ok(Self {
+                    socket: Socket::Tcp(listener),
+                    url: text,
+                    address: url.address.clone(),
+                    plain: true,
+                    tls: None,
+                })
             }
             ListenAddress::Unix(path) => {
                 clear_stale_socket(path, flag, url)?;
                 let listener = UnixListener::bind(path).map_err(failed)?;
-                let socket = Socket::Unix { listener, _file: SocketFile(path.clone()) };
-                Ok(Self { socket, url: url.text.clone(), address: url.address.clone(), plain: true, tls: None })
+                let socket = Socket::Unix {
+                    listener,
+                    _file: SocketFile(path.clone()),
+                };
+                Ok(Self {
+                    socket,
+                    url: url.text.clone(),
+                    address: url.address.clone(),
+                    plain: true,
+                    tls: None,
+                })
             }
         }
     }
@@ -144,7 +198,11 @@ impl Listener {
             Socket::Tcp(listener) => listener.into(),
             Socket::Unix { listener, _file } => {
                 // The socket file must exist as long as the process runs.
-                #[expect(clippy::mem_forget, clippy::used_underscore_binding, reason = "dropping it would remove the file")]
+                #[expect(
+                    clippy::mem_forget,
+                    clippy::used_underscore_binding,
+                    reason = "dropping it would remove the file"
+                )]
                 std::mem::forget(_file);
                 listener.into()
             }
@@ -156,9 +214,15 @@ impl Listener {
         match &self.socket {
             Socket::Tcp(listener) => {
                 let (stream, remote) = listener.accept().await?;
-                Ok(Accepted { socket: tls::Socket::Tcp(stream), remote: Some(remote) })
+                Ok(Accepted {
+                    socket: tls::Socket::Tcp(stream),
+                    remote: Some(remote),
+                })
             }
-            Socket::Unix { listener, .. } => Ok(Accepted { socket: tls::Socket::Unix(listener.accept().await?.0), remote: None }),
+            Socket::Unix { listener, .. } => Ok(Accepted {
+                socket: tls::Socket::Unix(listener.accept().await?.0),
+                remote: None,
+            }),
         }
     }
 }
@@ -170,7 +234,11 @@ pub(super) struct Accepted {
 }
 
 fn bind_tcp(address: SocketAddr, config: &ServerConfig) -> io::Result<TcpListener> {
-    let socket = if address.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
+    let socket = if address.is_ipv4() {
+        TcpSocket::new_v4()?
+    } else {
+        TcpSocket::new_v6()?
+    };
     // Go sets this option too. Without it, a restart would fail while old connections are in
     // TIME_WAIT. A port with another listener is still refused.
     socket.set_reuseaddr(true)?;
@@ -181,17 +249,28 @@ fn bind_tcp(address: SocketAddr, config: &ServerConfig) -> io::Result<TcpListene
 
 /// Removes a socket file that has no listener.
 fn clear_stale_socket(path: &Path, flag: &'static str, url: &ListenUrl) -> Result<(), ListenError> {
-    let failed = |source| ListenError::Failed { flag, url: url.text.clone(), source };
+    let failed = |source| ListenError::Failed {
+        flag,
+        url: url.text.clone(),
+        source,
+    };
     match fs::symlink_metadata(path) {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(()),
         Err(error) => return Err(failed(error)),
         Ok(metadata) if !metadata.file_type().is_socket() => {
-            return Err(ListenError::NotASocket { flag, url: url.text.clone(), path: path.to_owned() });
+            return Err(ListenError::NotASocket {
+                flag,
+                url: url.text.clone(),
+                path: path.to_owned(),
+            });
         }
         Ok(_) => {}
     }
     if net::UnixStream::connect(path).is_ok() {
-        return Err(ListenError::InUse { flag, url: url.text.clone() });
+        return Err(ListenError::InUse {
+            flag,
+            url: url.text.clone(),
+        });
     }
     fs::remove_file(path).map_err(failed)
 }

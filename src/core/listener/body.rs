@@ -20,7 +20,10 @@ pub(crate) const PREFIX_BYTES: usize = 5;
 pub(crate) type BoxError = Box<dyn StdError + Send + Sync>;
 
 /// The body of a request or a response.
-pub(crate) trait ByteBody: Body<Data = Bytes, Error: Into<BoxError>> + Send + Unpin + 'static {}
+pub(crate) trait ByteBody:
+    Body<Data = Bytes, Error: Into<BoxError>> + Send + Unpin + 'static
+{
+}
 
 impl<B: Body<Data = Bytes, Error: Into<BoxError>> + Send + Unpin + 'static> ByteBody for B {}
 
@@ -34,15 +37,22 @@ impl Body for Incoming {
     type Data = Bytes;
     type Error = BoxError;
 
-    fn poll_frame(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, BoxError>>> {
+    fn poll_frame(
+        self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, BoxError>>> {
         let stream = match self.get_mut() {
             Self::Http1(body) => return Pin::new(body).poll_frame(cx).map_err(Into::into),
             Self::Http2(stream) => stream,
         };
         Poll::Ready(match ready!(stream.poll_data(cx)) {
-            Some(Ok(data)) => {
-                Some(stream.flow_control().release_capacity(data.len()).map(|()| Frame::data(data)).map_err(Into::into))
-            }
+            Some(Ok(data)) => Some(
+                stream
+                    .flow_control()
+                    .release_capacity(data.len())
+                    .map(|()| Frame::data(data))
+                    .map_err(Into::into),
+            ),
             // This only asks to stop reading. Source: RFC 9113, section 8.1.
             Some(Err(error)) if error.reason() == Some(Reason::NO_ERROR) => None,
             Some(Err(error)) => Some(Err(error.into())),
@@ -66,7 +76,10 @@ pub(crate) type CallBody = Either<Incoming, Either<Full<Bytes>, UnsyncBoxBody<By
 
 /// Returns the first value of a header field. `name` is in lower case.
 ///
-/// A call has few fields. Comparing their names costs less than a lookup, which validates and hashes `name`.
+/// A call has few fields. Comparing their names costs less than a lookup, which validates and
+/// hashes `name`.
 pub(crate) fn header<'a>(headers: &'a HeaderMap, name: &str) -> Option<&'a HeaderValue> {
-    headers.iter().find_map(|(field, value)| (field.as_str() == name).then_some(value))
+    headers
+        .iter()
+        .find_map(|(field, value)| (field.as_str() == name).then_some(value))
 }

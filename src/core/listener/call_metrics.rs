@@ -42,8 +42,16 @@ pub(crate) fn methods() -> Vec<GrpcMethod> {
     let set = prost_types::FileDescriptorSet::decode(quorate_proto::PUBLIC_DESCRIPTORS)
         .expect("the build script encoded these descriptors");
     let mut methods = vec![
-        GrpcMethod { service: HEALTH.to_owned(), name: "Check".to_owned(), kind: CallKind::Unary },
-        GrpcMethod { service: HEALTH.to_owned(), name: "Watch".to_owned(), kind: CallKind::ServerStream },
+        GrpcMethod {
+            service: HEALTH.to_owned(),
+            name: "Check".to_owned(),
+            kind: CallKind::Unary,
+        },
+        GrpcMethod {
+            service: HEALTH.to_owned(),
+            name: "Watch".to_owned(),
+            kind: CallKind::ServerStream,
+        },
     ];
     for file in &set.file {
         for service in &file.service {
@@ -79,14 +87,18 @@ pub(crate) struct Call {
 }
 
 impl Call {
-    /// Counts the start of a call. Returns `None` if no method has its path. The result is in a box,
-    /// because a response is moved many times.
-    pub(crate) fn begin<B>(connection: &Arc<ConnectionInfo>, request: &Request<B>) -> Option<Box<Self>> {
+    /// Counts the start of a call. Returns `None` if no method has its path. The result is in a
+    /// box, because a response is moved many times.
+    pub(crate) fn begin<B>(
+        connection: &Arc<ConnectionInfo>,
+        request: &Request<B>,
+    ) -> Option<Box<Self>> {
         let metrics = &connection.metrics;
         let number = metrics.grpc.find(request.uri().path())?;
         let method = &metrics.grpc.methods[number];
         method.started.inc();
-        let version = header(request.headers(), "client-api-version").and_then(|version| version.to_str().ok());
+        let version = header(request.headers(), "client-api-version")
+            .and_then(|version| version.to_str().ok());
         metrics.client_request(method.kind == CallKind::Unary, version);
         method.failures.get_or_init(|| {
             let api = match method.name.as_str() {
@@ -94,14 +106,21 @@ impl Call {
                 "etcdserverpb.Lease/LeaseKeepAlive" => "lease-keepalive",
                 _ => return None,
             };
-            Some(["send", "receive"].map(|kind| metrics.stream_failures.with_label_values(&[kind, api])))
+            Some(
+                ["send", "receive"]
+                    .map(|kind| metrics.stream_failures.with_label_values(&[kind, api])),
+            )
         });
         Some(Box::new(Self {
             connection: Arc::clone(connection),
             method: number,
-            report: connection.limits.reports.begin(method, request.headers(), &connection.address),
+            report: connection
+                .limits
+                .reports
+                .begin(method, request.headers(), &connection.address),
             has_ended: false,
-            timeout: header(request.headers(), "grpc-timeout").and_then(|value| parse_timeout(value.to_str().ok()?)),
+            timeout: header(request.headers(), "grpc-timeout")
+                .and_then(|value| parse_timeout(value.to_str().ok()?)),
             sent: MessageScanner::default(),
         }))
     }
@@ -114,14 +133,21 @@ impl Call {
     fn count_sent(&mut self, data: &[u8]) {
         let metrics = &self.connection.metrics;
         metrics.client_sent_bytes.inc_by(data.len() as u64);
-        metrics.grpc.methods[self.method].messages_sent.inc_by(self.sent.count(data));
+        metrics.grpc.methods[self.method]
+            .messages_sent
+            .inc_by(self.sent.count(data));
     }
 
     fn end(&mut self, code: usize) {
         if std::mem::replace(&mut self.has_ended, true) {
             return;
         }
-        let ConnectionInfo { metrics, limits, address, .. } = &*self.connection;
+        let ConnectionInfo {
+            metrics,
+            limits,
+            address,
+            ..
+        } = &*self.connection;
         let method = &metrics.grpc.methods[self.method];
         method.handled(code).inc();
         let code = Code::from_i32(code as i32);
@@ -143,11 +169,17 @@ impl Drop for Call {
         // earlier. Alerts take that for a failure of the server, so the call must also be slow.
         let is_late = !self.has_ended
             && self.timeout.is_some_and(|timeout| {
-                let (took, method) =
-                    (clock::now() - self.report.stages.start(), &self.connection.metrics.grpc.methods[self.method]);
+                let (took, method) = (
+                    clock::now() - self.report.stages.start(),
+                    &self.connection.metrics.grpc.methods[self.method],
+                );
                 took >= timeout / 10 * 9 && self.connection.limits.reports.is_slow(method, took)
             });
-        self.end(if is_late { Code::DeadlineExceeded as usize } else { CANCELLED });
+        self.end(if is_late {
+            Code::DeadlineExceeded as usize
+        } else {
+            CANCELLED
+        });
     }
 }
 
@@ -204,7 +236,8 @@ pub(crate) struct RequestBody {
     pub connection: Arc<ConnectionInfo>,
     /// Whether the request came from the client itself, and not through the JSON gateway.
     is_direct: bool,
-    /// The number of the method in the metrics, and its messages so far. `None` if nothing is counted.
+    /// The number of the method in the metrics, and its messages so far. `None` if nothing is
+    /// counted.
     tally: Option<(usize, MessageScanner)>,
     /// The method takes a single message. It is complete at the end of the body.
     is_single: bool,
@@ -217,15 +250,24 @@ pub(crate) struct RequestBody {
 
 impl RequestBody {
     /// Wraps the body of a request. Without a `call`, nothing is counted.
-    pub(crate) fn new(inner: CallBody, headers: &HeaderMap, call: Option<&Call>, connection: &Arc<ConnectionInfo>) -> Self {
+    pub(crate) fn new(
+        inner: CallBody,
+        headers: &HeaderMap,
+        call: Option<&Call>,
+        connection: &Arc<ConnectionInfo>,
+    ) -> Self {
         let kind = call.map(|call| connection.metrics.grpc.methods[call.method].kind);
         Self {
             is_direct: matches!(inner, Either::Left(_)),
             inner,
             connection: Arc::clone(connection),
             tally: call.map(|call| (call.method, MessageScanner::default())),
-            is_single: kind.is_none_or(|kind| matches!(kind, CallKind::Unary | CallKind::ServerStream)),
-            header_bytes: headers.iter().map(|(name, value)| name.as_str().len() + value.len()).sum(),
+            is_single: kind
+                .is_none_or(|kind| matches!(kind, CallKind::Unary | CallKind::ServerStream)),
+            header_bytes: headers
+                .iter()
+                .map(|(name, value)| name.as_str().len() + value.len())
+                .sum(),
             message_bytes: 0,
             waiting: None,
         }
@@ -233,19 +275,37 @@ impl RequestBody {
 
     /// Returns the certificate that may identify the user. Through the JSON gateway, none does.
     pub(crate) fn certificate(&self) -> Option<&PeerCertificate> {
-        self.connection.certificate.as_ref().filter(|_| self.is_direct)
+        self.connection
+            .certificate
+            .as_ref()
+            .filter(|_| self.is_direct)
     }
 
     /// Decompresses the messages, each to at most `bytes_max`. They are counted as they arrive.
     pub(crate) fn decompressed(self, bytes_max: usize) -> Self {
         let (connection, is_direct) = (Arc::clone(&self.connection), self.is_direct);
-        let inner = Either::Right(Either::Right(Decompressed::new(self, bytes_max).boxed_unsync()));
-        Self { inner, connection, is_direct, tally: None, is_single: false, header_bytes: 0, message_bytes: 0, waiting: None }
+        let inner = Either::Right(Either::Right(
+            Decompressed::new(self, bytes_max).boxed_unsync(),
+        ));
+        Self {
+            inner,
+            connection,
+            is_direct,
+            tally: None,
+            is_single: false,
+            header_bytes: 0,
+            message_bytes: 0,
+            waiting: None,
+        }
     }
 
     /// Whether the request waits for the rest of a message.
     fn is_incomplete(&self) -> bool {
-        self.is_single || self.tally.as_ref().is_some_and(|(_, messages)| messages.is_inside())
+        self.is_single
+            || self
+                .tally
+                .as_ref()
+                .is_some_and(|(_, messages)| messages.is_inside())
     }
 }
 
@@ -253,30 +313,45 @@ impl Body for RequestBody {
     type Data = Bytes;
     type Error = StdError;
 
-    fn poll_frame(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, StdError>>> {
+    fn poll_frame(
+        self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, StdError>>> {
         let this = self.get_mut();
         let frame = match Pin::new(&mut this.inner).poll_frame(cx) {
             Poll::Ready(frame) => frame,
             Poll::Pending if this.is_incomplete() => {
-                let waiting = this.waiting.get_or_insert_with(|| Box::new(this.connection.limits.unfinished.add()));
+                let waiting = this
+                    .waiting
+                    .get_or_insert_with(|| Box::new(this.connection.limits.unfinished.add()));
                 let cancelled = waiting.poll_cancelled(this.header_bytes + this.message_bytes, cx);
                 return cancelled.map(|status| Some(Err(status.into())));
             }
             Poll::Pending => return Poll::Pending,
         };
-        if let Some(data) = frame.as_ref().and_then(|frame| frame.as_ref().ok()?.data_ref()) {
+        if let Some(data) = frame
+            .as_ref()
+            .and_then(|frame| frame.as_ref().ok()?.data_ref())
+        {
             if let Some((method, messages)) = &mut this.tally {
                 let metrics = &this.connection.metrics;
                 metrics.client_received_bytes.inc_by(data.len() as u64);
-                metrics.grpc.methods[*method].messages_received.inc_by(messages.count(data));
+                metrics.grpc.methods[*method]
+                    .messages_received
+                    .inc_by(messages.count(data));
                 if this.is_single && messages.has_data_after_first() {
-                    let status = Status::internal("quorate: the method takes one message, but the request has more data");
+                    let status = Status::internal(
+                        "quorate: the method takes one message, but the request has more data",
+                    );
                     return Poll::Ready(Some(Err(status.into())));
                 }
             }
             this.message_bytes += data.len();
         }
-        if frame.is_none() || !this.is_incomplete() || this.waiting.is_some() && this.inner.is_end_stream() {
+        if frame.is_none()
+            || !this.is_incomplete()
+            || this.waiting.is_some() && this.inner.is_end_stream()
+        {
             this.message_bytes = 0;
             this.waiting = None;
         }
@@ -309,7 +384,10 @@ impl<B: Body<Data = Bytes> + Unpin> Body for ResponseBody<B> {
     type Data = Bytes;
     type Error = B::Error;
 
-    fn poll_frame(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, B::Error>>> {
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, B::Error>>> {
         let frame = ready!(Pin::new(&mut self.inner).poll_frame(cx));
         if let (Some(Ok(frame)), Some(call)) = (&frame, &mut self.call) {
             if let Some(data) = frame.data_ref() {
@@ -347,7 +425,10 @@ mod tests {
 
     /// Returns a connection on which calls are slow after this time.
     fn connection(slow_after: Duration) -> Arc<ConnectionInfo> {
-        let config = ServerConfig { warning_unary_request_duration: slow_after, ..ServerConfig::default() };
+        let config = ServerConfig {
+            warning_unary_request_duration: slow_after,
+            ..ServerConfig::default()
+        };
         let limits = ConnectionLimits::new(&config, ResponseBudget::new(1 << 20), 0);
         Arc::new(ConnectionInfo {
             address: "client".into(),
@@ -371,7 +452,14 @@ mod tests {
 
     #[test]
     fn messages_are_counted_across_any_chunk_boundary() {
-        let stream = [&[0, 0, 0, 0, 3, 7, 7, 7][..], &[0, 0, 0, 0, 0], &[1, 0, 0, 1, 0], &[9; 256], &[0, 0, 0, 0, 1, 5]].concat();
+        let stream = [
+            &[0, 0, 0, 0, 3, 7, 7, 7][..],
+            &[0, 0, 0, 0, 0],
+            &[1, 0, 0, 1, 0],
+            &[9; 256],
+            &[0, 0, 0, 0, 1, 5],
+        ]
+        .concat();
         for cut in 1..=stream.len() {
             let mut messages = MessageScanner::default();
             let count: u64 = stream.chunks(cut).map(|chunk| messages.count(chunk)).sum();
@@ -384,11 +472,18 @@ mod tests {
         let connection = connection(Duration::MAX);
         let read = |path: &str, frames: &[&'static [u8]]| {
             let call = begin(&connection, path);
-            let frames: Vec<_> = frames.iter().map(|data| Ok::<_, Status>(Frame::data(Bytes::from_static(data)))).collect();
-            let inner = Either::Right(Either::Right(http_body_util::StreamBody::new(tokio_stream::iter(frames)).boxed_unsync()));
+            let frames: Vec<_> = frames
+                .iter()
+                .map(|data| Ok::<_, Status>(Frame::data(Bytes::from_static(data))))
+                .collect();
+            let inner = Either::Right(Either::Right(
+                http_body_util::StreamBody::new(tokio_stream::iter(frames)).boxed_unsync(),
+            ));
             let mut body = RequestBody::new(inner, &HeaderMap::new(), call.as_deref(), &connection);
             let mut taken = 0;
-            while let Poll::Ready(Some(frame)) = Pin::new(&mut body).poll_frame(&mut Context::from_waker(Waker::noop())) {
+            while let Poll::Ready(Some(frame)) =
+                Pin::new(&mut body).poll_frame(&mut Context::from_waker(Waker::noop()))
+            {
                 let Ok(frame) = frame else { return Err(taken) };
                 taken += frame.data_ref().map_or(0, Bytes::len);
             }
@@ -397,24 +492,53 @@ mod tests {
         let (put, watch) = ("/etcdserverpb.KV/Put", "/etcdserverpb.Watch/Watch");
         let message: &[u8] = &[0, 0, 0, 0, 2, 7, 7];
         assert_eq!(read(put, &[&message[..3], &message[3..]]), Ok(7));
-        assert_eq!(read(put, &[message, b"", &[0], &[0; 1 << 14]]), Err(7), "nothing more is taken");
+        assert_eq!(
+            read(put, &[message, b"", &[0], &[0; 1 << 14]]),
+            Err(7),
+            "nothing more is taken"
+        );
         assert_eq!(read(put, &[&[0, 0, 0, 0, 1, 7, 7]]), Err(0));
-        assert_eq!(read("/etcdserverpb.Lease/LeaseGrant", &[message, message]), Err(7));
-        assert_eq!(read(watch, &[message, message]), Ok(14), "a stream has many");
+        assert_eq!(
+            read("/etcdserverpb.Lease/LeaseGrant", &[message, message]),
+            Err(7)
+        );
+        assert_eq!(
+            read(watch, &[message, message]),
+            Ok(14),
+            "a stream has many"
+        );
     }
 
     #[test]
     fn public_methods_have_the_right_kind() {
         let methods = methods();
         let kind = |service: &str, name: &str| {
-            methods.iter().find(|method| method.service == service && method.name == name).map(|method| method.kind)
+            methods
+                .iter()
+                .find(|method| method.service == service && method.name == name)
+                .map(|method| method.kind)
         };
         assert_eq!(kind("etcdserverpb.KV", "Put"), Some(CallKind::Unary));
-        assert_eq!(kind("etcdserverpb.KV", "RangeStream"), Some(CallKind::ServerStream));
-        assert_eq!(kind("etcdserverpb.Watch", "Watch"), Some(CallKind::BidiStream));
-        assert_eq!(kind("etcdserverpb.Lease", "LeaseKeepAlive"), Some(CallKind::BidiStream));
-        assert_eq!(kind("etcdserverpb.Maintenance", "Snapshot"), Some(CallKind::ServerStream));
-        assert_eq!(kind("grpc.health.v1.Health", "Check"), Some(CallKind::Unary));
+        assert_eq!(
+            kind("etcdserverpb.KV", "RangeStream"),
+            Some(CallKind::ServerStream)
+        );
+        assert_eq!(
+            kind("etcdserverpb.Watch", "Watch"),
+            Some(CallKind::BidiStream)
+        );
+        assert_eq!(
+            kind("etcdserverpb.Lease", "LeaseKeepAlive"),
+            Some(CallKind::BidiStream)
+        );
+        assert_eq!(
+            kind("etcdserverpb.Maintenance", "Snapshot"),
+            Some(CallKind::ServerStream)
+        );
+        assert_eq!(
+            kind("grpc.health.v1.Health", "Check"),
+            Some(CallKind::Unary)
+        );
     }
 
     #[test]
@@ -433,15 +557,40 @@ mod tests {
     #[test]
     fn only_a_slow_call_that_is_dropped_at_its_deadline_has_timed_out() {
         for (path, slow_after, timeout, code) in [
-            ("/etcdserverpb.KV/Put", Duration::ZERO, "1n", Code::DeadlineExceeded),
-            ("/etcdserverpb.KV/Put", Duration::ZERO, "1H", Code::Cancelled),
+            (
+                "/etcdserverpb.KV/Put",
+                Duration::ZERO,
+                "1n",
+                Code::DeadlineExceeded,
+            ),
+            (
+                "/etcdserverpb.KV/Put",
+                Duration::ZERO,
+                "1H",
+                Code::Cancelled,
+            ),
             ("/etcdserverpb.KV/Put", Duration::MAX, "1n", Code::Cancelled),
-            ("/etcdserverpb.Watch/Watch", Duration::ZERO, "1n", Code::Cancelled),
+            (
+                "/etcdserverpb.Watch/Watch",
+                Duration::ZERO,
+                "1n",
+                Code::Cancelled,
+            ),
             ("/v3lockpb.Lock/Lock", Duration::ZERO, "1n", Code::Cancelled),
         ] {
             let connection = connection(slow_after);
-            drop(Call::begin(&connection, &Request::post(path).header("grpc-timeout", timeout).body(()).unwrap()));
-            assert_eq!(ended(&connection, path, code as usize), 1, "{path} {slow_after:?} {timeout}");
+            drop(Call::begin(
+                &connection,
+                &Request::post(path)
+                    .header("grpc-timeout", timeout)
+                    .body(())
+                    .unwrap(),
+            ));
+            assert_eq!(
+                ended(&connection, path, code as usize),
+                1,
+                "{path} {slow_after:?} {timeout}"
+            );
         }
     }
 }

@@ -1,4 +1,5 @@
-//! Reports calls when they end: slow ones to the log, and sampled ones as [`traces`](super::traces).
+//! Reports calls when they end: slow ones to the log, and sampled ones as
+//! [`traces`](super::traces).
 
 use std::{sync::Arc, time::Duration};
 
@@ -38,19 +39,44 @@ pub(crate) struct CallReport {
 }
 
 impl CallReports {
-    pub(crate) fn new(slow_after: Duration, slow_read_after: Duration, traces: Option<Arc<Traces>>) -> Self {
-        Self { slow_after, lines: LogLimit::default(), slow_read_after, read_lines: LogLimit::default(), traces }
+    pub(crate) fn new(
+        slow_after: Duration,
+        slow_read_after: Duration,
+        traces: Option<Arc<Traces>>,
+    ) -> Self {
+        Self {
+            slow_after,
+            lines: LogLimit::default(),
+            slow_read_after,
+            read_lines: LogLimit::default(),
+            traces,
+        }
     }
 
     /// Begins the report of a call from the address `client`.
-    pub(crate) fn begin(&self, method: &MethodMetrics, headers: &HeaderMap, client: &str) -> CallReport {
-        let span = self.traces.as_ref().and_then(|traces| traces.begin(&method.name, headers, client)).map(Box::new);
-        CallReport { stages: Stages::new(clock::now()), span }
+    pub(crate) fn begin(
+        &self,
+        method: &MethodMetrics,
+        headers: &HeaderMap,
+        client: &str,
+    ) -> CallReport {
+        let span = self
+            .traces
+            .as_ref()
+            .and_then(|traces| traces.begin(&method.name, headers, client))
+            .map(Box::new);
+        CallReport {
+            stages: Stages::new(clock::now()),
+            span,
+        }
     }
 
-    /// Whether a call has taken too long. Streams and calls that wait for other clients are never slow.
+    /// Whether a call has taken too long. Streams and calls that wait for other clients are never
+    /// slow.
     pub(crate) fn is_slow(&self, method: &MethodMetrics, took: Duration) -> bool {
-        method.kind == CallKind::Unary && took > self.slow_after && !WAITING_METHODS.contains(&method.name.as_str())
+        method.kind == CallKind::Unary
+            && took > self.slow_after
+            && !WAITING_METHODS.contains(&method.name.as_str())
     }
 
     /// Reports the end of a call, and returns how long it took.
@@ -64,7 +90,14 @@ impl CallReports {
         let end = clock::now();
         let took = end - stages.start();
         if let Some(span) = span.take() {
-            span.end(code, &if method.kind == CallKind::Unary { stages.durations(end) } else { Vec::new() });
+            span.end(
+                code,
+                &if method.kind == CallKind::Unary {
+                    stages.durations(end)
+                } else {
+                    Vec::new()
+                },
+            );
         }
         if self.is_slow(method, took) {
             self.log_slow(&method.name, client, code, took, &stages.durations(end));
@@ -76,22 +109,47 @@ impl CallReports {
     }
 
     /// Logs a slow call if it is a range or a transaction that only reads.
-    fn log_slow_read(&self, method: &str, client: &str, took: Duration, stages: &[(Stage, Duration)]) {
+    fn log_slow_read(
+        &self,
+        method: &str,
+        client: &str,
+        took: Duration,
+        stages: &[(Stage, Duration)],
+    ) {
         let prefix = match method {
             "etcdserverpb.KV/Range" => "read-only range ",
-            "etcdserverpb.KV/Txn" if stages.iter().any(|(stage, _)| *stage == Stage::Read) => "read-only txn ",
+            "etcdserverpb.KV/Txn" if stages.iter().any(|(stage, _)| *stage == Stage::Read) => {
+                "read-only txn "
+            }
             _ => return,
         };
-        let Some(left_out) = self.read_lines.admit() else { return };
+        let Some(left_out) = self.read_lines.admit() else {
+            return;
+        };
         let expected = self.slow_read_after;
         tracing::warn!(?took, "expected-duration" = ?expected, prefix, "remote-addr" = client, left_out, "apply request took too long");
     }
 
     /// Logs a slow request with its slowest stage. Above a limit per second, it is only counted.
-    fn log_slow(&self, method: &str, client: &str, code: Code, took: Duration, stages: &[(Stage, Duration)]) {
-        let Some(left_out) = self.lines.admit() else { return };
-        let slowest = stages.iter().max_by_key(|(_, took)| *took).map(|(stage, _)| stage.name());
-        let stages: Vec<_> = stages.iter().map(|(stage, took)| format!("{} {took:.1?}", stage.name())).collect();
+    fn log_slow(
+        &self,
+        method: &str,
+        client: &str,
+        code: Code,
+        took: Duration,
+        stages: &[(Stage, Duration)],
+    ) {
+        let Some(left_out) = self.lines.admit() else {
+            return;
+        };
+        let slowest = stages
+            .iter()
+            .max_by_key(|(_, took)| *took)
+            .map(|(stage, _)| stage.name());
+        let stages: Vec<_> = stages
+            .iter()
+            .map(|(stage, took)| format!("{} {took:.1?}", stage.name()))
+            .collect();
         tracing::warn!(
             "remote-addr" = client,
             method = format!("/{method}"),

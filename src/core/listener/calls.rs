@@ -112,7 +112,12 @@ pub(super) struct WithCalls<'a, C> {
 impl<'a, C: Future> WithCalls<'a, C> {
     /// `connection` must add its calls to `queue`.
     pub(super) fn new(connection: Pin<&'a mut C>, queue: CallQueue) -> Self {
-        let mut new = Self { connection, queue, slots: Vec::new(), free: Vec::new() };
+        let mut new = Self {
+            connection,
+            queue,
+            slots: Vec::new(),
+            free: Vec::new(),
+        };
         new.add_slot();
         new.connection();
         new
@@ -126,8 +131,16 @@ impl<'a, C: Future> WithCalls<'a, C> {
 
     fn add_slot(&mut self) -> usize {
         let number = self.slots.len();
-        let wake = Arc::new(SlotWake { number, is_queued: AtomicBool::new(false), queue: self.queue.clone() });
-        self.slots.push(Slot { call: None, waker: Arc::clone(&wake).into(), wake });
+        let wake = Arc::new(SlotWake {
+            number,
+            is_queued: AtomicBool::new(false),
+            queue: self.queue.clone(),
+        });
+        self.slots.push(Slot {
+            call: None,
+            waker: Arc::clone(&wake).into(),
+            wake,
+        });
         number
     }
 
@@ -143,7 +156,9 @@ impl<'a, C: Future> WithCalls<'a, C> {
                 }
                 Work::Continue(number) => number,
             };
-            let Some(Slot { call, wake, waker }) = self.slots.get_mut(number) else { continue };
+            let Some(Slot { call, wake, waker }) = self.slots.get_mut(number) else {
+                continue;
+            };
             // This reads the flag too, so that it sees all that happened before the last wake.
             wake.is_queued.swap(false, Ordering::AcqRel);
             let own = &mut Context::from_waker(waker);
@@ -151,12 +166,17 @@ impl<'a, C: Future> WithCalls<'a, C> {
                 if let Poll::Ready(ended) = self.connection.as_mut().poll(own) {
                     return Poll::Ready(ended);
                 }
-            } else if call.take_if(|call| call.as_mut().poll(own).is_ready()).is_some() {
+            } else if call
+                .take_if(|call| call.as_mut().poll(own).is_ready())
+                .is_some()
+            {
                 self.free.push(number);
             }
             if clock::now() >= end {
                 // Unlike a wake, this lets the runtime check the other sockets first.
-                return pin!(yield_now()).poll(cx).map(|()| unreachable!("it yields when it is first polled"));
+                return pin!(yield_now())
+                    .poll(cx)
+                    .map(|()| unreachable!("it yields when it is first polled"));
             }
         }
         if self.free.len() > IDLE_SLOTS_MAX && self.free.len() + 1 == self.slots.len() {
@@ -172,7 +192,8 @@ impl<C: Future> Future for WithCalls<'_, C> {
     type Output = C::Output;
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<C::Output> {
-        // The runtime's own limit would make all further calls of a turn fail to progress, one by one.
+        // The runtime's own limit would make all further calls of a turn fail to progress, one by
+        // one.
         pin!(unconstrained(poll_fn(|cx| self.run(cx)))).poll(cx)
     }
 }
@@ -180,7 +201,13 @@ impl<C: Future> Future for WithCalls<'_, C> {
 impl<C> Drop for WithCalls<'_, C> {
     /// Calls that have not begun refer to the queue that holds them.
     fn drop(&mut self) {
-        let queued = std::mem::replace(&mut *self.queue.0.lock(), Queue { is_closed: true, ..Queue::default() });
+        let queued = std::mem::replace(
+            &mut *self.queue.0.lock(),
+            Queue {
+                is_closed: true,
+                ..Queue::default()
+            },
+        );
         drop(queued);
     }
 }
@@ -193,12 +220,19 @@ mod tests {
 
     #[tokio::test]
     async fn calls_run_beside_their_connection_and_end_with_it() {
-        let (queue, (end, ended), (left, cancelled)) = (CallQueue::default(), oneshot::channel(), oneshot::channel::<()>());
+        let (queue, (end, ended), (left, cancelled)) = (
+            CallQueue::default(),
+            oneshot::channel(),
+            oneshot::channel::<()>(),
+        );
         queue.add(async move {
             let _left = left;
             std::future::pending::<()>().await;
         });
-        queue.add(async move { end.send(tokio::task::spawn_blocking(|| 7).await.unwrap()).unwrap() });
+        queue.add(async move {
+            end.send(tokio::task::spawn_blocking(|| 7).await.unwrap())
+                .unwrap()
+        });
         assert_eq!(WithCalls::new(pin!(ended), queue.clone()).await, Ok(7));
         cancelled.await.unwrap_err();
         let (late, refused) = oneshot::channel::<()>();

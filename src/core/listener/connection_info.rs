@@ -13,8 +13,8 @@ use crate::{
 
 /// Information about a connection that does not depend on its requests.
 ///
-/// Calls reach what all connections share through it. So they change only its reference count, which
-/// stays in the cache of one core.
+/// Calls reach what all connections share through it. So they change only its reference count,
+/// which stays in the cache of one core.
 pub(crate) struct ConnectionInfo {
     /// The client's address, for logs.
     pub address: Arc<str>,
@@ -33,11 +33,14 @@ pub(crate) struct ConnectionInfo {
 
 impl fmt::Debug for ConnectionInfo {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_struct("ConnectionInfo").field("address", &self.address).finish_non_exhaustive()
+        f.debug_struct("ConnectionInfo")
+            .field("address", &self.address)
+            .finish_non_exhaustive()
     }
 }
 
-/// Adds the client's connection and certificate to a request, for handlers that look for them there.
+/// Adds the client's connection and certificate to a request, for handlers that look for them
+/// there.
 pub(crate) fn add_connection(
     extensions: &mut Extensions,
     connection: &Arc<ConnectionInfo>,

@@ -91,7 +91,8 @@ impl OpenConnection {
         let before = self.read_bytes;
         self.read_bytes = self.usage.read_bytes.load(Ordering::Relaxed);
         let is_idle = self.usage.calls() == 0 && self.read_bytes == before;
-        let is_slow = is_memory_short && (self.read_bytes - before) * READ_WITHIN_CHECKS < self.usage.unread_bytes() as u64;
+        let is_slow = is_memory_short
+            && (self.read_bytes - before) * READ_WITHIN_CHECKS < self.usage.unread_bytes() as u64;
         self.idle_checks = if is_idle { self.idle_checks + 1 } else { 0 };
         self.slow_checks = if is_slow { self.slow_checks + 1 } else { 0 };
     }
@@ -111,7 +112,14 @@ impl Connections {
     }
 
     fn with_calls_max(budget: Arc<ResponseBudget>, calls_max: usize) -> Self {
-        Self { open: Mutex::default(), shared: Arc::new(Shared { calls: Arc::default(), calls_max, budget }) }
+        Self {
+            open: Mutex::default(),
+            shared: Arc::new(Shared {
+                calls: Arc::default(),
+                calls_max,
+                budget,
+            }),
+        }
     }
 
     /// Adds a connection. It has ended when the receiver is dropped, and must be closed when the
@@ -126,7 +134,13 @@ impl Connections {
             writes: WriteQueue::default(),
         });
         let (close, close_requested) = oneshot::channel();
-        let connection = OpenConnection { usage: Arc::clone(&usage), close, read_bytes: 0, idle_checks: 0, slow_checks: 0 };
+        let connection = OpenConnection {
+            usage: Arc::clone(&usage),
+            close,
+            read_bytes: 0,
+            idle_checks: 0,
+            slow_checks: 0,
+        };
         self.open.lock().push(connection);
         (usage, close_requested)
     }
@@ -134,8 +148,12 @@ impl Connections {
     /// Closes the connection that has been idle for longest, if there is one.
     pub(crate) fn close_idlest(&self) {
         let mut open = self.open.lock();
-        let is_idle = |at: &usize| open[*at].idle_checks >= IDLE_CHECKS_MIN && open[*at].usage.calls() == 0;
-        if let Some(idlest) = (0..open.len()).filter(is_idle).max_by_key(|at| open[*at].idle_checks) {
+        let is_idle =
+            |at: &usize| open[*at].idle_checks >= IDLE_CHECKS_MIN && open[*at].usage.calls() == 0;
+        if let Some(idlest) = (0..open.len())
+            .filter(is_idle)
+            .max_by_key(|at| open[*at].idle_checks)
+        {
             open.swap_remove(idlest).close(CloseReason::Idle);
         }
     }
@@ -153,7 +171,8 @@ impl Connections {
         let mut open = self.open.lock();
         open.retain(|connection| !connection.close.is_closed());
         let mut excess = self.shared.budget.excess();
-        open.iter_mut().for_each(|connection| connection.check(excess > 0));
+        open.iter_mut()
+            .for_each(|connection| connection.check(excess > 0));
         if excess == 0 {
             return;
         }
@@ -223,8 +242,13 @@ impl ConnectionUsage {
     /// some left for others.
     pub(crate) fn begin_call(&self) -> Option<ActiveCall> {
         let all = &self.shared.calls;
-        let free = self.shared.calls_max.saturating_sub(Arc::strong_count(all) - 1);
-        (self.calls() < free).then(|| ActiveCall { _counted: [Arc::clone(&self.calls), Arc::clone(all)] })
+        let free = self
+            .shared
+            .calls_max
+            .saturating_sub(Arc::strong_count(all) - 1);
+        (self.calls() < free).then(|| ActiveCall {
+            _counted: [Arc::clone(&self.calls), Arc::clone(all)],
+        })
     }
 
     /// Returns the connection's writes that wait for capacity.
@@ -239,14 +263,20 @@ impl ConnectionUsage {
 
     /// Counts a part of a response until the client has read it.
     pub(crate) fn count_unread(self: &Arc<Self>, data: Bytes) -> UnreadData {
-        UnreadData { charge: Some(self.charge(data.len() + RESPONSE_BYTES)), data }
+        UnreadData {
+            charge: Some(self.charge(data.len() + RESPONSE_BYTES)),
+            data,
+        }
     }
 
     /// Counts memory for responses until the result is dropped.
     pub(crate) fn charge(self: &Arc<Self>, bytes: usize) -> UnreadCharge {
         self.unread_bytes.fetch_add(bytes, Ordering::Relaxed);
         self.shared.budget.add_unread(bytes);
-        UnreadCharge { bytes, usage: Arc::clone(self) }
+        UnreadCharge {
+            bytes,
+            usage: Arc::clone(self),
+        }
     }
 }
 
@@ -258,7 +288,9 @@ pub(crate) struct UnreadCharge {
 
 impl Drop for UnreadCharge {
     fn drop(&mut self) {
-        self.usage.unread_bytes.fetch_sub(self.bytes, Ordering::Relaxed);
+        self.usage
+            .unread_bytes
+            .fetch_sub(self.bytes, Ordering::Relaxed);
         self.usage.shared.budget.remove_unread(self.bytes);
     }
 }
@@ -282,7 +314,10 @@ impl Buf for UnreadData {
     fn advance(&mut self, bytes: usize) {
         self.data.advance(bytes);
         if let Some(charge) = &self.charge {
-            charge.usage.read_bytes.fetch_add(bytes as u64, Ordering::Relaxed);
+            charge
+                .usage
+                .read_bytes
+                .fetch_add(bytes as u64, Ordering::Relaxed);
         }
     }
 }
@@ -300,7 +335,9 @@ mod tests {
     }
 
     fn close_reasons<const N: usize>(added: &mut [Added; N]) -> [Option<CloseReason>; N] {
-        added.each_mut().map(|(_, close_requested)| close_requested.try_recv().ok())
+        added
+            .each_mut()
+            .map(|(_, close_requested)| close_requested.try_recv().ok())
     }
 
     #[test]
@@ -309,17 +346,31 @@ mod tests {
         let mut added = [connections.add(), connections.add(), connections.add()];
         let _call = added[2].0.begin_call();
         check(&connections, 1);
-        added[0].0.count_unread(Bytes::from_static(b"answer")).advance(6);
+        added[0]
+            .0
+            .count_unread(Bytes::from_static(b"answer"))
+            .advance(6);
         check(&connections, IDLE_CHECKS_MIN - 2);
         connections.close_idlest();
-        assert_eq!(close_reasons(&mut added), [None; 3], "no connection was idle for long enough");
+        assert_eq!(
+            close_reasons(&mut added),
+            [None; 3],
+            "no connection was idle for long enough"
+        );
         check(&connections, 1);
         connections.close_idlest();
-        assert_eq!(close_reasons(&mut added), [None, Some(CloseReason::Idle), None]);
+        assert_eq!(
+            close_reasons(&mut added),
+            [None, Some(CloseReason::Idle), None]
+        );
         check(&connections, IDLE_CHECKS_MIN);
         connections.close_idlest();
         connections.close_idlest();
-        assert_eq!(close_reasons(&mut added), [Some(CloseReason::Idle), None, None], "the last one has a call in progress");
+        assert_eq!(
+            close_reasons(&mut added),
+            [Some(CloseReason::Idle), None, None],
+            "the last one has a call in progress"
+        );
     }
 
     #[test]
@@ -335,14 +386,22 @@ mod tests {
             steady.advance(6_000);
             check(&connections, 1);
         }
-        assert_eq!(close_reasons(&mut added), [None, Some(CloseReason::Unread), None]);
+        assert_eq!(
+            close_reasons(&mut added),
+            [None, Some(CloseReason::Unread), None]
+        );
     }
 
     #[test]
     fn greedy_clients_leave_calls_for_others() {
         let connections = Connections::with_calls_max(ResponseBudget::new(100), 9);
-        let (greedy, other, last) = (connections.add().0, connections.add().0, connections.add().0);
-        let begin_all = |usage: &ConnectionUsage| from_fn(|| usage.begin_call()).collect::<Vec<_>>();
+        let (greedy, other, last) = (
+            connections.add().0,
+            connections.add().0,
+            connections.add().0,
+        );
+        let begin_all =
+            |usage: &ConnectionUsage| from_fn(|| usage.begin_call()).collect::<Vec<_>>();
         let calls = [begin_all(&greedy), begin_all(&other), begin_all(&last)];
         assert_eq!(calls.each_ref().map(Vec::len), [5, 2, 1]);
         drop(calls);

@@ -38,36 +38,66 @@ pub(crate) async fn answer(
     versions: Versions,
     status: impl Fn(&Request<Incoming>) -> StatusCode + Clone + Send + Sync + 'static,
 ) -> Infallible {
-    let (mut connections, handshakes) = (JoinSet::new(), Handshakes::new(CONNECTIONS_MAX, HANDSHAKE_TIMEOUT));
+    let (mut connections, handshakes) = (
+        JoinSet::new(),
+        Handshakes::new(CONNECTIONS_MAX, HANDSHAKE_TIMEOUT),
+    );
     while !listeners.is_empty() {
         if connections.len() >= CONNECTIONS_MAX {
             connections.join_next().await;
         }
-        let (accepted, at, _) = select_all(listeners.iter().map(|listener| Box::pin(listener.accept()))).await;
+        let (accepted, at, _) =
+            select_all(listeners.iter().map(|listener| Box::pin(listener.accept()))).await;
         let Ok(accepted) = accepted else {
             // File descriptors are the usual cause.
             tokio::time::sleep(CONNECTION_TIME).await;
             continue;
         };
-        let (tls, plain, handshakes, status) =
-            (listeners[at].tls.clone(), listeners[at].plain, handshakes.clone(), status.clone());
+        let (tls, plain, handshakes, status) = (
+            listeners[at].tls.clone(),
+            listeners[at].plain,
+            handshakes.clone(),
+            status.clone(),
+        );
         connections.spawn(timeout(CONNECTION_TIME, async move {
             let stream = match tls {
                 None => Stream::Plain(accepted.socket),
                 Some(tls) => {
                     let mut config = Arc::unwrap_or_clone(tls.both());
-                    config.alpn_protocols.retain(|name| versions == Versions::Both || name != b"h2");
-                    handshakes.open(&mut handshakes.begin(), accepted.socket, plain, || config.into()).await.ok()?
+                    config
+                        .alpn_protocols
+                        .retain(|name| versions == Versions::Both || name != b"h2");
+                    handshakes
+                        .open(&mut handshakes.begin(), accepted.socket, plain, || {
+                            config.into()
+                        })
+                        .await
+                        .ok()?
                 }
             };
             let service = service_fn(move |request| {
                 let status = status(&request);
-                let text = if status.is_success() { "ok\n" } else { "this member is starting\n" };
-                std::future::ready(Response::builder().status(status).body(Full::new(Bytes::from(text))))
+                let text = if status.is_success() {
+                    "ok\n"
+                } else {
+                    "this member is starting\n"
+                };
+                std::future::ready(
+                    Response::builder()
+                        .status(status)
+                        .body(Full::new(Bytes::from(text))),
+                )
             });
             let server = auto::Builder::new(TokioExecutor::new());
-            let server = if versions == Versions::Both { server } else { server.http1_only() };
-            server.serve_connection(TokioIo::new(stream), service).await.ok()
+            let server = if versions == Versions::Both {
+                server
+            } else {
+                server.http1_only()
+            };
+            server
+                .serve_connection(TokioIo::new(stream), service)
+                .await
+                .ok()
         }));
     }
     std::future::pending().await

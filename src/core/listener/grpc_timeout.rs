@@ -25,7 +25,10 @@ mod tests {
     #[test]
     fn timeouts_have_a_number_and_a_unit() {
         assert_eq!(parse_timeout("500m"), Some(Duration::from_millis(500)));
-        assert_eq!(parse_timeout("99999999H"), Some(Duration::from_secs(99_999_999 * 3600)));
+        assert_eq!(
+            parse_timeout("99999999H"),
+            Some(Duration::from_secs(99_999_999 * 3600))
+        );
         for text in ["", "5", "m", "-5S", "999999999n", "5s", "5é"] {
             assert_eq!(parse_timeout(text), None, "{text}");
         }

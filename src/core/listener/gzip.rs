@@ -25,20 +25,27 @@ use super::{
 };
 
 /// Bytes by which the messages of all open calls may have grown. A call is charged for its largest
-/// message, because the decoder keeps a buffer of that size. Above the limit, the oldest calls are cancelled.
-static GROWTH: LazyLock<Arc<UnfinishedRequests>> = LazyLock::new(|| Arc::new(UnfinishedRequests::of_open_calls(128 << 20)));
+/// message, because the decoder keeps a buffer of that size. Above the limit, the oldest calls are
+/// cancelled.
+static GROWTH: LazyLock<Arc<UnfinishedRequests>> =
+    LazyLock::new(|| Arc::new(UnfinishedRequests::of_open_calls(128 << 20)));
 /// Growth that is not charged. The decoder of each call has a buffer of this size anyway.
 const FREE_GROWTH_BYTES: usize = 8 * 1024;
-/// Other connections of the thread run after this many decompressed bytes. A message counts as at least a 32nd of them.
+/// Other connections of the thread run after this many decompressed bytes. A message counts as at
+/// least a 32nd of them.
 const BYTES_PER_TURN: usize = 256 * 1024;
 
 /// Compresses a page if the request prefers that, and notes it in the headers of the response.
 pub fn encode_page(page: String, request: &HeaderMap, response: &mut HeaderMap) -> Bytes {
     let weight = |name: &str| {
-        let values = request.get_all(ACCEPT_ENCODING).iter().filter_map(|value| value.to_str().ok());
+        let values = request
+            .get_all(ACCEPT_ENCODING)
+            .iter()
+            .filter_map(|value| value.to_str().ok());
         values.flat_map(|value| value.split(',')).find_map(|entry| {
             let (coding, weight) = entry.split_once(';').unwrap_or((entry, "q=1"));
-            (coding.trim() == name).then(|| weight.trim().strip_prefix("q=")?.parse::<f32>().ok())?
+            (coding.trim() == name)
+                .then(|| weight.trim().strip_prefix("q=")?.parse::<f32>().ok())?
         })
     };
     // With equal weights etcd does not compress.
@@ -47,7 +54,11 @@ pub fn encode_page(page: String, request: &HeaderMap, response: &mut HeaderMap) 
     }
     response.insert(CONTENT_ENCODING, HeaderValue::from_static("gzip"));
     let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
-    encoder.write_all(page.as_bytes()).and_then(|()| encoder.finish()).expect("memory takes every write").into()
+    encoder
+        .write_all(page.as_bytes())
+        .and_then(|()| encoder.finish())
+        .expect("memory takes every write")
+        .into()
 }
 
 /// The body of a gRPC request, with its messages decompressed one at a time.
@@ -64,20 +75,33 @@ pub struct Decompressed<B> {
 
 /// Removes the header that announces messages in gzip. Returns whether it was there.
 pub fn take_gzip_header(headers: &mut HeaderMap) -> bool {
-    header(headers, "grpc-encoding").is_some_and(|name| name == "gzip") && headers.remove("grpc-encoding").is_some()
+    header(headers, "grpc-encoding").is_some_and(|name| name == "gzip")
+        && headers.remove("grpc-encoding").is_some()
 }
 
 impl<B> Decompressed<B> {
     pub fn new(body: B, bytes_max: usize) -> Self {
-        Self { body, buffer: BytesMut::new(), bytes_max, growth: 0, charged: None, bytes_in_turn: 0 }
+        Self {
+            body,
+            buffer: BytesMut::new(),
+            bytes_max,
+            growth: 0,
+            charged: None,
+            bytes_in_turn: 0,
+        }
     }
 
-    /// Takes the next message with its prefix, if it is complete. The errors are those of gRPC for Go.
+    /// Takes the next message with its prefix, if it is complete. The errors are those of gRPC for
+    /// Go.
     fn take_message(&mut self) -> Result<Option<Bytes>, Status> {
-        let Some(&[flag, ref length @ ..]) = self.buffer.first_chunk::<PREFIX_BYTES>() else { return Ok(None) };
+        let Some(&[flag, ref length @ ..]) = self.buffer.first_chunk::<PREFIX_BYTES>() else {
+            return Ok(None);
+        };
         let (length, max) = (u32::from_be_bytes(*length) as usize, self.bytes_max);
         if length > max {
-            return Err(Status::resource_exhausted(format!("grpc: received message larger than max ({length} vs. {max})")));
+            return Err(Status::resource_exhausted(format!(
+                "grpc: received message larger than max ({length} vs. {max})"
+            )));
         }
         if self.buffer.len() < PREFIX_BYTES + length {
             return Ok(None);
@@ -92,12 +116,20 @@ impl<B> Decompressed<B> {
         }
         message.advance(PREFIX_BYTES);
         let mut plain = vec![0; PREFIX_BYTES];
-        let read = MultiGzDecoder::new(&*message).take((max as u64).saturating_add(1)).read_to_end(&mut plain);
-        let length = read.map_err(|error| Status::internal(format!("grpc: failed to read decompressed data: {error}")))?;
+        let read = MultiGzDecoder::new(&*message)
+            .take((max as u64).saturating_add(1))
+            .read_to_end(&mut plain);
+        let length = read.map_err(|error| {
+            Status::internal(format!("grpc: failed to read decompressed data: {error}"))
+        })?;
         if length > max {
-            return Err(Status::resource_exhausted(format!("grpc: received message after decompression larger than max {max}")));
+            return Err(Status::resource_exhausted(format!(
+                "grpc: received message after decompression larger than max {max}"
+            )));
         }
-        self.growth = self.growth.max(length.saturating_sub(message.len() + FREE_GROWTH_BYTES));
+        self.growth = self
+            .growth
+            .max(length.saturating_sub(message.len() + FREE_GROWTH_BYTES));
         plain[1..PREFIX_BYTES].copy_from_slice(&(length as u32).to_be_bytes());
         Ok(Some(plain.into()))
     }
@@ -107,7 +139,10 @@ impl<B: Body<Data = Bytes, Error: Into<BoxError>> + Unpin> Body for Decompressed
     type Data = Bytes;
     type Error = Status;
 
-    fn poll_frame(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
         loop {
             if self.bytes_in_turn >= BYTES_PER_TURN && !self.buffer.is_empty() {
                 self.bytes_in_turn = 0;
@@ -118,14 +153,24 @@ impl<B: Body<Data = Bytes, Error: Into<BoxError>> + Unpin> Body for Decompressed
                 return Poll::Ready(Some(Ok(Frame::data(message))));
             }
             let growth = self.growth;
-            if growth > 0 && self.charged.get_or_insert_with(|| GROWTH.add()).poll_cancelled(growth, cx).is_ready() {
+            if growth > 0
+                && self
+                    .charged
+                    .get_or_insert_with(|| GROWTH.add())
+                    .poll_cancelled(growth, cx)
+                    .is_ready()
+            {
                 return Poll::Ready(Some(Err(Status::resource_exhausted(
                     "quorate: open calls hold too many decompressed bytes",
                 ))));
             }
             match ready!(Pin::new(&mut self.body).poll_frame(cx)) {
-                Some(Ok(frame)) => self.buffer.extend_from_slice(&frame.into_data().unwrap_or_default()),
-                Some(Err(error)) => return Poll::Ready(Some(Err(Status::from_error(error.into())))),
+                Some(Ok(frame)) => self
+                    .buffer
+                    .extend_from_slice(&frame.into_data().unwrap_or_default()),
+                Some(Err(error)) => {
+                    return Poll::Ready(Some(Err(Status::from_error(error.into()))));
+                }
                 None if self.buffer.is_empty() => return Poll::Ready(None),
                 None => return Poll::Ready(Some(Err(Status::internal("unexpected EOF")))),
             }
@@ -144,13 +189,21 @@ mod tests {
         let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
         encoder.write_all(&vec![0; bytes]).unwrap();
         let packed = encoder.finish().unwrap();
-        [&[1], &(packed.len() as u32).to_be_bytes()[..], &packed].concat().into()
+        [&[1], &(packed.len() as u32).to_be_bytes()[..], &packed]
+            .concat()
+            .into()
     }
 
     #[tokio::test]
     async fn other_tasks_run_between_large_messages() {
-        let mut call = Decompressed::new(Full::<Bytes>::from(compressed_zeros(BYTES_PER_TURN).repeat(2)), BYTES_PER_TURN);
-        assert_eq!([(); 3].map(|()| call.frame().now_or_never().is_some()), [true, false, true]);
+        let mut call = Decompressed::new(
+            Full::<Bytes>::from(compressed_zeros(BYTES_PER_TURN).repeat(2)),
+            BYTES_PER_TURN,
+        );
+        assert_eq!(
+            [(); 3].map(|()| call.frame().now_or_never().is_some()),
+            [true, false, true]
+        );
     }
 
     #[tokio::test]
@@ -158,13 +211,17 @@ mod tests {
         let message = compressed_zeros(16 << 20);
         let mut calls = Vec::new();
         for _ in 0..9 {
-            let frames = stream::iter([Ok::<_, Status>(Frame::data(message.clone()))]).chain(stream::pending());
+            let frames = stream::iter([Ok::<_, Status>(Frame::data(message.clone()))])
+                .chain(stream::pending());
             let mut call = Decompressed::new(StreamBody::new(frames), 16 << 20);
             call.frame().await.unwrap().unwrap();
             assert!(call.frame().now_or_never().is_none());
             calls.push(call);
         }
-        assert_eq!(calls[0].frame().await.unwrap().unwrap_err().code(), tonic::Code::ResourceExhausted);
+        assert_eq!(
+            calls[0].frame().await.unwrap().unwrap_err().code(),
+            tonic::Code::ResourceExhausted
+        );
         assert!(calls[1].frame().now_or_never().is_none());
     }
 }

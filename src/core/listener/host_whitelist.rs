@@ -37,8 +37,16 @@ impl HostWhitelist {
 
 /// The host name of a request, without the port.
 fn host_name<B>(request: &Request<B>) -> String {
-    let header = request.headers().get(HOST).and_then(|host| host.to_str().ok());
-    let host = request.uri().authority().map(|authority| authority.as_str()).or(header).unwrap_or_default();
+    let header = request
+        .headers()
+        .get(HOST)
+        .and_then(|host| host.to_str().ok());
+    let host = request
+        .uri()
+        .authority()
+        .map(|authority| authority.as_str())
+        .or(header)
+        .unwrap_or_default();
     let host = host.rsplit_once('@').map_or(host, |(_, host)| host);
     match host.strip_prefix('[') {
         Some(rest) => rest.split(']').next().unwrap_or_default().to_owned(),
@@ -51,9 +59,20 @@ mod tests {
     use super::*;
 
     fn status(allowed: &[&str], host: &str) -> u16 {
-        let hosts = HostWhitelist::new(&allowed.iter().map(|&name| name.to_owned()).collect::<Vec<_>>());
-        let request = Request::builder().uri("/health").header(HOST, host).body(()).unwrap();
-        hosts.refuse(&request).map_or(200, |refusal| refusal.status().as_u16())
+        let hosts = HostWhitelist::new(
+            &allowed
+                .iter()
+                .map(|&name| name.to_owned())
+                .collect::<Vec<_>>(),
+        );
+        let request = Request::builder()
+            .uri("/health")
+            .header(HOST, host)
+            .body(())
+            .unwrap();
+        hosts
+            .refuse(&request)
+            .map_or(200, |refusal| refusal.status().as_u16())
     }
 
     #[test]

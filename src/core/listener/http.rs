@@ -73,7 +73,8 @@ pub(crate) type Body = Either<Full<Bytes>, UnsyncBoxBody<Bytes, BoxError>>;
 pub(crate) trait HttpHandler: Clone + Send + 'static {
     fn handle(self, request: Request<Incoming>) -> impl Future<Output = Response<Body>> + Send;
 
-    /// Whether a request may wait without a limit. It then ends as soon as its client stops sending.
+    /// Whether a request may wait without a limit. It then ends as soon as its client stops
+    /// sending.
     fn may_wait(_: &Uri) -> bool {
         false
     }
@@ -101,7 +102,12 @@ enum Check {
 
 impl Check {
     const LIVE: &[Check] = &[Check::SerializableRead];
-    const READY: &[Check] = &[Check::DataCorruption, Check::LinearizableRead, Check::NonLearner, Check::SerializableRead];
+    const READY: &[Check] = &[
+        Check::DataCorruption,
+        Check::LinearizableRead,
+        Check::NonLearner,
+        Check::SerializableRead,
+    ];
 
     fn name(self) -> &'static str {
         match self {
@@ -116,60 +122,109 @@ impl Check {
 impl HttpService {
     /// `command_line` is visible to everyone who can reach the port, so it must not contain
     /// secrets.
-    pub(crate) fn new(facts: Arc<dyn HealthFacts>, metrics: Arc<Metrics>, command_line: &[String]) -> Self {
+    pub(crate) fn new(
+        facts: Arc<dyn HealthFacts>,
+        metrics: Arc<Metrics>,
+        command_line: &[String],
+    ) -> Self {
         let quoted: Vec<String> = command_line.iter().map(|word| quote(word)).collect();
-        Self { facts, metrics, command_line: format!("[{}]", quoted.join(",")).into(), scrape: Arc::default() }
+        Self {
+            facts,
+            metrics,
+            command_line: format!("[{}]", quoted.join(",")).into(),
+            scrape: Arc::default(),
+        }
     }
 
     /// Handles a request. Its body is ignored.
     pub(crate) async fn answer<B>(&self, request: &Request<B>) -> Response<Body> {
-        let (method, path, query) = (request.method(), &*unescaped_path(request.uri()), request.uri().query().unwrap_or(""));
+        let (method, path, query) = (
+            request.method(),
+            &*unescaped_path(request.uri()),
+            request.uri().query().unwrap_or(""),
+        );
         if path == "/metrics" {
             let _turn = self.scrape.lock().await;
             tokio::task::yield_now().await;
             self.facts.refresh(&self.metrics).await;
             let mut response = complete(StatusCode::OK, Metrics::CONTENT_TYPE, Bytes::new());
-            let page = encode_page(self.metrics.render(), request.headers(), response.headers_mut());
+            let page = encode_page(
+                self.metrics.render(),
+                request.headers(),
+                response.headers_mut(),
+            );
             return response.map(|_| Either::Left(Full::new(page)));
         }
         let probes = [("livez", Check::LIVE), ("readyz", Check::READY)];
-        let probe = probes.into_iter().find_map(|(kind, all)| Some((kind, checks_of(path.strip_prefix('/')?, kind, all)?)));
+        let probe = probes
+            .into_iter()
+            .find_map(|(kind, all)| Some((kind, checks_of(path.strip_prefix('/')?, kind, all)?)));
         if probe.is_none() && !["/version", "/health", "/debug/vars"].contains(&path) {
             return failure(StatusCode::NOT_FOUND, "404 page not found");
         }
         if method != Method::GET {
             let mut response = failure(StatusCode::METHOD_NOT_ALLOWED, "Method Not Allowed");
-            response.headers_mut().insert(ALLOW, HeaderValue::from_static("GET"));
+            response
+                .headers_mut()
+                .insert(ALLOW, HeaderValue::from_static("GET"));
             return response;
         }
         match path {
             _ if let Some((kind, checks)) = probe => self.run_checks(kind, checks, query).await,
-            "/version" => complete(StatusCode::OK, JSON, version_page(self.facts.cluster_version().as_deref())),
+            "/version" => complete(
+                StatusCode::OK,
+                JSON,
+                version_page(self.facts.cluster_version().as_deref()),
+            ),
             "/health" => self.health(query).await,
-            _ => complete(StatusCode::OK, "application/json; charset=utf-8", self.variables()),
+            _ => complete(
+                StatusCode::OK,
+                "application/json; charset=utf-8",
+                self.variables(),
+            ),
         }
     }
 
     async fn health(&self, query: &str) -> Response<Body> {
-        let excluded: Vec<_> = parameters(query).filter(|(name, _)| name == "exclude").map(|(_, value)| value).collect();
-        let serializable = parameters(query).find(|(name, _)| name == "serializable").is_some_and(|(_, value)| value == "true");
-        let alarm = self.facts.alarms().into_iter().find(|alarm| !excluded.iter().any(|name| name == alarm.name()));
+        let excluded: Vec<_> = parameters(query)
+            .filter(|(name, _)| name == "exclude")
+            .map(|(_, value)| value)
+            .collect();
+        let serializable = parameters(query)
+            .find(|(name, _)| name == "serializable")
+            .is_some_and(|(_, value)| value == "true");
+        let alarm = self
+            .facts
+            .alarms()
+            .into_iter()
+            .find(|alarm| !excluded.iter().any(|name| name == alarm.name()));
         let problem = if let Some(alarm) = alarm {
             Some(format!("ALARM {}", alarm.name()))
         } else if !serializable && !self.facts.has_leader() {
             Some("RAFT NO LEADER".to_owned())
         } else {
-            let read = if serializable { self.facts.serializable_read() } else { self.facts.linearizable_read() };
+            let read = if serializable {
+                self.facts.serializable_read()
+            } else {
+                self.facts.linearizable_read()
+            };
             read.await.err().map(|error| format!("RANGE ERROR:{error}"))
         };
         match problem {
             None => {
                 self.metrics.health_success.inc();
-                complete(StatusCode::OK, TEXT, r#"{"health":"true","reason":""}"#.to_owned())
+                complete(
+                    StatusCode::OK,
+                    TEXT,
+                    r#"{"health":"true","reason":""}"#.to_owned(),
+                )
             }
             Some(reason) => {
                 self.metrics.health_failures.inc();
-                failure(StatusCode::SERVICE_UNAVAILABLE, &format!(r#"{{"health":"false","reason":{}}}"#, quote(&reason)))
+                failure(
+                    StatusCode::SERVICE_UNAVAILABLE,
+                    &format!(r#"{{"health":"false","reason":{}}}"#, quote(&reason)),
+                )
             }
         }
     }
@@ -200,7 +255,9 @@ impl HttpService {
             report.clear();
         }
         let mut response = complete(StatusCode::OK, TEXT, report + "ok\n");
-        response.headers_mut().insert(X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
+        response
+            .headers_mut()
+            .insert(X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
         response
     }
 
@@ -209,16 +266,32 @@ impl HttpService {
             Check::DataCorruption if self.facts.alarms().contains(&AlarmKind::Corrupt) => {
                 Err("alarm activated: CORRUPT".to_owned())
             }
-            Check::NonLearner if self.facts.is_learner() => Err("not supported for learner".to_owned()),
+            Check::NonLearner if self.facts.is_learner() => {
+                Err("not supported for learner".to_owned())
+            }
             Check::DataCorruption | Check::NonLearner => Ok(()),
-            Check::LinearizableRead => self.facts.linearizable_read().await.map_err(|error| format!("range error: {error}")),
-            Check::SerializableRead => self.facts.serializable_read().await.map_err(|error| format!("range error: {error}")),
+            Check::LinearizableRead => self
+                .facts
+                .linearizable_read()
+                .await
+                .map_err(|error| format!("range error: {error}")),
+            Check::SerializableRead => self
+                .facts
+                .serializable_read()
+                .await
+                .map_err(|error| format!("range error: {error}")),
         }
     }
 
     fn count_check(&self, kind: &str, name: &str, ok: bool) {
-        self.metrics.healthcheck.with_label_values(&[kind, name]).set(i64::from(ok));
-        self.metrics.healthchecks.with_label_values(&[kind, name, if ok { "success" } else { "error" }]).inc();
+        self.metrics
+            .healthcheck
+            .with_label_values(&[kind, name])
+            .set(i64::from(ok));
+        self.metrics
+            .healthchecks
+            .with_label_values(&[kind, name, if ok { "success" } else { "error" }])
+            .inc();
     }
 
     fn variables(&self) -> String {
@@ -249,17 +322,25 @@ fn parameters(query: &str) -> impl Iterator<Item = (Cow<'_, str>, Cow<'_, str>)>
 }
 
 /// A response in one piece.
-pub(crate) fn complete(status: StatusCode, content_type: &'static str, body: impl Into<Bytes>) -> Response<Body> {
+pub(crate) fn complete(
+    status: StatusCode,
+    content_type: &'static str,
+    body: impl Into<Bytes>,
+) -> Response<Body> {
     let mut response = Response::new(Either::Left(Full::new(body.into())));
     *response.status_mut() = status;
-    response.headers_mut().insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
+    response
+        .headers_mut()
+        .insert(CONTENT_TYPE, HeaderValue::from_static(content_type));
     response
 }
 
 /// An error in the format of Go's HTTP server: text, newline, and `nosniff`.
 pub(crate) fn failure(status: StatusCode, text: &str) -> Response<Body> {
     let mut response = complete(status, TEXT, format!("{text}\n"));
-    response.headers_mut().insert(X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
+    response
+        .headers_mut()
+        .insert(X_CONTENT_TYPE_OPTIONS, HeaderValue::from_static("nosniff"));
     response
 }
 
@@ -270,7 +351,9 @@ fn quote(text: &str) -> String {
         match c {
             '"' | '\\' => quoted.extend(['\\', c]),
             '\n' => quoted += "\\n",
-            c if c < ' ' => write!(quoted, "\\u{:04x}", u32::from(c)).expect("a String takes every write"),
+            c if c < ' ' => {
+                write!(quoted, "\\u{:04x}", u32::from(c)).expect("a String takes every write")
+            }
             c => quoted.push(c),
         }
     }
@@ -307,11 +390,17 @@ mod tests {
     impl HealthFacts for Facts {
         fn serializable_read(&self) -> FactFuture<'_> {
             self.reads.lock().push("local");
-            known(self.local_error.map_or(Ok(()), |error| Err(error.to_owned())))
+            known(
+                self.local_error
+                    .map_or(Ok(()), |error| Err(error.to_owned())),
+            )
         }
         fn linearizable_read(&self) -> FactFuture<'_> {
             self.reads.lock().push("quorum");
-            known(self.quorum_error.map_or(Ok(()), |error| Err(error.to_owned())))
+            known(
+                self.quorum_error
+                    .map_or(Ok(()), |error| Err(error.to_owned())),
+            )
         }
         fn has_leader(&self) -> bool {
             !self.no_leader
@@ -334,15 +423,27 @@ mod tests {
     }
 
     fn service(facts: Facts) -> HttpService {
-        HttpService::new(Arc::new(facts), Arc::new(Metrics::new(&[], false)), &["quorate".to_owned(), "--name=\"a\"".to_owned()])
+        HttpService::new(
+            Arc::new(facts),
+            Arc::new(Metrics::new(&[], false)),
+            &["quorate".to_owned(), "--name=\"a\"".to_owned()],
+        )
     }
 
     async fn ask(service: &HttpService, method: Method, target: &str) -> (u16, HeaderMap, String) {
-        let request = Request::builder().method(method).uri(target).body(()).unwrap();
+        let request = Request::builder()
+            .method(method)
+            .uri(target)
+            .body(())
+            .unwrap();
         let response = service.answer(&request).await;
         let (parts, body) = response.into_parts();
         let body = body.collect().await.unwrap().to_bytes();
-        (parts.status.as_u16(), parts.headers, String::from_utf8(body.into()).unwrap())
+        (
+            parts.status.as_u16(),
+            parts.headers,
+            String::from_utf8(body.into()).unwrap(),
+        )
     }
 
     async fn get(facts: Facts, target: &str) -> (u16, String) {
@@ -352,10 +453,20 @@ mod tests {
 
     #[tokio::test]
     async fn version_is_not_decided_before_the_cluster_decides() {
-        let (status, headers, body) = ask(&service(Facts::default()), Method::GET, "/version").await;
-        assert_eq!((status, body.as_str()), (200, r#"{"etcdserver":"3.7.5","etcdcluster":"3.7.0","storage":"3.7.0"}"#));
+        let (status, headers, body) =
+            ask(&service(Facts::default()), Method::GET, "/version").await;
+        assert_eq!(
+            (status, body.as_str()),
+            (
+                200,
+                r#"{"etcdserver":"3.7.5","etcdcluster":"3.7.0","storage":"3.7.0"}"#
+            )
+        );
         assert_eq!(headers[CONTENT_TYPE], "application/json");
-        let undecided = Facts { undecided: true, ..Facts::default() };
+        let undecided = Facts {
+            undecided: true,
+            ..Facts::default()
+        };
         let body = r#"{"etcdserver":"3.7.5","etcdcluster":"not_decided","storage":"unknown"}"#;
         assert_eq!(get(undecided, "/version").await, (200, body.to_owned()));
     }
@@ -364,31 +475,74 @@ mod tests {
     async fn health_is_linearizable_unless_serializable_is_requested() {
         let healthy = (200, r#"{"health":"true","reason":""}"#.to_owned());
         assert_eq!(get(Facts::default(), "/health").await, healthy);
-        let alone = || Facts { no_leader: true, quorum_error: Some("etcdserver: no leader"), ..Facts::default() };
+        let alone = || Facts {
+            no_leader: true,
+            quorum_error: Some("etcdserver: no leader"),
+            ..Facts::default()
+        };
         assert_eq!(get(alone(), "/health?serializable=true").await, healthy);
-        assert_eq!(get(alone(), "/health").await, (503, "{\"health\":\"false\",\"reason\":\"RAFT NO LEADER\"}\n".to_owned()));
-        let slow = Facts { quorum_error: Some("etcdserver: request timed out"), ..Facts::default() };
-        let body = "{\"health\":\"false\",\"reason\":\"RANGE ERROR:etcdserver: request timed out\"}\n";
-        assert_eq!(get(slow, "/health?serializable=false").await, (503, body.to_owned()));
+        assert_eq!(
+            get(alone(), "/health").await,
+            (
+                503,
+                "{\"health\":\"false\",\"reason\":\"RAFT NO LEADER\"}\n".to_owned()
+            )
+        );
+        let slow = Facts {
+            quorum_error: Some("etcdserver: request timed out"),
+            ..Facts::default()
+        };
+        let body =
+            "{\"health\":\"false\",\"reason\":\"RANGE ERROR:etcdserver: request timed out\"}\n";
+        assert_eq!(
+            get(slow, "/health?serializable=false").await,
+            (503, body.to_owned())
+        );
     }
 
     #[tokio::test]
     async fn an_alarm_makes_unhealthy_unless_excluded() {
-        let alarmed = || Facts { alarms: vec![AlarmKind::NoSpace, AlarmKind::Corrupt], ..Facts::default() };
+        let alarmed = || Facts {
+            alarms: vec![AlarmKind::NoSpace, AlarmKind::Corrupt],
+            ..Facts::default()
+        };
         let body = |reason| format!("{{\"health\":\"false\",\"reason\":\"ALARM {reason}\"}}\n");
         assert_eq!(get(alarmed(), "/health").await, (503, body("NOSPACE")));
-        assert_eq!(get(alarmed(), "/health?exclude=NOSPACE").await, (503, body("CORRUPT")));
-        assert_eq!(get(alarmed(), "/health?exclude=NOSPACE&exclude=CORRUPT").await.0, 200);
+        assert_eq!(
+            get(alarmed(), "/health?exclude=NOSPACE").await,
+            (503, body("CORRUPT"))
+        );
+        assert_eq!(
+            get(alarmed(), "/health?exclude=NOSPACE&exclude=CORRUPT")
+                .await
+                .0,
+            200
+        );
     }
 
     #[tokio::test]
     async fn livez_and_readyz_list_their_checks_when_verbose() {
-        assert_eq!(get(Facts::default(), "/livez").await, (200, "ok\n".to_owned()));
-        assert_eq!(get(Facts::default(), "/livez?verbose").await, (200, "[+]serializable_read ok\nok\n".to_owned()));
-        assert_eq!(get(Facts::default(), "/readyz").await, (200, "ok\n".to_owned()));
+        assert_eq!(
+            get(Facts::default(), "/livez").await,
+            (200, "ok\n".to_owned())
+        );
+        assert_eq!(
+            get(Facts::default(), "/livez?verbose").await,
+            (200, "[+]serializable_read ok\nok\n".to_owned())
+        );
+        assert_eq!(
+            get(Facts::default(), "/readyz").await,
+            (200, "ok\n".to_owned())
+        );
         let all = "[+]data_corruption ok\n[+]linearizable_read ok\n[+]non_learner ok\n[+]serializable_read ok\nok\n";
-        assert_eq!(get(Facts::default(), "/readyz?exclude=nosuch&verbose").await, (200, all.to_owned()));
-        assert_eq!(get(Facts::default(), "/readyz/data_corruption").await, (200, "ok\n".to_owned()));
+        assert_eq!(
+            get(Facts::default(), "/readyz?exclude=nosuch&verbose").await,
+            (200, all.to_owned())
+        );
+        assert_eq!(
+            get(Facts::default(), "/readyz/data_corruption").await,
+            (200, "ok\n".to_owned())
+        );
     }
 
     #[tokio::test]
@@ -406,7 +560,8 @@ mod tests {
         assert_eq!(get(broken(), "/readyz").await, (503, body.to_owned()));
         assert_eq!(get(broken(), "/livez").await.0, 200);
         assert_eq!(get(broken(), "/readyz/serializable_read").await.0, 200);
-        let excluded = "/readyz?exclude=data_corruption&exclude=linearizable_read&exclude=non_learner";
+        let excluded =
+            "/readyz?exclude=data_corruption&exclude=linearizable_read&exclude=non_learner";
         assert_eq!(get(broken(), excluded).await.0, 200);
     }
 
@@ -423,14 +578,36 @@ mod tests {
     #[tokio::test]
     async fn only_get_is_allowed_and_unknown_paths_are_not_found() {
         let service = service(Facts::default());
-        for path in ["/version", "/health", "/livez", "/readyz/non_learner", "/debug/vars"] {
+        for path in [
+            "/version",
+            "/health",
+            "/livez",
+            "/readyz/non_learner",
+            "/debug/vars",
+        ] {
             let (status, headers, body) = ask(&service, Method::POST, path).await;
-            assert_eq!((status, body.as_str()), (405, "Method Not Allowed\n"), "{path}");
+            assert_eq!(
+                (status, body.as_str()),
+                (405, "Method Not Allowed\n"),
+                "{path}"
+            );
             assert_eq!(headers[ALLOW], "GET");
         }
-        for path in ["/", "/nosuch", "/readyz/nosuch", "/livez/non_learner", "/livezx", "/v3alpha/kv/range", "/versions"] {
+        for path in [
+            "/",
+            "/nosuch",
+            "/readyz/nosuch",
+            "/livez/non_learner",
+            "/livezx",
+            "/v3alpha/kv/range",
+            "/versions",
+        ] {
             let (status, _, body) = ask(&service, Method::GET, path).await;
-            assert_eq!((status, body.as_str()), (404, "404 page not found\n"), "{path}");
+            assert_eq!(
+                (status, body.as_str()),
+                (404, "404 page not found\n"),
+                "{path}"
+            );
         }
     }
 
@@ -441,7 +618,10 @@ mod tests {
         let (_, headers, body) = ask(&service, Method::GET, "/metrics").await;
         assert_eq!(headers[CONTENT_TYPE], Metrics::CONTENT_TYPE);
         assert!(body.contains("\netcd_server_health_success 1\n"));
-        assert!(body.contains("\netcd_server_has_leader 1\n"), "gauges are fetched when they are asked for");
+        assert!(
+            body.contains("\netcd_server_has_leader 1\n"),
+            "gauges are fetched when they are asked for"
+        );
         let (_, _, body) = ask(&service, Method::GET, "/debug/vars").await;
         let variables: serde_json::Value = serde_json::from_str(&body).unwrap();
         assert_eq!(variables["cmdline"][1], "--name=\"a\"");

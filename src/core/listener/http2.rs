@@ -68,11 +68,18 @@ where
                 // After an error the stream is gone, and the connection reports its own errors.
                 Self::Sending(sending) => return sending.poll_send(cx).map(drop),
             };
-            let Poll::Ready(response) = Pin::new(response).poll(cx) else { return respond.poll_reset(cx).map(drop) };
+            let Poll::Ready(response) = Pin::new(response).poll(cx) else {
+                return respond.poll_reset(cx).map(drop);
+            };
             let (head, body) = response.into_parts();
             match respond.send_response(Response::from_parts(head, ()), body.is_end_stream()) {
                 Ok(stream) if !body.is_end_stream() => {
-                    *self = Self::Sending(Sending { body, stream, next: None, is_first: true });
+                    *self = Self::Sending(Sending {
+                        body,
+                        stream,
+                        next: None,
+                        is_first: true,
+                    });
                 }
                 // A stream that is dropped without a response is reset.
                 _ => return Poll::Ready(()),
@@ -114,7 +121,10 @@ impl<B: Body<Data = UnreadData> + Unpin> Sending<B> {
             match frame.map(|frame| frame.map(http_body::Frame::into_data)) {
                 Some(Ok(Ok(data))) => self.next = Some(data).filter(|data| data.has_remaining()),
                 Some(Ok(Err(trailers))) => {
-                    return Poll::Ready(self.stream.send_trailers(trailers.into_trailers().unwrap_or_default()));
+                    return Poll::Ready(
+                        self.stream
+                            .send_trailers(trailers.into_trailers().unwrap_or_default()),
+                    );
                 }
                 Some(Err(_)) => {
                     self.stream.send_reset(Reason::INTERNAL_ERROR);
@@ -126,19 +136,24 @@ impl<B: Body<Data = UnreadData> + Unpin> Sending<B> {
     }
 }
 
-/// Returns when the client has sent nothing for `interval`, and nothing within `timeout` after a ping.
-/// If one of them is zero, it never returns. Source: gRPC for Go, `keepalive.ServerParameters`.
+/// Returns when the client has sent nothing for `interval`, and nothing within `timeout` after a
+/// ping. If one of them is zero, it never returns. Source: gRPC for Go,
+/// `keepalive.ServerParameters`.
 pub(super) async fn wait_until_silent(
     mut pings: PingPong,
     last_read: Arc<Mutex<Instant>>,
     (interval, timeout): (Duration, Duration),
 ) {
     let last_read = || *last_read.lock();
-    while let Some(due) = last_read().checked_add(interval).filter(|_| !interval.is_zero() && !timeout.is_zero()) {
+    while let Some(due) = last_read()
+        .checked_add(interval)
+        .filter(|_| !interval.is_zero() && !timeout.is_zero())
+    {
         let before = last_read();
         sleep_until(due.into()).await;
         if last_read() == before {
-            // h2 refuses a ping while the answer to the last one is missing. That is then awaited instead.
+            // h2 refuses a ping while the answer to the last one is missing. That is then awaited
+            // instead.
             let _ = pings.poll_pong(&mut Context::from_waker(Waker::noop()));
             let _ = pings.send_ping(Ping::opaque());
             let mut left = timeout;

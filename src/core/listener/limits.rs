@@ -8,8 +8,8 @@ use tokio::{
 };
 
 use super::{
-    call_reports::CallReports, connections::Connections, host_whitelist::HostWhitelist, rejections::RejectionLog, traces::Traces,
-    unfinished_requests::UnfinishedRequests,
+    call_reports::CallReports, connections::Connections, host_whitelist::HostWhitelist,
+    rejections::RejectionLog, traces::Traces, unfinished_requests::UnfinishedRequests,
 };
 use crate::{
     config::ServerConfig,
@@ -26,8 +26,9 @@ use crate::{
 const RESERVED_FDS_MIN: u64 = 150;
 /// Maximum of reserved file descriptors: those for files, and as many connections as the peer port
 /// accepts.
-const RESERVED_FDS_MAX: u64 =
-    AcceptLimits::DEFAULT.connections_max as u64 + AcceptLimits::DEFAULT.half_open_max as u64 + RESERVED_FDS_MIN;
+const RESERVED_FDS_MAX: u64 = AcceptLimits::DEFAULT.connections_max as u64
+    + AcceptLimits::DEFAULT.half_open_max as u64
+    + RESERVED_FDS_MIN;
 /// Within these limits, one eighth of all descriptors is reserved.
 const RESERVED_FRACTION: u64 = 8;
 /// The descriptors of a tokio runtime.
@@ -64,20 +65,44 @@ pub(crate) struct ConnectionLimits {
 impl ConnectionLimits {
     /// Takes the limits from the configuration and the number of file descriptors. Unread responses
     /// count in `budget`. Calls may use about `calls_bytes` of memory.
-    pub(crate) fn new(config: &ServerConfig, budget: Arc<ResponseBudget>, calls_bytes: usize) -> Self {
+    pub(crate) fn new(
+        config: &ServerConfig,
+        budget: Arc<ResponseBudget>,
+        calls_bytes: usize,
+    ) -> Self {
         let connections = usize::try_from(connections_max(fd_limit())).unwrap_or(usize::MAX);
-        Self::with_slots(config, budget, calls_bytes, connections.min(Semaphore::MAX_PERMITS))
+        Self::with_slots(
+            config,
+            budget,
+            calls_bytes,
+            connections.min(Semaphore::MAX_PERMITS),
+        )
     }
 
-    pub(super) fn with_slots(config: &ServerConfig, budget: Arc<ResponseBudget>, calls_bytes: usize, slots: usize) -> Self {
+    pub(super) fn with_slots(
+        config: &ServerConfig,
+        budget: Arc<ResponseBudget>,
+        calls_bytes: usize,
+        slots: usize,
+    ) -> Self {
         Self {
             slots: Arc::new(Semaphore::new(slots)),
             threads: Arc::default(),
             streams_max: config.max_concurrent_streams.min(STREAMS_MAX),
-            pings: (config.grpc_keepalive_interval, config.grpc_keepalive_timeout),
+            pings: (
+                config.grpc_keepalive_interval,
+                config.grpc_keepalive_timeout,
+            ),
             rejections: Arc::default(),
-            reports: Arc::new(CallReports::new(config.warning_unary_request_duration, config.warning_apply_duration, None)),
-            handshakes: Handshakes::new(HALF_OPEN_MAX.min(slots / HALF_OPEN_FRACTION), HANDSHAKE_TIMEOUT),
+            reports: Arc::new(CallReports::new(
+                config.warning_unary_request_duration,
+                config.warning_apply_duration,
+                None,
+            )),
+            handshakes: Handshakes::new(
+                HALF_OPEN_MAX.min(slots / HALF_OPEN_FRACTION),
+                HANDSHAKE_TIMEOUT,
+            ),
             hosts: Arc::new(HostWhitelist::new(&config.host_whitelist)),
             unfinished: Arc::new(UnfinishedRequests::new(budget.bytes_max())),
             connections: Arc::new(Connections::new(budget, calls_bytes)),
@@ -88,21 +113,36 @@ impl ConnectionLimits {
     /// Sends sampled calls to `traces`.
     pub(crate) fn with_traces(self, config: &ServerConfig, traces: Option<Arc<Traces>>) -> Self {
         Self {
-            reports: Arc::new(CallReports::new(config.warning_unary_request_duration, config.warning_apply_duration, traces)),
+            reports: Arc::new(CallReports::new(
+                config.warning_unary_request_duration,
+                config.warning_apply_duration,
+                traces,
+            )),
             ..self
         }
     }
 
     /// Spreads the connections over these runtimes. Otherwise they run on that of their listener.
     pub(crate) fn with_threads(self, threads: &[Handle]) -> Self {
-        let spare = self.slots.available_permits().saturating_sub(CONNECTIONS_MIN as usize);
-        self.slots.forget_permits(spare.min(FDS_PER_THREAD * threads.len()));
-        Self { threads: threads.iter().cloned().map(Arc::new).collect(), ..self }
+        let spare = self
+            .slots
+            .available_permits()
+            .saturating_sub(CONNECTIONS_MIN as usize);
+        self.slots
+            .forget_permits(spare.min(FDS_PER_THREAD * threads.len()));
+        Self {
+            threads: threads.iter().cloned().map(Arc::new).collect(),
+            ..self
+        }
     }
 
-    /// Returns the runtime with the fewest connections. A connection counts until the result is dropped.
+    /// Returns the runtime with the fewest connections. A connection counts until the result is
+    /// dropped.
     pub(super) fn choose_thread(&self) -> Arc<Handle> {
-        self.threads.iter().min_by_key(|thread| Arc::strong_count(thread)).map_or_else(|| Handle::current().into(), Arc::clone)
+        self.threads
+            .iter()
+            .min_by_key(|thread| Arc::strong_count(thread))
+            .map_or_else(|| Handle::current().into(), Arc::clone)
     }
 
     /// Closes connections that do not read while memory is short. Must run once, beside the
@@ -114,7 +154,10 @@ impl ConnectionLimits {
 
     /// Counts and logs a connection that is closed because its client violated the protocol.
     pub(crate) fn report_violation(&self, metrics: &Metrics, remote: &str, error: &str) {
-        metrics.connections_closed.with_label_values(&["protocol"]).inc();
+        metrics
+            .connections_closed
+            .with_label_values(&["protocol"])
+            .inc();
         self.rejections.log(remote, error);
     }
 

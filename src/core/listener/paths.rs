@@ -15,7 +15,10 @@ pub fn redirect_to_clean<B>(uri: &Uri, empty: B) -> Option<Response<B>> {
     if clean == uri.path() {
         return None;
     }
-    let query = uri.query().map(|query| format!("?{query}")).unwrap_or_default();
+    let query = uri
+        .query()
+        .map(|query| format!("?{query}"))
+        .unwrap_or_default();
     // Browsers would read `/\name` as the address of another host.
     let location = HeaderValue::try_from(clean.replace('\\', "%5C") + &query).ok()?;
     let mut response = Response::new(empty);

@@ -21,16 +21,28 @@ const PERIOD: Duration = Duration::from_secs(1);
 /// limits. Broken connections do not count.
 pub fn protocol_violation(error: &(dyn Error + 'static)) -> Option<String> {
     let causes = || successors(Some(error), |&cause| cause.source());
-    let of_system =
-        causes().find_map(|cause| cause.downcast_ref::<io::Error>().or_else(|| cause.downcast_ref::<h2::Error>()?.get_io()));
+    let of_system = causes().find_map(|cause| {
+        cause
+            .downcast_ref::<io::Error>()
+            .or_else(|| cause.downcast_ref::<h2::Error>()?.get_io())
+    });
     let is_violation = match (of_system, error.downcast_ref::<hyper::Error>()) {
         (Some(cause), _) => cause.kind() == io::ErrorKind::InvalidData,
         (None, Some(error)) => {
-            !(error.is_closed() || error.is_incomplete_message() || error.is_canceled() || error.is_timeout() || error.is_user())
+            !(error.is_closed()
+                || error.is_incomplete_message()
+                || error.is_canceled()
+                || error.is_timeout()
+                || error.is_user())
         }
         (None, None) => true,
     };
-    is_violation.then(|| causes().map(ToString::to_string).collect::<Vec<_>>().join(": "))
+    is_violation.then(|| {
+        causes()
+            .map(ToString::to_string)
+            .collect::<Vec<_>>()
+            .join(": ")
+    })
 }
 
 /// Limits log lines for events that clients can cause.
@@ -62,21 +74,34 @@ impl RejectionLog {
     /// Logs a rejected connection, or counts it if the limit is reached.
     pub(crate) fn log(&self, remote: &str, error: &str) {
         if self.admit() {
-            tracing::warn!("remote-addr" = remote, error, "rejected connection on client endpoint");
+            tracing::warn!(
+                "remote-addr" = remote,
+                error,
+                "rejected connection on client endpoint"
+            );
         }
     }
 
     /// Logs that the server closed an accepted connection. The same limit applies.
     pub fn log_closed(&self, remote: &str, reason: &str) {
         if self.admit() {
-            tracing::warn!("remote-addr" = remote, reason, "closed connection on client endpoint");
+            tracing::warn!(
+                "remote-addr" = remote,
+                reason,
+                "closed connection on client endpoint"
+            );
         }
     }
 
     fn admit(&self) -> bool {
-        let Some(left_out) = self.lines.admit() else { return false };
+        let Some(left_out) = self.lines.admit() else {
+            return false;
+        };
         if left_out > 0 {
-            tracing::warn!(connections = left_out, "rejected more connections on client endpoint than are listed");
+            tracing::warn!(
+                connections = left_out,
+                "rejected more connections on client endpoint than are listed"
+            );
         }
         true
     }
@@ -85,7 +110,10 @@ impl RejectionLog {
 impl LogWindow {
     /// Same as [`LogLimit::admit`], at a given time.
     fn admit(&mut self, now: Instant) -> Option<u64> {
-        if self.since.is_none_or(|since| now.duration_since(since) >= PERIOD) {
+        if self
+            .since
+            .is_none_or(|since| now.duration_since(since) >= PERIOD)
+        {
             self.since = Some(now);
             self.lines = 0;
         }

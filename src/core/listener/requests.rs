@@ -82,52 +82,95 @@ where
                 .map(|response| response.map(Either::Left))
                 .left_future()
         } else {
-            self.call_http(request, call.is_some()).map(|response| response.map(Either::Right)).right_future()
+            self.call_http(request, call.is_some())
+                .map(|response| response.map(Either::Right))
+                .right_future()
         };
         response.map(move |response| {
-            response.map(|body| CountedBody { held: held(&body, &usage), body, usage, _call: call, _short_call: short_call })
+            response.map(|body| CountedBody {
+                held: held(&body, &usage),
+                body,
+                usage,
+                _call: call,
+                _short_call: short_call,
+            })
         })
     }
 
     /// Passes a request to the HTTP endpoints, unless the connection has too many calls.
-    fn call_http(&self, mut request: Request<Incoming>, is_admitted: bool) -> BoxFuture<'static, Response<HttpBody>> {
+    fn call_http(
+        &self,
+        mut request: Request<Incoming>,
+        is_admitted: bool,
+    ) -> BoxFuture<'static, Response<HttpBody>> {
         let refused = if is_admitted {
             self.refuse_host(&request)
         } else {
             Some(
-                Status::resource_exhausted("quorate: this connection has too many calls in progress")
-                    .into_http()
-                    .map(Either::Left),
+                Status::resource_exhausted(
+                    "quorate: this connection has too many calls in progress",
+                )
+                .into_http()
+                .map(Either::Left),
             )
         };
         let is_http2 = request.version() == Version::HTTP_2;
-        add_connection(request.extensions_mut(), &self.connection, self.connection.certificate.as_ref());
+        add_connection(
+            request.extensions_mut(),
+            &self.connection,
+            self.connection.certificate.as_ref(),
+        );
         let response = match refused {
             Some(refused) => future::ready(refused).left_future(),
             None => self.http.lock().clone().handle(request).right_future(),
         };
-        response.map(move |response| if is_http2 { for_http2(response) } else { response }).boxed()
+        response
+            .map(move |response| {
+                if is_http2 {
+                    for_http2(response)
+                } else {
+                    response
+                }
+            })
+            .boxed()
     }
 
     /// Checks the host name of a plain HTTP request. With TLS, the certificate ensures it.
     fn refuse_host(&self, request: &Request<Incoming>) -> Option<Response<HttpBody>> {
-        if self.is_tls { None } else { self.connection.limits.hosts.refuse(request) }
+        if self.is_tls {
+            None
+        } else {
+            self.connection.limits.hosts.refuse(request)
+        }
     }
 }
 
 /// Whether a request is gRPC. Only HTTP/2 carries it.
 fn is_grpc(version: Version, headers: &HeaderMap) -> bool {
     version == Version::HTTP_2
-        && headers.get(CONTENT_TYPE).is_some_and(|content_type| content_type.as_bytes().starts_with(b"application/grpc"))
+        && headers
+            .get(CONTENT_TYPE)
+            .is_some_and(|content_type| content_type.as_bytes().starts_with(b"application/grpc"))
 }
 
 /// Adds the header fields that hyper adds in HTTP/1, and removes those that HTTP/2 forbids.
 fn for_http2(mut response: Response<HttpBody>) -> Response<HttpBody> {
-    let length = response.body().size_hint().exact().filter(|length| *length > 0);
+    let length = response
+        .body()
+        .size_hint()
+        .exact()
+        .filter(|length| *length > 0);
     let headers = response.headers_mut();
-    [CONNECTION, TRANSFER_ENCODING, UPGRADE].into_iter().for_each(|name| drop(headers.remove(name)));
+    [CONNECTION, TRANSFER_ENCODING, UPGRADE]
+        .into_iter()
+        .for_each(|name| drop(headers.remove(name)));
     headers.extend(length.map(|length| (CONTENT_LENGTH, length.into())));
-    headers.insert(DATE, httpdate::fmt_http_date(clock::wall_time()).try_into().expect("a date is ASCII"));
+    headers.insert(
+        DATE,
+        httpdate::fmt_http_date(clock::wall_time())
+            .try_into()
+            .expect("a date is ASCII"),
+    );
     response
 }
 
@@ -169,7 +212,10 @@ pub(crate) struct CountedBody<GB> {
 }
 
 fn held(body: &impl Body, usage: &Arc<ConnectionUsage>) -> Option<UnreadCharge> {
-    let bytes = body.size_hint().exact().and_then(|bytes| usize::try_from(bytes).ok())?;
+    let bytes = body
+        .size_hint()
+        .exact()
+        .and_then(|bytes| usize::try_from(bytes).ok())?;
     (bytes >= HELD_BYTES_MIN).then(|| usage.charge(bytes))
 }
 
@@ -177,7 +223,10 @@ impl<GB: ByteBody> Body for CountedBody<GB> {
     type Data = UnreadData;
     type Error = BoxError;
 
-    fn poll_frame(self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Result<Frame<UnreadData>, BoxError>>> {
+    fn poll_frame(
+        self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<UnreadData>, BoxError>>> {
         let this = self.get_mut();
         let frame = ready!(Pin::new(&mut this.body).poll_frame(cx));
         let counted = frame.map(|frame| Ok(frame?.map_data(|data| this.usage.count_unread(data))));

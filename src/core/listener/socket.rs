@@ -1,7 +1,8 @@
 //! A client's connection as HTTP sees it.
 //!
 //! It detects the protocol, passes HTTP/2 through [`AnyAuthority`], reads no faster than calls
-//! start, and joins small writes. In HTTP/1 it lets a client that has closed its sending side receive its response.
+//! start, and joins small writes. In HTTP/1 it lets a client that has closed its sending side
+//! receive its response.
 
 use std::{
     io::{self, IoSlice},
@@ -34,10 +35,11 @@ const FIRST_BUFFER_BYTES: usize = 4 * 1024;
 /// Time for a response after the client has closed its sending side. It is above the default
 /// request timeout.
 const HALF_CLOSED_MAX: Duration = Duration::from_secs(10);
-/// A connection that floods the member with writes waits this long after it has read all that had arrived.
-/// Its requests then share system calls, and so do its responses.
+/// A connection that floods the member with writes waits this long after it has read all that had
+/// arrived. Its requests then share system calls, and so do its responses.
 const FLOOD_PAUSE: Duration = Duration::from_millis(25);
-/// It does not pause for this time after it has sent 16 KiB at once. Each flow-control window would need a pause.
+/// It does not pause for this time after it has sent 16 KiB at once. Each flow-control window would
+/// need a pause.
 const TRANSFER_TIME: Duration = Duration::from_secs(1);
 
 /// The version of HTTP that a client speaks.
@@ -49,8 +51,8 @@ pub enum Protocol {
 
 /// A connection whose protocol is known.
 ///
-/// A client may open thousands of calls at once. So after [`READS_PER_TURN`], the connection lets the
-/// calls start that it has read.
+/// A client may open thousands of calls at once. So after [`READS_PER_TURN`], the connection lets
+/// the calls start that it has read.
 pub struct ClientStream<IO> {
     io: IO,
     input: AnyAuthority,
@@ -93,13 +95,22 @@ impl Output {
         if is_large {
             return Pin::new(io).poll_write_vectored(cx, data);
         }
-        let capacity = if self.bytes.len() + length <= FIRST_BUFFER_BYTES { FIRST_BUFFER_BYTES } else { JOINED_BYTES_MAX };
+        let capacity = if self.bytes.len() + length <= FIRST_BUFFER_BYTES {
+            FIRST_BUFFER_BYTES
+        } else {
+            JOINED_BYTES_MAX
+        };
         self.bytes.reserve(capacity - self.bytes.len());
-        data.iter().for_each(|part| self.bytes.extend_from_slice(part));
+        data.iter()
+            .for_each(|part| self.bytes.extend_from_slice(part));
         Poll::Ready(Ok(length))
     }
 
-    fn poll_write(&mut self, io: &mut (impl AsyncWrite + Unpin), cx: &mut Context<'_>) -> Poll<io::Result<()>> {
+    fn poll_write(
+        &mut self,
+        io: &mut (impl AsyncWrite + Unpin),
+        cx: &mut Context<'_>,
+    ) -> Poll<io::Result<()>> {
         while !self.bytes.is_empty() {
             match ready!(Pin::new(&mut *io).poll_write(cx, &self.bytes))? {
                 0 => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
@@ -123,7 +134,8 @@ impl CallCount {
     }
 }
 
-/// Hides the end of the input until the responses are sent, because hyper drops its call at that end.
+/// Hides the end of the input until the responses are sent, because hyper drops its call at that
+/// end.
 ///
 /// hyper's own `half_close` would never notice that the client of a watch or a lock is gone.
 #[derive(Default)]
@@ -139,7 +151,10 @@ impl HalfClose {
         if self.calls.is_zero() && !self.has_unflushed {
             return Poll::Ready(());
         }
-        self.deadline.get_or_insert_with(|| Box::pin(sleep(HALF_CLOSED_MAX))).as_mut().poll(cx)
+        self.deadline
+            .get_or_insert_with(|| Box::pin(sleep(HALF_CLOSED_MAX)))
+            .as_mut()
+            .poll(cx)
     }
 
     fn note_flush(&mut self, cx: &Context<'_>) {
@@ -164,7 +179,11 @@ impl<IO: AsyncRead + Unpin> ClientStream<IO> {
                 read => len += read,
             }
         }
-        let protocol = if first == PREFACE { Protocol::Http2 } else { Protocol::Http1 };
+        let protocol = if first == PREFACE {
+            Protocol::Http2
+        } else {
+            Protocol::Http1
+        };
         Ok((protocol, Self::new(io, protocol, &first[..len])))
     }
 }
@@ -176,7 +195,10 @@ impl<IO> ClientStream<IO> {
     }
 
     fn new(io: IO, protocol: Protocol, first_bytes: &[u8]) -> Self {
-        let (output, last_read) = ((protocol == Protocol::Http2).then(Output::default), Arc::new(Mutex::new(clock::now())));
+        let (output, last_read) = (
+            (protocol == Protocol::Http2).then(Output::default),
+            Arc::new(Mutex::new(clock::now())),
+        );
         Self {
             io,
             input: AnyAuthority::new(first_bytes),
@@ -211,14 +233,22 @@ impl<IO> ClientStream<IO> {
 }
 
 impl<IO: AsyncRead + AsyncWrite + Unpin> AsyncRead for ClientStream<IO> {
-    fn poll_read(mut self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+    fn poll_read(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
         let this = &mut *self;
         if let Some(pause) = &mut this.pause {
             ready!(pause.as_mut().poll(cx));
             this.pause = None;
         }
         // If the client does not take all, the connection is woken when it takes more.
-        if let Some(Poll::Ready(written)) = this.output.as_mut().map(|output| output.poll_write(&mut this.io, cx)) {
+        if let Some(Poll::Ready(written)) = this
+            .output
+            .as_mut()
+            .map(|output| output.poll_write(&mut this.io, cx))
+        {
             written?;
         }
         ready!(this.poll_turn(cx));
@@ -226,7 +256,10 @@ impl<IO: AsyncRead + AsyncWrite + Unpin> AsyncRead for ClientStream<IO> {
         let read = this.input.poll_read(&mut this.io, cx, buffer);
         this.reads = if read.is_ready() { this.reads + 1 } else { 0 };
         if read.is_pending()
-            && this.usage.as_ref().is_some_and(|usage| usage.writes().is_flooded(&Clock::System))
+            && this
+                .usage
+                .as_ref()
+                .is_some_and(|usage| usage.writes().is_flooded(&Clock::System))
             && this.transfer_end < Some(clock::now())
         {
             this.pause = Some(Box::pin(sleep(FLOOD_PAUSE)));
@@ -245,16 +278,26 @@ impl<IO: AsyncRead + AsyncWrite + Unpin> AsyncRead for ClientStream<IO> {
 }
 
 impl<IO: AsyncWrite + Unpin> AsyncWrite for ClientStream<IO> {
-    fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, data: &[u8]) -> Poll<io::Result<usize>> {
+    fn poll_write(
+        self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        data: &[u8],
+    ) -> Poll<io::Result<usize>> {
         self.poll_write_vectored(cx, &[IoSlice::new(data)])
     }
 
-    fn poll_write_vectored(mut self: Pin<&mut Self>, cx: &mut Context<'_>, data: &[IoSlice<'_>]) -> Poll<io::Result<usize>> {
+    fn poll_write_vectored(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        data: &[IoSlice<'_>],
+    ) -> Poll<io::Result<usize>> {
         let this = &mut *self;
         if let Some(half_close) = &mut this.half_close {
             half_close.has_unflushed = true;
         }
-        let Some(output) = &mut this.output else { return Pin::new(&mut this.io).poll_write_vectored(cx, data) };
+        let Some(output) = &mut this.output else {
+            return Pin::new(&mut this.io).poll_write_vectored(cx, data);
+        };
         let length = ready!(output.poll_add(&mut this.io, cx, data))?;
         if length.max(output.bytes.len()) >= JOINED_BYTES_MAX / 4 {
             this.transfer_end = Some(clock::now() + TRANSFER_TIME);
@@ -307,7 +350,10 @@ mod tests {
     #[tokio::test]
     async fn bytes_read_ahead_are_read_first() {
         for buffer_len in 1..8 {
-            let (_, mut stream) = ClientStream::open(join(AsyncReadExt::chain(&b"abc"[..], &b"defg"[..]), sink())).await.unwrap();
+            let (_, mut stream) =
+                ClientStream::open(join(AsyncReadExt::chain(&b"abc"[..], &b"defg"[..]), sink()))
+                    .await
+                    .unwrap();
             let mut read = Vec::new();
             loop {
                 let mut buffer = vec![0; buffer_len];
@@ -322,10 +368,22 @@ mod tests {
 
     #[tokio::test]
     async fn protocol_detection_reads_no_more_than_needed() {
-        let detected = async |bytes: &[u8]| ClientStream::open(bytes).await.ok().map(|(protocol, _)| protocol);
+        let detected = async |bytes: &[u8]| {
+            ClientStream::open(bytes)
+                .await
+                .ok()
+                .map(|(protocol, _)| protocol)
+        };
         assert_eq!(detected(PREFACE).await, Some(Protocol::Http2));
-        assert_eq!(detected(b"P").await, Some(Protocol::Http1), "it ended before it was clear");
-        assert_eq!(detected(b"POST /v3/kv/put HTTP/1.1\r\n").await, Some(Protocol::Http1));
+        assert_eq!(
+            detected(b"P").await,
+            Some(Protocol::Http1),
+            "it ended before it was clear"
+        );
+        assert_eq!(
+            detected(b"POST /v3/kv/put HTTP/1.1\r\n").await,
+            Some(Protocol::Http1)
+        );
         assert_eq!(detected(b"").await, None);
         // It does not wait for more if the first byte already differs.
         let (mut client, server) = tokio::io::duplex(64);
@@ -335,15 +393,37 @@ mod tests {
 
     #[tokio::test]
     async fn flooded_connection_pauses_unless_it_sends_much() {
-        let ((mut client, server), (usage, _close)) =
-            (tokio::io::duplex(1 << 20), Connections::new(ResponseBudget::new(1000), 0).add());
-        let mut stream = ClientStream { usage: Some(Arc::clone(&usage)), ..ClientStream::outgoing(server) };
-        for (refused, bytes, pauses) in [(1, 1, false), (20, 1, true), (0, 1, false), (20, 20_000, false), (20, 1, false)] {
+        let ((mut client, server), (usage, _close)) = (
+            tokio::io::duplex(1 << 20),
+            Connections::new(ResponseBudget::new(1000), 0).add(),
+        );
+        let mut stream = ClientStream {
+            usage: Some(Arc::clone(&usage)),
+            ..ClientStream::outgoing(server)
+        };
+        for (refused, bytes, pauses) in [
+            (1, 1, false),
+            (20, 1, true),
+            (0, 1, false),
+            (20, 20_000, false),
+            (20, 1, false),
+        ] {
             // Times an hour from now do not pass, however slowly this test runs.
-            stream.transfer_end = stream.transfer_end.map(|end| end + Duration::from_secs(3600));
-            let clock = Clock::Custom(Arc::new(SimulatedClock::new(clock::now(), clock::unix_millis() + 3_600_000)));
-            let mut refusals: Vec<_> = (0..refused).map(|_| Box::pin(usage.writes().delay_refusal(&clock))).collect();
-            assert!(refusals.iter_mut().all(|refusal| refusal.now_or_never().is_none()));
+            stream.transfer_end = stream
+                .transfer_end
+                .map(|end| end + Duration::from_secs(3600));
+            let clock = Clock::Custom(Arc::new(SimulatedClock::new(
+                clock::now(),
+                clock::unix_millis() + 3_600_000,
+            )));
+            let mut refusals: Vec<_> = (0..refused)
+                .map(|_| Box::pin(usage.writes().delay_refusal(&clock)))
+                .collect();
+            assert!(
+                refusals
+                    .iter_mut()
+                    .all(|refusal| refusal.now_or_never().is_none())
+            );
             assert!(stream.read_u8().now_or_never().is_none());
             client.write_u8(7).await.unwrap();
             stream.write_all(&vec![8; bytes]).await.unwrap();
@@ -368,6 +448,10 @@ mod tests {
             };
             (0..1000).take_while(|_| read().is_ready()).count()
         };
-        assert_eq!((reads(), reads()), (READS_PER_TURN, READS_PER_TURN), "other tasks run in between");
+        assert_eq!(
+            (reads(), reads()),
+            (READS_PER_TURN, READS_PER_TURN),
+            "other tasks run in between"
+        );
     }
 }

@@ -3,8 +3,8 @@
 //! A call is traced if its `traceparent` header says so. Without the header, the sampling rate
 //! decides. A trace has a span for the call and one for each of its stages, but no keys or values.
 //!
-//! A thread of the library sends the spans in batches. If the collector is slow or absent, spans are
-//! dropped. Requests never wait for it.
+//! A thread of the library sends the spans in batches. If the collector is slow or absent, spans
+//! are dropped. Requests never wait for it.
 
 use std::time::{Duration, SystemTime};
 
@@ -49,28 +49,56 @@ impl Traces {
     /// # Errors
     /// If the address is malformed.
     pub(crate) fn start(config: &TracingConfig) -> Result<Self, TracesError> {
-        let exporter = SpanExporter::builder().with_tonic().with_endpoint(format!("http://{}", config.address)).build()?;
-        let instance = (!config.instance_id.is_empty()).then(|| KeyValue::new("service.instance.id", config.instance_id.clone()));
-        let resource = Resource::builder().with_service_name(config.service_name.clone()).with_attributes(instance).build();
-        let sampler = Sampler::ParentBased(Box::new(Sampler::TraceIdRatioBased(f64::from(config.samples_per_million) / 1e6)));
-        let provider =
-            SdkTracerProvider::builder().with_batch_exporter(exporter).with_resource(resource).with_sampler(sampler).build();
-        Ok(Self { tracer: provider.tracer("quorate"), provider })
+        let exporter = SpanExporter::builder()
+            .with_tonic()
+            .with_endpoint(format!("http://{}", config.address))
+            .build()?;
+        let instance = (!config.instance_id.is_empty())
+            .then(|| KeyValue::new("service.instance.id", config.instance_id.clone()));
+        let resource = Resource::builder()
+            .with_service_name(config.service_name.clone())
+            .with_attributes(instance)
+            .build();
+        let sampler = Sampler::ParentBased(Box::new(Sampler::TraceIdRatioBased(
+            f64::from(config.samples_per_million) / 1e6,
+        )));
+        let provider = SdkTracerProvider::builder()
+            .with_batch_exporter(exporter)
+            .with_resource(resource)
+            .with_sampler(sampler)
+            .build();
+        Ok(Self {
+            tracer: provider.tracer("quorate"),
+            provider,
+        })
     }
 
     /// Begins the span of a call such as `etcdserverpb.KV/Put`. `None` if the call is not sampled.
     pub(crate) fn begin(&self, name: &str, headers: &HeaderMap, client: &str) -> Option<CallSpan> {
         let parent = TraceContextPropagator::new().extract(&TraceHeaders(headers));
         let start = clock::wall_time();
-        let span = self.tracer.span_builder(name.to_owned()).with_kind(SpanKind::Server).with_start_time(start);
+        let span = self
+            .tracer
+            .span_builder(name.to_owned())
+            .with_kind(SpanKind::Server)
+            .with_start_time(start);
         let mut span = span.start_with_context(&self.tracer, &parent);
         if !span.is_recording() {
             return None;
         }
         let (service, method) = name.split_once('/').unwrap_or_default();
-        let attributes = [("rpc.system", "grpc"), ("rpc.service", service), ("rpc.method", method), ("client.address", client)];
+        let attributes = [
+            ("rpc.system", "grpc"),
+            ("rpc.service", service),
+            ("rpc.method", method),
+            ("client.address", client),
+        ];
         span.set_attributes(attributes.map(|(key, value)| KeyValue::new(key, value.to_owned())));
-        Some(CallSpan { context: parent.with_span(span), tracer: self.tracer.clone(), start })
+        Some(CallSpan {
+            context: parent.with_span(span),
+            tracer: self.tracer.clone(),
+            start,
+        })
     }
 
     /// Sends the remaining spans.
@@ -88,14 +116,20 @@ impl CallSpan {
         for (stage, duration) in stages {
             let span = self.tracer.span_builder(stage.name()).with_start_time(time);
             time += *duration;
-            span.start_with_context(&self.tracer, &self.context).end_with_timestamp(time);
+            span.start_with_context(&self.tracer, &self.context)
+                .end_with_timestamp(time);
         }
         let span = self.context.span();
         span.set_attribute(KeyValue::new("rpc.grpc.status_code", code as i64));
         // By OpenTelemetry's conventions, other codes are the client's fault.
         if matches!(
             code,
-            Code::Unknown | Code::DeadlineExceeded | Code::Unimplemented | Code::Internal | Code::Unavailable | Code::DataLoss
+            Code::Unknown
+                | Code::DeadlineExceeded
+                | Code::Unimplemented
+                | Code::Internal
+                | Code::Unavailable
+                | Code::DataLoss
         ) {
             span.set_status(Status::error(code.description()));
         }
@@ -107,7 +141,11 @@ struct TraceHeaders<'a>(&'a HeaderMap);
 
 impl Extractor for TraceHeaders<'_> {
     fn get(&self, key: &str) -> Option<&str> {
-        self.0.get(key).filter(|value| value.len() <= HEADER_BYTES_MAX)?.to_str().ok()
+        self.0
+            .get(key)
+            .filter(|value| value.len() <= HEADER_BYTES_MAX)?
+            .to_str()
+            .ok()
     }
 
     fn keys(&self) -> Vec<&str> {

@@ -58,12 +58,20 @@ pub(crate) struct UnfinishedRequest {
 impl UnfinishedRequests {
     /// `memory_max` is the memory for all clients. It replaces [`BYTES_MAX`] if it is smaller.
     pub(crate) fn new(memory_max: usize) -> Self {
-        Self { table: Mutex::default(), bytes_max: BYTES_MAX.min(memory_max), complete_within: COMPLETE_WITHIN }
+        Self {
+            table: Mutex::default(),
+            bytes_max: BYTES_MAX.min(memory_max),
+            complete_within: COMPLETE_WITHIN,
+        }
     }
 
     /// Creates a table without a time limit, for other memory that open calls hold.
     pub(super) fn of_open_calls(bytes_max: usize) -> Self {
-        Self { table: Mutex::default(), bytes_max, complete_within: Duration::MAX }
+        Self {
+            table: Mutex::default(),
+            bytes_max,
+            complete_within: Duration::MAX,
+        }
     }
 
     /// Registers a request until the result is dropped.
@@ -73,7 +81,12 @@ impl UnfinishedRequests {
         let id = table.next;
         table.next += 1;
         table.open.insert(id, (0, keep));
-        UnfinishedRequest { all: Arc::clone(self), id, cancelled, timeout: Box::pin(sleep(self.complete_within)) }
+        UnfinishedRequest {
+            all: Arc::clone(self),
+            id,
+            cancelled,
+            timeout: Box::pin(sleep(self.complete_within)),
+        }
     }
 }
 
@@ -81,7 +94,9 @@ impl UnfinishedRequest {
     /// Records that `bytes` have arrived. Returns an error when the request is cancelled.
     pub(crate) fn poll_cancelled(&mut self, bytes: usize, cx: &mut Context<'_>) -> Poll<Status> {
         self.resize(bytes + CALL_BYTES);
-        if Pin::new(&mut self.cancelled).poll(cx).is_pending() && self.timeout.as_mut().poll(cx).is_pending() {
+        if Pin::new(&mut self.cancelled).poll(cx).is_pending()
+            && self.timeout.as_mut().poll(cx).is_pending()
+        {
             return Poll::Pending;
         }
         Poll::Ready(Status::resource_exhausted(
@@ -123,19 +138,30 @@ mod tests {
         let mut requests = [all.add(), all.add(), all.add(), all.add()];
         let mut is_cancelled = |at: usize, bytes| {
             let request: &mut UnfinishedRequest = &mut requests[at];
-            request.poll_cancelled(bytes, &mut Context::from_waker(Waker::noop())).is_ready()
+            request
+                .poll_cancelled(bytes, &mut Context::from_waker(Waker::noop()))
+                .is_ready()
         };
         assert_eq!([0, 1, 2, 3].map(|at| is_cancelled(at, 100)), [false; 4]);
-        assert_eq!([0, 1, 2, 3].map(|at| is_cancelled(at, 100)), [true, false, false, false]);
+        assert_eq!(
+            [0, 1, 2, 3].map(|at| is_cancelled(at, 100)),
+            [true, false, false, false]
+        );
         assert!(!is_cancelled(3, 101), "another one is older");
-        assert_eq!([1, 2, 3].map(|at| is_cancelled(at, 100)), [true, false, false]);
+        assert_eq!(
+            [1, 2, 3].map(|at| is_cancelled(at, 100)),
+            [true, false, false]
+        );
         drop(requests);
         assert_eq!(all.table.lock().bytes, 0);
     }
 
     #[tokio::test]
     async fn slow_request_is_cancelled_after_the_timeout() {
-        let all = Arc::new(UnfinishedRequests { complete_within: Duration::from_millis(1), ..UnfinishedRequests::new(1 << 20) });
+        let all = Arc::new(UnfinishedRequests {
+            complete_within: Duration::from_millis(1),
+            ..UnfinishedRequests::new(1 << 20)
+        });
         let mut request = all.add();
         let status = poll_fn(|cx| request.poll_cancelled(100, cx)).await;
         assert_eq!(status.code(), tonic::Code::ResourceExhausted);

@@ -4,7 +4,9 @@
 //! made separately.
 
 use crate::config::{BootstrapError, InitialMember, ServerConfig};
-use quorate_raft::{AppliedState, Configuration, HardState, LogFault, LogPoint, LogStore, LogWrite};
+use quorate_raft::{
+    AppliedState, Configuration, HardState, LogFault, LogPoint, LogStore, LogWrite,
+};
 use quorate_state::{
     apply::encode_applied,
     etcd::add_empty_record,
@@ -51,17 +53,40 @@ impl NewCluster {
             ..Member::default()
         };
         let members: Vec<_> = initial_cluster.iter().map(member).collect();
-        let not_listed = || BootstrapError::NotListed { name: name.to_owned() };
-        let own = initial_cluster.iter().position(|initial| initial.name == name).ok_or_else(not_listed)?;
+        let not_listed = || BootstrapError::NotListed {
+            name: name.to_owned(),
+        };
+        let own = initial_cluster
+            .iter()
+            .position(|initial| initial.name == name)
+            .ok_or_else(not_listed)?;
         let cluster_id = cluster_id(members.iter().map(|member| member.id).collect());
-        Ok(Self { cluster_id, own: members[own].id, name: name.to_owned(), members })
+        Ok(Self {
+            cluster_id,
+            own: members[own].id,
+            name: name.to_owned(),
+            members,
+        })
     }
 
     /// Makes `state` the first state of this cluster: writes its members, the applied position
     /// `point` and `revision`. With `compacted`, all earlier history counts as compacted.
-    pub(crate) fn take_over(&self, state: &dyn Durable, point: LogPoint, revision: i64, compacted: bool) -> Result<()> {
-        let configuration = Configuration { voters: self.voters(), ..Configuration::default() };
-        let applied = AppliedState { index: point.index, term: point.term, configuration };
+    pub(crate) fn take_over(
+        &self,
+        state: &dyn Durable,
+        point: LogPoint,
+        revision: i64,
+        compacted: bool,
+    ) -> Result<()> {
+        let configuration = Configuration {
+            voters: self.voters(),
+            ..Configuration::default()
+        };
+        let applied = AppliedState {
+            index: point.index,
+            term: point.term,
+            configuration,
+        };
         clear(state, Table::Member)?;
         let is_raised = revision > StoredRevisions::read(&*state.read()?)?.current;
         state.commit(&mut |batch| {
@@ -89,13 +114,29 @@ impl NewCluster {
 
 /// Deletes all rows of a small table.
 pub fn clear(state: &dyn Durable, table: Table) -> Result<()> {
-    let keys = state.read()?.scan(table, &[])?.map(|row| row.map(|(key, _)| key.to_vec())).collect::<Result<Vec<_>>>()?;
+    let keys = state
+        .read()?
+        .scan(table, &[])?
+        .map(|row| row.map(|(key, _)| key.to_vec()))
+        .collect::<Result<Vec<_>>>()?;
     state.commit(&mut |batch| keys.iter().try_for_each(|key| batch.delete(table, key)))
 }
 
 /// Starts an empty log after `point`.
-pub(crate) fn start_log(dir: &DataDir, point: LogPoint, term: u64) -> std::result::Result<(), LogFault> {
+pub(crate) fn start_log(
+    dir: &DataDir,
+    point: LogPoint,
+    term: u64,
+) -> std::result::Result<(), LogFault> {
     let log = EngineLog::open(dir.log())?;
-    let hard_state = Some(HardState { term: term.max(point.term), vote: 0, commit: point.index });
-    log.write(&[LogWrite { reset: Some(point), hard_state, ..LogWrite::default() }])
+    let hard_state = Some(HardState {
+        term: term.max(point.term),
+        vote: 0,
+        commit: point.index,
+    });
+    log.write(&[LogWrite {
+        reset: Some(point),
+        hard_state,
+        ..LogWrite::default()
+    }])
 }

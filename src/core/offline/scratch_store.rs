@@ -17,7 +17,10 @@ impl ScratchStore {
     /// Creates a store in an empty directory.
     pub fn create(directory: &Path) -> Result<Self> {
         let backend = Backend::open(Arc::new(Lmdb::open(&directory.join("state"))?))?;
-        Ok(Self { disk: WriterDisk::default(), store: MvccStore::open(Arc::new(backend))? })
+        Ok(Self {
+            disk: WriterDisk::default(),
+            store: MvccStore::open(Arc::new(backend))?,
+        })
     }
 
     /// Puts keys with their values, in one revision.

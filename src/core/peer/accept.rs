@@ -28,7 +28,9 @@ use tracing::warn;
 
 use super::{
     keep_alive::{IdleTimeout, LongRequests},
-    limits::{ACCEPT_RETRY_PAUSE, AcceptLimits, KEEP_ALIVE_INTERVAL_SERVER, KEEP_ALIVE_TIMEOUT_BULK},
+    limits::{
+        ACCEPT_RETRY_PAUSE, AcceptLimits, KEEP_ALIVE_INTERVAL_SERVER, KEEP_ALIVE_TIMEOUT_BULK,
+    },
     repeated_warnings::WarningLimiter,
 };
 use crate::security::tls::{
@@ -78,20 +80,38 @@ struct TlsAccess {
 
 impl From<TcpListener> for PeerListener {
     fn from(listener: TcpListener) -> Self {
-        Self { bound: Bound::Tcp(listener), tls_access: None }
+        Self {
+            bound: Bound::Tcp(listener),
+            tls_access: None,
+        }
     }
 }
 
 impl From<UnixListener> for PeerListener {
     fn from(listener: UnixListener) -> Self {
-        Self { bound: Bound::Unix(listener), tls_access: None }
+        Self {
+            bound: Bound::Unix(listener),
+            tls_access: None,
+        }
     }
 }
 
 impl PeerListener {
     /// Requires a TLS handshake. With `plain`, connections that do not begin one are accepted too.
-    pub(crate) fn with_tls(self, tls: Option<Arc<ServerTls>>, plain: bool, runtime: Handle) -> Self {
-        Self { tls_access: tls.map(|tls| TlsAccess { tls, plain, runtime }), ..self }
+    pub(crate) fn with_tls(
+        self,
+        tls: Option<Arc<ServerTls>>,
+        plain: bool,
+        runtime: Handle,
+    ) -> Self {
+        Self {
+            tls_access: tls.map(|tls| TlsAccess {
+                tls,
+                plain,
+                runtime,
+            }),
+            ..self
+        }
     }
 }
 
@@ -128,34 +148,71 @@ impl Incoming {
     /// Merges the connections of `listeners`. Fails with `InvalidInput` if there are none.
     pub(crate) fn new(listeners: Vec<PeerListener>, limits: AcceptLimits) -> io::Result<Self> {
         if listeners.is_empty() {
-            return Err(io::Error::new(io::ErrorKind::InvalidInput, "no peer listener"));
+            return Err(io::Error::new(
+                io::ErrorKind::InvalidInput,
+                "no peer listener",
+            ));
         }
         let handshakes = Handshakes::new(limits.half_open_max, limits.half_open_timeout);
-        let opener = Arc::new(Opener { limits, handshakes, warnings: WarningLimiter::new() });
+        let opener = Arc::new(Opener {
+            limits,
+            handshakes,
+            warnings: WarningLimiter::new(),
+        });
         let slots = Arc::new(Semaphore::new(limits.connections_max));
-        Ok(Self { listeners, next: 0, pause: None, opener, opening: JoinSet::new(), slots })
+        Ok(Self {
+            listeners,
+            next: 0,
+            pause: None,
+            opener,
+            opening: JoinSet::new(),
+            slots,
+        })
     }
 
     /// Admits a connection unless there are too many.
-    fn admit(&self, Opened { io, half_open, remote }: Opened) -> Option<Connection> {
+    fn admit(
+        &self,
+        Opened {
+            io,
+            half_open,
+            remote,
+        }: Opened,
+    ) -> Option<Connection> {
         let Ok(slot) = Arc::clone(&self.slots).try_acquire_owned() else {
             let limit = self.opener.limits.connections_max;
-            self.opener.warn_rejected(remote, &format!("there are {limit} connections from members already"));
+            self.opener.warn_rejected(
+                remote,
+                &format!("there are {limit} connections from members already"),
+            );
             return None;
         };
         let deadline = Box::pin(tokio::time::sleep(self.opener.limits.half_open_timeout));
         let io = IdleTimeout::new(io, KEEP_ALIVE_INTERVAL_SERVER + KEEP_ALIVE_TIMEOUT_BULK);
-        Some(Connection { io, preface: Some(PrefaceWait { half_open, deadline, received_bytes: 0 }), _slot: slot })
+        Some(Connection {
+            io,
+            preface: Some(PrefaceWait {
+                half_open,
+                deadline,
+                received_bytes: 0,
+            }),
+            _slot: slot,
+        })
     }
 
-    fn poll_listeners(&mut self, context: &mut Context<'_>) -> Poll<io::Result<(Socket, Option<SocketAddr>, usize)>> {
+    fn poll_listeners(
+        &mut self,
+        context: &mut Context<'_>,
+    ) -> Poll<io::Result<(Socket, Option<SocketAddr>, usize)>> {
         for step in 0..self.listeners.len() {
             let at = (self.next + step) % self.listeners.len();
             let accepted = match &self.listeners[at].bound {
-                Bound::Tcp(listener) => {
-                    listener.poll_accept(context).map_ok(|(stream, remote)| (Socket::Tcp(stream), Some(remote), at))
-                }
-                Bound::Unix(listener) => listener.poll_accept(context).map_ok(|(stream, _)| (Socket::Unix(stream), None, at)),
+                Bound::Tcp(listener) => listener
+                    .poll_accept(context)
+                    .map_ok(|(stream, remote)| (Socket::Tcp(stream), Some(remote), at)),
+                Bound::Unix(listener) => listener
+                    .poll_accept(context)
+                    .map_ok(|(stream, _)| (Socket::Unix(stream), None, at)),
             };
             if accepted.is_ready() {
                 self.next = at + 1;
@@ -186,7 +243,8 @@ impl Stream for Incoming {
                     Err(error) => warn!(%error, "a handshake with a peer ended in a panic"),
                 }
             }
-            // An evicted handshake keeps its socket until its own thread runs. Its end wakes this task.
+            // An evicted handshake keeps its socket until its own thread runs. Its end wakes this
+            // task.
             if self.opening.len() >= 2 * self.opener.limits.half_open_max {
                 return Poll::Pending;
             }
@@ -198,13 +256,20 @@ impl Stream for Incoming {
                     }
                     let half_open = self.opener.handshakes.begin();
                     let Some(tls_access) = self.listeners[at].tls_access.clone() else {
-                        if let Some(connection) = self.admit(Opened { io: tls::Stream::Plain(socket), half_open, remote }) {
+                        if let Some(connection) = self.admit(Opened {
+                            io: tls::Stream::Plain(socket),
+                            half_open,
+                            remote,
+                        }) {
                             return Poll::Ready(Some(Ok(connection)));
                         }
                         continue;
                     };
                     let (opener, runtime) = (Arc::clone(&self.opener), tls_access.runtime.clone());
-                    self.opening.spawn_on(async move { opener.open(half_open, tls_access, socket, remote).await }, &runtime);
+                    self.opening.spawn_on(
+                        async move { opener.open(half_open, tls_access, socket, remote).await },
+                        &runtime,
+                    );
                 }
                 Err(error) if is_connection_error(&error) => {}
                 Err(error) => {
@@ -219,7 +284,10 @@ impl Stream for Incoming {
 /// Returns whether the error concerns only the connection that was about to be accepted.
 pub(crate) fn is_connection_error(error: &io::Error) -> bool {
     use io::ErrorKind::{ConnectionAborted, ConnectionRefused, ConnectionReset, Interrupted};
-    matches!(error.kind(), ConnectionAborted | ConnectionRefused | ConnectionReset | Interrupted)
+    matches!(
+        error.kind(),
+        ConnectionAborted | ConnectionRefused | ConnectionReset | Interrupted
+    )
 }
 
 impl Opener {
@@ -234,18 +302,31 @@ impl Opener {
         remote: Option<SocketAddr>,
     ) -> Option<Opened> {
         let opened = async {
-            let opened = self.handshakes.open(&mut half_open, socket, plain, || tls.both()).await;
-            let stream = opened.map_err(|error| (!matches!(error, HandshakeError::Gone)).then(|| error.to_string()))?;
-            if let (false, Some(certificate), Some(remote)) = (tls.settings().skip_client_san, stream.peer_certificate(), remote)
-            {
+            let opened = self
+                .handshakes
+                .open(&mut half_open, socket, plain, || tls.both())
+                .await;
+            let stream = opened.map_err(|error| {
+                (!matches!(error, HandshakeError::Gone)).then(|| error.to_string())
+            })?;
+            if let (false, Some(certificate), Some(remote)) = (
+                tls.settings().skip_client_san,
+                stream.peer_certificate(),
+                remote,
+            ) {
                 // The connection stays half-open during the check. So a slow DNS lookup has the
                 // same limits as a client that sends nothing.
-                let checking = tokio::time::timeout(self.limits.half_open_timeout, check_address(&certificate, remote.ip()));
+                let checking = tokio::time::timeout(
+                    self.limits.half_open_timeout,
+                    check_address(&certificate, remote.ip()),
+                );
                 match half_open.unless_evicted(checking).await {
                     Some(Ok(verdict)) => verdict.map_err(Some)?,
                     Some(Err(_)) => {
                         let names = certificate.hosts().join(", ");
-                        return Err(Some(format!("tls: no answer from DNS about the names in its certificate, {names}")));
+                        return Err(Some(format!(
+                            "tls: no answer from DNS about the names in its certificate, {names}"
+                        )));
                     }
                     None => return Err(Some(HandshakeError::Evicted.to_string())),
                 }
@@ -253,7 +334,11 @@ impl Opener {
             Ok(stream)
         };
         match opened.await {
-            Ok(io) => Some(Opened { io, half_open, remote }),
+            Ok(io) => Some(Opened {
+                io,
+                half_open,
+                remote,
+            }),
             Err(reason) => {
                 if let Some(error) = reason {
                     self.warn_rejected(remote, &error);
@@ -266,16 +351,24 @@ impl Opener {
     fn warn_rejected(&self, remote: Option<SocketAddr>, error: &str) {
         if self.warnings.is_due(remote.map(|remote| remote.ip())) {
             let remote = remote.map_or_else(|| "unix".to_owned(), |remote| remote.to_string());
-            warn!("remote-addr" = remote, error, "rejected connection on peer endpoint");
+            warn!(
+                "remote-addr" = remote,
+                error, "rejected connection on peer endpoint"
+            );
         }
     }
 }
 
 impl AsyncRead for Connection {
-    fn poll_read(self: Pin<&mut Self>, context: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+    fn poll_read(
+        self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
         let this = self.get_mut();
         if let Some(preface) = &mut this.preface
-            && (preface.deadline.as_mut().poll(context).is_ready() || preface.half_open.poll_evicted(context).is_ready())
+            && (preface.deadline.as_mut().poll(context).is_ready()
+                || preface.half_open.poll_evicted(context).is_ready())
         {
             return Poll::Ready(Err(io::ErrorKind::TimedOut.into()));
         }

@@ -14,10 +14,20 @@ pub trait LeaderLink: Send + Sync + 'static {
     /// caller may try again, also with another leader.
     fn lease_keep_alive(&self, leader: u64, ids: Vec<i64>) -> LeaderFuture<Vec<i64>>;
     /// Asks the leader for the remaining time of a lease, and with `keys` for its keys.
-    fn lease_time_to_live(&self, leader: u64, id: i64, keys: bool) -> LeaderFuture<wire::LeaseTimeToLiveReply>;
+    fn lease_time_to_live(
+        &self,
+        leader: u64,
+        id: i64,
+        keys: bool,
+    ) -> LeaderFuture<wire::LeaseTimeToLiveReply>;
     /// Asks the leader to promote a learner to a voter. If the call fails, the learner may have
     /// been promoted nevertheless. A leader that runs etcd needs the client's `token`.
-    fn promote_member(&self, leader: u64, id: u64, token: Option<String>) -> LeaderFuture<wire::PromoteVerdict>;
+    fn promote_member(
+        &self,
+        leader: u64,
+        id: u64,
+        token: Option<String>,
+    ) -> LeaderFuture<wire::PromoteVerdict>;
 }
 
 /// The response of another member, or a gRPC status that is returned to the client unchanged.

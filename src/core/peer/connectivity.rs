@@ -77,8 +77,16 @@ impl State {
     }
 
     fn slot(&mut self, stream: Route, made_by: Side) -> &mut Option<Instant> {
-        let sides = if stream == Route::Replicate { &mut self.replicate } else { &mut self.control };
-        if made_by == Side::Own { &mut sides.own } else { &mut sides.peer }
+        let sides = if stream == Route::Replicate {
+            &mut self.replicate
+        } else {
+            &mut self.control
+        };
+        if made_by == Side::Own {
+            &mut sides.own
+        } else {
+            &mut sides.peer
+        }
     }
 }
 
@@ -94,7 +102,10 @@ mod tests {
         assert!(connectivity.link_up(Route::Control, Side::Own));
         let since = connectivity.active_since().unwrap();
         assert!(connectivity.link_down(Route::Replicate, Side::Own));
-        assert!(!connectivity.link_down(Route::Control, Side::Own), "it was lost with the first stream");
+        assert!(
+            !connectivity.link_down(Route::Control, Side::Own),
+            "it was lost with the first stream"
+        );
         connectivity.link_up(Route::Replicate, Side::Own);
         connectivity.link_up(Route::Control, Side::Own);
         assert!(connectivity.active_since().unwrap() >= since);
@@ -106,7 +117,10 @@ mod tests {
         connectivity.link_up(Route::Control, Side::Peer);
         assert!(connectivity.link_up(Route::Replicate, Side::Peer));
         let since = connectivity.active_since();
-        assert!(!connectivity.link_up(Route::Control, Side::Own), "it was connected already");
+        assert!(
+            !connectivity.link_up(Route::Control, Side::Own),
+            "it was connected already"
+        );
         assert!(!connectivity.link_down(Route::Control, Side::Own));
         assert_eq!(connectivity.active_since(), since);
         assert!(connectivity.link_down(Route::Replicate, Side::Peer));
@@ -115,9 +129,15 @@ mod tests {
     #[test]
     fn outage_is_reported_once() {
         let connectivity = Connectivity::default();
-        assert_eq!([connectivity.first_failure(), connectivity.first_failure()], [true, false]);
+        assert_eq!(
+            [connectivity.first_failure(), connectivity.first_failure()],
+            [true, false]
+        );
         connectivity.link_up(Route::Replicate, Side::Own);
-        assert!(!connectivity.first_failure(), "half a connection ends no outage");
+        assert!(
+            !connectivity.first_failure(),
+            "half a connection ends no outage"
+        );
         connectivity.link_up(Route::Control, Side::Own);
         assert!(connectivity.first_failure());
     }

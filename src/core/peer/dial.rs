@@ -13,7 +13,10 @@ use std::{
 use http::Uri;
 use hyper_util::rt::TokioIo;
 use quorate_proto::peer::{self as wire, peer_client::PeerClient};
-use tonic::{Code, Status, metadata::MetadataValue, service::interceptor::InterceptedService, transport::Channel};
+use tonic::{
+    Code, Status, metadata::MetadataValue, service::interceptor::InterceptedService,
+    transport::Channel,
+};
 use tower_service::Service;
 
 use super::{
@@ -71,14 +74,23 @@ pub(crate) enum DialError {
     Removed { url: String, by_voter: bool },
     /// The ids match, but the peer or this member has another data directory than before.
     #[error("{url}: {disagreement}")]
-    OtherDirectories { url: String, disagreement: DirectoryMismatch },
+    OtherDirectories {
+        url: String,
+        disagreement: DirectoryMismatch,
+    },
 }
 
 impl DialError {
     /// Returns whether an operator must act. Such an error does not go away by waiting, unlike an
     /// outage.
     pub(crate) fn is_permanent(&self) -> bool {
-        matches!(self, Self::Refused { .. } | Self::BadUrl(_) | Self::Removed { .. } | Self::OtherDirectories { .. })
+        matches!(
+            self,
+            Self::Refused { .. }
+                | Self::BadUrl(_)
+                | Self::Removed { .. }
+                | Self::OtherDirectories { .. }
+        )
     }
 
     /// Converts the status of a failed call to `url`.
@@ -87,12 +99,20 @@ impl DialError {
         if let Some(Removal { by_voter }) = Removal::from_status(status) {
             return Self::Removed { url, by_voter };
         }
-        if status.code() == Code::FailedPrecondition { Self::Refused { url, reason } } else { Self::unreached(url, status) }
+        if status.code() == Code::FailedPrecondition {
+            Self::Refused { url, reason }
+        } else {
+            Self::unreached(url, status)
+        }
     }
 
     fn unreached(url: String, error: &(dyn Error + 'static)) -> Self {
         let reason = causes(error);
-        if tls::is_rejection(error) { Self::Tls { url, reason } } else { Self::Connect { url, reason } }
+        if tls::is_rejection(error) {
+            Self::Tls { url, reason }
+        } else {
+            Self::Connect { url, reason }
+        }
     }
 }
 
@@ -109,9 +129,12 @@ const BY_VOTER: &str = "quorate-votes";
 impl Removal {
     /// Encodes the error as a gRPC status.
     pub(crate) fn status(self) -> Status {
-        let mut status = Status::permission_denied("the member has been permanently removed from the cluster");
+        let mut status =
+            Status::permission_denied("the member has been permanently removed from the cluster");
         if self.by_voter {
-            status.metadata_mut().insert(BY_VOTER, MetadataValue::from_static("1"));
+            status
+                .metadata_mut()
+                .insert(BY_VOTER, MetadataValue::from_static("1"));
         }
         status
     }
@@ -119,7 +142,9 @@ impl Removal {
     /// Recognizes this error in the status of a failed call. No other error between members uses
     /// `PermissionDenied`.
     pub(crate) fn from_status(status: &Status) -> Option<Self> {
-        (status.code() == Code::PermissionDenied).then(|| Self { by_voter: status.metadata().contains_key(BY_VOTER) })
+        (status.code() == Code::PermissionDenied).then(|| Self {
+            by_voter: status.metadata().contains_key(BY_VOTER),
+        })
     }
 }
 
@@ -140,10 +165,20 @@ pub(crate) struct Dialled {
 ///
 /// # Errors
 /// The first permanent error, or else the error of the last URL.
-pub(crate) async fn dial(urls: &[String], dialer: &Dialer, to: u64, keep_alive_timeout: Duration) -> Result<Dialled, DialError> {
+pub(crate) async fn dial(
+    urls: &[String],
+    dialer: &Dialer,
+    to: u64,
+    keep_alive_timeout: Duration,
+) -> Result<Dialled, DialError> {
     let mut last = DialError::NoUrl;
     for url in urls {
-        match tokio::time::timeout(dialer.attempt_timeout, dial_one(url, dialer, to, keep_alive_timeout)).await {
+        match tokio::time::timeout(
+            dialer.attempt_timeout,
+            dial_one(url, dialer, to, keep_alive_timeout),
+        )
+        .await
+        {
             Ok(Ok(dialled)) => return Ok(dialled),
             Ok(Err(error)) if !last.is_permanent() => last = error,
             Err(_) if !last.is_permanent() => last = DialError::TimedOut { url: url.clone() },
@@ -153,7 +188,12 @@ pub(crate) async fn dial(urls: &[String], dialer: &Dialer, to: u64, keep_alive_t
     Err(last)
 }
 
-async fn dial_one(url: &str, dialer: &Dialer, to: u64, keep_alive_timeout: Duration) -> Result<Dialled, DialError> {
+async fn dial_one(
+    url: &str,
+    dialer: &Dialer,
+    to: u64,
+    keep_alive_timeout: Duration,
+) -> Result<Dialled, DialError> {
     let ids = dialer.ids;
     let connector = Connector::new(url, dialer.tls.as_ref())?.with_source(dialer.source_address);
     let connector = connector.with_tcp_timeout(dialer.attempt_timeout / 4);
@@ -161,26 +201,53 @@ async fn dial_one(url: &str, dialer: &Dialer, to: u64, keep_alive_timeout: Durat
         .http2_keep_alive_interval(KEEP_ALIVE_INTERVAL)
         .keep_alive_timeout(PING_TIMEOUT)
         .keep_alive_while_idle(true)
-        .connect_with_connector(IdleTimeoutConnector { connector, idle_max: KEEP_ALIVE_INTERVAL + keep_alive_timeout })
+        .connect_with_connector(IdleTimeoutConnector {
+            connector,
+            idle_max: KEEP_ALIVE_INTERVAL + keep_alive_timeout,
+        })
         .await
         .map_err(|error| DialError::unreached(url.to_owned(), &error))?;
-    let mut client =
-        PeerClient::with_interceptor(channel, Introduction::new(ids, to).at(url)).max_decoding_message_size(RECEIVE_BYTES_MAX);
+    let mut client = PeerClient::with_interceptor(channel, Introduction::new(ids, to).at(url))
+        .max_decoding_message_size(RECEIVE_BYTES_MAX);
 
-    let introduction = wire::Introduction { version: PEER_VERSION.to_owned(), directories: dialer.directories.announced() };
-    let identity = client.identify(introduction).await.map_err(|status| DialError::from_status(url, &status))?.into_inner();
+    let introduction = wire::Introduction {
+        version: PEER_VERSION.to_owned(),
+        directories: dialer.directories.announced(),
+    };
+    let identity = client
+        .identify(introduction)
+        .await
+        .map_err(|status| DialError::from_status(url, &status))?
+        .into_inner();
     if (identity.cluster_id, identity.member_id) != (ids.cluster_id, to) {
         let reason = format!(
             "expected member {to:x} of cluster {:x}, found {:x} of {:x}",
             ids.cluster_id, identity.member_id, identity.cluster_id
         );
-        return Err(DialError::Refused { url: url.to_owned(), reason });
+        return Err(DialError::Refused {
+            url: url.to_owned(),
+            reason,
+        });
     }
-    dialer.directories.compare(to, &identity.directories).await.map_err(|error| match error {
-        CompareError::DirectoryMismatch(disagreement) => DialError::OtherDirectories { url: url.to_owned(), disagreement },
-        CompareError::NotSaved(_) => DialError::Connect { url: url.to_owned(), reason: error.to_string() },
-    })?;
-    Ok(Dialled { client, url: url.to_owned(), version: identity.version })
+    dialer
+        .directories
+        .compare(to, &identity.directories)
+        .await
+        .map_err(|error| match error {
+            CompareError::DirectoryMismatch(disagreement) => DialError::OtherDirectories {
+                url: url.to_owned(),
+                disagreement,
+            },
+            CompareError::NotSaved(_) => DialError::Connect {
+                url: url.to_owned(),
+                reason: error.to_string(),
+            },
+        })?;
+    Ok(Dialled {
+        client,
+        url: url.to_owned(),
+        version: identity.version,
+    })
 }
 
 /// Makes connections that fail when no data arrives for too long.
@@ -200,8 +267,16 @@ impl Service<Uri> for IdleTimeoutConnector {
     }
 
     fn call(&mut self, _: Uri) -> Self::Future {
-        let Self { connector, idle_max } = self.clone();
-        Box::pin(async move { Ok(TokioIo::new(IdleTimeout::new(connector.connect().await?, idle_max))) })
+        let Self {
+            connector,
+            idle_max,
+        } = self.clone();
+        Box::pin(async move {
+            Ok(TokioIo::new(IdleTimeout::new(
+                connector.connect().await?,
+                idle_max,
+            )))
+        })
     }
 }
 
@@ -218,7 +293,11 @@ pub(crate) fn causes(error: &(dyn Error + 'static)) -> String {
         let Some(error) = cause else { break };
         let below = error.to_string();
         if !text.contains(&below) {
-            text = if text.is_empty() { below } else { format!("{text}: {below}") };
+            text = if text.is_empty() {
+                below
+            } else {
+                format!("{text}: {below}")
+            };
         }
         cause = error.source();
     }

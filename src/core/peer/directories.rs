@@ -2,8 +2,8 @@
 //!
 //! The ids of members and clusters are derived from URLs and a token. So they repeat when a cluster
 //! is created again with the same flags, or when a member restarts without its data. Raft cannot
-//! distinguish such a member from the old one: it treats entries with equal index and term as equal, and
-//! the votes that the old member gave are forgotten.
+//! distinguish such a member from the old one: it treats entries with equal index and term as
+//! equal, and the votes that the old member gave are forgotten.
 //!
 //! Therefore each data directory has a random id. Whenever two members connect, each sends the ids
 //! that it knows, including its own:
@@ -52,7 +52,11 @@ pub struct DirectoryMismatch {
 }
 
 fn describe(about: &[u64]) -> String {
-    let members: Vec<String> = about.iter().filter(|id| **id != CLUSTER).map(|id| format!("{id:x}")).collect();
+    let members: Vec<String> = about
+        .iter()
+        .filter(|id| **id != CLUSTER)
+        .map(|id| format!("{id:x}"))
+        .collect();
     if members.is_empty() {
         return "its data belongs to another cluster that was created with the same flags".into();
     }
@@ -83,7 +87,11 @@ pub(crate) struct Directories {
 impl Directories {
     /// Starts with the known ids, including that of this member.
     pub(crate) fn new(own: u64, known: DirectoryIds, save: SaveDirectories) -> Self {
-        Self { own, known: Mutex::new(known), save: Mutex::new(save) }
+        Self {
+            own,
+            known: Mutex::new(known),
+            save: Mutex::new(save),
+        }
     }
 
     /// Starts without ids: sends none and accepts every peer.
@@ -93,12 +101,20 @@ impl Directories {
 
     /// The ids to send to a peer.
     pub(crate) fn announced(&self) -> Vec<wire::Directory> {
-        self.known.lock().iter().map(|(&member, &id)| wire::Directory { member, id }).collect()
+        self.known
+            .lock()
+            .iter()
+            .map(|(&member, &id)| wire::Directory { member, id })
+            .collect()
     }
 
     /// The random id of this member's data directory. 0 if it has none.
     pub(crate) fn own_id(&self) -> u64 {
-        self.known.lock().get(&self.own).copied().unwrap_or_default()
+        self.known
+            .lock()
+            .get(&self.own)
+            .copied()
+            .unwrap_or_default()
     }
 
     /// Saves the origin of the cluster.
@@ -110,9 +126,17 @@ impl Directories {
     }
 
     /// Compares the known ids with those that `member` sent, and saves the id of its directory.
-    pub(crate) async fn compare(self: &Arc<Self>, member: u64, announced: &[wire::Directory]) -> Result<(), CompareError> {
-        let of_both = announced.iter().filter(|directory| [member, self.own, CLUSTER].contains(&directory.member));
-        let theirs: DirectoryIds = of_both.map(|directory| (directory.member, directory.id)).collect();
+    pub(crate) async fn compare(
+        self: &Arc<Self>,
+        member: u64,
+        announced: &[wire::Directory],
+    ) -> Result<(), CompareError> {
+        let of_both = announced
+            .iter()
+            .filter(|directory| [member, self.own, CLUSTER].contains(&directory.member));
+        let theirs: DirectoryIds = of_both
+            .map(|directory| (directory.member, directory.id))
+            .collect();
         self.save_new(theirs).await
     }
 
@@ -138,10 +162,18 @@ impl Directories {
     /// Returns the known ids with `theirs` added, or `None` if they contain no new ones.
     fn merged(&self, theirs: &DirectoryIds) -> Result<Option<DirectoryIds>, DirectoryMismatch> {
         let known = self.known.lock();
-        let differs = |(member, id): (&u64, &u64)| known.get(member).is_some_and(|known| known != id).then_some(*member);
+        let differs = |(member, id): (&u64, &u64)| {
+            known
+                .get(member)
+                .is_some_and(|known| known != id)
+                .then_some(*member)
+        };
         let about: Vec<u64> = theirs.iter().filter_map(differs).collect();
         if !about.is_empty() {
-            return Err(DirectoryMismatch { knew_this_member: about.contains(&self.own), about });
+            return Err(DirectoryMismatch {
+                knew_this_member: about.contains(&self.own),
+                about,
+            });
         }
         let news: Vec<_> = theirs
             .iter()
@@ -169,10 +201,20 @@ mod tests {
             *save.lock() = known.clone();
             Ok(())
         };
-        (Arc::new(Directories::new(own, known.iter().copied().collect(), Box::new(write))), saved)
+        (
+            Arc::new(Directories::new(
+                own,
+                known.iter().copied().collect(),
+                Box::new(write),
+            )),
+            saved,
+        )
     }
 
-    async fn compare(one: &Arc<Directories>, other: &Arc<Directories>) -> Result<(), DirectoryMismatch> {
+    async fn compare(
+        one: &Arc<Directories>,
+        other: &Arc<Directories>,
+    ) -> Result<(), DirectoryMismatch> {
         match one.compare(other.own, &other.announced()).await {
             Ok(()) => Ok(()),
             Err(CompareError::DirectoryMismatch(disagreement)) => Err(disagreement),
@@ -185,33 +227,77 @@ mod tests {
         // Member 3 has lost its data since member 2 met it.
         let ((one, saved), (two, _)) = (member(1, &[(1, 11)]), member(2, &[(2, 21), (3, 31)]));
         assert_eq!(compare(&one, &two).await, Ok(()));
-        assert_eq!(*saved.lock(), [(1, 11), (2, 21)].into(), "what it says of others does not count");
+        assert_eq!(
+            *saved.lock(),
+            [(1, 11), (2, 21)].into(),
+            "what it says of others does not count"
+        );
         assert_eq!(compare(&one, &member(3, &[(3, 33)]).0).await, Ok(()));
-        assert_eq!(compare(&one, &two).await, Ok(()), "and is no reason to disagree");
+        assert_eq!(
+            compare(&one, &two).await,
+            Ok(()),
+            "and is no reason to disagree"
+        );
         saved.lock().clear();
         assert_eq!(compare(&one, &two).await, Ok(()));
         assert!(saved.lock().is_empty(), "there was nothing new");
-        assert_eq!(compare(&one, &Arc::new(Directories::unknown())).await, Ok(()), "a member of an earlier version");
+        assert_eq!(
+            compare(&one, &Arc::new(Directories::unknown())).await,
+            Ok(()),
+            "a member of an earlier version"
+        );
     }
 
     #[tokio::test]
     async fn both_sides_detect_a_changed_data_directory() {
         let ((one, saved), (two, _)) = (member(1, &[(1, 13)]), member(2, &[(1, 11), (2, 21)]));
-        assert_eq!(compare(&one, &two).await, Err(DirectoryMismatch { about: vec![1], knew_this_member: true }));
-        assert_eq!(compare(&two, &one).await, Err(DirectoryMismatch { about: vec![1], knew_this_member: false }));
-        assert!(saved.lock().is_empty(), "nothing is taken over from a stranger");
+        assert_eq!(
+            compare(&one, &two).await,
+            Err(DirectoryMismatch {
+                about: vec![1],
+                knew_this_member: true
+            })
+        );
+        assert_eq!(
+            compare(&two, &one).await,
+            Err(DirectoryMismatch {
+                about: vec![1],
+                knew_this_member: false
+            })
+        );
+        assert!(
+            saved.lock().is_empty(),
+            "nothing is taken over from a stranger"
+        );
     }
 
     /// Regression: two members that had never met took entries of different clusters for equal.
     #[tokio::test]
     async fn members_of_different_clusters_never_agree() {
-        let ((one, saved), (two, _), (three, _)) = (member(1, &[(1, 11)]), member(2, &[(2, 21)]), member(3, &[(3, 31)]));
+        let ((one, saved), (two, _), (three, _)) = (
+            member(1, &[(1, 11)]),
+            member(2, &[(2, 21)]),
+            member(3, &[(3, 31)]),
+        );
         one.set_origin(77).await.unwrap();
         two.set_origin(78).await.unwrap();
         let mismatch = compare(&one, &two).await.unwrap_err();
-        assert_eq!(mismatch, DirectoryMismatch { about: vec![CLUSTER], knew_this_member: false });
-        assert!(mismatch.to_string().contains("another cluster"), "{mismatch}");
-        assert_eq!(compare(&three, &one).await, Ok(()), "a new member learns the origin");
+        assert_eq!(
+            mismatch,
+            DirectoryMismatch {
+                about: vec![CLUSTER],
+                knew_this_member: false
+            }
+        );
+        assert!(
+            mismatch.to_string().contains("another cluster"),
+            "{mismatch}"
+        );
+        assert_eq!(
+            compare(&three, &one).await,
+            Ok(()),
+            "a new member learns the origin"
+        );
         assert!(compare(&three, &two).await.is_err());
         assert!(three.set_origin(78).await.is_err());
         assert_eq!(saved.lock().get(&CLUSTER), Some(&77));
@@ -222,7 +308,9 @@ mod tests {
         let known: Vec<_> = (1..MEMBERS_MAX as u64).map(|member| (member, 1)).collect();
         let (one, saved) = member(1, &known);
         for member in MEMBERS_MAX as u64..MEMBERS_MAX as u64 + 3 {
-            one.compare(member, &[wire::Directory { member, id: 1 }]).await.unwrap();
+            one.compare(member, &[wire::Directory { member, id: 1 }])
+                .await
+                .unwrap();
         }
         assert_eq!(saved.lock().len(), MEMBERS_MAX);
     }

@@ -26,27 +26,52 @@ impl LeaderLink for Outbox {
         }
         let client = self.client(leader);
         Box::pin(async move {
-            let Some((&id, others)) = ids.split_first() else { return Ok(Vec::new()) };
-            let request = wire::LeaseId { id, others: others.to_vec() };
+            let Some((&id, others)) = ids.split_first() else {
+                return Ok(Vec::new());
+            };
+            let request = wire::LeaseId {
+                id,
+                others: others.to_vec(),
+            };
             let reply = bounded(client?.lease_keep_alive(request)).await?;
             Ok([vec![reply.ttl_secs], reply.others].concat())
         })
     }
 
-    fn lease_time_to_live(&self, leader: u64, id: i64, keys: bool) -> LeaderFuture<wire::LeaseTimeToLiveReply> {
+    fn lease_time_to_live(
+        &self,
+        leader: u64,
+        id: i64,
+        keys: bool,
+    ) -> LeaderFuture<wire::LeaseTimeToLiveReply> {
         if let Some(etcd) = self.etcd(leader) {
-            return Box::pin(async move { bounded(etcd.time_to_live(id, keys).map_ok(Response::new)).await });
+            return Box::pin(async move {
+                bounded(etcd.time_to_live(id, keys).map_ok(Response::new)).await
+            });
         }
         let client = self.client(leader);
-        Box::pin(async move { bounded(client?.lease_time_to_live(wire::LeaseTimeToLiveQuery { id, keys })).await })
+        Box::pin(async move {
+            bounded(client?.lease_time_to_live(wire::LeaseTimeToLiveQuery { id, keys })).await
+        })
     }
 
-    fn promote_member(&self, leader: u64, id: u64, token: Option<String>) -> LeaderFuture<wire::PromoteVerdict> {
+    fn promote_member(
+        &self,
+        leader: u64,
+        id: u64,
+        token: Option<String>,
+    ) -> LeaderFuture<wire::PromoteVerdict> {
         if let Some(etcd) = self.etcd(leader) {
-            return Box::pin(async move { bounded(etcd.promote(id, token).map_ok(Response::new)).await });
+            return Box::pin(async move {
+                bounded(etcd.promote(id, token).map_ok(Response::new)).await
+            });
         }
         let client = self.client(leader);
-        Box::pin(async move { Ok(bounded(client?.promote_member(wire::MemberId { id })).await?.verdict()) })
+        Box::pin(async move {
+            Ok(bounded(client?.promote_member(wire::MemberId { id }))
+                .await?
+                .verdict())
+        })
     }
 }
 
@@ -54,14 +79,23 @@ impl HashLink for Outbox {
     fn revision_of_etcd(&self, member: u64) -> LeaderFuture<i64> {
         let (etcd, cluster_id) = (self.etcd(member), self.dialer.ids.cluster_id);
         Box::pin(async move {
-            let etcd = etcd.ok_or_else(|| Status::unavailable("no member of etcd is connected with this id"))?;
+            let etcd = etcd.ok_or_else(|| {
+                Status::unavailable("no member of etcd is connected with this id")
+            })?;
             let hashed = tokio::time::timeout(HASH_TIMEOUT, etcd.hash_at(cluster_id, 0)).await;
-            Ok(hashed.map_err(|_| Status::unavailable("no answer in time"))??.header.revision)
+            Ok(hashed
+                .map_err(|_| Status::unavailable("no answer in time"))??
+                .header
+                .revision)
         })
     }
 
     fn hash(&self, member: u64, scope: HashScope) -> LeaderFuture<wire::HashReply> {
-        let (client, etcd, cluster_id) = (self.client(member), self.etcd(member), self.dialer.ids.cluster_id);
+        let (client, etcd, cluster_id) = (
+            self.client(member),
+            self.etcd(member),
+            self.dialer.ids.cluster_id,
+        );
         Box::pin(async move {
             let call = async {
                 if let Some(etcd) = etcd {
@@ -69,13 +103,21 @@ impl HashLink for Outbox {
                 }
                 let mut client = client?;
                 match scope {
-                    HashScope::History(revision) => client.hash_kv(wire::HashQuery { revision }).await,
-                    HashScope::Compaction(revision) => client.hash_compaction(wire::HashQuery { revision }).await,
-                    HashScope::Changes { after, to } => client.hash_changes(wire::ChangesQuery { after, to }).await,
+                    HashScope::History(revision) => {
+                        client.hash_kv(wire::HashQuery { revision }).await
+                    }
+                    HashScope::Compaction(revision) => {
+                        client.hash_compaction(wire::HashQuery { revision }).await
+                    }
+                    HashScope::Changes { after, to } => {
+                        client.hash_changes(wire::ChangesQuery { after, to }).await
+                    }
                 }
             };
             let hashed = tokio::time::timeout(HASH_TIMEOUT, call).await;
-            hashed.map_err(|_| Status::deadline_exceeded(format!("no hash within {HASH_TIMEOUT:?}")))?.map(Response::into_inner)
+            hashed
+                .map_err(|_| Status::deadline_exceeded(format!("no hash within {HASH_TIMEOUT:?}")))?
+                .map(Response::into_inner)
         })
     }
 }
@@ -83,7 +125,10 @@ impl HashLink for Outbox {
 impl Outbox {
     /// Returns the client of a member that runs etcd and is connected.
     fn etcd(&self, member: u64) -> Option<Arc<HttpPeer>> {
-        self.peer(member).filter(|peer| peer.connectivity.active_since().is_some())?.etcd.load_full()
+        self.peer(member)
+            .filter(|peer| peer.connectivity.active_since().is_some())?
+            .etcd
+            .load_full()
     }
 
     fn client(&self, leader: u64) -> Result<Client, Status> {
@@ -101,6 +146,8 @@ async fn bounded<T>(call: impl Future<Output = Result<Response<T>, Status>>) -> 
         // library chose does not matter.
         Ok(Err(status)) if status.source().is_some() => Err(Status::unavailable(causes(&status))),
         Ok(Err(status)) => Err(status),
-        Err(_) => Err(Status::unavailable(format!("the leader did not answer within {FORWARD_TIMEOUT:?}"))),
+        Err(_) => Err(Status::unavailable(format!(
+            "the leader did not answer within {FORWARD_TIMEOUT:?}"
+        ))),
     }
 }

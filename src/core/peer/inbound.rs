@@ -55,7 +55,8 @@ pub trait Inbound: Send + Sync + 'static {
     /// Returns the cluster as this member knows it, and whether `member` was removed from it.
     fn cluster(&self, member: u64) -> wire::ClusterAnswer;
 
-    /// Returns `None` unless other members may run etcd: in etcd mode, and before a new member knows its cluster.
+    /// Returns `None` unless other members may run etcd: in etcd mode, and before a new member
+    /// knows its cluster.
     fn etcd_mode(&self) -> Option<EtcdMode> {
         None
     }

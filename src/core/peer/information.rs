@@ -33,23 +33,40 @@ pub(crate) async fn ask_cluster(
     tls: Option<&Arc<ClientTls>>,
     source: Option<IpAddr>,
 ) -> Result<wire::ClusterAnswer, AskError> {
-    let connector = Connector::new(url, tls).map_err(|error| AskError::Failed(error.to_string()))?.with_source(source);
-    connector.look_up().await.map_err(|error| AskError::Failed(error.to_string()))?;
+    let connector = Connector::new(url, tls)
+        .map_err(|error| AskError::Failed(error.to_string()))?
+        .with_source(source);
+    connector
+        .look_up()
+        .await
+        .map_err(|error| AskError::Failed(error.to_string()))?;
     // etcd's peer port fails on HTTP/2, so that is tried second. It reports the errors of both.
     let client = HttpPeer::new(connector.clone());
-    let answer = match tokio::time::timeout(limit, client.etcd_versions()).await.map_err(|_| AskError::TimedOut(limit))? {
+    let answer = match tokio::time::timeout(limit, client.etcd_versions())
+        .await
+        .map_err(|_| AskError::TimedOut(limit))?
+    {
         Ok(Some(versions)) => tokio::time::timeout(limit, client.cluster(versions)).await,
         _ => tokio::time::timeout(limit, ask(connector, member)).await,
     };
-    answer.map_err(|_| AskError::TimedOut(limit))?.map_err(AskError::Failed)
+    answer
+        .map_err(|_| AskError::TimedOut(limit))?
+        .map_err(AskError::Failed)
 }
 
 async fn ask(connector: Connector, member: u64) -> Result<wire::ClusterAnswer, String> {
     let endpoint = http_limits::endpoint(connector.uri(), Windows::PEER);
-    let channel = endpoint.connect_with_connector(connector).await.map_err(|error| causes(&error))?;
+    let channel = endpoint
+        .connect_with_connector(connector)
+        .await
+        .map_err(|error| causes(&error))?;
     let mut client = PeerClient::new(channel).max_decoding_message_size(ANSWER_BYTES_MAX);
-    let answer = client.cluster_information(wire::ClusterQuery { member_id: member }).await;
-    answer.map(tonic::Response::into_inner).map_err(|status| causes(&status))
+    let answer = client
+        .cluster_information(wire::ClusterQuery { member_id: member })
+        .await;
+    answer
+        .map(tonic::Response::into_inner)
+        .map_err(|status| causes(&status))
 }
 
 /// Returns why Quorate cannot be a member beside the etcd at `url`, if one answers within `limit`.
@@ -60,6 +77,9 @@ pub(crate) async fn unsupported_etcd(
     source: Option<IpAddr>,
 ) -> Option<UnsupportedEtcd> {
     let client = HttpPeer::new(Connector::new(url, tls).ok()?.with_source(source));
-    let versions = tokio::time::timeout(limit, client.etcd_versions()).await.ok()?.ok()??;
+    let versions = tokio::time::timeout(limit, client.etcd_versions())
+        .await
+        .ok()?
+        .ok()??;
     check_etcd_release(&versions.server).err()
 }

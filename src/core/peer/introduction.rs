@@ -40,12 +40,20 @@ pub(crate) struct Introduction {
 
 impl Introduction {
     pub(crate) fn new(ids: Ids, to: u64) -> Self {
-        Self { cluster_id: ids.cluster_id.into(), from: ids.member_id.into(), to: to.into(), url: None }
+        Self {
+            cluster_id: ids.cluster_id.into(),
+            from: ids.member_id.into(),
+            to: to.into(),
+            url: None,
+        }
     }
 
     /// Adds the URL that was dialled, if it is ASCII.
     pub(crate) fn at(self, url: &str) -> Self {
-        Self { url: url.parse().ok(), ..self }
+        Self {
+            url: url.parse().ok(),
+            ..self
+        }
     }
 }
 
@@ -63,10 +71,15 @@ impl Interceptor for Introduction {
     }
 }
 
-/// Returns whether a request of a member, be it one of ours or an etcd, is for this cluster or this member.
+/// Returns whether a request of a member, be it one of ours or an etcd, is for this cluster or this
+/// member.
 pub(crate) fn is_call_for(headers: &http::HeaderMap, ids: Ids) -> bool {
-    let has =
-        |name, radix, id| headers.get(name).and_then(|value| u64::from_str_radix(value.to_str().ok()?, radix).ok()) == Some(id);
+    let has = |name, radix, id| {
+        headers
+            .get(name)
+            .and_then(|value| u64::from_str_radix(value.to_str().ok()?, radix).ok())
+            == Some(id)
+    };
     has(CLUSTER_ID, 10, ids.cluster_id)
         || has(TO, 10, ids.member_id)
         || has("x-etcd-cluster-id", 16, ids.cluster_id)
@@ -96,16 +109,30 @@ pub(crate) struct Mismatch {
 pub(crate) fn check(metadata: &MetadataMap, ids: Ids) -> Result<u64, Mismatch> {
     let read = |name: &str| metadata.get(name)?.to_str().ok()?.parse::<u64>().ok();
     let (cluster_id, from, to) = (read(CLUSTER_ID), read(FROM), read(TO));
-    let refuse =
-        |reason| Err(Mismatch { from: from.unwrap_or(0), to: to.unwrap_or(0), cluster_id: cluster_id.unwrap_or(0), reason });
+    let refuse = |reason| {
+        Err(Mismatch {
+            from: from.unwrap_or(0),
+            to: to.unwrap_or(0),
+            cluster_id: cluster_id.unwrap_or(0),
+            reason,
+        })
+    };
     let (Some(their_cluster), Some(caller), Some(called)) = (cluster_id, from, to) else {
-        return refuse(format!("the call lacks the id of its cluster, sender or receiver ({CLUSTER_ID}, {FROM}, {TO})"));
+        return refuse(format!(
+            "the call lacks the id of its cluster, sender or receiver ({CLUSTER_ID}, {FROM}, {TO})"
+        ));
     };
     if their_cluster != ids.cluster_id {
-        return refuse(format!("{OTHER_CLUSTER}: the call is for {their_cluster:x}, this is {:x}", ids.cluster_id));
+        return refuse(format!(
+            "{OTHER_CLUSTER}: the call is for {their_cluster:x}, this is {:x}",
+            ids.cluster_id
+        ));
     }
     if called != ids.member_id {
-        return refuse(format!("member id mismatch: the call is for {called:x}, this is {:x}", ids.member_id));
+        return refuse(format!(
+            "member id mismatch: the call is for {called:x}, this is {:x}",
+            ids.member_id
+        ));
     }
     if caller == ids.member_id {
         return refuse(format!("the caller has the id of this member, {caller:x}"));
@@ -117,38 +144,73 @@ pub(crate) fn check(metadata: &MetadataMap, ids: Ids) -> Result<u64, Mismatch> {
 mod tests {
     use super::*;
 
-    const IDS: Ids = Ids { cluster_id: 0xc1, member_id: 0xb };
+    const IDS: Ids = Ids {
+        cluster_id: 0xc1,
+        member_id: 0xb,
+    };
 
     fn introduced(cluster_id: u64, from: u64, to: u64) -> MetadataMap {
-        let mut introduction = Introduction::new(Ids { cluster_id, member_id: from }, to);
-        introduction.call(Request::new(())).unwrap().metadata().clone()
+        let mut introduction = Introduction::new(
+            Ids {
+                cluster_id,
+                member_id: from,
+            },
+            to,
+        );
+        introduction
+            .call(Request::new(()))
+            .unwrap()
+            .metadata()
+            .clone()
     }
 
     #[test]
     fn call_for_this_member_returns_the_caller() {
         assert_eq!(check(&introduced(0xc1, 0xa, 0xb), IDS), Ok(0xa));
-        let largest = Ids { cluster_id: u64::MAX, member_id: u64::MAX };
+        let largest = Ids {
+            cluster_id: u64::MAX,
+            member_id: u64::MAX,
+        };
         assert_eq!(check(&introduced(u64::MAX, 1, u64::MAX), largest), Ok(1));
     }
 
     #[test]
     fn call_for_another_member_or_cluster_is_refused_with_both_ids() {
         let reason = |metadata| check(&metadata, IDS).unwrap_err().reason;
-        assert_eq!(reason(introduced(0xc2, 0xa, 0xb)), "cluster id mismatch: the call is for c2, this is c1");
-        assert_eq!(reason(introduced(0xc1, 0xa, 0xd)), "member id mismatch: the call is for d, this is b");
-        assert_eq!(reason(introduced(0xc1, 0xb, 0xb)), "the caller has the id of this member, b");
+        assert_eq!(
+            reason(introduced(0xc2, 0xa, 0xb)),
+            "cluster id mismatch: the call is for c2, this is c1"
+        );
+        assert_eq!(
+            reason(introduced(0xc1, 0xa, 0xd)),
+            "member id mismatch: the call is for d, this is b"
+        );
+        assert_eq!(
+            reason(introduced(0xc1, 0xb, 0xb)),
+            "the caller has the id of this member, b"
+        );
         assert!(reason(MetadataMap::new()).contains("lacks the id"));
     }
 
     #[test]
     fn mangled_call_metadata_is_refused_or_valid() {
-        quorate_testing::mangle::never_panics_on_text(&["193", "10", "11", "18446744073709551615"], |text| {
-            let Ok(value) = text.parse::<MetadataValue<Ascii>>() else { return };
-            for name in [CLUSTER_ID, FROM, TO] {
-                let mut metadata = introduced(0xc1, 0xa, 0xb);
-                metadata.insert(name, value.clone());
-                assert!(check(&metadata, IDS).ok().is_none_or(|caller| caller != IDS.member_id), "{name}: {text}");
-            }
-        });
+        quorate_testing::mangle::never_panics_on_text(
+            &["193", "10", "11", "18446744073709551615"],
+            |text| {
+                let Ok(value) = text.parse::<MetadataValue<Ascii>>() else {
+                    return;
+                };
+                for name in [CLUSTER_ID, FROM, TO] {
+                    let mut metadata = introduced(0xc1, 0xa, 0xb);
+                    metadata.insert(name, value.clone());
+                    assert!(
+                        check(&metadata, IDS)
+                            .ok()
+                            .is_none_or(|caller| caller != IDS.member_id),
+                        "{name}: {text}"
+                    );
+                }
+            },
+        );
     }
 }

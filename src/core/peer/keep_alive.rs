@@ -24,7 +24,10 @@ pub(crate) const PING_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// Counts the requests of a connection during which its caller sends nothing, as in etcd's streams.
 #[derive(Clone, Default)]
-#[expect(clippy::redundant_allocation, reason = "the inner one counts requests, and not clones")]
+#[expect(
+    clippy::redundant_allocation,
+    reason = "the inner one counts requests, and not clones"
+)]
 pub(crate) struct LongRequests(Arc<Arc<()>>);
 
 impl LongRequests {
@@ -46,7 +49,13 @@ pub(crate) struct IdleTimeout {
 impl IdleTimeout {
     pub(crate) fn new(io: tls::Stream, limit: Duration) -> Self {
         let sleep = Box::pin(tokio::time::sleep(limit));
-        Self { io, limit, last_received: clock::now(), sleep, long_requests: LongRequests::default() }
+        Self {
+            io,
+            limit,
+            last_received: clock::now(),
+            sleep,
+            long_requests: LongRequests::default(),
+        }
     }
 
     /// Ready when nothing has arrived for longer than the limit.
@@ -63,7 +72,11 @@ impl IdleTimeout {
 }
 
 impl AsyncRead for IdleTimeout {
-    fn poll_read(self: Pin<&mut Self>, context: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+    fn poll_read(
+        self: Pin<&mut Self>,
+        context: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
         let this = self.get_mut();
         let before = buffer.filled().len();
         let read = Pin::new(&mut this.io).poll_read(context, buffer);
@@ -71,7 +84,10 @@ impl AsyncRead for IdleTimeout {
             this.last_received = clock::now();
         }
         if read.is_pending() && this.poll_expired(context).is_ready() {
-            return Poll::Ready(Err(io::Error::new(io::ErrorKind::TimedOut, "the peer stopped sending data")));
+            return Poll::Ready(Err(io::Error::new(
+                io::ErrorKind::TimedOut,
+                "the peer stopped sending data",
+            )));
         }
         read
     }

@@ -24,7 +24,11 @@ pub(crate) struct AcceptLimits {
 }
 
 impl AcceptLimits {
-    pub(crate) const DEFAULT: Self = Self { half_open_max: 128, half_open_timeout: HANDSHAKE_TIMEOUT, connections_max: 256 };
+    pub(crate) const DEFAULT: Self = Self {
+        half_open_max: 128,
+        half_open_timeout: HANDSHAKE_TIMEOUT,
+        connections_max: 256,
+    };
 }
 
 /// Messages that may wait for one peer on its replicate stream. This is well above what Raft keeps
@@ -60,25 +64,31 @@ pub(crate) const CHUNKS_QUEUED_MAX: usize = 8;
 /// because each later report replaces the earlier ones.
 pub(crate) const SNAPSHOT_REPORTS_QUEUED_MAX: usize = 16;
 /// How long a snapshot may make no progress before either side gives it up.
-pub(crate) const SNAPSHOT_STALL_TIMEOUT: Duration = Duration::from_secs(if cfg!(test) { 11 } else { 30 });
+pub(crate) const SNAPSHOT_STALL_TIMEOUT: Duration =
+    Duration::from_secs(if cfg!(test) { 11 } else { 30 });
 /// How long the receiver may take to make a complete snapshot durable and install it.
 pub(crate) const SNAPSHOT_FINISH_TIMEOUT: Duration = Duration::from_secs(120);
 /// How long an interrupted snapshot can be resumed. Until then the sender keeps its source open,
 /// which pins pages on its disk, and the receiver keeps the rows that have arrived.
-pub(crate) const SNAPSHOT_RESUME_TIMEOUT: Duration = if cfg!(test) { Duration::from_secs(4) } else { SNAPSHOT_STALL_TIMEOUT };
+pub(crate) const SNAPSHOT_RESUME_TIMEOUT: Duration = if cfg!(test) {
+    Duration::from_secs(4)
+} else {
+    SNAPSHOT_STALL_TIMEOUT
+};
 /// How long a cancelled attempt may take to release what it has stored.
 pub(crate) const SNAPSHOT_CANCEL_TIMEOUT: Duration = Duration::from_secs(10);
 
-/// Shortest timeout of one URL, from name lookup to the first response. That takes three round trips
-/// with TLS, and the TCP handshake may take a quarter of it. A longer election timeout replaces it.
+/// Shortest timeout of one URL, from name lookup to the first response. That takes three round
+/// trips with TLS, and the TCP handshake may take a quarter of it. A longer election timeout
+/// replaces it.
 pub(crate) const ATTEMPT_TIMEOUT_MIN: Duration = Duration::from_secs(4);
 /// Pause after the first failed attempt. It doubles up to [`RETRY_PAUSE_MAX`]. Attempts are never
 /// closer together than this.
 pub(crate) const RETRY_PAUSE_MIN: Duration = Duration::from_millis(50);
 /// Longest pause between two attempts.
 pub(crate) const RETRY_PAUSE_MAX: Duration = Duration::from_secs(1);
-/// Longest pause while the peer cannot be reached, as in etcd. A member that starts without its data
-/// waits for such a call before it begins a new cluster.
+/// Longest pause while the peer cannot be reached, as in etcd. A member that starts without its
+/// data waits for such a call before it begins a new cluster.
 pub(crate) const RETRY_PAUSE_UNREACHABLE: Duration = Duration::from_millis(100);
 /// A link that was up for this long resets the retry pause to [`RETRY_PAUSE_MIN`].
 pub(crate) const LINK_STABLE_AFTER: Duration = Duration::from_secs(2);

@@ -33,8 +33,9 @@ use super::{
     inbound::{Inbound, LinkEvent},
     introduction::OTHER_CLUSTER,
     limits::{
-        CONTROL_QUEUE_BYTES_MAX, CONTROL_QUEUE_MESSAGES_MAX, KEEP_ALIVE_TIMEOUT, KEEP_ALIVE_TIMEOUT_BULK, LINK_STABLE_AFTER,
-        REPLICATE_QUEUE_BYTES_MAX, REPLICATE_QUEUE_MESSAGES_MAX, RETRY_PAUSE_MAX, RETRY_PAUSE_MIN, RETRY_PAUSE_UNREACHABLE,
+        CONTROL_QUEUE_BYTES_MAX, CONTROL_QUEUE_MESSAGES_MAX, KEEP_ALIVE_TIMEOUT,
+        KEEP_ALIVE_TIMEOUT_BULK, LINK_STABLE_AFTER, REPLICATE_QUEUE_BYTES_MAX,
+        REPLICATE_QUEUE_MESSAGES_MAX, RETRY_PAUSE_MAX, RETRY_PAUSE_MIN, RETRY_PAUSE_UNREACHABLE,
     },
     message_type::{Route, check, is_urgent, route},
     queue::{Outgoing, PushError, Queue},
@@ -90,8 +91,14 @@ impl Peer {
             urls: Mutex::new(urls),
             own_urls,
             dialer,
-            replicate: Arc::new(Queue::new(REPLICATE_QUEUE_MESSAGES_MAX, REPLICATE_QUEUE_BYTES_MAX)),
-            control: Arc::new(Queue::new(CONTROL_QUEUE_MESSAGES_MAX, CONTROL_QUEUE_BYTES_MAX)),
+            replicate: Arc::new(Queue::new(
+                REPLICATE_QUEUE_MESSAGES_MAX,
+                REPLICATE_QUEUE_BYTES_MAX,
+            )),
+            control: Arc::new(Queue::new(
+                CONTROL_QUEUE_MESSAGES_MAX,
+                CONTROL_QUEUE_BYTES_MAX,
+            )),
             retry: Notify::new(),
             dropped: AtomicBool::new(false),
             warnings: WarningLimiter::new(),
@@ -125,7 +132,11 @@ impl Peer {
         let pushed = self.queue(route(message.r#type)).push(message);
         if let Err(error) = pushed {
             self.dropped.store(true, Ordering::Relaxed);
-            let kind = if error == PushError::Full { "full" } else { "oversized" };
+            let kind = if error == PushError::Full {
+                "full"
+            } else {
+                "oversized"
+            };
             if self.warnings.is_due(kind) {
                 warn!(peer = %format_args!("{:x}", self.id), %error, "dropped a message to a peer");
             }
@@ -158,7 +169,8 @@ impl Peer {
         self.queue(stream).attach_return()
     }
 
-    /// Creates a return stream for a stream that a member of etcd has opened. It replaces any of Quorate.
+    /// Creates a return stream for a stream that a member of etcd has opened. It replaces any of
+    /// Quorate.
     pub(super) fn attach_stream_of_etcd(&self, stream: Route) -> Outgoing {
         self.return_path_lost(stream);
         self.queue(stream).attach_return()
@@ -172,7 +184,11 @@ impl Peer {
     }
 
     fn queue(&self, stream: Route) -> &Arc<Queue> {
-        if stream == Route::Replicate { &self.replicate } else { &self.control }
+        if stream == Route::Replicate {
+            &self.replicate
+        } else {
+            &self.control
+        }
     }
 }
 
@@ -183,7 +199,11 @@ pub(crate) async fn keep_connected(peer: Arc<Peer>, stream: Route, inbound: Arc<
     loop {
         match open(&peer, stream, &*inbound).await {
             Ok(Opened::Etcd(client)) => {
-                let link = EtcdLink { peer: &peer, client: &client, inbound: &*inbound };
+                let link = EtcdLink {
+                    peer: &peer,
+                    client: &client,
+                    inbound: &*inbound,
+                };
                 let reason = tokio::select! {
                     reason = link.run(stream, peer.queue(stream).attach()) => reason,
                     never = measure_round_trips(peer.id, &*inbound, || client.etcd_versions()), if stream == Route::Control => match never {},
@@ -195,7 +215,11 @@ pub(crate) async fn keep_connected(peer: Arc<Peer>, stream: Route, inbound: Arc<
                 let since = clock::now();
                 let ask = || {
                     let mut client = client.clone();
-                    async move { client.cluster_information(wire::ClusterQuery::default()).await }
+                    async move {
+                        client
+                            .cluster_information(wire::ClusterQuery::default())
+                            .await
+                    }
                 };
                 inbound.directories_compared(peer.id, Ok(()));
                 on_connected(&peer, stream, Client::clone(&client));
@@ -213,8 +237,12 @@ pub(crate) async fn keep_connected(peer: Arc<Peer>, stream: Route, inbound: Arc<
             }
             Err(error) => {
                 match &error {
-                    DialError::Removed { by_voter, .. } => inbound.removal_reported(peer.id, *by_voter),
-                    DialError::OtherDirectories { disagreement, .. } => inbound.directories_compared(peer.id, Err(disagreement)),
+                    DialError::Removed { by_voter, .. } => {
+                        inbound.removal_reported(peer.id, *by_voter)
+                    }
+                    DialError::OtherDirectories { disagreement, .. } => {
+                        inbound.directories_compared(peer.id, Err(disagreement))
+                    }
                     DialError::Connect { .. } => pause = pause.min(RETRY_PAUSE_UNREACHABLE),
                     _ => {}
                 }
@@ -243,14 +271,27 @@ async fn open(peer: &Peer, stream: Route, inbound: &dyn Inbound) -> Result<Opene
     }
     peer.etcd.store(None);
     let is_bulk = stream == Route::Replicate;
-    let keep_alive_timeout = if is_bulk { KEEP_ALIVE_TIMEOUT_BULK } else { KEEP_ALIVE_TIMEOUT };
-    let Dialled { mut client, url, version } = match dial(&peer.urls(), &peer.dialer, peer.id, keep_alive_timeout).await {
+    let keep_alive_timeout = if is_bulk {
+        KEEP_ALIVE_TIMEOUT_BULK
+    } else {
+        KEEP_ALIVE_TIMEOUT
+    };
+    let Dialled {
+        mut client,
+        url,
+        version,
+    } = match dial(&peer.urls(), &peer.dialer, peer.id, keep_alive_timeout).await {
         // etcd's peer port fails on HTTP/2.
-        Err(DialError::Connect { url, reason }) if reason.contains("http2") || reason.contains("h2 ") => {
+        Err(DialError::Connect { url, reason })
+            if reason.contains("http2") || reason.contains("h2 ") =>
+        {
             let is_etcd = matches!(identify(peer).await, Ok(Some(_)));
             peer.etcd.store(None);
             return Err(if is_etcd {
-                DialError::Refused { url, reason: NO_ETCD_MODE.into() }
+                DialError::Refused {
+                    url,
+                    reason: NO_ETCD_MODE.into(),
+                }
             } else {
                 DialError::Connect { url, reason }
             });
@@ -259,17 +300,31 @@ async fn open(peer: &Peer, stream: Route, inbound: &dyn Inbound) -> Result<Opene
     };
     peer.version.store(Some(Arc::new(version)));
     if !is_bulk {
-        let dialer = wire::Dialer { peer_urls: peer.own_urls.to_vec() };
+        let dialer = wire::Dialer {
+            peer_urls: peer.own_urls.to_vec(),
+        };
         match tokio::time::timeout(peer.dialer.attempt_timeout, client.reach_me_at(dialer)).await {
-            Ok(Ok(answer)) => peer.dialer.moved_members.set(peer.id, answer.into_inner().members),
+            Ok(Ok(answer)) => peer
+                .dialer
+                .moved_members
+                .set(peer.id, answer.into_inner().members),
             Ok(Err(status)) => return Err(DialError::from_status(&url, &status)),
             Err(_) => return Err(DialError::TimedOut { url }),
         }
     }
     let outgoing = peer.queue(stream).attach();
-    let opening = async { if is_bulk { client.replicate(outgoing).await } else { client.control(outgoing).await } };
+    let opening = async {
+        if is_bulk {
+            client.replicate(outgoing).await
+        } else {
+            client.control(outgoing).await
+        }
+    };
     match tokio::time::timeout(peer.dialer.attempt_timeout, opening).await {
-        Ok(Ok(response)) => Ok(Opened::Quorate(Box::new(client), Box::new(response.into_inner()))),
+        Ok(Ok(response)) => Ok(Opened::Quorate(
+            Box::new(client),
+            Box::new(response.into_inner()),
+        )),
         Ok(Err(status)) => Err(DialError::from_status(&url, &status)),
         Err(_) => Err(DialError::TimedOut { url }),
     }
@@ -289,7 +344,10 @@ async fn receive_responses(
         match responses.message().await {
             Ok(Some(wire::Batch { messages })) if messages.is_empty() => {}
             Ok(Some(wire::Batch { messages })) => {
-                if let Err(reason) = messages.iter().try_for_each(|message| check(message, peer.dialer.ids.member_id, stream)) {
+                if let Err(reason) = messages
+                    .iter()
+                    .try_for_each(|message| check(message, peer.dialer.ids.member_id, stream))
+                {
                     return (reason, None);
                 }
                 if !inbound.is_removed(peer.id) {
@@ -303,7 +361,8 @@ async fn receive_responses(
 }
 
 /// Measures the round-trip time to a peer, with a call that needs neither its disk nor consensus.
-/// As in etcd's prober, the smoothed time begins at 0, and each measurement makes up an eighth of it.
+/// As in etcd's prober, the smoothed time begins at 0, and each measurement makes up an eighth of
+/// it.
 async fn measure_round_trips<T, E, F: Future<Output = Result<T, E>>>(
     peer: u64,
     inbound: &dyn Inbound,
@@ -347,7 +406,11 @@ fn on_failed(peer: &Peer, stream: Route, error: &DialError, inbound: &dyn Inboun
     // Scripts delete the data directory after this line of etcd, which tries only the listed URLs.
     if let DialError::Refused { url, reason } = error
         && reason.starts_with(OTHER_CLUSTER)
-        && inbound.cluster(0).members.iter().any(|member| member.id == peer.id && member.peer_urls.contains(url))
+        && inbound
+            .cluster(0)
+            .members
+            .iter()
+            .any(|member| member.id == peer.id && member.peer_urls.contains(url))
         && peer.warnings.is_due("cluster")
     {
         let text = "request sent was ignored by remote peer due to cluster ID mismatch";

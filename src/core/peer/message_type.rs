@@ -68,10 +68,16 @@ pub fn route(message_type: i32) -> Route {
 /// If the message is for another member, or belongs on another stream.
 pub fn check(message: &wire::Message, member: u64, stream: Route) -> Result<(), String> {
     if message.to != member {
-        return Err(format!("a message for member {:x} came to {member:x}", message.to));
+        return Err(format!(
+            "a message for member {:x} came to {member:x}",
+            message.to
+        ));
     }
     if route(message.r#type) != stream {
-        return Err(format!("message type {} does not belong on the stream {stream:?}", message.r#type));
+        return Err(format!(
+            "message type {} does not belong on the stream {stream:?}",
+            message.r#type
+        ));
     }
     Ok(())
 }
@@ -86,7 +92,10 @@ pub(crate) fn is_urgent(message_type: i32) -> bool {
 pub fn weight(message: &wire::Message) -> usize {
     const MESSAGE: usize = 64;
     const ENTRY: usize = 32;
-    let entries = message.entries.iter().map(|entry| ENTRY + entry.data.len() + entry.context.len());
+    let entries = message
+        .entries
+        .iter()
+        .map(|entry| ENTRY + entry.data.len() + entry.context.len());
     MESSAGE + message.context.len() + entries.sum::<usize>()
 }
 
@@ -96,7 +105,16 @@ mod tests {
 
     #[test]
     fn local_message_types_are_not_sent() {
-        for local in [HUP, BEAT, UNREACHABLE, SNAP_STATUS, CHECK_QUORUM, -1, 19, i32::MAX] {
+        for local in [
+            HUP,
+            BEAT,
+            UNREACHABLE,
+            SNAP_STATUS,
+            CHECK_QUORUM,
+            -1,
+            19,
+            i32::MAX,
+        ] {
             assert_eq!(route(local), Route::Local, "type {local}");
         }
     }
@@ -106,7 +124,14 @@ mod tests {
         for ordered in [PROPOSE, APPEND, APPEND_RESPONSE] {
             assert_eq!(route(ordered), Route::Replicate);
         }
-        for urgent in [HEARTBEAT, HEARTBEAT_RESPONSE, REQUEST_VOTE, REQUEST_PRE_VOTE_RESPONSE, READ_INDEX_RESP, TIMEOUT_NOW] {
+        for urgent in [
+            HEARTBEAT,
+            HEARTBEAT_RESPONSE,
+            REQUEST_VOTE,
+            REQUEST_PRE_VOTE_RESPONSE,
+            READ_INDEX_RESP,
+            TIMEOUT_NOW,
+        ] {
             assert_eq!(route(urgent), Route::Control);
         }
         assert_eq!(route(SNAPSHOT), Route::Snapshot);
@@ -115,10 +140,25 @@ mod tests {
     #[test]
     fn weight_covers_the_encoded_size() {
         use prost::Message as _;
-        let entry =
-            wire::Entry { r#type: 0, term: u64::MAX, index: u64::MAX, data: vec![1; 300].into(), context: vec![2; 9].into() };
-        let message = wire::Message { r#type: APPEND, to: 1, from: 2, term: 3, entries: vec![entry; 50], ..Default::default() };
+        let entry = wire::Entry {
+            r#type: 0,
+            term: u64::MAX,
+            index: u64::MAX,
+            data: vec![1; 300].into(),
+            context: vec![2; 9].into(),
+        };
+        let message = wire::Message {
+            r#type: APPEND,
+            to: 1,
+            from: 2,
+            term: 3,
+            entries: vec![entry; 50],
+            ..Default::default()
+        };
         let (weight, encoded) = (weight(&message), message.encoded_len());
-        assert!(weight >= encoded && weight < encoded * 2, "weight {weight}, encoded {encoded}");
+        assert!(
+            weight >= encoded && weight < encoded * 2,
+            "weight {weight}, encoded {encoded}"
+        );
     }
 }

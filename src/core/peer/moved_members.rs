@@ -27,7 +27,12 @@ impl MovedMembers {
         let urls_max = urls.len() + REPORTED_URLS_MAX;
         let needs_tls = urls.iter().any(|url| url.starts_with("https://"));
         let reports = self.0.lock();
-        for url in reports.values().flatten().filter(|moved| moved.id == member).flat_map(|moved| &moved.peer_urls) {
+        for url in reports
+            .values()
+            .flatten()
+            .filter(|moved| moved.id == member)
+            .flat_map(|moved| &moved.peer_urls)
+        {
             let is_allowed = !needs_tls || url.starts_with("https://");
             if is_allowed && urls.len() < urls_max && !urls.contains(url) {
                 urls.push(url.clone());
@@ -44,13 +49,22 @@ mod tests {
     #[test]
     fn reported_urls_follow_the_known_ones_and_are_limited() {
         let moved = MovedMembers::default();
-        let report = |id, urls: &[&str]| wire::MovedMember { id, peer_urls: urls.iter().map(|&url| url.to_owned()).collect() };
+        let report = |id, urls: &[&str]| wire::MovedMember {
+            id,
+            peer_urls: urls.iter().map(|&url| url.to_owned()).collect(),
+        };
         moved.set(1, vec![report(7, &["old"]), report(8, &["other"])]);
         moved.set(1, vec![report(7, &["known", "a"])]);
         moved.set(2, vec![report(7, &["a", "b", "c", "d", "e"])]);
-        assert_eq!(moved.complete(7, vec!["known".into()]), ["known", "a", "b", "c", "d"]);
+        assert_eq!(
+            moved.complete(7, vec!["known".into()]),
+            ["known", "a", "b", "c", "d"]
+        );
         assert_eq!(moved.complete(8, vec!["known".into()]), ["known"]);
         moved.set(3, vec![report(9, &["http://a", "https://b"])]);
-        assert_eq!(moved.complete(9, vec!["https://known".into()]), ["https://known", "https://b"]);
+        assert_eq!(
+            moved.complete(9, vec!["https://known".into()]),
+            ["https://known", "https://b"]
+        );
     }
 }

@@ -1,8 +1,8 @@
 //! Sends messages to other members: sorts them by peer and route, and queues them for the links.
 //!
-//! The node loop calls [`Outbox::send`] in its turns. It never waits: each message takes a short lock,
-//! and each stream is woken at most once. The streams run between the turns, on the same thread. That
-//! thread serves no clients, so their load does not delay heartbeats.
+//! The node loop calls [`Outbox::send`] in its turns. It never waits: each message takes a short
+//! lock, and each stream is woken at most once. The streams run between the turns, on the same
+//! thread. That thread serves no clients, so their load does not delay heartbeats.
 
 use std::{
     collections::BTreeMap,
@@ -65,7 +65,11 @@ impl Known {
         let mut peers = self.members.clone();
         for (&id, urls) in &self.callers {
             let known = peers.entry(id).or_default();
-            let moved: Vec<_> = urls.iter().filter(|url| !known.contains(url)).cloned().collect();
+            let moved: Vec<_> = urls
+                .iter()
+                .filter(|url| !known.contains(url))
+                .cloned()
+                .collect();
             known.extend(moved);
         }
         peers
@@ -102,7 +106,15 @@ impl Outbox {
             directories: Arc::new(Directories::unknown()),
             moved_members: Arc::default(),
         };
-        Self { dialer, inbound, source, runtime, own_urls, peers: ArcSwap::default(), known: Mutex::default() }
+        Self {
+            dialer,
+            inbound,
+            source,
+            runtime,
+            own_urls,
+            peers: ArcSwap::default(),
+            known: Mutex::default(),
+        }
     }
 
     pub(crate) fn with_tls(mut self, tls: Option<Arc<ClientTls>>) -> Self {
@@ -131,8 +143,8 @@ impl Outbox {
         &self.dialer.directories
     }
 
-    /// Records the URLs that a calling member advertises. They are tried after the URLs that the cluster
-    /// knows.
+    /// Records the URLs that a calling member advertises. They are tried after the URLs that the
+    /// cluster knows.
     pub(crate) fn add_caller(&self, member: u64, mut urls: Vec<String>) {
         let mut known = self.known.lock();
         if let Some(current) = known.members.get(&member) {
@@ -142,8 +154,13 @@ impl Outbox {
         }
         let is_new = !urls.is_empty() && known.callers.get(&member) != Some(&urls);
         let is_member = known.members.contains_key(&member);
-        let unknown = known.callers.keys().filter(|id| !known.members.contains_key(id)).count();
-        let fits = is_member || known.callers.contains_key(&member) || unknown < UNKNOWN_CALLERS_MAX;
+        let unknown = known
+            .callers
+            .keys()
+            .filter(|id| !known.members.contains_key(id))
+            .count();
+        let fits =
+            is_member || known.callers.contains_key(&member) || unknown < UNKNOWN_CALLERS_MAX;
         if is_new && fits && member != self.dialer.ids.member_id {
             let peer = format!("{member:x}");
             if is_member {
@@ -153,7 +170,11 @@ impl Outbox {
                     "a member's peer URLs differ from those in the member list; 'quorate member update' changes them"
                 );
             } else {
-                info!(peer, ?urls, "connection from a member that is not in the local member list yet");
+                info!(
+                    peer,
+                    ?urls,
+                    "connection from a member that is not in the local member list yet"
+                );
             }
             known.callers.insert(member, urls);
             self.link_to(&known);
@@ -163,15 +184,27 @@ impl Outbox {
     /// Returns the members that advertise other URLs than the cluster knows, for the member `to`.
     pub(crate) fn moved_members(&self, to: u64) -> Vec<wire::MovedMember> {
         let known = self.known.lock();
-        let moved = known.callers.iter().filter(|(id, urls)| **id != to && known.members.contains_key(id) && !urls.is_empty());
-        moved.map(|(&id, urls)| wire::MovedMember { id, peer_urls: urls.clone() }).collect()
+        let moved = known
+            .callers
+            .iter()
+            .filter(|(id, urls)| **id != to && known.members.contains_key(id) && !urls.is_empty());
+        moved
+            .map(|(&id, urls)| wire::MovedMember {
+                id,
+                peer_urls: urls.clone(),
+            })
+            .collect()
     }
 
     /// Creates and closes links, so that there is exactly one for each known peer.
     fn link_to(&self, known: &Known) {
         let present = self.peers.load_full();
         let mut next = BTreeMap::new();
-        for (id, urls) in known.peers().into_iter().filter(|(id, _)| *id != self.dialer.ids.member_id) {
+        for (id, urls) in known
+            .peers()
+            .into_iter()
+            .filter(|(id, _)| *id != self.dialer.ids.member_id)
+        {
             let links = match present.get(&id) {
                 Some(links) => {
                     links.peer.set_urls(urls);
@@ -194,7 +227,10 @@ impl Outbox {
     }
 
     pub(super) fn peer(&self, member: u64) -> Option<Arc<Peer>> {
-        self.peers.load().get(&member).map(|links| Arc::clone(&links.peer))
+        self.peers
+            .load()
+            .get(&member)
+            .map(|links| Arc::clone(&links.peer))
     }
 
     fn send_snapshot(&self, links: &Links, message: wire::Message) {
@@ -205,18 +241,36 @@ impl Outbox {
             return report.end(false);
         }
         let task = match peer.etcd.load_full() {
-            Some(client) => etcd::snapshot::send(peer, client, Arc::clone(&self.source), message, report).boxed(),
+            Some(client) => {
+                etcd::snapshot::send(peer, client, Arc::clone(&self.source), message, report)
+                    .boxed()
+            }
             None => send::send(peer, Arc::clone(&self.source), message, report).boxed(),
         };
         *links.snapshot.lock() = Some(self.runtime.spawn(task).abort_handle());
     }
 
     fn link(&self, id: u64, urls: Vec<String>) -> Links {
-        let peer = Arc::new(Peer::new(id, urls, Arc::clone(&self.own_urls), self.dialer.clone()));
+        let peer = Arc::new(Peer::new(
+            id,
+            urls,
+            Arc::clone(&self.own_urls),
+            self.dialer.clone(),
+        ));
         let tasks = [Route::Control, Route::Replicate].map(|stream| {
-            self.runtime.spawn(keep_connected(Arc::clone(&peer), stream, Arc::clone(&self.inbound))).abort_handle()
+            self.runtime
+                .spawn(keep_connected(
+                    Arc::clone(&peer),
+                    stream,
+                    Arc::clone(&self.inbound),
+                ))
+                .abort_handle()
         });
-        Links { peer, tasks, snapshot: Mutex::new(None) }
+        Links {
+            peer,
+            tasks,
+            snapshot: Mutex::new(None),
+        }
     }
 }
 
@@ -230,11 +284,19 @@ impl Transport for Outbox {
             };
             match route(message.r#type) {
                 Route::Replicate | Route::Control => {
-                    self.inbound.link_event(message.to, LinkEvent::Sent { bytes: message.encoded_len() });
+                    self.inbound.link_event(
+                        message.to,
+                        LinkEvent::Sent {
+                            bytes: message.encoded_len(),
+                        },
+                    );
                     links.peer.push(message);
                 }
                 Route::Snapshot => self.send_snapshot(links, message),
-                Route::Local => warn!(r#type = message.r#type, "dropped a local message that must not be sent to peers"),
+                Route::Local => warn!(
+                    r#type = message.r#type,
+                    "dropped a local message that must not be sent to peers"
+                ),
             }
         }
         for links in peers.values() {
@@ -248,20 +310,38 @@ impl Transport for Outbox {
         let mut known = self.known.lock();
         let before = std::mem::replace(&mut known.members, peers.into_iter().collect());
         let Known { members, callers } = &mut *known;
-        callers.retain(|id, _| (members.contains_key(id) || !before.contains_key(id)) && !self.inbound.is_removed(*id));
+        callers.retain(|id, _| {
+            (members.contains_key(id) || !before.contains_key(id)) && !self.inbound.is_removed(*id)
+        });
         self.link_to(&known);
     }
 
     fn active_since(&self, member: u64) -> Option<Instant> {
-        self.peers.load().get(&member)?.peer.connectivity.active_since()
+        self.peers
+            .load()
+            .get(&member)?
+            .peer
+            .connectivity
+            .active_since()
     }
 
     fn runs_etcd(&self, member: u64) -> bool {
-        self.peers.load().get(&member).is_some_and(|links| links.peer.etcd.load().is_some())
+        self.peers
+            .load()
+            .get(&member)
+            .is_some_and(|links| links.peer.etcd.load().is_some())
     }
 
     fn version_of(&self, member: u64) -> Option<String> {
-        Some(self.peers.load().get(&member)?.peer.version.load_full()?.to_string())
+        Some(
+            self.peers
+                .load()
+                .get(&member)?
+                .peer
+                .version
+                .load_full()?
+                .to_string(),
+        )
     }
 }
 

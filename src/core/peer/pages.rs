@@ -1,4 +1,5 @@
-//! The HTTP pages of the peer port: `/version` and `/members`. Installers read them to find a cluster.
+//! The HTTP pages of the peer port: `/version` and `/members`. Installers read them to find a
+//! cluster.
 //!
 //! Source: etcd 3.7, `server/etcdserver/api/etcdhttp/peer.go`.
 
@@ -14,7 +15,8 @@ use tower_service::Service;
 use super::etcd::{client::CLUSTER_ID, serve::EtcdService};
 use crate::limits::{CLUSTER_VERSION, SERVER_VERSION};
 
-/// Serves the pages. Other requests go to the gRPC service in HTTP/2, and else to that for members of etcd.
+/// Serves the pages. Other requests go to the gRPC service in HTTP/2, and else to that for members
+/// of etcd.
 #[derive(Clone)]
 pub(super) struct WithPages<S> {
     pub grpc: S,
@@ -27,8 +29,15 @@ pub(crate) fn version_page(cluster: Option<&str>) -> String {
 }
 
 fn page_of_version(server: &str, cluster: Option<&str>) -> String {
-    let storage = if cluster.is_some() { CLUSTER_VERSION } else { "unknown" };
-    format!(r#"{{"etcdserver":"{server}","etcdcluster":"{}","storage":"{storage}"}}"#, cluster.unwrap_or("not_decided"))
+    let storage = if cluster.is_some() {
+        CLUSTER_VERSION
+    } else {
+        "unknown"
+    };
+    format!(
+        r#"{{"etcdserver":"{server}","etcdcluster":"{}","storage":"{storage}"}}"#,
+        cluster.unwrap_or("not_decided")
+    )
 }
 
 impl<S: Service<Request<Body>, Response = Response<Body>>> Service<Request<Body>> for WithPages<S> {
@@ -41,14 +50,18 @@ impl<S: Service<Request<Body>, Response = Response<Body>>> Service<Request<Body>
     }
 
     fn call(&mut self, request: Request<Body>) -> Self::Future {
-        if request.version() == Version::HTTP_2 && !matches!(request.uri().path(), "/version" | "/members") {
+        if request.version() == Version::HTTP_2
+            && !matches!(request.uri().path(), "/version" | "/members")
+        {
             return Either::Left(self.grpc.call(request));
         }
         let etcd = self.etcd.clone();
         Either::Right(Box::pin(async move {
             let mut response = answer(etcd, request).await;
             // The pages are those of etcd, so only this header shows which program answers.
-            response.headers_mut().insert(header::SERVER, HeaderValue::from_static("quorate"));
+            response
+                .headers_mut()
+                .insert(header::SERVER, HeaderValue::from_static("quorate"));
             Ok(response)
         }))
     }
@@ -59,28 +72,63 @@ async fn answer(etcd: EtcdService, request: Request<Body>) -> Response<Body> {
     let (response, body) = match (path, request.method(), etcd.inbound.etcd_mode()) {
         ("/version" | "/members", &Method::GET, mode) => {
             let cluster = etcd.inbound.cluster(0);
-            let version = Some(cluster.cluster_version.as_str()).filter(|version| !version.is_empty());
+            let version =
+                Some(cluster.cluster_version.as_str()).filter(|version| !version.is_empty());
             let server = mode.as_ref().map_or(SERVER_VERSION, |mode| &mode.version);
-            let body = if path == "/version" { page_of_version(server, version) } else { members_page(&cluster.members) };
+            let body = if path == "/version" {
+                page_of_version(server, version)
+            } else {
+                members_page(&cluster.members)
+            };
             let response = response.header(CLUSTER_ID, format!("{:x}", cluster.cluster_id));
-            (response.header(header::CONTENT_TYPE, "application/json"), body)
+            (
+                response.header(header::CONTENT_TYPE, "application/json"),
+                body,
+            )
         }
-        ("/version" | "/members", ..) => {
-            (response.status(StatusCode::METHOD_NOT_ALLOWED).header(header::ALLOW, "GET"), "Method Not Allowed\n".to_owned())
-        }
+        ("/version" | "/members", ..) => (
+            response
+                .status(StatusCode::METHOD_NOT_ALLOWED)
+                .header(header::ALLOW, "GET"),
+            "Method Not Allowed\n".to_owned(),
+        ),
         (.., Some(mode)) => return etcd.answer(request, mode).await,
         // After 404, a member of etcd would take its clients' leases for expired.
-        ("/leases" | "/leases/internal", ..) => {
-            (response.status(StatusCode::SERVICE_UNAVAILABLE), "not in etcd mode\n".to_owned())
-        }
-        _ => (response.status(StatusCode::NOT_FOUND), "404 page not found\n".to_owned()),
+        ("/leases" | "/leases/internal", ..) => (
+            response.status(StatusCode::SERVICE_UNAVAILABLE),
+            "not in etcd mode\n".to_owned(),
+        ),
+        _ => (
+            response.status(StatusCode::NOT_FOUND),
+            "404 page not found\n".to_owned(),
+        ),
     };
-    response.body(Body::new(body)).expect("the headers are valid")
+    response
+        .body(Body::new(body))
+        .expect("the headers are valid")
 }
 
 pub(super) fn members_page(members: &[wire::ClusterMember]) -> String {
-    let listed = members.iter().cloned().map(|wire::ClusterMember { id, name, peer_urls, client_urls, is_learner }| {
-        Member { id, name, peer_urls, client_urls, is_learner }.to_json()
-    });
-    format!("[{}]\n", String::from_utf8_lossy(&listed.collect::<Vec<_>>().join(&b',')))
+    let listed = members.iter().cloned().map(
+        |wire::ClusterMember {
+             id,
+             name,
+             peer_urls,
+             client_urls,
+             is_learner,
+         }| {
+            Member {
+                id,
+                name,
+                peer_urls,
+                client_urls,
+                is_learner,
+            }
+            .to_json()
+        },
+    );
+    format!(
+        "[{}]\n",
+        String::from_utf8_lossy(&listed.collect::<Vec<_>>().join(&b','))
+    )
 }

@@ -75,7 +75,11 @@ pub(crate) enum PushError {
 impl Queue {
     /// Creates an empty queue. An empty queue accepts even a message larger than `bytes_max`.
     pub(crate) fn new(messages_max: usize, bytes_max: usize) -> Self {
-        Self { messages_max, bytes_max, state: Mutex::default() }
+        Self {
+            messages_max,
+            bytes_max,
+            state: Mutex::default(),
+        }
     }
 
     /// Appends a message without waking the stream; see [`Queue::wake`]. A closed queue drops the
@@ -93,7 +97,8 @@ impl Queue {
         if state.is_closed {
             return Ok(());
         }
-        let is_full = state.waiting.len() >= self.messages_max || state.bytes + weight > self.bytes_max;
+        let is_full =
+            state.waiting.len() >= self.messages_max || state.bytes + weight > self.bytes_max;
         if is_full && !state.waiting.is_empty() {
             return Err(PushError::Full);
         }
@@ -106,7 +111,11 @@ impl Queue {
     /// one batch.
     pub(crate) fn wake(&self) {
         let mut state = self.state.lock();
-        let waker = if state.waiting.is_empty() { None } else { state.current_waker().take() };
+        let waker = if state.waiting.is_empty() {
+            None
+        } else {
+            state.current_waker().take()
+        };
         drop(state);
         waker.into_iter().for_each(Waker::wake);
     }
@@ -120,7 +129,11 @@ impl Queue {
             (state.stream, state.waker.take())
         };
         earlier.into_iter().for_each(Waker::wake);
-        Outgoing { queue: Arc::clone(self), stream, is_return: false }
+        Outgoing {
+            queue: Arc::clone(self),
+            stream,
+            is_return: false,
+        }
     }
 
     /// Creates a return stream, over a connection that the peer made. Any earlier return stream
@@ -128,11 +141,21 @@ impl Queue {
     pub(crate) fn attach_return(self: &Arc<Self>) -> Outgoing {
         let mut state = self.state.lock();
         let number = state.return_stream.number + 1;
-        let earlier =
-            std::mem::replace(&mut state.return_stream, ReturnStream { number, is_open: true, ..ReturnStream::default() });
+        let earlier = std::mem::replace(
+            &mut state.return_stream,
+            ReturnStream {
+                number,
+                is_open: true,
+                ..ReturnStream::default()
+            },
+        );
         drop(state);
         earlier.waker.into_iter().for_each(Waker::wake);
-        Outgoing { queue: Arc::clone(self), stream: number, is_return: true }
+        Outgoing {
+            queue: Arc::clone(self),
+            stream: number,
+            is_return: true,
+        }
     }
 
     /// Ends the current stream. Waiting messages are dropped unless a return stream can take them.
@@ -143,7 +166,11 @@ impl Queue {
             let mut state = self.state.lock();
             state.stream += 1;
             (state.is_linked, state.return_stream.link_has_failed) = (false, true);
-            let dropped = if state.return_stream.is_open { VecDeque::new() } else { state.clear() };
+            let dropped = if state.return_stream.is_open {
+                VecDeque::new()
+            } else {
+                state.clear()
+            };
             (
                 std::mem::take(&mut state.taken) || !dropped.is_empty(),
                 [state.waker.take(), state.return_stream.waker.take()],
@@ -177,7 +204,12 @@ impl Outgoing {
     /// Returns whether no newer stream of the same kind exists.
     pub(crate) fn is_newest(&self) -> bool {
         let state = self.queue.state.lock();
-        self.stream == if self.is_return { state.return_stream.number } else { state.stream }
+        self.stream
+            == if self.is_return {
+                state.return_stream.number
+            } else {
+                state.stream
+            }
     }
 }
 
@@ -186,16 +218,28 @@ impl Stream for Outgoing {
 
     fn poll_next(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<wire::Batch>> {
         let mut state = self.queue.state.lock();
-        let newest = if self.is_return { state.return_stream.number } else { state.stream };
+        let newest = if self.is_return {
+            state.return_stream.number
+        } else {
+            state.stream
+        };
         if state.is_closed || newest != self.stream {
             return Poll::Ready(None);
         }
         if state.waiting.is_empty() || (self.is_return && state.waits_for_link()) {
-            let waker = if self.is_return { &mut state.return_stream.waker } else { &mut state.waker };
+            let waker = if self.is_return {
+                &mut state.return_stream.waker
+            } else {
+                &mut state.waker
+            };
             *waker = Some(context.waker().clone());
             return Poll::Pending;
         }
-        *(if self.is_return { &mut state.return_stream.taken } else { &mut state.taken }) = true;
+        *(if self.is_return {
+            &mut state.return_stream.taken
+        } else {
+            &mut state.taken
+        }) = true;
         Poll::Ready(Some(state.take_batch()))
     }
 }
@@ -223,12 +267,17 @@ impl Drop for Outgoing {
 impl State {
     /// Whether the return stream must leave the waiting messages to the link's own stream.
     fn waits_for_link(&self) -> bool {
-        self.is_linked || (self.bytes > RETURN_BACKLOG_BYTES_MAX && !self.return_stream.link_has_failed)
+        self.is_linked
+            || (self.bytes > RETURN_BACKLOG_BYTES_MAX && !self.return_stream.link_has_failed)
     }
 
     /// The waker of the stream that currently takes messages.
     fn current_waker(&mut self) -> &mut Option<Waker> {
-        if self.is_linked || !self.return_stream.is_open { &mut self.waker } else { &mut self.return_stream.waker }
+        if self.is_linked || !self.return_stream.is_open {
+            &mut self.waker
+        } else {
+            &mut self.return_stream.waker
+        }
     }
 
     fn clear(&mut self) -> VecDeque<(usize, wire::Message)> {
@@ -241,13 +290,18 @@ impl State {
         let mut messages = Vec::with_capacity(self.waiting.len().min(BATCH_MESSAGES_MAX));
         while messages.len() < BATCH_MESSAGES_MAX {
             match self.waiting.front() {
-                Some((weight, _)) if messages.is_empty() || bytes + weight <= BATCH_BYTES_MAX => bytes += weight,
+                Some((weight, _)) if messages.is_empty() || bytes + weight <= BATCH_BYTES_MAX => {
+                    bytes += weight
+                }
                 _ => break,
             }
             messages.extend(self.waiting.pop_front().map(|(_, message)| message));
         }
         self.bytes -= bytes;
-        assert!(!self.waiting.is_empty() || self.bytes == 0, "an empty queue holds no bytes");
+        assert!(
+            !self.waiting.is_empty() || self.bytes == 0,
+            "an empty queue holds no bytes"
+        );
         wire::Batch { messages }
     }
 }
@@ -260,14 +314,25 @@ mod tests {
     use crate::peer::message_type::APPEND;
 
     fn message(index: u64, bytes: usize) -> wire::Message {
-        let entry = wire::Entry { index, data: vec![7; bytes].into(), ..Default::default() };
-        wire::Message { r#type: APPEND, index, entries: vec![entry], ..Default::default() }
+        let entry = wire::Entry {
+            index,
+            data: vec![7; bytes].into(),
+            ..Default::default()
+        };
+        wire::Message {
+            r#type: APPEND,
+            index,
+            entries: vec![entry],
+            ..Default::default()
+        }
     }
 
     fn take(stream: &mut Outgoing) -> Poll<Option<Vec<u64>>> {
         let mut context = Context::from_waker(Waker::noop());
         let batch = Pin::new(stream).poll_next(&mut context);
-        batch.map(|batch| batch.map(|batch| batch.messages.iter().map(|message| message.index).collect()))
+        batch.map(|batch| {
+            batch.map(|batch| batch.messages.iter().map(|message| message.index).collect())
+        })
     }
 
     #[test]
@@ -285,7 +350,11 @@ mod tests {
         let queue = Arc::new(Queue::new(100, 1 << 30));
         let mut stream = queue.attach();
         queue.push(message(1, 3 * BATCH_BYTES_MAX)).unwrap();
-        (2..5).for_each(|index| queue.push(message(index, BATCH_BYTES_MAX / 2 - 200)).unwrap());
+        (2..5).for_each(|index| {
+            queue
+                .push(message(index, BATCH_BYTES_MAX / 2 - 200))
+                .unwrap()
+        });
         assert_eq!(take(&mut stream), Poll::Ready(Some(vec![1])));
         assert_eq!(take(&mut stream), Poll::Ready(Some(vec![2, 3])));
         assert_eq!(take(&mut stream), Poll::Ready(Some(vec![4])));
@@ -294,9 +363,15 @@ mod tests {
     #[test]
     fn full_queue_refuses_by_count_and_by_bytes() {
         let by_count = Queue::new(2, 1 << 20);
-        assert_eq!([1, 2, 3].map(|index| by_count.push(message(index, 1))), [Ok(()), Ok(()), Err(PushError::Full)]);
+        assert_eq!(
+            [1, 2, 3].map(|index| by_count.push(message(index, 1))),
+            [Ok(()), Ok(()), Err(PushError::Full)]
+        );
         let by_bytes = Queue::new(100, 1000);
-        assert_eq!([1, 2, 3].map(|index| by_bytes.push(message(index, 300))), [Ok(()), Ok(()), Err(PushError::Full)]);
+        assert_eq!(
+            [1, 2, 3].map(|index| by_bytes.push(message(index, 300))),
+            [Ok(()), Ok(()), Err(PushError::Full)]
+        );
     }
 
     #[test]
@@ -305,7 +380,10 @@ mod tests {
         assert_eq!(queue.push(message(1, 5000)), Ok(()));
         assert_eq!(queue.push(message(2, 1)), Err(PushError::Full));
         let oversized = Queue::new(100, 1000).push(message(1, MESSAGE_BYTES_MAX));
-        assert!(matches!(oversized, Err(PushError::Oversized(_))), "{oversized:?}");
+        assert!(
+            matches!(oversized, Err(PushError::Oversized(_))),
+            "{oversized:?}"
+        );
     }
 
     #[test]
@@ -360,7 +438,11 @@ mod tests {
         queue.detach();
         let mut return_stream = queue.attach_return();
         queue.push(message(1, RETURN_BACKLOG_BYTES_MAX)).unwrap();
-        assert_eq!(take(&mut return_stream), Poll::Pending, "a failure before the peer connected does not count");
+        assert_eq!(
+            take(&mut return_stream),
+            Poll::Pending,
+            "a failure before the peer connected does not count"
+        );
         assert_eq!(take(&mut queue.attach()), Poll::Ready(Some(vec![1])));
 
         queue.detach();

@@ -1,4 +1,5 @@
-//! Calls of a damaged member: it reports the damage, and fetches a snapshot without taking part in Raft.
+//! Calls of a damaged member: it reports the damage, and fetches a snapshot without taking part in
+//! Raft.
 
 use std::{net::IpAddr, sync::Arc};
 
@@ -14,8 +15,8 @@ use super::{
     dial::{Client, causes},
     introduction::{Ids, Introduction},
     limits::{
-        ATTEMPT_TIMEOUT_MIN, CHUNK_BYTES, CHUNKS_QUEUED_MAX, FORWARD_TIMEOUT, HASH_TIMEOUT, RECEIVE_BYTES_MAX,
-        SNAPSHOT_STALL_TIMEOUT,
+        ATTEMPT_TIMEOUT_MIN, CHUNK_BYTES, CHUNKS_QUEUED_MAX, FORWARD_TIMEOUT, HASH_TIMEOUT,
+        RECEIVE_BYTES_MAX, SNAPSHOT_STALL_TIMEOUT,
     },
     snapshot::{
         rows::{Block, PackedRows, Tally},
@@ -42,30 +43,53 @@ impl RepairClient {
         source: Option<IpAddr>,
         directories: Vec<wire::Directory>,
     ) -> Result<Self, String> {
-        let connector = Connector::new(url, tls).map_err(|error| error.to_string())?.with_source(source);
+        let connector = Connector::new(url, tls)
+            .map_err(|error| error.to_string())?
+            .with_source(source);
         let channel = http_limits::endpoint(connector.uri(), Windows::PEER)
             .connect_timeout(ATTEMPT_TIMEOUT_MIN)
             .connect_with_connector_lazy(connector);
-        let client =
-            PeerClient::with_interceptor(channel, Introduction::new(ids, member)).max_decoding_message_size(RECEIVE_BYTES_MAX);
-        Ok(Self { client, directories })
+        let client = PeerClient::with_interceptor(channel, Introduction::new(ids, member))
+            .max_decoding_message_size(RECEIVE_BYTES_MAX);
+        Ok(Self {
+            client,
+            directories,
+        })
     }
 
     /// Raises or disarms this member's alarm. Returns whether an operator has requested the repair.
     pub(crate) async fn report(&mut self, is_repaired: bool) -> Result<bool, String> {
-        let report = wire::DamageReport { directories: self.directories.clone(), is_repaired };
-        Ok(within(FORWARD_TIMEOUT, self.client.report_damage(report)).await?.into_inner().is_repair_requested)
+        let report = wire::DamageReport {
+            directories: self.directories.clone(),
+            is_repaired,
+        };
+        Ok(within(FORWARD_TIMEOUT, self.client.report_damage(report))
+            .await?
+            .into_inner()
+            .is_repair_requested)
     }
 
     /// Passes all rows of a snapshot to `store`, with the names of their tables.
-    pub(crate) async fn fetch(&mut self, mut store: impl FnMut(&str, PackedRows) -> Result<(), String>) -> Result<(), String> {
-        let request = wire::Introduction { directories: self.directories.clone(), ..Default::default() };
-        let mut chunks = within(HASH_TIMEOUT, self.client.fetch_snapshot(request)).await?.into_inner();
+    pub(crate) async fn fetch(
+        &mut self,
+        mut store: impl FnMut(&str, PackedRows) -> Result<(), String>,
+    ) -> Result<(), String> {
+        let request = wire::Introduction {
+            directories: self.directories.clone(),
+            ..Default::default()
+        };
+        let mut chunks = within(HASH_TIMEOUT, self.client.fetch_snapshot(request))
+            .await?
+            .into_inner();
         let mut tally = Tally::default();
         loop {
-            match within(SNAPSHOT_STALL_TIMEOUT, chunks.message()).await?.and_then(|chunk| chunk.part) {
+            match within(SNAPSHOT_STALL_TIMEOUT, chunks.message())
+                .await?
+                .and_then(|chunk| chunk.part)
+            {
                 Some(Part::Rows(chunk)) => {
-                    let rows = PackedRows::check(&chunk).map_err(|error| format!("a chunk is damaged: {error}"))?;
+                    let rows = PackedRows::check(&chunk)
+                        .map_err(|error| format!("a chunk is damaged: {error}"))?;
                     tally.add(rows.count(), chunk.crc32c);
                     store(&chunk.table, rows)?;
                 }
@@ -76,8 +100,14 @@ impl RepairClient {
     }
 }
 
-async fn within<T>(limit: std::time::Duration, call: impl Future<Output = Result<T, Status>>) -> Result<T, String> {
-    timeout(limit, call).await.map_err(|_| format!("no answer within {limit:?}"))?.map_err(|status| causes(&status))
+async fn within<T>(
+    limit: std::time::Duration,
+    call: impl Future<Output = Result<T, Status>>,
+) -> Result<T, String> {
+    timeout(limit, call)
+        .await
+        .map_err(|_| format!("no answer within {limit:?}"))?
+        .map_err(|status| causes(&status))
 }
 
 type Chunk = Result<wire::SnapshotChunk, Status>;
@@ -85,7 +115,9 @@ type Chunk = Result<wire::SnapshotChunk, Status>;
 /// Sends the newest durable state, to one member at a time.
 pub(super) fn send_rows(source: Arc<dyn SnapshotSource>) -> Result<ReceiverStream<Chunk>, Status> {
     static SENDING: Semaphore = Semaphore::const_new(1);
-    let turn = SENDING.try_acquire().map_err(|_| Status::unavailable("another repair is in progress"))?;
+    let turn = SENDING
+        .try_acquire()
+        .map_err(|_| Status::unavailable("another repair is in progress"))?;
     let (chunks, stream) = mpsc::channel(CHUNKS_QUEUED_MAX);
     spawn_task(async move {
         if let Err(reason) = read_rows(&*source, &chunks).await {
@@ -96,19 +128,30 @@ pub(super) fn send_rows(source: Arc<dyn SnapshotSource>) -> Result<ReceiverStrea
     Ok(ReceiverStream::new(stream))
 }
 
-async fn read_rows(source: &dyn SnapshotSource, chunks: &mpsc::Sender<Chunk>) -> Result<(), String> {
+async fn read_rows(
+    source: &dyn SnapshotSource,
+    chunks: &mpsc::Sender<Chunk>,
+) -> Result<(), String> {
     let send = async |part| {
         let chunk = Ok(wire::SnapshotChunk { part: Some(part) });
-        chunks.send_timeout(chunk, SNAPSHOT_STALL_TIMEOUT).await.map_err(|error| error.to_string())
+        chunks
+            .send_timeout(chunk, SNAPSHOT_STALL_TIMEOUT)
+            .await
+            .map_err(|error| error.to_string())
     };
-    let (mut reader, mut tally) = (source.open(wire::Message::default())?.reader, Tally::default());
+    let (mut reader, mut tally) = (
+        source.open(wire::Message::default())?.reader,
+        Tally::default(),
+    );
     loop {
         source.may_stay_open()?;
         let table;
         let mut block = Block::new(CHUNK_BYTES);
         let reading = tokio::task::spawn_blocking(move || (reader.read(&mut block), reader, block));
         (table, reader, block) = reading.await.map_err(|error| error.to_string())?;
-        let Some(table) = table? else { return send(Part::Trailer(tally.into())).await };
+        let Some(table) = table? else {
+            return send(Part::Trailer(tally.into())).await;
+        };
         let (count, rows) = (block.rows(), block.seal(table));
         tally.add(count, rows.crc32c);
         send(Part::Rows(rows)).await?;

@@ -18,7 +18,9 @@ pub(crate) struct WarningLimiter<K> {
 
 impl<K: Hash + Eq + Clone> WarningLimiter<K> {
     pub(crate) fn new() -> Self {
-        Self { last: Mutex::new(HashMap::new()) }
+        Self {
+            last: Mutex::new(HashMap::new()),
+        }
     }
 
     /// Returns whether the warning should be logged now.
@@ -28,13 +30,21 @@ impl<K: Hash + Eq + Clone> WarningLimiter<K> {
 
     fn is_due_at(&self, key: K, now: Instant) -> bool {
         let mut last = self.last.lock();
-        if last.get(&key).is_some_and(|at| now.duration_since(*at) < WARNING_INTERVAL) {
+        if last
+            .get(&key)
+            .is_some_and(|at| now.duration_since(*at) < WARNING_INTERVAL)
+        {
             return false;
         }
         if last.len() >= WARNING_KEYS_MAX && !last.contains_key(&key) {
-            let oldest = last.iter().min_by_key(|(_, at)| **at).map(|(key, at)| (key.clone(), *at));
+            let oldest = last
+                .iter()
+                .min_by_key(|(_, at)| **at)
+                .map(|(key, at)| (key.clone(), *at));
             match oldest {
-                Some((oldest, at)) if now.duration_since(at) >= WARNING_INTERVAL => last.remove(&oldest),
+                Some((oldest, at)) if now.duration_since(at) >= WARNING_INTERVAL => {
+                    last.remove(&oldest)
+                }
                 _ => return false,
             };
         }
@@ -52,7 +62,12 @@ mod tests {
         let (warnings, now) = (WarningLimiter::new(), clock::now());
         assert!(warnings.is_due_at(0, now));
         assert!(!warnings.is_due_at(0, now));
-        assert_eq!((1..1000).filter(|key| warnings.is_due_at(*key, now)).count(), WARNING_KEYS_MAX - 1);
+        assert_eq!(
+            (1..1000)
+                .filter(|key| warnings.is_due_at(*key, now))
+                .count(),
+            WARNING_KEYS_MAX - 1
+        );
         assert_eq!(warnings.last.lock().len(), WARNING_KEYS_MAX);
         assert!(warnings.is_due_at(1000, now + WARNING_INTERVAL));
         assert_eq!(warnings.last.lock().len(), WARNING_KEYS_MAX);

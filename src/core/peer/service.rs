@@ -37,8 +37,8 @@ use super::{
     introduction::{Ids, Mismatch, accepts_return_path, check, dialled_url},
     keep_alive::PING_TIMEOUT,
     limits::{
-        AcceptLimits, KEEP_ALIVE_INTERVAL_SERVER, RECEIVE_BYTES_MAX, SNAPSHOT_REPORTS_QUEUED_MAX, SNAPSHOT_RESUME_TIMEOUT,
-        STOP_TIMEOUT,
+        AcceptLimits, KEEP_ALIVE_INTERVAL_SERVER, RECEIVE_BYTES_MAX, SNAPSHOT_REPORTS_QUEUED_MAX,
+        SNAPSHOT_RESUME_TIMEOUT, STOP_TIMEOUT,
     },
     link::Peer as LinkedPeer,
     message_type::{self, Route},
@@ -73,15 +73,33 @@ pub(crate) async fn serve(
 ) -> io::Result<()> {
     let (stop, stopping) = watch::channel(false);
     let slot = Arc::new(ReceiveSlot::new(SNAPSHOT_RESUME_TIMEOUT));
-    let etcd = EtcdService { ids, inbound: Arc::clone(&inbound), outbox: outbox.clone(), stopping: stopping.clone() };
-    let service =
-        PeerService { ids, inbound, outbox, slot, stopping: stopping.clone(), warnings: Arc::new(WarningLimiter::new()) };
-    let service = WithPages { grpc: PeerServer::new(service).max_decoding_message_size(RECEIVE_BYTES_MAX), etcd };
+    let etcd = EtcdService {
+        ids,
+        inbound: Arc::clone(&inbound),
+        outbox: outbox.clone(),
+        stopping: stopping.clone(),
+    };
+    let service = PeerService {
+        ids,
+        inbound,
+        outbox,
+        slot,
+        stopping: stopping.clone(),
+        warnings: Arc::new(WarningLimiter::new()),
+    };
+    let service = WithPages {
+        grpc: PeerServer::new(service).max_decoding_message_size(RECEIVE_BYTES_MAX),
+        etcd,
+    };
     let serving = http_limits::peer_server()
         .accept_http1(true)
         .http2_keepalive_interval(Some(KEEP_ALIVE_INTERVAL_SERVER))
         .http2_keepalive_timeout(Some(PING_TIMEOUT))
-        .serve_with_incoming_shutdown(service, Incoming::new(listeners, limits)?, stopped(stopping));
+        .serve_with_incoming_shutdown(
+            service,
+            Incoming::new(listeners, limits)?,
+            stopped(stopping),
+        );
     tokio::pin!(serving);
     tokio::select! {
         ended = &mut serving => return ended.map_err(io::Error::other),
@@ -128,17 +146,23 @@ impl PeerService {
         Ok(from)
     }
 
-    /// Returns whether another member of this cluster expects a third one at `url`, where this member
-    /// listens. Scripts delete the data directory after etcd's log line for that.
+    /// Returns whether another member of this cluster expects a third one at `url`, where this
+    /// member listens. Scripts delete the data directory after etcd's log line for that.
     ///
     /// Unlike etcd, members also try URLs that are not in the member list. Those do not count.
     /// Source: etcd 3.7, `streamHandler` in `server/etcdserver/api/rafthttp/http.go`.
     fn is_url_of_other_member(&self, call: &Mismatch, url: &str) -> bool {
         let members = self.inbound.cluster(0).members;
         let find = |id| members.iter().find(|member| member.id == id);
-        let is_from_peer = call.cluster_id == self.ids.cluster_id && call.from != self.ids.member_id && find(call.from).is_some();
-        let is_listed = |member: &wire::ClusterMember| member.peer_urls.iter().any(|listed| listed == url);
-        is_from_peer && call.to != 0 && !self.inbound.is_removed(call.to) && find(call.to).is_none_or(is_listed)
+        let is_from_peer = call.cluster_id == self.ids.cluster_id
+            && call.from != self.ids.member_id
+            && find(call.from).is_some();
+        let is_listed =
+            |member: &wire::ClusterMember| member.peer_urls.iter().any(|listed| listed == url);
+        is_from_peer
+            && call.to != 0
+            && !self.inbound.is_removed(call.to)
+            && find(call.to).is_none_or(is_listed)
     }
 
     fn accept_stream(
@@ -148,7 +172,10 @@ impl PeerService {
     ) -> Result<Response<MessageStream>, Status> {
         let from = self.admit(request.metadata())?;
         self.call_back(from);
-        let outbox = self.outbox.clone().filter(|_| accepts_return_path(request.metadata()));
+        let outbox = self
+            .outbox
+            .clone()
+            .filter(|_| accepts_return_path(request.metadata()));
         Ok(Response::new(MessageStream {
             member: self.ids.member_id,
             from,
@@ -157,15 +184,29 @@ impl PeerService {
             batches: request.into_inner(),
             inbound: Arc::clone(&self.inbound),
             stopping: Box::pin(stopped(self.stopping.clone())),
-            removal_check: tokio::time::interval_at((clock::now() + REMOVAL_CHECK_INTERVAL).into(), REMOVAL_CHECK_INTERVAL),
+            removal_check: tokio::time::interval_at(
+                (clock::now() + REMOVAL_CHECK_INTERVAL).into(),
+                REMOVAL_CHECK_INTERVAL,
+            ),
         }))
     }
 
     /// Compares the directory ids of a damaged member. Unlike other callers, it does not call
     /// `Identify` first.
-    async fn check_directories(&self, from: u64, directories: &[wire::Directory]) -> Result<&Arc<Outbox>, Status> {
-        let outbox = self.outbox.as_ref().ok_or_else(|| Status::unavailable("this member has no links"))?;
-        outbox.directories().compare(from, directories).await.map_err(|error| Status::failed_precondition(error.to_string()))?;
+    async fn check_directories(
+        &self,
+        from: u64,
+        directories: &[wire::Directory],
+    ) -> Result<&Arc<Outbox>, Status> {
+        let outbox = self
+            .outbox
+            .as_ref()
+            .ok_or_else(|| Status::unavailable("this member has no links"))?;
+        outbox
+            .directories()
+            .compare(from, directories)
+            .await
+            .map_err(|error| Status::failed_precondition(error.to_string()))?;
         Ok(outbox)
     }
 
@@ -183,15 +224,24 @@ impl Peer for PeerService {
     type ControlStream = MessageStream;
     type SnapshotStream = ReceiverStream<Result<wire::SnapshotAnswer, Status>>;
 
-    async fn replicate(&self, request: Request<Streaming<wire::Batch>>) -> Result<Response<MessageStream>, Status> {
+    async fn replicate(
+        &self,
+        request: Request<Streaming<wire::Batch>>,
+    ) -> Result<Response<MessageStream>, Status> {
         self.accept_stream(request, Route::Replicate)
     }
 
-    async fn control(&self, request: Request<Streaming<wire::Batch>>) -> Result<Response<MessageStream>, Status> {
+    async fn control(
+        &self,
+        request: Request<Streaming<wire::Batch>>,
+    ) -> Result<Response<MessageStream>, Status> {
         self.accept_stream(request, Route::Control)
     }
 
-    async fn snapshot(&self, request: Request<Streaming<wire::SnapshotChunk>>) -> Result<Response<Self::SnapshotStream>, Status> {
+    async fn snapshot(
+        &self,
+        request: Request<Streaming<wire::SnapshotChunk>>,
+    ) -> Result<Response<Self::SnapshotStream>, Status> {
         let from = self.admit(request.metadata())?;
         let (answers, answered) = mpsc::channel(SNAPSHOT_REPORTS_QUEUED_MAX);
         let (inbound, slot) = (Arc::clone(&self.inbound), Arc::clone(&self.slot));
@@ -202,7 +252,9 @@ impl Peer for PeerService {
                 () = stopped(stopping) => Err(Status::unavailable("this member is stopping")),
             };
             let answer = received.map(|applied_index| wire::SnapshotAnswer {
-                answer: Some(wire::snapshot_answer::Answer::Result(wire::SnapshotResult { applied_index })),
+                answer: Some(wire::snapshot_answer::Answer::Result(
+                    wire::SnapshotResult { applied_index },
+                )),
             });
             if let Err(status) = &answer {
                 warn!(peer = %format_args!("{from:x}"), reason = status.message(), "failed to receive a snapshot from a peer");
@@ -214,12 +266,22 @@ impl Peer for PeerService {
         Ok(Response::new(ReceiverStream::new(answered)))
     }
 
-    async fn lease_keep_alive(&self, request: Request<wire::LeaseId>) -> Result<Response<wire::LeaseKeepAliveReply>, Status> {
+    async fn lease_keep_alive(
+        &self,
+        request: Request<wire::LeaseId>,
+    ) -> Result<Response<wire::LeaseKeepAliveReply>, Status> {
         self.admit(request.metadata())?;
         let wire::LeaseId { id, others } = request.into_inner();
-        let mut renewed = self.inbound.lease_keep_alive([vec![id], others].concat()).await?.into_iter();
+        let mut renewed = self
+            .inbound
+            .lease_keep_alive([vec![id], others].concat())
+            .await?
+            .into_iter();
         let ttl_secs = renewed.next().unwrap_or_default();
-        Ok(Response::new(wire::LeaseKeepAliveReply { ttl_secs, others: renewed.collect() }))
+        Ok(Response::new(wire::LeaseKeepAliveReply {
+            ttl_secs,
+            others: renewed.collect(),
+        }))
     }
 
     async fn lease_time_to_live(
@@ -228,55 +290,111 @@ impl Peer for PeerService {
     ) -> Result<Response<wire::LeaseTimeToLiveReply>, Status> {
         self.admit(request.metadata())?;
         let wire::LeaseTimeToLiveQuery { id, keys } = request.into_inner();
-        self.inbound.lease_time_to_live(id, keys).await.map(Response::new)
+        self.inbound
+            .lease_time_to_live(id, keys)
+            .await
+            .map(Response::new)
     }
 
-    async fn promote_member(&self, request: Request<wire::MemberId>) -> Result<Response<wire::PromoteReply>, Status> {
+    async fn promote_member(
+        &self,
+        request: Request<wire::MemberId>,
+    ) -> Result<Response<wire::PromoteReply>, Status> {
         self.admit(request.metadata())?;
         let verdict = self.inbound.promote_member(request.into_inner().id).await?;
-        Ok(Response::new(wire::PromoteReply { verdict: verdict.into() }))
+        Ok(Response::new(wire::PromoteReply {
+            verdict: verdict.into(),
+        }))
     }
 
-    async fn hash_kv(&self, request: Request<wire::HashQuery>) -> Result<Response<wire::HashReply>, Status> {
+    async fn hash_kv(
+        &self,
+        request: Request<wire::HashQuery>,
+    ) -> Result<Response<wire::HashReply>, Status> {
         self.admit(request.metadata())?;
-        self.inbound.hash(HashScope::History(request.into_inner().revision)).await.map(Response::new)
+        self.inbound
+            .hash(HashScope::History(request.into_inner().revision))
+            .await
+            .map(Response::new)
     }
 
-    async fn hash_compaction(&self, request: Request<wire::HashQuery>) -> Result<Response<wire::HashReply>, Status> {
+    async fn hash_compaction(
+        &self,
+        request: Request<wire::HashQuery>,
+    ) -> Result<Response<wire::HashReply>, Status> {
         self.admit(request.metadata())?;
-        self.inbound.hash(HashScope::Compaction(request.into_inner().revision)).await.map(Response::new)
+        self.inbound
+            .hash(HashScope::Compaction(request.into_inner().revision))
+            .await
+            .map(Response::new)
     }
 
-    async fn hash_changes(&self, request: Request<wire::ChangesQuery>) -> Result<Response<wire::HashReply>, Status> {
+    async fn hash_changes(
+        &self,
+        request: Request<wire::ChangesQuery>,
+    ) -> Result<Response<wire::HashReply>, Status> {
         self.admit(request.metadata())?;
         let wire::ChangesQuery { after, to } = request.into_inner();
-        self.inbound.hash(HashScope::Changes { after, to }).await.map(Response::new)
+        self.inbound
+            .hash(HashScope::Changes { after, to })
+            .await
+            .map(Response::new)
     }
 
-    async fn report_damage(&self, request: Request<wire::DamageReport>) -> Result<Response<wire::DamageReply>, Status> {
+    async fn report_damage(
+        &self,
+        request: Request<wire::DamageReport>,
+    ) -> Result<Response<wire::DamageReply>, Status> {
         let from = self.admit(request.metadata())?;
-        self.check_directories(from, &request.get_ref().directories).await?;
-        let step = if request.get_ref().is_repaired { RepairStep::Finish } else { RepairStep::Report };
-        Ok(Response::new(wire::DamageReply { is_repair_requested: self.inbound.repair_step(from, step).await? }))
+        self.check_directories(from, &request.get_ref().directories)
+            .await?;
+        let step = if request.get_ref().is_repaired {
+            RepairStep::Finish
+        } else {
+            RepairStep::Report
+        };
+        Ok(Response::new(wire::DamageReply {
+            is_repair_requested: self.inbound.repair_step(from, step).await?,
+        }))
     }
 
-    async fn fetch_snapshot(&self, request: Request<wire::Introduction>) -> Result<Response<Self::FetchSnapshotStream>, Status> {
+    async fn fetch_snapshot(
+        &self,
+        request: Request<wire::Introduction>,
+    ) -> Result<Response<Self::FetchSnapshotStream>, Status> {
         let from = self.admit(request.metadata())?;
-        let outbox = self.check_directories(from, &request.get_ref().directories).await?;
-        self.inbound.repair_step(from, RepairStep::Fetch(outbox.clone())).await?;
+        let outbox = self
+            .check_directories(from, &request.get_ref().directories)
+            .await?;
+        self.inbound
+            .repair_step(from, RepairStep::Fetch(outbox.clone()))
+            .await?;
         send_rows(Arc::clone(&outbox.source)).map(Response::new)
     }
 
-    async fn reach_me_at(&self, request: Request<wire::Dialer>) -> Result<Response<wire::MovedMembers>, Status> {
+    async fn reach_me_at(
+        &self,
+        request: Request<wire::Dialer>,
+    ) -> Result<Response<wire::MovedMembers>, Status> {
         let from = self.admit(request.metadata())?;
-        let Some(outbox) = &self.outbox else { return Ok(Response::new(wire::MovedMembers::default())) };
+        let Some(outbox) = &self.outbox else {
+            return Ok(Response::new(wire::MovedMembers::default()));
+        };
         outbox.add_caller(from, request.into_inner().peer_urls);
-        Ok(Response::new(wire::MovedMembers { members: outbox.moved_members(from) }))
+        Ok(Response::new(wire::MovedMembers {
+            members: outbox.moved_members(from),
+        }))
     }
 
-    async fn identify(&self, request: Request<wire::Introduction>) -> Result<Response<wire::Identity>, Status> {
+    async fn identify(
+        &self,
+        request: Request<wire::Introduction>,
+    ) -> Result<Response<wire::Identity>, Status> {
         let from = self.admit(request.metadata())?;
-        let wire::Introduction { version, directories } = request.into_inner();
+        let wire::Introduction {
+            version,
+            directories,
+        } = request.into_inner();
         let mut known = Vec::new();
         if let Some(outbox) = &self.outbox {
             match outbox.directories().compare(from, &directories).await {
@@ -287,22 +405,38 @@ impl Peer for PeerService {
                 Err(CompareError::DirectoryMismatch(disagreement)) => {
                     debug!(peer = %format_args!("{from:x}"), %disagreement, "a connecting peer reports different data directory ids");
                 }
-                Err(error @ CompareError::NotSaved(_)) => return Err(Status::unavailable(error.to_string())),
+                Err(error @ CompareError::NotSaved(_)) => {
+                    return Err(Status::unavailable(error.to_string()));
+                }
             }
             known = outbox.directories().announced();
             if let Some(peer) = outbox.peer(from).filter(|_| !version.is_empty()) {
                 peer.version.store(Some(Arc::new(version)));
-                // If this member cannot connect to the caller, only this call shows that it no longer runs etcd.
+                // If this member cannot connect to the caller, only this call shows that it no
+                // longer runs etcd.
                 peer.etcd.store(None);
             }
         }
         self.call_back(from);
-        let Ids { cluster_id, member_id } = self.ids;
-        Ok(Response::new(wire::Identity { cluster_id, member_id, version: PEER_VERSION.to_owned(), directories: known }))
+        let Ids {
+            cluster_id,
+            member_id,
+        } = self.ids;
+        Ok(Response::new(wire::Identity {
+            cluster_id,
+            member_id,
+            version: PEER_VERSION.to_owned(),
+            directories: known,
+        }))
     }
 
-    async fn cluster_information(&self, request: Request<wire::ClusterQuery>) -> Result<Response<wire::ClusterAnswer>, Status> {
-        Ok(Response::new(self.inbound.cluster(request.into_inner().member_id)))
+    async fn cluster_information(
+        &self,
+        request: Request<wire::ClusterQuery>,
+    ) -> Result<Response<wire::ClusterAnswer>, Status> {
+        Ok(Response::new(
+            self.inbound.cluster(request.into_inner().member_id),
+        ))
     }
 }
 
@@ -340,7 +474,8 @@ impl MessageStream {
     }
 
     fn close_return_path(&mut self) {
-        if let ReturnPath::Open(peer, outgoing) = std::mem::replace(&mut self.return_path, ReturnPath::None)
+        if let ReturnPath::Open(peer, outgoing) =
+            std::mem::replace(&mut self.return_path, ReturnPath::None)
             && outgoing.is_newest()
         {
             peer.return_path_lost(self.expected);
@@ -410,7 +545,10 @@ impl Stream for MessageStream {
 }
 
 fn removed_status(inbound: &dyn Inbound) -> Status {
-    Removal { by_voter: inbound.votes() }.status()
+    Removal {
+        by_voter: inbound.votes(),
+    }
+    .status()
 }
 
 /// Completes when the member stops, or when the sender of the signal is dropped.

@@ -37,7 +37,10 @@ impl MembershipChange {
 
     /// Converts to the type of the `raft` crate.
     pub(super) fn to_raft(self) -> ConfChange {
-        let mut change = ConfChange { node_id: self.member(), ..Default::default() };
+        let mut change = ConfChange {
+            node_id: self.member(),
+            ..Default::default()
+        };
         change.set_change_type(self.kind());
         change
     }
@@ -53,7 +56,12 @@ struct Record {
 
 /// Encodes a change as the data of a log entry.
 pub(super) fn encode(change: MembershipChange) -> Bytes {
-    Record { kind: change.kind() as i32, member: change.member() }.encode_to_vec().into()
+    Record {
+        kind: change.kind() as i32,
+        member: change.member(),
+    }
+    .encode_to_vec()
+    .into()
 }
 
 /// Decodes the data of a log entry. The error describes what is wrong.
@@ -76,7 +84,11 @@ mod tests {
 
     #[test]
     fn the_raft_crate_decodes_our_encoding() {
-        for change in [MembershipChange::AddVoter(u64::MAX), MembershipChange::AddLearner(7), MembershipChange::Remove(1)] {
+        for change in [
+            MembershipChange::AddVoter(u64::MAX),
+            MembershipChange::AddLearner(7),
+            MembershipChange::Remove(1),
+        ] {
             let data = encode(change);
             let mut theirs = ConfChange::default();
             protobuf::Message::merge_from_bytes(&mut theirs, &data).unwrap();
@@ -92,7 +104,10 @@ mod tests {
         assert!(decode(&nested).is_err());
         let mut unknown = encode(MembershipChange::AddVoter(3)).to_vec();
         unknown.extend([0x78, 0x01]); // a number as field 15
-        assert_eq!(encode(decode(&unknown).unwrap()), encode(MembershipChange::AddVoter(3)));
+        assert_eq!(
+            encode(decode(&unknown).unwrap()),
+            encode(MembershipChange::AddVoter(3))
+        );
     }
 
     #[test]

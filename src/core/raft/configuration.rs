@@ -41,7 +41,14 @@ impl Configuration {
 
     /// Whether the configuration contains this member, as a voter or as a learner.
     pub fn has(&self, id: u64) -> bool {
-        [&self.voters, &self.learners, &self.voters_outgoing, &self.learners_next].iter().any(|ids| ids.contains(&id))
+        [
+            &self.voters,
+            &self.learners,
+            &self.voters_outgoing,
+            &self.learners_next,
+        ]
+        .iter()
+        .any(|ids| ids.contains(&id))
     }
 
     /// Whether this member is the only voter.
@@ -61,20 +68,55 @@ pub struct AppliedState {
 impl AppliedState {
     /// The position without the configuration.
     pub fn point(&self) -> LogPoint {
-        LogPoint { index: self.index, term: self.term }
+        LogPoint {
+            index: self.index,
+            term: self.term,
+        }
     }
 }
 
 impl From<AppliedState> for wire::Snapshot {
     fn from(state: AppliedState) -> Self {
-        let Configuration { voters, learners, voters_outgoing, learners_next, auto_leave } = state.configuration;
-        Self { index: state.index, term: state.term, voters, learners, voters_outgoing, learners_next, auto_leave }
+        let Configuration {
+            voters,
+            learners,
+            voters_outgoing,
+            learners_next,
+            auto_leave,
+        } = state.configuration;
+        Self {
+            index: state.index,
+            term: state.term,
+            voters,
+            learners,
+            voters_outgoing,
+            learners_next,
+            auto_leave,
+        }
     }
 }
 
 impl From<wire::Snapshot> for AppliedState {
     fn from(snapshot: wire::Snapshot) -> Self {
-        let wire::Snapshot { index, term, voters, learners, voters_outgoing, learners_next, auto_leave } = snapshot;
-        Self { index, term, configuration: Configuration { voters, learners, voters_outgoing, learners_next, auto_leave } }
+        let wire::Snapshot {
+            index,
+            term,
+            voters,
+            learners,
+            voters_outgoing,
+            learners_next,
+            auto_leave,
+        } = snapshot;
+        Self {
+            index,
+            term,
+            configuration: Configuration {
+                voters,
+                learners,
+                voters_outgoing,
+                learners_next,
+                auto_leave,
+            },
+        }
     }
 }

@@ -40,7 +40,9 @@ pub(super) enum InvalidMessage {
     Entries { kind: i32, entries: usize },
     #[error("entry {index} of term {term} is out of order or of an unknown kind")]
     Entry { index: u64, term: u64 },
-    #[error("a snapshot message without a usable snapshot, or a snapshot in another kind of message")]
+    #[error(
+        "a snapshot message without a usable snapshot, or a snapshot in another kind of message"
+    )]
     Snapshot,
     #[error("a context of {0} bytes, limit {CONTEXT_BYTES_MAX}")]
     Context(usize),
@@ -54,13 +56,17 @@ pub(super) enum InvalidMessage {
 /// `append_bytes_max` at most: the `raft` crate merges appends to a member without a limit.
 pub(super) fn to_wire(mut message: Message, append_bytes_max: u64, out: &mut Vec<wire::Message>) {
     let entries: Vec<Entry> = message.take_entries().into();
-    // After a rejection, the `raft` crate may add earlier entries to a waiting append that has none (`try_batching`
-    // in raft 0.7). etcd does not check that, and would acknowledge entries that it lacks. Raft sends them again.
+    // After a rejection, the `raft` crate may add earlier entries to a waiting append that has none
+    // (`try_batching` in raft 0.7). etcd does not check that, and would acknowledge entries that it
+    // lacks. Raft sends them again.
     let is_misplaced = |first: &Entry| first.index != message.index + 1;
-    if message.get_msg_type() == MessageType::MsgAppend && entries.first().is_some_and(is_misplaced) {
+    if message.get_msg_type() == MessageType::MsgAppend && entries.first().is_some_and(is_misplaced)
+    {
         return;
     }
-    let snapshot = message.has_snapshot().then(|| wire_snapshot(message.get_snapshot()));
+    let snapshot = message
+        .has_snapshot()
+        .then(|| wire_snapshot(message.get_snapshot()));
     let mut head = wire::Message {
         r#type: message.get_msg_type() as i32,
         to: message.to,
@@ -86,7 +92,10 @@ pub(super) fn to_wire(mut message: Message, append_bytes_max: u64, out: &mut Vec
             let last = head.entries.last().expect("just seen");
             let next_start = (last.index, last.term);
             let entries = std::mem::take(&mut head.entries);
-            out.push(wire::Message { entries, ..head.clone() });
+            out.push(wire::Message {
+                entries,
+                ..head.clone()
+            });
             (head.index, head.log_term) = next_start;
             bytes = 0;
         }
@@ -118,7 +127,10 @@ pub(super) fn from_wire(message: wire::Message, me: u64) -> Result<Message, Inva
         _ => count == 0,
     };
     if !count_fits {
-        return Err(InvalidMessage::Entries { kind: message.r#type, entries: count });
+        return Err(InvalidMessage::Entries {
+            kind: message.r#type,
+            entries: count,
+        });
     }
 
     let mut taken = Message::default();
@@ -136,17 +148,25 @@ pub(super) fn from_wire(message: wire::Message, me: u64) -> Result<Message, Inva
     taken.context = message.context;
     taken.priority = message.priority;
     match (message.snapshot, kind) {
-        (Some(snapshot), MessageType::MsgSnapshot) => taken.set_snapshot(from_wire_snapshot(&snapshot, message.term)?),
+        (Some(snapshot), MessageType::MsgSnapshot) => {
+            taken.set_snapshot(from_wire_snapshot(&snapshot, message.term)?)
+        }
         (None, MessageType::MsgSnapshot) | (Some(_), _) => return Err(InvalidMessage::Snapshot),
         (None, _) => {}
     }
     let mut entries = Vec::with_capacity(count);
     let (mut index, mut term) = (message.index, message.log_term);
     for entry in message.entries {
-        let bad = InvalidMessage::Entry { index: entry.index, term: entry.term };
+        let bad = InvalidMessage::Entry {
+            index: entry.index,
+            term: entry.term,
+        };
         if kind == MessageType::MsgAppend {
             // Only a forged message overflows here.
-            index = index.checked_add(1).ok_or(InvalidMessage::Entry { index: entry.index, term: entry.term })?;
+            index = index.checked_add(1).ok_or(InvalidMessage::Entry {
+                index: entry.index,
+                term: entry.term,
+            })?;
             if entry.index != index || entry.term < term || entry.term > message.term {
                 return Err(bad);
             }
@@ -198,7 +218,13 @@ fn from_wire_entry(entry: wire::Entry) -> Result<Entry, String> {
         // The change is encoded again, so that the `raft` crate decodes only bytes that we wrote.
         LogKind::ConfChange => conf_change::encode(conf_change::decode(&entry.data)?),
     };
-    Ok(to_raft_entry(LogEntry { index: entry.index, term: entry.term, kind, data, context: entry.context }))
+    Ok(to_raft_entry(LogEntry {
+        index: entry.index,
+        term: entry.term,
+        kind,
+        data,
+        context: entry.context,
+    }))
 }
 
 /// Converts a log entry to the type of the `raft` crate.
@@ -219,7 +245,9 @@ fn log_kind(kind: EntryType) -> LogKind {
     match kind {
         EntryType::EntryNormal => LogKind::Proposal,
         EntryType::EntryConfChange => LogKind::ConfChange,
-        EntryType::EntryConfChangeV2 => unreachable!("joint changes are neither proposed nor taken from other members"),
+        EntryType::EntryConfChangeV2 => {
+            unreachable!("joint changes are neither proposed nor taken from other members")
+        }
     }
 }
 
@@ -238,10 +266,27 @@ pub(super) fn log_entry(entry: &Entry) -> LogEntry {
 pub(super) fn committed(entry: Entry) -> (Committed, Option<MembershipChange>) {
     let (index, term) = (entry.index, entry.term);
     match log_kind(entry.get_entry_type()) {
-        LogKind::Proposal => (Committed { index, term, kind: EntryKind::Proposal, data: entry.data }, None),
+        LogKind::Proposal => (
+            Committed {
+                index,
+                term,
+                kind: EntryKind::Proposal,
+                data: entry.data,
+            },
+            None,
+        ),
         LogKind::ConfChange => {
-            let change = conf_change::decode(&entry.data).expect("changes are checked before they enter a log");
-            (Committed { index, term, kind: EntryKind::ConfChange, data: entry.context }, Some(change))
+            let change = conf_change::decode(&entry.data)
+                .expect("changes are checked before they enter a log");
+            (
+                Committed {
+                    index,
+                    term,
+                    kind: EntryKind::ConfChange,
+                    data: entry.context,
+                },
+                Some(change),
+            )
         }
     }
 }
@@ -285,16 +330,38 @@ pub(super) fn snapshot(state: &AppliedState) -> Snapshot {
 fn wire_snapshot(snapshot: &Snapshot) -> wire::Snapshot {
     let metadata = snapshot.get_metadata();
     let configuration = configuration(metadata.get_conf_state());
-    AppliedState { index: metadata.index, term: metadata.term, configuration }.into()
+    AppliedState {
+        index: metadata.index,
+        term: metadata.term,
+        configuration,
+    }
+    .into()
 }
 
-fn from_wire_snapshot(taken: &wire::Snapshot, message_term: u64) -> Result<Snapshot, InvalidMessage> {
-    let lists = [&taken.voters, &taken.learners, &taken.voters_outgoing, &taken.learners_next];
-    let fits = lists.iter().all(|list| list.len() <= MEMBERS_MAX && !list.contains(&0));
+fn from_wire_snapshot(
+    taken: &wire::Snapshot,
+    message_term: u64,
+) -> Result<Snapshot, InvalidMessage> {
+    let lists = [
+        &taken.voters,
+        &taken.learners,
+        &taken.voters_outgoing,
+        &taken.learners_next,
+    ];
+    let fits = lists
+        .iter()
+        .all(|list| list.len() <= MEMBERS_MAX && !list.contains(&0));
     // Each member has one role, and joint configurations are not used.
     let members: BTreeSet<_> = taken.voters.iter().chain(&taken.learners).collect();
-    let is_simple = members.len() == lists.iter().map(|list| list.len()).sum::<usize>() && !taken.auto_leave;
-    if !fits || !is_simple || taken.index == 0 || taken.term == 0 || taken.term > message_term || taken.voters.is_empty() {
+    let is_simple =
+        members.len() == lists.iter().map(|list| list.len()).sum::<usize>() && !taken.auto_leave;
+    if !fits
+        || !is_simple
+        || taken.index == 0
+        || taken.term == 0
+        || taken.term > message_term
+        || taken.voters.is_empty()
+    {
         return Err(InvalidMessage::Snapshot);
     }
     Ok(snapshot(&AppliedState::from(taken.clone())))
@@ -336,7 +403,13 @@ mod tests {
     fn append(entries: Vec<(u64, u64, usize)>) -> Message {
         let mut message = Message::default();
         message.set_msg_type(MessageType::MsgAppend);
-        (message.from, message.to, message.term, message.index, message.log_term) = (1, 2, 9, 10, 3);
+        (
+            message.from,
+            message.to,
+            message.term,
+            message.index,
+            message.log_term,
+        ) = (1, 2, 9, 10, 3);
         let entries: Vec<_> = entries
             .into_iter()
             .map(|(index, term, bytes)| {
@@ -362,14 +435,26 @@ mod tests {
     #[test]
     fn a_message_survives_the_wire() {
         let message = append(vec![(11, 3, 5), (12, 9, 0)]);
-        assert_eq!(from_wire(wired(message.clone()).remove(0), 2).unwrap(), message);
+        assert_eq!(
+            from_wire(wired(message.clone()).remove(0), 2).unwrap(),
+            message
+        );
     }
 
     #[test]
     fn a_large_append_is_split_into_appends_that_follow_one_another() {
         let half = APPEND_BYTES_MAX as usize / 2;
-        let parts = wired(append(vec![(11, 3, half), (12, 4, half), (13, 4, half), (14, 9, 3 * half), (15, 9, 1)]));
-        let shape: Vec<_> = parts.iter().map(|part| (part.index, part.log_term, part.entries.len())).collect();
+        let parts = wired(append(vec![
+            (11, 3, half),
+            (12, 4, half),
+            (13, 4, half),
+            (14, 9, 3 * half),
+            (15, 9, 1),
+        ]));
+        let shape: Vec<_> = parts
+            .iter()
+            .map(|part| (part.index, part.log_term, part.entries.len()))
+            .collect();
         assert_eq!(shape, [(10, 3, 2), (12, 4, 1), (13, 4, 1), (14, 9, 1)]);
         assert!(parts.into_iter().all(|part| from_wire(part, 2).is_ok()));
     }
@@ -382,27 +467,66 @@ mod tests {
             change(&mut message);
             from_wire(message, 2).unwrap_err()
         };
-        assert_eq!(refused(&|m| m.r#type = MessageType::MsgHup as i32), InvalidMessage::Kind(0));
+        assert_eq!(
+            refused(&|m| m.r#type = MessageType::MsgHup as i32),
+            InvalidMessage::Kind(0)
+        );
         assert_eq!(refused(&|m| m.r#type = 99), InvalidMessage::Kind(99));
         assert_eq!(refused(&|m| m.to = 3), InvalidMessage::NotForUs(3));
         assert_eq!(refused(&|m| m.from = 0), InvalidMessage::InvalidSender);
-        assert_eq!(refused(&|m| m.entries[0].index = 12), InvalidMessage::Entry { index: 12, term: 3 });
-        assert_eq!(refused(&|m| m.entries[0].term = 10), InvalidMessage::Entry { index: 11, term: 10 });
-        assert_eq!(refused(&|m| m.entries[0].r#type = 5), InvalidMessage::Entry { index: 11, term: 3 });
-        assert_eq!(refused(&|m| m.r#type = MessageType::MsgSnapshot as i32), InvalidMessage::Entries { kind: 7, entries: 1 });
+        assert_eq!(
+            refused(&|m| m.entries[0].index = 12),
+            InvalidMessage::Entry { index: 12, term: 3 }
+        );
+        assert_eq!(
+            refused(&|m| m.entries[0].term = 10),
+            InvalidMessage::Entry {
+                index: 11,
+                term: 10
+            }
+        );
+        assert_eq!(
+            refused(&|m| m.entries[0].r#type = 5),
+            InvalidMessage::Entry { index: 11, term: 3 }
+        );
+        assert_eq!(
+            refused(&|m| m.r#type = MessageType::MsgSnapshot as i32),
+            InvalidMessage::Entries {
+                kind: 7,
+                entries: 1
+            }
+        );
         let empty_proposal = |m: &mut wire::Message| {
             m.r#type = MessageType::MsgPropose as i32;
             m.entries.clear();
         };
-        assert_eq!(refused(&empty_proposal), InvalidMessage::Entries { kind: 2, entries: 0 });
-        assert_eq!(refused(&|m| m.context = vec![0; 300].into()), InvalidMessage::Context(300));
+        assert_eq!(
+            refused(&empty_proposal),
+            InvalidMessage::Entries {
+                kind: 2,
+                entries: 0
+            }
+        );
+        assert_eq!(
+            refused(&|m| m.context = vec![0; 300].into()),
+            InvalidMessage::Context(300)
+        );
     }
 
     #[test]
     fn a_snapshot_with_a_joint_configuration_is_rejected() {
-        let simple = wire::Snapshot { index: 5, term: 1, voters: vec![1, 2], learners: vec![4], ..Default::default() };
+        let simple = wire::Snapshot {
+            index: 5,
+            term: 1,
+            voters: vec![1, 2],
+            learners: vec![4],
+            ..Default::default()
+        };
         assert!(from_wire_snapshot(&simple, 1).is_ok());
-        let joint = wire::Snapshot { voters_outgoing: vec![1, 2, 3], ..simple };
+        let joint = wire::Snapshot {
+            voters_outgoing: vec![1, 2, 3],
+            ..simple
+        };
         assert_eq!(from_wire_snapshot(&joint, 1), Err(InvalidMessage::Snapshot));
     }
 
@@ -410,29 +534,54 @@ mod tests {
     fn an_index_overflow_is_rejected() {
         let mut forged = wired(append(vec![(11, 3, 1)])).remove(0);
         (forged.index, forged.entries[0].index) = (u64::MAX, 0);
-        assert!(matches!(from_wire(forged, 2), Err(InvalidMessage::Entry { .. })));
+        assert!(matches!(
+            from_wire(forged, 2),
+            Err(InvalidMessage::Entry { .. })
+        ));
     }
 
     #[test]
     fn mangled_messages_never_panic() {
         use prost::Message as _;
         let change = conf_change::encode(MembershipChange::AddVoter(3));
-        let mut good: Vec<_> =
-            wired(append(vec![(11, 3, 4), (12, 9, 0)])).iter().map(|message| message.encode_to_vec()).collect();
+        let mut good: Vec<_> = wired(append(vec![(11, 3, 4), (12, 9, 0)]))
+            .iter()
+            .map(|message| message.encode_to_vec())
+            .collect();
         for kind in 0..20 {
-            let entries = vec![wire::Entry { r#type: kind % 2, index: 11, term: 9, data: change.clone(), ..Default::default() }];
-            let mut message = wire::Message { r#type: kind, from: 1, to: 2, term: 9, index: 10, entries, ..Default::default() };
+            let entries = vec![wire::Entry {
+                r#type: kind % 2,
+                index: 11,
+                term: 9,
+                data: change.clone(),
+                ..Default::default()
+            }];
+            let mut message = wire::Message {
+                r#type: kind,
+                from: 1,
+                to: 2,
+                term: 9,
+                index: 10,
+                entries,
+                ..Default::default()
+            };
             good.push(message.encode_to_vec());
             (message.entries, message.snapshot) = (Vec::new(), Some(wire::Snapshot::default()));
             good.push(message.encode_to_vec());
         }
         quorate_testing::mangle::never_panics(&good, |bytes| {
-            let Ok(Ok(taken)) = wire::Message::decode(bytes).map(|message| from_wire(message, 2)) else { return };
+            let Ok(Ok(taken)) = wire::Message::decode(bytes).map(|message| from_wire(message, 2))
+            else {
+                return;
+            };
             assert!(taken.to == 2 && taken.from != 0);
             for entry in taken.get_entries() {
                 // Accepted entries are written to the log, and are not validated again when they
                 // are read.
-                assert!(log_kind(entry.get_entry_type()) == LogKind::Proposal || conf_change::decode(&entry.data).is_ok());
+                assert!(
+                    log_kind(entry.get_entry_type()) == LogKind::Proposal
+                        || conf_change::decode(&entry.data).is_ok()
+                );
             }
         });
     }

@@ -73,7 +73,11 @@ impl DeferredMessages {
             released.extend(reads.into_iter().filter(|_| leads));
         }
         // A leader releases one change at a time, because the next must wait until it is applied.
-        let changes = if leads { usize::from(!deferral.changes).min(self.changes.len()) } else { self.changes.len() };
+        let changes = if leads {
+            usize::from(!deferral.changes).min(self.changes.len())
+        } else {
+            self.changes.len()
+        };
         released.extend(self.changes.drain(..changes));
         released
     }
@@ -85,9 +89,18 @@ mod tests {
 
     use super::*;
 
-    const READS: Deferral = Deferral { reads: true, changes: false };
-    const CHANGES: Deferral = Deferral { reads: false, changes: true };
-    const NOTHING: Deferral = Deferral { reads: false, changes: false };
+    const READS: Deferral = Deferral {
+        reads: true,
+        changes: false,
+    };
+    const CHANGES: Deferral = Deferral {
+        reads: false,
+        changes: true,
+    };
+    const NOTHING: Deferral = Deferral {
+        reads: false,
+        changes: false,
+    };
 
     fn message(kind: MessageType) -> Message {
         let mut message = Message::default();
@@ -106,9 +119,17 @@ mod tests {
     #[test]
     fn only_blocked_messages_are_deferred() {
         let mut deferred = DeferredMessages::default();
-        assert!(deferred.defer(message(MessageType::MsgReadIndex), CHANGES).is_some());
+        assert!(
+            deferred
+                .defer(message(MessageType::MsgReadIndex), CHANGES)
+                .is_some()
+        );
         assert!(deferred.defer(change(), READS).is_some());
-        assert!(deferred.defer(message(MessageType::MsgAppend), CHANGES).is_some());
+        assert!(
+            deferred
+                .defer(message(MessageType::MsgAppend), CHANGES)
+                .is_some()
+        );
         assert!(deferred.is_empty());
     }
 
@@ -125,7 +146,11 @@ mod tests {
     #[test]
     fn a_former_leader_forwards_changes_and_drops_reads() {
         let mut deferred = DeferredMessages::default();
-        assert!(deferred.defer(message(MessageType::MsgReadIndex), READS).is_none());
+        assert!(
+            deferred
+                .defer(message(MessageType::MsgReadIndex), READS)
+                .is_none()
+        );
         (0..2).for_each(|_| assert!(deferred.defer(change(), CHANGES).is_none()));
         assert_eq!(deferred.release(false, NOTHING).len(), 2);
         assert!(deferred.is_empty());
@@ -147,8 +172,15 @@ mod tests {
         let mut deferred = DeferredMessages::default();
         for _ in 0..2 * READS_MAX {
             assert!(deferred.defer(change(), CHANGES).is_none());
-            assert!(deferred.defer(message(MessageType::MsgReadIndex), READS).is_none());
+            assert!(
+                deferred
+                    .defer(message(MessageType::MsgReadIndex), READS)
+                    .is_none()
+            );
         }
-        assert_eq!((deferred.changes.len(), deferred.reads.len()), (CHANGES_MAX, READS_MAX));
+        assert_eq!(
+            (deferred.changes.len(), deferred.reads.len()),
+            (CHANGES_MAX, READS_MAX)
+        );
     }
 }

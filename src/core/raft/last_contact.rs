@@ -21,6 +21,8 @@ impl LastContact {
 
     /// Whether this member sent a message within the last `ticks` ticks.
     pub(crate) fn is_within(&self, member: u64, ticks: usize) -> bool {
-        self.last.get(&member).is_some_and(|last| self.now - last <= ticks as u64)
+        self.last
+            .get(&member)
+            .is_some_and(|last| self.now - last <= ticks as u64)
     }
 }

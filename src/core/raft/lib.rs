@@ -42,7 +42,11 @@ mod log_retention_tests;
 mod log_store;
 mod logging;
 #[cfg(test)]
-#[expect(dead_code, unreachable_pub, reason = "the file belongs to `quorate-testing`")]
+#[expect(
+    dead_code,
+    unreachable_pub,
+    reason = "the file belongs to `quorate-testing`"
+)]
 #[path = "../../../tests/support/memory_log.rs"]
 mod memory_log;
 mod message_checks;
@@ -66,8 +70,12 @@ mod test_options;
 pub use conf_change::MembershipChange;
 pub use configuration::{AppliedState, Configuration};
 pub use convert::APPEND_BYTES_MAX;
-pub use effects::{Committed, Effects, EntryKind, Followers, Leadership, ProposeError, ReadReady, Role, Status};
-pub use log_store::{HardState, LogEntry, LogFault, LogKind, LogPoint, LogState, LogStore, LogWrite};
+pub use effects::{
+    Committed, Effects, EntryKind, Followers, Leadership, ProposeError, ReadReady, Role, Status,
+};
+pub use log_store::{
+    HardState, LogEntry, LogFault, LogKind, LogPoint, LogState, LogStore, LogWrite,
+};
 pub use message_checks::term_max;
 pub use node::{Node, NodeOptions};
 pub use recover::{bootstrap, change_entry, recover, start_after_repair};

@@ -38,8 +38,13 @@ impl LogGrowth {
     /// Returns an index that is followed by about `bytes` of log or less. 0 if the whole log is
     /// smaller.
     pub(crate) fn index_within(&self, bytes: u64) -> u64 {
-        let Some(limit) = self.total.checked_sub(bytes) else { return 0 };
-        self.marks.iter().find(|(_, total)| *total >= limit).map_or(0, |(index, _)| *index)
+        let Some(limit) = self.total.checked_sub(bytes) else {
+            return 0;
+        };
+        self.marks
+            .iter()
+            .find(|(_, total)| *total >= limit)
+            .map_or(0, |(index, _)| *index)
     }
 }
 

@@ -18,7 +18,12 @@ fn leader() -> (Node, Arc<MemoryLog>) {
     let log = Arc::new(MemoryLog::default());
     bootstrap(&*log, (1..=3).map(|id| (id, Bytes::new())).collect()).unwrap();
     let state = recover(&*log, &AppliedState::default()).unwrap();
-    let mut node = Node::new(NodeOptions::for_tests(1), Arc::clone(&log) as _, &state, AppliedState::default());
+    let mut node = Node::new(
+        NodeOptions::for_tests(1),
+        Arc::clone(&log) as _,
+        &state,
+        AppliedState::default(),
+    );
     settle(&mut node, &log);
     node.campaign();
     settle(&mut node, &log);
@@ -32,12 +37,23 @@ fn leader() -> (Node, Arc<MemoryLog>) {
 }
 
 fn message(node: &Node, from: u64, kind: i32, index: u64) -> wire::Message {
-    wire::Message { r#type: kind, from, to: 1, term: node.status().term, index, ..wire::Message::default() }
+    wire::Message {
+        r#type: kind,
+        from,
+        to: 1,
+        term: node.status().term,
+        index,
+        ..wire::Message::default()
+    }
 }
 
 fn flushed(node: &Node) -> AppliedState {
     let status = node.status();
-    AppliedState { index: status.applied, term: status.term, configuration: node.configuration() }
+    AppliedState {
+        index: status.applied,
+        term: status.term,
+        configuration: node.configuration(),
+    }
 }
 
 /// Right after a quorum check the `raft` crate counts no member as active. The log was then
@@ -50,13 +66,20 @@ fn the_log_is_kept_for_a_recently_active_follower() {
     node.step(message(&node, 2, APPEND_RESPONSE_KIND, last));
     node.step(message(&node, 3, APPEND_RESPONSE_KIND, 4));
     settle(&mut node, &log);
-    assert_eq!((node.status().role, node.status().applied), (Role::Leader, last));
+    assert_eq!(
+        (node.status().role, node.status().applied),
+        (Role::Leader, last)
+    );
     for _ in 0..election {
         node.tick();
     }
     settle(&mut node, &log);
     node.flushed(flushed(&node), 0);
-    assert!(node.log_span().0 <= 5, "member 3 needs the entries from 5 on: {:?}", node.log_span());
+    assert!(
+        node.log_span().0 <= 5,
+        "member 3 needs the entries from 5 on: {:?}",
+        node.log_span()
+    );
 
     // The log is not kept for a follower that is silent for longer.
     for _ in 0..6 * election {
@@ -78,18 +101,33 @@ fn returning_follower_gets_the_log_in_parts() {
     for _ in 0..ENTRIES {
         node.propose(&[vec![7; ENTRY_BYTES].into()]).unwrap();
         settle(&mut node, &log);
-        node.step(message(&node, 2, APPEND_RESPONSE_KIND, node.status().last_index));
+        node.step(message(
+            &node,
+            2,
+            APPEND_RESPONSE_KIND,
+            node.status().last_index,
+        ));
         settle(&mut node, &log);
     }
     node.step(message(&node, 3, APPEND_RESPONSE_KIND, 4));
     let mut sent = 0;
     while sent < ENTRIES {
-        let messages: Vec<_> = std::iter::from_fn(|| node.poll()).flat_map(|effects| effects.send).collect();
-        let entries = messages.iter().filter(|message| message.to == 3).flat_map(|message| &message.entries);
-        let large = entries.filter(|entry| entry.data.len() == ENTRY_BYTES).count();
+        let messages: Vec<_> = std::iter::from_fn(|| node.poll())
+            .flat_map(|effects| effects.send)
+            .collect();
+        let entries = messages
+            .iter()
+            .filter(|message| message.to == 3)
+            .flat_map(|message| &message.entries);
+        let large = entries
+            .filter(|entry| entry.data.len() == ENTRY_BYTES)
+            .count();
         assert!(large <= 3, "{large} in one turn");
         sent += large;
-        assert!(sent == ENTRIES || node.has_more_to_send(), "{sent} are sent");
+        assert!(
+            sent == ENTRIES || node.has_more_to_send(),
+            "{sent} are sent"
+        );
     }
 }
 
@@ -104,16 +142,27 @@ fn a_member_gets_no_snapshot_from_before_it_was_added() {
     }
     settle(&mut node, &log);
     node.flushed(flushed(&node), 0);
-    assert_eq!(node.log_span().0, last + 1, "there is nothing but the state to be sent");
-    node.propose_change(MembershipChange::AddLearner(4), Bytes::new()).unwrap();
+    assert_eq!(
+        node.log_span().0,
+        last + 1,
+        "there is nothing but the state to be sent"
+    );
+    node.propose_change(MembershipChange::AddLearner(4), Bytes::new())
+        .unwrap();
     settle(&mut node, &log);
     node.step(message(&node, 2, APPEND_RESPONSE_KIND, last + 1));
     let mut sent = settle(&mut node, &log);
     assert_eq!(node.configuration().learners, [4]);
     node.tick();
     sent.extend(settle(&mut node, &log));
-    if let Some(append) = sent.iter().find(|message| (message.r#type, message.to) == (APPEND_KIND, 4)) {
-        node.step(wire::Message { reject: true, ..message(&node, 4, APPEND_RESPONSE_KIND, append.index) });
+    if let Some(append) = sent
+        .iter()
+        .find(|message| (message.r#type, message.to) == (APPEND_KIND, 4))
+    {
+        node.step(wire::Message {
+            reject: true,
+            ..message(&node, 4, APPEND_RESPONSE_KIND, append.index)
+        });
     }
     node.step(message(&node, 4, HEARTBEAT_RESPONSE_KIND, 0));
     sent.extend(settle(&mut node, &log));

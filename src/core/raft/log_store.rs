@@ -32,7 +32,10 @@ impl HardState {
     /// If the term or the commit index goes back, or a second vote is given in a term.
     pub(super) fn assert_allows(self, next: Self) {
         let may_vote = next.term > self.term || self.vote == 0 || next.vote == self.vote;
-        assert!(next.term >= self.term && next.commit >= self.commit && may_vote, "{next:?} breaks a promise of {self:?}");
+        assert!(
+            next.term >= self.term && next.commit >= self.commit && may_vote,
+            "{next:?} breaks a promise of {self:?}"
+        );
     }
 }
 
@@ -93,7 +96,10 @@ impl LogWrite {
     /// # Panics
     /// If `later` contains a reset, which must be a separate write.
     pub fn merge(&mut self, later: LogWrite) {
-        assert!(later.reset.is_none(), "a reset can't be merged into an earlier write");
+        assert!(
+            later.reset.is_none(),
+            "a reset can't be merged into an earlier write"
+        );
         self.number = later.number;
         if let Some(first) = later.entries.first() {
             let from = first.index;
@@ -131,11 +137,27 @@ pub enum LogFault {
     #[error("raft log {place} is damaged: {detail}; {}", REMEDY)]
     Corrupt { place: String, detail: String },
     /// Entries are missing.
-    #[error("raft log {place} lacks entries [{low}, {high}): it has ({start}, {last}]; {}", REMEDY)]
-    Missing { place: String, low: u64, high: u64, start: u64, last: u64 },
+    #[error(
+        "raft log {place} lacks entries [{low}, {high}): it has ({start}, {last}]; {}",
+        REMEDY
+    )]
+    Missing {
+        place: String,
+        low: u64,
+        high: u64,
+        start: u64,
+        last: u64,
+    },
     /// The log starts after the state in the backend.
-    #[error("raft log {place} begins at index {first}, but the state in the data directory ends at {applied}; {}", REMEDY)]
-    Gap { place: String, first: u64, applied: u64 },
+    #[error(
+        "raft log {place} begins at index {first}, but the state in the data directory ends at {applied}; {}",
+        REMEDY
+    )]
+    Gap {
+        place: String,
+        first: u64,
+        applied: u64,
+    },
     /// The file system failed a read, write or sync.
     #[error("raft log {place}: {detail}")]
     Io { place: String, detail: String },

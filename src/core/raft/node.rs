@@ -29,8 +29,8 @@ use raft::{
 
 use self::probes::Probes;
 use super::{
-    AppliedState, Committed, Configuration, EntryKind, HardState, Leadership, LogPoint, LogState, LogStore, LogWrite,
-    MembershipChange, ProposeError, ReadReady, Status, conf_change, convert,
+    AppliedState, Committed, Configuration, EntryKind, HardState, Leadership, LogPoint, LogState,
+    LogStore, LogWrite, MembershipChange, ProposeError, ReadReady, Status, conf_change, convert,
     deferred_messages::{Deferral, DeferredMessages},
     effects::Effects,
     last_contact::LastContact,
@@ -126,8 +126,16 @@ impl Node {
     ///
     /// # Panics
     /// If the state is inconsistent.
-    pub fn new(options: NodeOptions, log: Arc<dyn LogStore>, state: &LogState, applied: AppliedState) -> Self {
-        assert!(options.election_ticks >= 2, "a heartbeat must fit in an election timeout");
+    pub fn new(
+        options: NodeOptions,
+        log: Arc<dyn LogStore>,
+        state: &LogState,
+        applied: AppliedState,
+    ) -> Self {
+        assert!(
+            options.election_ticks >= 2,
+            "a heartbeat must fit in an election timeout"
+        );
         let applied_index = applied.index;
         let config = Config {
             id: options.id,
@@ -145,7 +153,8 @@ impl Node {
             ..Config::default()
         };
         let storage = RaftStorage::new(log, state, applied, options.window_bytes_max);
-        let raw = RawNode::new(&config, storage, &logging::logger()).expect("options and recovered state are checked");
+        let raw = RawNode::new(&config, storage, &logging::logger())
+            .expect("options and recovered state are checked");
         Self {
             raw,
             election_timeouts: ElectionTimeouts::new(options.election_seed),
@@ -164,7 +173,10 @@ impl Node {
             probes: Probes::default(),
             removal_notice: RemovalNotice::default(),
             hard_state: state.hard_state,
-            leadership: Leadership { term: state.hard_state.term, ..Leadership::default() },
+            leadership: Leadership {
+                term: state.hard_state.term,
+                ..Leadership::default()
+            },
             hold_committed: false,
             applied: applied_index,
         }
@@ -172,7 +184,8 @@ impl Node {
 
     /// Advances the time by one tick, which is one heartbeat interval.
     pub fn tick(&mut self) {
-        self.deferred.tick(DEFERRED_FOR_ELECTIONS * self.options.election_ticks);
+        self.deferred
+            .tick(DEFERRED_FOR_ELECTIONS * self.options.election_ticks);
         self.last_contact.tick();
         self.probes.tick();
         self.shrink_window();
@@ -180,11 +193,17 @@ impl Node {
             self.set_election_timeout();
             self.raw.tick();
         }
-        if self.raw.raft.state != StateRole::Leader && self.removal_notice.tick(self.options.election_ticks) {
+        if self.raw.raft.state != StateRole::Leader
+            && self.removal_notice.tick(self.options.election_ticks)
+        {
             let raft = &self.raw.raft;
-            let notice = removed_member::notice(self.options.id, raft.term, raft.raft_log.commit_info());
+            let notice =
+                removed_member::notice(self.options.id, raft.term, raft.raft_log.commit_info());
             let voters = raft.prs().conf().voters().ids();
-            self.out.send.extend(voters.iter().map(|to| wire::Message { to, ..notice.clone() }));
+            self.out.send.extend(voters.iter().map(|to| wire::Message {
+                to,
+                ..notice.clone()
+            }));
         }
     }
 
@@ -201,7 +220,8 @@ impl Node {
     /// - while a snapshot is installed: the `raft` crate would read entries that are removed
     fn may_campaign(&self) -> bool {
         let raft = &self.raw.raft;
-        let is_written = self.unsynced.is_empty() && raft.raft_log.persisted == raft.raft_log.last_index();
+        let is_written =
+            self.unsynced.is_empty() && raft.raft_log.persisted == raft.raft_log.last_index();
         let alone_and_writing = raft.prs().is_singleton() && !is_written;
         raft.state == StateRole::Leader || !(alone_and_writing || self.is_behind_log())
     }
@@ -238,14 +258,24 @@ impl Node {
         if batch.is_empty() {
             return Ok(());
         }
-        let entries = batch.iter().map(|data| Entry { data: data.clone(), ..Default::default() }).collect();
+        let entries = batch
+            .iter()
+            .map(|data| Entry {
+                data: data.clone(),
+                ..Default::default()
+            })
+            .collect();
         self.propose_entries(entries)
     }
 
     /// Proposes a membership change. The state machine gets `context` as the data of the entry.
     /// Returns [`ProposeError::ChangePending`] on a leader whose previous change is not applied
     /// yet.
-    pub fn propose_change(&mut self, change: MembershipChange, context: Bytes) -> Result<(), ProposeError> {
+    pub fn propose_change(
+        &mut self,
+        change: MembershipChange,
+        context: Bytes,
+    ) -> Result<(), ProposeError> {
         if self.has_pending_change() {
             return Err(ProposeError::ChangePending);
         }
@@ -272,7 +302,10 @@ impl Node {
         message.set_msg_type(MessageType::MsgPropose);
         message.from = self.options.id;
         message.set_entries(entries.into());
-        self.raw.raft.step(message).map_err(|_| ProposeError::Backlog)
+        self.raw
+            .raft
+            .step(message)
+            .map_err(|_| ProposeError::Backlog)
     }
 
     /// Processes a message from another member. An invalid one is logged and dropped. Returns the
@@ -292,7 +325,11 @@ impl Node {
         }
         match plausible.and_then(|()| convert::from_wire(message, self.options.id)) {
             Ok(message) if convert::only_forwards_proposals(&message) => {
-                return message.entries.into_iter().map(|entry| entry.data).collect();
+                return message
+                    .entries
+                    .into_iter()
+                    .map(|entry| entry.data)
+                    .collect();
             }
             Ok(message) => self.step_checked(message),
             Err(bad) => tracing::warn!("dropped a message from a peer: {bad}"),
@@ -302,25 +339,41 @@ impl Node {
 
     /// Whether the snapshot of this index was accepted and is being, or will be, installed.
     pub fn installs_snapshot(&self, index: u64) -> bool {
-        let waiting = self.raw.snap().map(|snapshot| snapshot.get_metadata().index);
-        waiting == Some(index) || self.install.as_ref().is_some_and(|install| install.point.index == index)
+        let waiting = self
+            .raw
+            .snap()
+            .map(|snapshot| snapshot.get_metadata().index);
+        waiting == Some(index)
+            || self
+                .install
+                .as_ref()
+                .is_some_and(|install| install.point.index == index)
     }
 
     fn step_checked(&mut self, message: Message) {
-        let Some(message) = self.deferred.defer(message, self.deferral()) else { return };
-        let asks = matches!(message.get_msg_type(), MessageType::MsgAppendResponse | MessageType::MsgReadIndex);
+        let Some(message) = self.deferred.defer(message, self.deferral()) else {
+            return;
+        };
+        let asks = matches!(
+            message.get_msg_type(),
+            MessageType::MsgAppendResponse | MessageType::MsgReadIndex
+        );
         if asks && self.is_removed_leader() {
             return;
         }
         // Only a leader has a leadership to transfer.
-        if message.get_msg_type() == MessageType::MsgTransferLeader && self.raw.raft.state != StateRole::Leader {
+        if message.get_msg_type() == MessageType::MsgTransferLeader
+            && self.raw.raft.state != StateRole::Leader
+        {
             return;
         }
         // This member can't campaign now, so it ignores these messages. A leadership transfer then
         // times out. A late vote would make it leader if it has become the only voter.
         let stands = matches!(
             message.get_msg_type(),
-            MessageType::MsgTimeoutNow | MessageType::MsgRequestPreVoteResponse | MessageType::MsgRequestVoteResponse
+            MessageType::MsgTimeoutNow
+                | MessageType::MsgRequestPreVoteResponse
+                | MessageType::MsgRequestVoteResponse
         );
         if stands && !self.may_campaign() {
             return;
@@ -336,7 +389,10 @@ impl Node {
     /// repeat.
     pub fn read_index(&mut self, request: u64) {
         let context = read_context::encode(self.options.id, self.options.start_nonce, request);
-        let entry = Entry { data: context, ..Default::default() };
+        let entry = Entry {
+            data: context,
+            ..Default::default()
+        };
         let mut message = Message::default();
         message.set_msg_type(MessageType::MsgReadIndex);
         message.set_entries(vec![entry].into());
@@ -357,12 +413,23 @@ impl Node {
 
     /// Reports how a snapshot transfer to this member ended.
     pub fn report_snapshot(&mut self, member: u64, ok: bool) {
-        self.raw.report_snapshot(member, if ok { SnapshotStatus::Finish } else { SnapshotStatus::Failure });
+        self.raw.report_snapshot(
+            member,
+            if ok {
+                SnapshotStatus::Finish
+            } else {
+                SnapshotStatus::Failure
+            },
+        );
     }
 
     /// Reports that all writes up to this number are durable.
     pub fn persisted(&mut self, number: u64) {
-        while self.unsynced.front().is_some_and(|&waiting| waiting <= number) {
+        while self
+            .unsynced
+            .front()
+            .is_some_and(|&waiting| waiting <= number)
+        {
             self.unsynced.pop_front();
         }
         self.raw.mut_store().persisted(number);
@@ -381,9 +448,12 @@ impl Node {
     /// Drops entries from memory that are applied here, and that all active followers have.
     fn shrink_window(&mut self) {
         let raft = &self.raw.raft;
-        let followers =
-            raft.prs().iter().filter(|(_, peer)| raft.state == StateRole::Leader && peer.state == ProgressState::Replicate);
-        let needed = followers.map(|(_, peer)| peer.matched).fold(self.applied, u64::min);
+        let followers = raft.prs().iter().filter(|(_, peer)| {
+            raft.state == StateRole::Leader && peer.state == ProgressState::Replicate
+        });
+        let needed = followers
+            .map(|(_, peer)| peer.matched)
+            .fold(self.applied, u64::min);
         self.raw.mut_store().shrink_window(needed);
     }
 
@@ -400,7 +470,8 @@ impl Node {
     /// It must neither commit entries nor serve reads, because the `raft` crate assumes for both
     /// that the leader is a voter.
     fn is_removed_leader(&self) -> bool {
-        self.raw.raft.state == StateRole::Leader && self.raw.raft.prs().get(self.options.id).is_none()
+        self.raw.raft.state == StateRole::Leader
+            && self.raw.raft.prs().get(self.options.id).is_none()
     }
 
     /// Reports that entries up to `index` are applied in memory.
@@ -423,20 +494,33 @@ impl Node {
     ///
     /// # Panics
     /// If there is no such change, or the two configurations differ.
-    pub fn conf_change_applied(&mut self, index: u64, accepted: bool, expected: &Configuration) -> Configuration {
+    pub fn conf_change_applied(
+        &mut self,
+        index: u64,
+        accepted: bool,
+        expected: &Configuration,
+    ) -> Configuration {
         let Some(change) = self.changes.remove(&index) else {
-            assert!(index <= self.received.index, "only committed changes are applied");
+            assert!(
+                index <= self.received.index,
+                "only committed changes are applied"
+            );
             // The snapshot received meanwhile contains the change, and its configuration is in
             // force.
             return self.configuration();
         };
         let state = if accepted {
-            self.raw.apply_conf_change(&change.to_raft()).expect("what the state machine accepted the library does too")
+            self.raw
+                .apply_conf_change(&change.to_raft())
+                .expect("what the state machine accepted the library does too")
         } else {
             self.raw.raft.prs().conf().to_conf_state()
         };
         let configuration = convert::configuration(&state);
-        assert_eq!(&configuration, expected, "the change at {index} means the same to consensus and to the state machine");
+        assert_eq!(
+            &configuration, expected,
+            "the change at {index} means the same to consensus and to the state machine"
+        );
         if accepted && matches!(change, MembershipChange::Remove(id) if id == self.options.id) {
             self.removal_notice.set_removed();
         }
@@ -456,7 +540,11 @@ impl Node {
     /// If no snapshot, or another one, was being installed.
     pub fn snapshot_installed(&mut self, state: AppliedState) {
         let install = self.install.take().expect("a state was being installed");
-        assert_eq!(install.point, state.point(), "the installed state is the one that was received");
+        assert_eq!(
+            install.point,
+            state.point(),
+            "the installed state is the one that was received"
+        );
         self.applied = self.applied.max(state.index);
         self.raw.mut_store().set_durable_state(state);
         let mut write = install.write;
@@ -496,7 +584,11 @@ impl Node {
     /// Whether the `raft` crate has nothing to report but committed entries.
     fn only_committed(&self) -> bool {
         let raft = &self.raw.raft;
-        let hard_state = HardState { term: raft.term, vote: raft.vote, commit: raft.raft_log.committed };
+        let hard_state = HardState {
+            term: raft.term,
+            vote: raft.vote,
+            commit: raft.raft_log.committed,
+        };
         let leads = raft.state == StateRole::Leader;
         raft.msgs.is_empty()
             && raft.read_states.is_empty()
@@ -531,31 +623,51 @@ impl Node {
         let mut ready = self.raw.ready();
         let number = ready.number();
         let raft = &self.raw.raft;
-        let hard_state = HardState { term: raft.term, vote: raft.vote, commit: raft.raft_log.committed };
+        let hard_state = HardState {
+            term: raft.term,
+            vote: raft.vote,
+            commit: raft.raft_log.committed,
+        };
         self.hard_state.assert_allows(hard_state);
-        let elected = (hard_state.term, hard_state.vote) != (self.hard_state.term, self.hard_state.vote);
+        let elected =
+            (hard_state.term, hard_state.vote) != (self.hard_state.term, self.hard_state.vote);
         self.hard_state = hard_state;
         self.update_leadership(ready.ss().is_some());
 
         for read in ready.take_read_states() {
-            self.out.reads.extend(self.read_ready(&read.request_ctx, read.index));
+            self.out
+                .reads
+                .extend(self.read_ready(&read.request_ctx, read.index));
         }
         let committed = self.take_committed(ready.take_committed_entries());
         let entries = ready.take_entries();
         let received = ready.snapshot().get_metadata();
-        let received = (received.index > 0).then_some(LogPoint { index: received.index, term: received.term });
+        let received = (received.index > 0).then_some(LogPoint {
+            index: received.index,
+            term: received.term,
+        });
 
         // The commit of a membership change is durable before the change takes effect, so that a
         // restart never goes back behind it.
-        let changes_membership = committed.iter().any(|entry| entry.kind == EntryKind::ConfChange);
+        let changes_membership = committed
+            .iter()
+            .any(|entry| entry.kind == EntryKind::ConfChange);
         if elected || !entries.is_empty() || changes_membership || received.is_some() {
-            let mut write = LogWrite { number, hard_state: Some(hard_state), cut: self.cut.take(), ..LogWrite::default() };
+            let mut write = LogWrite {
+                number,
+                hard_state: Some(hard_state),
+                cut: self.cut.take(),
+                ..LogWrite::default()
+            };
             write.entries = entries.iter().map(convert::log_entry).collect();
             if let Some(point) = received {
                 self.raw.mut_store().reset(number, point);
             }
             if let Some(last) = entries.last() {
-                self.log_growth.appended(last.index, entries.iter().map(|entry| entry.data.len() as u64).sum());
+                self.log_growth.appended(
+                    last.index,
+                    entries.iter().map(|entry| entry.data.len() as u64).sum(),
+                );
             }
             self.raw.mut_store().append(number, entries);
             self.write(write, received);
@@ -601,14 +713,24 @@ impl Node {
 
     /// Releases messages and committed entries, or holds them until the writes they rest on are
     /// durable. Committed entries stay in order.
-    fn release_or_hold(&mut self, number: u64, messages: Vec<Message>, committed: Vec<Committed>, wait: bool) {
+    fn release_or_hold(
+        &mut self,
+        number: u64,
+        messages: Vec<Message>,
+        committed: Vec<Committed>,
+        wait: bool,
+    ) {
         let Some(&last) = self.unsynced.back() else {
             self.on_persist(number);
             self.out.committed.extend(committed);
             return;
         };
         let entries_wait = wait || self.held.iter().any(|held| !held.committed.is_empty());
-        let mut held = HeldBack { after: last, messages, committed: Vec::new() };
+        let mut held = HeldBack {
+            after: last,
+            messages,
+            committed: Vec::new(),
+        };
         if entries_wait {
             held.committed = committed;
         } else {
@@ -636,7 +758,11 @@ impl Node {
         if !changed && raft.term == self.leadership.term {
             return;
         }
-        let leadership = Leadership { term: raft.term, leader: raft.leader_id, is_self: raft.state == StateRole::Leader };
+        let leadership = Leadership {
+            term: raft.term,
+            leader: raft.leader_id,
+            is_self: raft.state == StateRole::Leader,
+        };
         if leadership != self.leadership {
             self.leadership = leadership;
             self.out.leadership = Some(leadership);
@@ -678,6 +804,9 @@ impl Node {
     /// First and last index of the log.
     #[cfg(test)]
     pub(crate) fn log_span(&self) -> (u64, u64) {
-        (self.raw.store().start().index + 1, self.raw.raft.raft_log.last_index())
+        (
+            self.raw.store().start().index + 1,
+            self.raw.raft.raft_log.last_index(),
+        )
     }
 }

@@ -75,7 +75,13 @@ impl Cluster {
             seed,
             random: StdRng::seed_from_u64(seed),
             now: 0,
-            members: ids.iter().map(|&id| Member { id, ..Member::default() }).collect(),
+            members: ids
+                .iter()
+                .map(|&id| Member {
+                    id,
+                    ..Member::default()
+                })
+                .collect(),
             network: Vec::new(),
             cut: Vec::new(),
             loss: 0.0,
@@ -87,7 +93,10 @@ impl Cluster {
             installs: 0,
         };
         for at in 0..cluster.members.len() {
-            let contexts = ids.iter().map(|&id| (id, Bytes::from(format!("member {id}")))).collect();
+            let contexts = ids
+                .iter()
+                .map(|&id| (id, Bytes::from(format!("member {id}"))))
+                .collect();
             bootstrap(&*cluster.members[at].log, contexts).unwrap();
             cluster.start(at);
         }
@@ -105,7 +114,12 @@ impl Cluster {
         let member = &mut self.members[at];
         let state = recover(&*member.log, &member.flushed.state).unwrap();
         let log: Arc<dyn LogStore> = Arc::clone(&member.log) as _;
-        member.node = Some(Node::new(options, log, &state, member.flushed.state.clone()));
+        member.node = Some(Node::new(
+            options,
+            log,
+            &state,
+            member.flushed.state.clone(),
+        ));
         member.applied = member.flushed.clone();
     }
 
@@ -128,8 +142,17 @@ impl Cluster {
     }
 
     fn leader(&self) -> Option<u64> {
-        let leads = |member: &&Member| member.node.as_ref().is_some_and(|node| node.status().role == Role::Leader);
-        self.members.iter().filter(leads).max_by_key(|member| member.node.as_ref().unwrap().status().term).map(|member| member.id)
+        let leads = |member: &&Member| {
+            member
+                .node
+                .as_ref()
+                .is_some_and(|node| node.status().role == Role::Leader)
+        };
+        self.members
+            .iter()
+            .filter(leads)
+            .max_by_key(|member| member.node.as_ref().unwrap().status().term)
+            .map(|member| member.id)
     }
 
     fn settle(&mut self, at: usize) {
@@ -138,21 +161,38 @@ impl Cluster {
             for message in effects.send {
                 let state = (message.r#type == SNAPSHOT_KIND).then(|| member.flushed.clone());
                 let due = self.now + self.random.random_range(0..3);
-                self.network.push(Packet { due, message, state });
+                self.network.push(Packet {
+                    due,
+                    message,
+                    state,
+                });
             }
             member.writing.extend(effects.write);
-            member.work.extend(effects.committed.into_iter().map(Work::Entry));
-            member.work.extend(effects.install_snapshot.map(Work::Install));
+            member
+                .work
+                .extend(effects.committed.into_iter().map(Work::Entry));
+            member
+                .work
+                .extend(effects.install_snapshot.map(Work::Install));
             for read in effects.reads {
                 if let Some(floor) = member.reads.remove(&read.request) {
-                    assert!(read.index >= floor, "seed {}: a read at {} misses entry {floor}", self.seed, read.index);
+                    assert!(
+                        read.index >= floor,
+                        "seed {}: a read at {} misses entry {floor}",
+                        self.seed,
+                        read.index
+                    );
                     self.reads_answered += 1;
                 }
             }
             let status = member.node.as_ref().unwrap().status();
             if status.role == Role::Leader {
                 let first = *self.leaders.entry(status.term).or_insert(member.id);
-                assert_eq!(first, member.id, "seed {}: two leaders in term {}", self.seed, status.term);
+                assert_eq!(
+                    first, member.id,
+                    "seed {}: two leaders in term {}",
+                    self.seed, status.term
+                );
             }
         }
     }
@@ -171,23 +211,46 @@ impl Cluster {
         let Some(node) = &mut member.node else { return };
         match member.work.pop_front() {
             Some(Work::Entry(entry)) => {
-                assert_eq!(entry.index, member.applied.state.index + 1, "seed {seed}: entries come in order");
+                assert_eq!(
+                    entry.index,
+                    member.applied.state.index + 1,
+                    "seed {seed}: entries come in order"
+                );
                 let fact = (entry.term, entry.data.clone());
-                let decided = self.decided.entry(entry.index).or_insert_with(|| fact.clone());
-                assert_eq!(*decided, fact, "seed {seed}: members differ at {}", entry.index);
+                let decided = self
+                    .decided
+                    .entry(entry.index)
+                    .or_insert_with(|| fact.clone());
+                assert_eq!(
+                    *decided, fact,
+                    "seed {seed}: members differ at {}",
+                    entry.index
+                );
                 if entry.kind == EntryKind::ConfChange {
-                    let change = node.change_at(entry.index).expect("it is committed and not applied");
+                    let change = node
+                        .change_at(entry.index)
+                        .expect("it is committed and not applied");
                     let expected = member.applied.state.configuration.after(change);
-                    member.applied.state.configuration = node.conf_change_applied(entry.index, true, &expected);
+                    member.applied.state.configuration =
+                        node.conf_change_applied(entry.index, true, &expected);
                 }
                 (member.applied.state.index, member.applied.state.term) = (entry.index, entry.term);
-                member.applied.history.push((entry.index, entry.term, entry.data));
+                member
+                    .applied
+                    .history
+                    .push((entry.index, entry.term, entry.data));
                 node.applied(entry.index);
             }
             Some(Work::Install(point)) => {
-                let machine = member.received.take().expect("the state arrived with its message");
+                let machine = member
+                    .received
+                    .take()
+                    .expect("the state arrived with its message");
                 assert_eq!(machine.state.point(), point);
-                assert!(machine.state.index > member.applied.state.index, "seed {seed}: a state never goes back");
+                assert!(
+                    machine.state.index > member.applied.state.index,
+                    "seed {seed}: a state never goes back"
+                );
                 (member.applied, member.flushed) = (machine.clone(), machine);
                 self.installs += 1;
                 if self.random.random_bool(0.2) {
@@ -204,7 +267,11 @@ impl Cluster {
     fn flush(&mut self, at: usize) {
         let keep = self.keep;
         let member = &mut self.members[at];
-        if member.work.iter().any(|work| matches!(work, Work::Install(_))) {
+        if member
+            .work
+            .iter()
+            .any(|work| matches!(work, Work::Install(_)))
+        {
             return;
         }
         if let Some(node) = &mut member.node
@@ -217,7 +284,9 @@ impl Cluster {
 
     fn deliver(&mut self) {
         let now = self.now;
-        let (due, later) = std::mem::take(&mut self.network).into_iter().partition(|packet| packet.due <= now);
+        let (due, later) = std::mem::take(&mut self.network)
+            .into_iter()
+            .partition(|packet| packet.due <= now);
         self.network = later;
         let due: Vec<Packet> = due;
         for packet in due {
@@ -226,14 +295,27 @@ impl Cluster {
             let is_snapshot = packet.message.r#type == SNAPSHOT_KIND;
             // Connections between members never duplicate a message, and the `raft` crate never
             // sends a proposal twice.
-            if !lost && !is_snapshot && packet.message.r#type != PROPOSE_KIND && self.random.random_bool(self.loss / 2.0) {
+            if !lost
+                && !is_snapshot
+                && packet.message.r#type != PROPOSE_KIND
+                && self.random.random_bool(self.loss / 2.0)
+            {
                 let due = now + self.random.random_range(1..30);
-                self.network.push(Packet { due, message: packet.message.clone(), state: None });
+                self.network.push(Packet {
+                    due,
+                    message: packet.message.clone(),
+                    state: None,
+                });
             }
             let arrived = !lost && self.receive(packet);
             if is_snapshot && let Some(node) = &mut self.members[from as usize - 1].node {
                 node.report_snapshot(to, arrived);
-            } else if lost && let Some(node) = self.members.get_mut(from as usize - 1).and_then(|member| member.node.as_mut()) {
+            } else if lost
+                && let Some(node) = self
+                    .members
+                    .get_mut(from as usize - 1)
+                    .and_then(|member| member.node.as_mut())
+            {
                 node.report_unreachable(to);
             }
         }
@@ -241,7 +323,9 @@ impl Cluster {
 
     fn receive(&mut self, mut packet: Packet) -> bool {
         let member = &mut self.members[packet.message.to as usize - 1];
-        let Some(node) = &mut member.node else { return false };
+        let Some(node) = &mut member.node else {
+            return false;
+        };
         if let Some(state) = packet.state {
             if member.received.is_some() {
                 return false;
@@ -249,8 +333,11 @@ impl Cluster {
             let point = state.state.point();
             let mut snapshot = packet.message.snapshot.take().unwrap();
             assert!(snapshot.index <= point.index);
-            (snapshot.index, snapshot.term, snapshot.voters) =
-                (point.index, point.term, state.state.configuration.voters.clone());
+            (snapshot.index, snapshot.term, snapshot.voters) = (
+                point.index,
+                point.term,
+                state.state.configuration.voters.clone(),
+            );
             packet.message.snapshot = Some(snapshot);
             member.received = Some(state);
         }
@@ -259,7 +346,11 @@ impl Cluster {
         let _ = node.propose(&proposals);
         self.settle(to);
         let member = &mut self.members[to];
-        if !member.work.iter().any(|work| matches!(work, Work::Install(_))) {
+        if !member
+            .work
+            .iter()
+            .any(|work| matches!(work, Work::Install(_)))
+        {
             member.received = None;
         }
         true
@@ -302,19 +393,25 @@ impl Cluster {
 
     fn elect(&mut self) -> u64 {
         self.until("a leader that can be read from", 5000, |cluster| {
-            cluster.leader().is_some_and(|id| !cluster.node(id).awaits_first_commit())
+            cluster
+                .leader()
+                .is_some_and(|id| !cluster.node(id).awaits_first_commit())
         });
         self.leader().unwrap()
     }
 
     fn propose(&mut self, id: u64, text: &str) -> Result<(), ProposeError> {
-        let result = self.node(id).propose(&[Bytes::copy_from_slice(text.as_bytes())]);
+        let result = self
+            .node(id)
+            .propose(&[Bytes::copy_from_slice(text.as_bytes())]);
         self.settle(id as usize - 1);
         result
     }
 
     fn is_decided(&self, text: &str) -> bool {
-        self.decided.values().any(|(_, data)| data == text.as_bytes())
+        self.decided
+            .values()
+            .any(|(_, data)| data == text.as_bytes())
     }
 
     fn read(&mut self, id: u64) {
@@ -344,12 +441,24 @@ impl Cluster {
         });
         self.until("all members are level", 20_000, |cluster| {
             let last = *cluster.decided.last_key_value().unwrap().0;
-            cluster.is_decided("last") && cluster.members.iter().all(|member| member.applied.state.index == last)
+            cluster.is_decided("last")
+                && cluster
+                    .members
+                    .iter()
+                    .all(|member| member.applied.state.index == last)
         });
         for member in &self.members {
-            let history: BTreeMap<_, _> =
-                member.applied.history.iter().map(|(index, term, data)| (*index, (*term, data.clone()))).collect();
-            assert_eq!(history, self.decided, "seed {}: member {} lost something", self.seed, member.id);
+            let history: BTreeMap<_, _> = member
+                .applied
+                .history
+                .iter()
+                .map(|(index, term, data)| (*index, (*term, data.clone())))
+                .collect();
+            assert_eq!(
+                history, self.decided,
+                "seed {}: member {} lost something",
+                self.seed, member.id
+            );
         }
         self.check_logs();
     }
@@ -359,12 +468,22 @@ impl Cluster {
     fn check_logs(&self) {
         for one in &self.members {
             for other in &self.members {
-                let theirs: BTreeMap<_, _> = other.log.all().into_iter().map(|entry| (entry.index, entry)).collect();
+                let theirs: BTreeMap<_, _> = other
+                    .log
+                    .all()
+                    .into_iter()
+                    .map(|entry| (entry.index, entry))
+                    .collect();
                 let mut must_match = false;
                 for entry in one.log.all().into_iter().rev() {
                     if let Some(their) = theirs.get(&entry.index) {
                         must_match |= their.term == entry.term;
-                        assert!(!must_match || *their == entry, "seed {}: logs differ at {}", self.seed, entry.index);
+                        assert!(
+                            !must_match || *their == entry,
+                            "seed {}: logs differ at {}",
+                            self.seed,
+                            entry.index
+                        );
                     }
                 }
             }
@@ -377,16 +496,23 @@ fn read_responses_from_before_a_restart_are_ignored() {
     let mut cluster = Cluster::new(3, 9);
     let leader = cluster.elect();
     let follower = leader % 3 + 1;
-    cluster.until("it knows the leader", 500, |cluster| cluster.node(follower).status().leader == leader);
+    cluster.until("it knows the leader", 500, |cluster| {
+        cluster.node(follower).status().leader == leader
+    });
     cluster.next_request = 0;
     cluster.read(follower);
     cluster.until("the answer is under way", 500, |cluster| {
-        cluster.network.iter().any(|packet| packet.message.r#type == 16 && packet.message.to == follower)
+        cluster
+            .network
+            .iter()
+            .any(|packet| packet.message.r#type == 16 && packet.message.to == follower)
     });
     cluster.crash(follower as usize - 1);
     cluster.start(follower as usize - 1);
     // The number is used again. The old round must not answer it.
-    cluster.members[follower as usize - 1].reads.insert(1, u64::MAX);
+    cluster.members[follower as usize - 1]
+        .reads
+        .insert(1, u64::MAX);
     for _ in 0..100 {
         cluster.step();
     }
@@ -407,22 +533,46 @@ impl Replication {
         let mut cluster = Cluster::new(2, 5);
         let id = cluster.elect();
         let mut leader = cluster.members[id as usize - 1].node.take().unwrap();
-        let Status { term, last_index: matched, .. } = leader.status();
-        leader.propose(&vec![Bytes::from(vec![7; 100_000]); 3]).unwrap();
-        let heartbeat = wire::Message { r#type: HEARTBEAT_RESPONSE_KIND, from: 3 - id, to: id, term, ..Default::default() };
-        let mut replication = Self { leader, heartbeat, matched };
+        let Status {
+            term,
+            last_index: matched,
+            ..
+        } = leader.status();
+        leader
+            .propose(&vec![Bytes::from(vec![7; 100_000]); 3])
+            .unwrap();
+        let heartbeat = wire::Message {
+            r#type: HEARTBEAT_RESPONSE_KIND,
+            from: 3 - id,
+            to: id,
+            term,
+            ..Default::default()
+        };
+        let mut replication = Self {
+            leader,
+            heartbeat,
+            matched,
+        };
         assert_eq!(replication.turn([]), [1, 2, 3]);
         replication
     }
 
     /// The follower's acknowledgement of the entries up to this one.
     fn acknowledgement(&self, entry: u64) -> wire::Message {
-        wire::Message { r#type: APPEND_RESPONSE_KIND, index: self.matched + entry, ..self.heartbeat.clone() }
+        wire::Message {
+            r#type: APPEND_RESPONSE_KIND,
+            index: self.matched + entry,
+            ..self.heartbeat.clone()
+        }
     }
 
     /// The follower's rejection of an append that starts after this entry.
     fn rejection(&self, entry: u64) -> wire::Message {
-        wire::Message { reject: true, reject_hint: self.matched, ..self.acknowledgement(entry) }
+        wire::Message {
+            reject: true,
+            reject_hint: self.matched,
+            ..self.acknowledgement(entry)
+        }
     }
 
     /// Passes messages to the leader, and returns which of the three entries it then sends.
@@ -431,7 +581,9 @@ impl Replication {
             self.leader.step(message);
         }
         let sent = std::iter::from_fn(|| self.leader.poll()).flat_map(|effects| effects.send);
-        let entries = sent.filter(|message| message.r#type == APPEND_KIND).flat_map(|message| message.entries);
+        let entries = sent
+            .filter(|message| message.r#type == APPEND_KIND)
+            .flat_map(|message| message.entries);
         entries.map(|entry| entry.index - self.matched).collect()
     }
 }
@@ -442,7 +594,10 @@ fn rejections_of_earlier_appends_do_not_repeat_a_probe() {
     let mut replication = Replication::new();
     assert_eq!(replication.turn([replication.rejection(1)]), [1]);
     for entry in [2, 3] {
-        assert_eq!(replication.turn([replication.rejection(entry), replication.heartbeat.clone()]), [0; 0]);
+        assert_eq!(
+            replication.turn([replication.rejection(entry), replication.heartbeat.clone()]),
+            [0; 0]
+        );
     }
     assert_eq!(replication.turn([replication.acknowledgement(1)]), [2, 3]);
 }
@@ -452,7 +607,13 @@ fn rejections_of_earlier_appends_do_not_repeat_a_probe() {
 fn entries_are_sent_once_if_probing_ends_right_after_a_heartbeat_response() {
     let mut replication = Replication::new();
     assert_eq!(replication.turn([replication.rejection(1)]), [1]);
-    assert_eq!(replication.turn([replication.heartbeat.clone(), replication.acknowledgement(1)]), [2, 3]);
+    assert_eq!(
+        replication.turn([
+            replication.heartbeat.clone(),
+            replication.acknowledgement(1)
+        ]),
+        [2, 3]
+    );
 }
 
 #[test]
@@ -480,7 +641,13 @@ fn a_long_log_is_replayed_in_parts_as_fast_as_it_is_applied() {
     node.hold_committed(true);
     assert!(node.poll().is_none());
     node.hold_committed(false);
-    let bytes = |effects: Effects| effects.committed.iter().map(|entry| entry.data.len()).sum::<usize>();
+    let bytes = |effects: Effects| {
+        effects
+            .committed
+            .iter()
+            .map(|entry| entry.data.len())
+            .sum::<usize>()
+    };
     let first = bytes(node.poll().unwrap());
     assert!((1 << 20..=4 << 20).contains(&first), "{first}");
     node.hold_committed(true);
@@ -500,17 +667,30 @@ fn a_refused_membership_change_has_no_effect() {
         cluster.node(1).campaign();
         cluster.node(1).status().decides_alone
     });
-    cluster.node(1).propose_change(MembershipChange::AddVoter(2), "refused".into()).unwrap();
+    cluster
+        .node(1)
+        .propose_change(MembershipChange::AddVoter(2), "refused".into())
+        .unwrap();
     cluster.until("the change is committed", 100, |cluster| {
         cluster.settle(0);
         cluster.sync_one(0);
         cluster.settle(0);
         matches!(cluster.members[0].work.back(), Some(Work::Entry(entry)) if entry.kind == EntryKind::ConfChange)
     });
-    let Some(Work::Entry(entry)) = cluster.members[0].work.pop_back() else { panic!() };
+    let Some(Work::Entry(entry)) = cluster.members[0].work.pop_back() else {
+        panic!()
+    };
     assert_eq!(entry.data, "refused");
-    let alone = Configuration { voters: vec![1], ..Configuration::default() };
-    assert_eq!(cluster.node(1).conf_change_applied(entry.index, false, &alone), alone);
+    let alone = Configuration {
+        voters: vec![1],
+        ..Configuration::default()
+    };
+    assert_eq!(
+        cluster
+            .node(1)
+            .conf_change_applied(entry.index, false, &alone),
+        alone
+    );
 }
 
 /// The `raft` crate replaces a second change by an empty entry. Its proposer would wait forever.
@@ -523,11 +703,28 @@ fn a_second_membership_change_waits_until_the_first_is_applied() {
         cluster.node(1).status().decides_alone
     });
     let (first, second) = (MembershipChange::Remove(2), MembershipChange::Remove(3));
-    cluster.node(1).propose_change(first, "first".into()).unwrap();
-    assert_eq!(cluster.node(1).propose_change(second, "second".into()), Err(ProposeError::ChangePending));
+    cluster
+        .node(1)
+        .propose_change(first, "first".into())
+        .unwrap();
+    assert_eq!(
+        cluster.node(1).propose_change(second, "second".into()),
+        Err(ProposeError::ChangePending)
+    );
     // A forwarded change is deferred, because its sender would get no error.
-    let entry = wire::Entry { r#type: 1, data: conf_change::encode(second), context: "second".into(), ..wire::Entry::default() };
-    let proposed = wire::Message { r#type: PROPOSE_KIND, from: 9, to: 1, entries: vec![entry], ..wire::Message::default() };
+    let entry = wire::Entry {
+        r#type: 1,
+        data: conf_change::encode(second),
+        context: "second".into(),
+        ..wire::Entry::default()
+    };
+    let proposed = wire::Message {
+        r#type: PROPOSE_KIND,
+        from: 9,
+        to: 1,
+        entries: vec![entry],
+        ..wire::Message::default()
+    };
     cluster.node(1).step(proposed);
     let mut applied = Vec::new();
     cluster.until("both are applied", 1000, |cluster| {
@@ -535,7 +732,9 @@ fn a_second_membership_change_waits_until_the_first_is_applied() {
         cluster.sync_one(0);
         cluster.settle(0);
         if let Some(Work::Entry(entry)) = cluster.members[0].work.front()
-            && ["first", "second"].iter().any(|context| entry.data == context)
+            && ["first", "second"]
+                .iter()
+                .any(|context| entry.data == context)
         {
             applied.push(entry.data.clone());
         }
@@ -567,7 +766,9 @@ fn sim_safety_holds_through_faults_and_clusters_recover() {
                     cluster.cut.push((id, other));
                 }
                 64..72 => cluster.cut.clear(),
-                72..75 if cluster.members[at].node.is_some() => cluster.node(id).transfer_leader(id),
+                72..75 if cluster.members[at].node.is_some() => {
+                    cluster.node(id).transfer_leader(id)
+                }
                 80..500 if cluster.members[at].node.is_some() => {
                     let _ = cluster.propose(id, &format!("{step} at {id}"));
                 }
@@ -579,5 +780,8 @@ fn sim_safety_holds_through_faults_and_clusters_recover() {
         installs += cluster.installs;
         reads += cluster.reads_answered;
     }
-    assert!(installs > 0 && reads > 100, "{installs} states installed, {reads} reads answered: the runs are too tame");
+    assert!(
+        installs > 0 && reads > 100,
+        "{installs} states installed, {reads} reads answered: the runs are too tame"
+    );
 }

@@ -27,7 +27,8 @@ use super::{
 /// messages must not wait for them.
 const SENT_PER_TURN: u64 = 2 * 1024 * 1024;
 
-/// Entries that no member seems to need may take this part of the window, for a new leader or a retry.
+/// Entries that no member seems to need may take this part of the window, for a new leader or a
+/// retry.
 const UNNEEDED_PART: usize = 128;
 
 /// Implements [`Storage`] over a [`LogStore`].
@@ -50,7 +51,12 @@ pub(super) struct RaftStorage {
 }
 
 impl RaftStorage {
-    pub(crate) fn new(log: Arc<dyn LogStore>, state: &LogState, applied: AppliedState, window_bytes_max: usize) -> Self {
+    pub(crate) fn new(
+        log: Arc<dyn LogStore>,
+        state: &LogState,
+        applied: AppliedState,
+        window_bytes_max: usize,
+    ) -> Self {
         let mut hard_state = RaftHardState::default();
         hard_state.term = state.hard_state.term;
         hard_state.vote = state.hard_state.vote;
@@ -88,15 +94,23 @@ impl RaftStorage {
     /// Adds entries that write `number` makes durable. They replace all from the first one's index
     /// on.
     pub(crate) fn append(&mut self, number: u64, entries: Vec<Entry>) {
-        let Some(first) = entries.first().map(|entry| entry.index) else { return };
-        assert!(first > self.start.index && first <= self.last.index + 1, "entries follow what the log has");
+        let Some(first) = entries.first().map(|entry| entry.index) else {
+            return;
+        };
+        assert!(
+            first > self.start.index && first <= self.last.index + 1,
+            "entries follow what the log has"
+        );
         let keep = first.saturating_sub(self.window_first());
         while self.window.len() as u64 > keep {
             self.pop_back();
         }
         for entry in entries {
             self.window_bytes += entry_approximate_size(&entry);
-            self.last = LogPoint { index: entry.index, term: entry.term };
+            self.last = LogPoint {
+                index: entry.index,
+                term: entry.term,
+            };
             self.window.push_back(entry);
         }
         self.unwritten.push_back((number, first));
@@ -112,16 +126,31 @@ impl RaftStorage {
 
     /// Records that writes up to `number` are durable.
     pub(crate) fn persisted(&mut self, number: u64) {
-        while self.unwritten.front().is_some_and(|&(waiting, _)| waiting <= number) {
+        while self
+            .unwritten
+            .front()
+            .is_some_and(|&(waiting, _)| waiting <= number)
+        {
             self.unwritten.pop_front();
         }
     }
 
-    /// Drops durable entries from memory. Those below `needed` are applied, and all active followers have them.
+    /// Drops durable entries from memory. Those below `needed` are applied, and all active
+    /// followers have them.
     pub(crate) fn shrink_window(&mut self, needed: u64) {
-        let evictable = self.unwritten.iter().map(|&(_, first)| first).min().unwrap_or(u64::MAX);
-        while let Some(index) = self.window.front().map(|entry| entry.index).filter(|index| *index < evictable)
-            && self.window_bytes > self.window_bytes_max / if index < needed { UNNEEDED_PART } else { 1 }
+        let evictable = self
+            .unwritten
+            .iter()
+            .map(|&(_, first)| first)
+            .min()
+            .unwrap_or(u64::MAX);
+        while let Some(index) = self
+            .window
+            .front()
+            .map(|entry| entry.index)
+            .filter(|index| *index < evictable)
+            && self.window_bytes
+                > self.window_bytes_max / if index < needed { UNNEEDED_PART } else { 1 }
         {
             self.pop_front();
         }
@@ -129,8 +158,15 @@ impl RaftStorage {
 
     /// Removes entries up to and including `point`.
     pub(crate) fn cut(&mut self, point: LogPoint) {
-        assert!(point.index > self.start.index && point.index <= self.last.index, "only what is there can be cut");
-        while self.window.front().is_some_and(|entry| entry.index <= point.index) {
+        assert!(
+            point.index > self.start.index && point.index <= self.last.index,
+            "only what is there can be cut"
+        );
+        while self
+            .window
+            .front()
+            .is_some_and(|entry| entry.index <= point.index)
+        {
             self.pop_front();
         }
         self.start = point;
@@ -148,7 +184,9 @@ impl RaftStorage {
     }
 
     fn window_first(&self) -> u64 {
-        self.window.front().map_or(self.last.index + 1, |entry| entry.index)
+        self.window
+            .front()
+            .map_or(self.last.index + 1, |entry| entry.index)
     }
 
     fn pop_front(&mut self) {
@@ -166,7 +204,10 @@ impl RaftStorage {
 
 impl Storage for RaftStorage {
     fn initial_state(&self) -> raft::Result<RaftState> {
-        Ok(RaftState::new(self.initial.0.clone(), self.initial.1.clone()))
+        Ok(RaftState::new(
+            self.initial.0.clone(),
+            self.initial.1.clone(),
+        ))
     }
 
     fn entries(
@@ -194,10 +235,16 @@ impl Storage for RaftStorage {
                 return Err(StorageError::LogTemporarilyUnavailable.into());
             }
             let stored_high = high.min(window_first);
-            let stored = self.log.entries(low, stored_high, bytes_max).map_err(fault)?;
+            let stored = self
+                .log
+                .entries(low, stored_high, bytes_max)
+                .map_err(fault)?;
             let whole = stored.len() as u64 == stored_high - low;
             entries.extend(stored.into_iter().map(convert::to_raft_entry));
-            bytes = entries.iter().map(|entry| entry_approximate_size(entry) as u64).sum();
+            bytes = entries
+                .iter()
+                .map(|entry| entry_approximate_size(entry) as u64)
+                .sum();
             if is_for_follower {
                 self.sendable.set(self.sendable.get().saturating_sub(bytes));
             }
@@ -236,8 +283,14 @@ impl Storage for RaftStorage {
         if index >= window_first {
             return Ok(self.window[(index - window_first) as usize].term);
         }
-        let stored = self.log.entries(index, index + 1, u64::MAX).map_err(fault)?;
-        Ok(stored.first().expect("a log answers at least one entry or a fault").term)
+        let stored = self
+            .log
+            .entries(index, index + 1, u64::MAX)
+            .map_err(fault)?;
+        Ok(stored
+            .first()
+            .expect("a log answers at least one entry or a fault")
+            .term)
     }
 
     fn first_index(&self) -> raft::Result<u64> {

@@ -5,14 +5,21 @@ use bytes::Bytes;
 /// Returns the context of a request that this member sends: member id, start nonce and request
 /// number, each a big-endian u64.
 pub(super) fn encode(id: u64, start_nonce: u64, request: u64) -> Bytes {
-    [id, start_nonce, request].map(u64::to_be_bytes).concat().into()
+    [id, start_nonce, request]
+        .map(u64::to_be_bytes)
+        .concat()
+        .into()
 }
 
 /// Returns the request number if this member sent the request since its last start.
 pub(super) fn decode(context: &[u8], id: u64, start_nonce: u64) -> Option<u64> {
     let (parts, rest) = context.as_chunks::<8>();
-    let [asked_by, nonce, request] = parts else { return None };
-    let ours = rest.is_empty() && u64::from_be_bytes(*asked_by) == id && u64::from_be_bytes(*nonce) == start_nonce;
+    let [asked_by, nonce, request] = parts else {
+        return None;
+    };
+    let ours = rest.is_empty()
+        && u64::from_be_bytes(*asked_by) == id
+        && u64::from_be_bytes(*nonce) == start_nonce;
     ours.then(|| u64::from_be_bytes(*request))
 }
 

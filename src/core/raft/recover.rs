@@ -17,27 +17,57 @@ use super::{
 ///
 /// Source: `bootstrap.go` in `go.etcd.io/raft/v3`.
 pub fn bootstrap(log: &dyn LogStore, mut members: Vec<(u64, Bytes)>) -> Result<(), LogFault> {
-    assert!(log.state()?.is_empty(), "only an empty log can be given its first entries");
+    assert!(
+        log.state()?.is_empty(),
+        "only an empty log can be given its first entries"
+    );
     assert!(!members.is_empty(), "a cluster has members");
     members.sort_by_key(|(id, _)| *id);
-    let entry = |(index, (id, context))| change_entry(index, 1, MembershipChange::AddVoter(id), context);
+    let entry =
+        |(index, (id, context))| change_entry(index, 1, MembershipChange::AddVoter(id), context);
     let entries: Vec<_> = (1..).zip(members).map(entry).collect();
     let commit = entries.len() as u64;
-    let hard_state = Some(HardState { term: 1, vote: 0, commit });
-    log.write(&[LogWrite { entries, hard_state, ..LogWrite::default() }])
+    let hard_state = Some(HardState {
+        term: 1,
+        vote: 0,
+        commit,
+    });
+    log.write(&[LogWrite {
+        entries,
+        hard_state,
+        ..LogWrite::default()
+    }])
 }
 
 /// Starts the empty log of a repaired member after the snapshot that it has fetched.
-pub fn start_after_repair(log: &dyn LogStore, applied: &AppliedState, member: u64) -> Result<(), LogFault> {
+pub fn start_after_repair(
+    log: &dyn LogStore,
+    applied: &AppliedState,
+    member: u64,
+) -> Result<(), LogFault> {
     // The member's earlier vote is lost. A vote for itself keeps it from voting twice in this term.
-    let hard_state = Some(HardState { term: applied.term, vote: member, commit: applied.index });
-    log.write(&[LogWrite { reset: Some(applied.point()), hard_state, ..LogWrite::default() }])
+    let hard_state = Some(HardState {
+        term: applied.term,
+        vote: member,
+        commit: applied.index,
+    });
+    log.write(&[LogWrite {
+        reset: Some(applied.point()),
+        hard_state,
+        ..LogWrite::default()
+    }])
 }
 
 /// Returns the log entry of a membership change, for a log that no node runs on. The state machine
 /// gets `context`.
 pub fn change_entry(index: u64, term: u64, change: MembershipChange, context: Bytes) -> LogEntry {
-    LogEntry { index, term, kind: LogKind::ConfChange, data: conf_change::encode(change), context }
+    LogEntry {
+        index,
+        term,
+        kind: LogKind::ConfChange,
+        data: conf_change::encode(change),
+        context,
+    }
 }
 
 /// Makes the log consistent with the backend's state, and returns its extent.
@@ -51,7 +81,11 @@ pub fn change_entry(index: u64, term: u64, change: MembershipChange, context: By
 pub fn recover(log: &dyn LogStore, applied: &AppliedState) -> Result<LogState, LogFault> {
     let state = log.state()?;
     if applied.index < state.start.index {
-        return Err(LogFault::Gap { place: log.place(), first: state.start.index + 1, applied: applied.index });
+        return Err(LogFault::Gap {
+            place: log.place(),
+            first: state.start.index + 1,
+            applied: applied.index,
+        });
     }
     let mut hard_state = state.hard_state;
     hard_state.term = hard_state.term.max(applied.term).max(state.last.term);
@@ -59,12 +93,23 @@ pub fn recover(log: &dyn LogStore, applied: &AppliedState) -> Result<LogState, L
         // The commit index is written with other records, so it may lag. It must lie within the
         // log.
         hard_state.commit = hard_state.commit.clamp(applied.index, state.last.index);
-        return Ok(LogState { hard_state, ..state });
+        return Ok(LogState {
+            hard_state,
+            ..state
+        });
     }
     let point = applied.point();
     hard_state.commit = point.index;
-    log.write(&[LogWrite { reset: Some(point), hard_state: Some(hard_state), ..LogWrite::default() }])?;
-    Ok(LogState { start: point, last: point, hard_state })
+    log.write(&[LogWrite {
+        reset: Some(point),
+        hard_state: Some(hard_state),
+        ..LogWrite::default()
+    }])?;
+    Ok(LogState {
+        start: point,
+        last: point,
+        hard_state,
+    })
 }
 
 /// Returns the term of the entry at `index`, or `None` after the end of the log.
@@ -76,7 +121,10 @@ fn term_at(log: &dyn LogStore, state: &LogState, index: u64) -> Result<Option<u6
     if index > state.last.index {
         return Ok(None);
     }
-    Ok(log.entries(index, index + 1, u64::MAX)?.first().map(|entry| entry.term))
+    Ok(log
+        .entries(index, index + 1, u64::MAX)?
+        .first()
+        .map(|entry| entry.term))
 }
 
 #[cfg(test)]
@@ -88,23 +136,53 @@ mod tests {
         let log = MemoryLog::default();
         let entries = (start.index + 1..)
             .zip(terms)
-            .map(|(index, &term)| LogEntry { index, term, kind: LogKind::Proposal, data: Bytes::new(), context: Bytes::new() })
+            .map(|(index, &term)| LogEntry {
+                index,
+                term,
+                kind: LogKind::Proposal,
+                data: Bytes::new(),
+                context: Bytes::new(),
+            })
             .collect();
-        let hard_state = Some(HardState { term: 5, vote: 2, commit: start.index });
-        log.write(&[LogWrite { reset: Some(start), entries, hard_state, ..LogWrite::default() }]).unwrap();
+        let hard_state = Some(HardState {
+            term: 5,
+            vote: 2,
+            commit: start.index,
+        });
+        log.write(&[LogWrite {
+            reset: Some(start),
+            entries,
+            hard_state,
+            ..LogWrite::default()
+        }])
+        .unwrap();
         log
     }
 
     fn applied(index: u64, term: u64) -> AppliedState {
-        AppliedState { index, term, ..AppliedState::default() }
+        AppliedState {
+            index,
+            term,
+            ..AppliedState::default()
+        }
     }
 
     #[test]
     fn a_log_that_has_the_applied_point_is_kept() {
         let log = log(&[1, 1, 4], LogPoint { index: 0, term: 0 });
         let state = recover(&log, &applied(2, 1)).unwrap();
-        assert_eq!((state.start.index, state.last), (0, LogPoint { index: 3, term: 4 }));
-        assert_eq!(state.hard_state, HardState { term: 5, vote: 2, commit: 2 });
+        assert_eq!(
+            (state.start.index, state.last),
+            (0, LogPoint { index: 3, term: 4 })
+        );
+        assert_eq!(
+            state.hard_state,
+            HardState {
+                term: 5,
+                vote: 2,
+                commit: 2
+            }
+        );
     }
 
     #[test]
@@ -112,29 +190,62 @@ mod tests {
         let log = log(&[1, 1], LogPoint { index: 0, term: 0 });
         let state = recover(&log, &applied(9, 5)).unwrap();
         assert_eq!(state.start, LogPoint { index: 9, term: 5 });
-        assert_eq!(state.hard_state, HardState { term: 5, vote: 2, commit: 9 });
+        assert_eq!(
+            state.hard_state,
+            HardState {
+                term: 5,
+                vote: 2,
+                commit: 9
+            }
+        );
         assert_eq!(log.state().unwrap(), state);
     }
 
     #[test]
     fn a_log_with_another_term_at_the_installed_state_begins_anew() {
         let log = log(&[1, 1, 2, 2], LogPoint { index: 0, term: 0 });
-        assert_eq!(recover(&log, &applied(3, 4)).unwrap().last, LogPoint { index: 3, term: 4 });
+        assert_eq!(
+            recover(&log, &applied(3, 4)).unwrap().last,
+            LogPoint { index: 3, term: 4 }
+        );
     }
 
     #[test]
     fn a_log_that_begins_above_the_state_is_a_fault_with_a_remedy() {
         let log = log(&[3], LogPoint { index: 10, term: 3 });
         let fault = recover(&log, &applied(9, 3)).unwrap_err().to_string();
-        assert!(fault.contains("begins at index 11") && fault.contains("backup"), "{fault}");
+        assert!(
+            fault.contains("begins at index 11") && fault.contains("backup"),
+            "{fault}"
+        );
     }
 
     #[test]
     fn first_entries_are_in_order_of_id_and_committed() {
         let log = MemoryLog::default();
-        bootstrap(&log, vec![(30, "c".into()), (4, "a".into()), (12, "b".into())]).unwrap();
+        bootstrap(
+            &log,
+            vec![(30, "c".into()), (4, "a".into()), (12, "b".into())],
+        )
+        .unwrap();
         let state = log.state().unwrap();
-        assert_eq!((state.last, state.hard_state), (LogPoint { index: 3, term: 1 }, HardState { term: 1, vote: 0, commit: 3 }));
-        assert_eq!(log.all().iter().map(|entry| entry.context.clone()).collect::<Vec<_>>(), ["a", "b", "c"]);
+        assert_eq!(
+            (state.last, state.hard_state),
+            (
+                LogPoint { index: 3, term: 1 },
+                HardState {
+                    term: 1,
+                    vote: 0,
+                    commit: 3
+                }
+            )
+        );
+        assert_eq!(
+            log.all()
+                .iter()
+                .map(|entry| entry.context.clone())
+                .collect::<Vec<_>>(),
+            ["a", "b", "c"]
+        );
     }
 }

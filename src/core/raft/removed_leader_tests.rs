@@ -40,7 +40,15 @@ fn node_of(voters: std::ops::RangeInclusive<u64>) -> (Node, Arc<MemoryLog>) {
     let log = Arc::new(MemoryLog::default());
     bootstrap(&*log, voters.map(|id| (id, Bytes::new())).collect()).unwrap();
     let state = recover(&*log, &AppliedState::default()).unwrap();
-    (Node::new(NodeOptions::for_tests(2), Arc::clone(&log) as _, &state, AppliedState::default()), log)
+    (
+        Node::new(
+            NodeOptions::for_tests(2),
+            Arc::clone(&log) as _,
+            &state,
+            AppliedState::default(),
+        ),
+        log,
+    )
 }
 
 /// The `raft` crate took a removed leader for the only remaining voter. It served stale reads while
@@ -52,12 +60,20 @@ fn a_removed_leader_serves_no_reads() {
     node.campaign();
     settle(&mut node, &log);
     let term = node.status().term;
-    let from = |kind, index| wire::Message { r#type: kind, from: 1, to: 2, term, index, ..wire::Message::default() };
+    let from = |kind, index| wire::Message {
+        r#type: kind,
+        from: 1,
+        to: 2,
+        term,
+        index,
+        ..wire::Message::default()
+    };
     node.step(from(VOTE_RESPONSE_KIND, 0));
     settle(&mut node, &log);
     node.step(from(APPEND_RESPONSE_KIND, node.status().last_index));
     settle(&mut node, &log);
-    node.propose_change(MembershipChange::Remove(2), Bytes::new()).unwrap();
+    node.propose_change(MembershipChange::Remove(2), Bytes::new())
+        .unwrap();
     settle(&mut node, &log);
     node.step(from(APPEND_RESPONSE_KIND, node.status().last_index));
     settle(&mut node, &log);
@@ -73,7 +89,13 @@ fn a_removed_leader_serves_no_reads() {
 fn the_last_voter_campaigns_only_when_its_log_is_durable() {
     let (mut node, log) = node_of(1..=2);
     settle(&mut node, &log);
-    let entry = |index, kind, data: Bytes| wire::Entry { r#type: kind, term: 1, index, data, context: Bytes::new() };
+    let entry = |index, kind, data: Bytes| wire::Entry {
+        r#type: kind,
+        term: 1,
+        index,
+        data,
+        context: Bytes::new(),
+    };
     let append = |index, entries: Vec<wire::Entry>, commit| wire::Message {
         r#type: APPEND_KIND,
         from: 1,
@@ -85,7 +107,15 @@ fn the_last_voter_campaigns_only_when_its_log_is_durable() {
         commit,
         ..wire::Message::default()
     };
-    node.step(append(2, vec![entry(3, 1, conf_change::encode(MembershipChange::Remove(1)))], 3));
+    node.step(append(
+        2,
+        vec![entry(
+            3,
+            1,
+            conf_change::encode(MembershipChange::Remove(1)),
+        )],
+        3,
+    ));
     settle(&mut node, &log);
     assert_eq!(node.configuration().voters, [2]);
     node.step(append(3, vec![entry(4, 0, "late".into())], 3));
@@ -94,7 +124,10 @@ fn the_last_voter_campaigns_only_when_its_log_is_durable() {
     settle(&mut node, &log);
     node.campaign();
     settle(&mut node, &log);
-    assert_eq!((node.status().role, node.status().committed), (Role::Leader, 5));
+    assert_eq!(
+        (node.status().role, node.status().committed),
+        (Role::Leader, 5)
+    );
 }
 
 /// A removed leader must not step down at once: if the last append was refused, the last voter did
@@ -106,14 +139,22 @@ fn a_removed_leader_announces_its_removal_and_commits_nothing() {
     node.campaign();
     settle(&mut node, &log);
     let term = node.status().term;
-    let from = |from, kind, index| wire::Message { r#type: kind, from, to: 2, term, index, ..wire::Message::default() };
+    let from = |from, kind, index| wire::Message {
+        r#type: kind,
+        from,
+        to: 2,
+        term,
+        index,
+        ..wire::Message::default()
+    };
     node.step(from(1, VOTE_RESPONSE_KIND, 0));
     settle(&mut node, &log);
     assert_eq!(node.status().role, Role::Leader);
     node.step(from(1, APPEND_RESPONSE_KIND, node.status().last_index));
     settle(&mut node, &log);
 
-    node.propose_change(MembershipChange::Remove(2), Bytes::new()).unwrap();
+    node.propose_change(MembershipChange::Remove(2), Bytes::new())
+        .unwrap();
     node.propose(&["after it".into()]).unwrap();
     settle(&mut node, &log);
     let last = node.status().last_index;
@@ -128,8 +169,15 @@ fn a_removed_leader_announces_its_removal_and_commits_nothing() {
     settle(&mut node, &log);
     assert_eq!(node.status().committed, last - 1);
     node.tick();
-    let heard = settle(&mut node, &log).into_iter().filter(|message| message.r#type == HEARTBEAT_KIND);
-    assert!(heard.into_iter().any(|heartbeat| heartbeat.to == 1 && heartbeat.commit == last - 1), "it is told of the change");
+    let heard = settle(&mut node, &log)
+        .into_iter()
+        .filter(|message| message.r#type == HEARTBEAT_KIND);
+    assert!(
+        heard
+            .into_iter()
+            .any(|heartbeat| heartbeat.to == 1 && heartbeat.commit == last - 1),
+        "it is told of the change"
+    );
 }
 
 /// A leader removed itself while the last voter was unreachable, and exited a second later. That
@@ -141,15 +189,26 @@ fn a_removed_leader_steps_down_notifies_others_and_still_votes() {
     node.campaign();
     settle(&mut node, &log);
     let term = node.status().term;
-    let from = |kind, index| wire::Message { r#type: kind, from: 1, to: 2, term, index, ..wire::Message::default() };
+    let from = |kind, index| wire::Message {
+        r#type: kind,
+        from: 1,
+        to: 2,
+        term,
+        index,
+        ..wire::Message::default()
+    };
     node.step(from(VOTE_RESPONSE_KIND, 0));
     settle(&mut node, &log);
     node.step(from(APPEND_RESPONSE_KIND, node.status().last_index));
     settle(&mut node, &log);
-    node.propose_change(MembershipChange::Remove(2), Bytes::new()).unwrap();
+    node.propose_change(MembershipChange::Remove(2), Bytes::new())
+        .unwrap();
     settle(&mut node, &log);
     let change = node.status().last_index;
-    node.step(wire::Message { commit: change - 1, ..from(APPEND_RESPONSE_KIND, change) });
+    node.step(wire::Message {
+        commit: change - 1,
+        ..from(APPEND_RESPONSE_KIND, change)
+    });
     settle(&mut node, &log);
     assert_eq!(node.configuration().voters, [1]);
     // Without contact it steps down. Then it notifies the other member, and grants it the vote that
@@ -158,7 +217,9 @@ fn a_removed_leader_steps_down_notifies_others_and_still_votes() {
     for _ in 0..40 {
         node.tick();
         let sent = settle(&mut node, &log).into_iter();
-        told.extend(sent.filter(|message| (message.r#type, message.commit, message.to) == (PRE_VOTE_KIND, change, 1)));
+        told.extend(sent.filter(|message| {
+            (message.r#type, message.commit, message.to) == (PRE_VOTE_KIND, change, 1)
+        }));
     }
     assert_eq!(node.status().role, Role::Follower);
     assert!((1..=3).contains(&told.len()), "{told:?}");
@@ -175,7 +236,12 @@ fn a_removed_leader_steps_down_notifies_others_and_still_votes() {
     };
     node.step(stands);
     let answers = settle(&mut node, &log);
-    assert!(answers.iter().any(|answer| answer.r#type == VOTE_RESPONSE_KIND && !answer.reject), "{answers:?}");
+    assert!(
+        answers
+            .iter()
+            .any(|answer| answer.r#type == VOTE_RESPONSE_KIND && !answer.reject),
+        "{answers:?}"
+    );
 }
 
 /// The last voter takes the commit index from the notice of the removed leader.
@@ -204,7 +270,10 @@ fn the_last_voter_learns_of_a_removal_from_the_removed_leader() {
     node.step(append);
     settle(&mut node, &log);
     assert_eq!(node.configuration().voters, [1, 2]);
-    node.step(wire::Message { to: 2, ..removed_member::notice(1, 1, (3, 1)) });
+    node.step(wire::Message {
+        to: 2,
+        ..removed_member::notice(1, 1, (3, 1))
+    });
     let answers = settle(&mut node, &log);
     assert_eq!(node.configuration().voters, [2]);
     assert!(answers.iter().all(|answer| answer.reject), "{answers:?}");

@@ -88,10 +88,22 @@ struct Cluster {
 impl Member {
     fn start(id: u64, log: Arc<MemoryLog>, flushed: AppliedState) -> Self {
         let state = recover(&*log, &flushed).expect("the log fits the state");
-        let options = NodeOptions { pre_vote: true, cut_entries_min: 1, ..NodeOptions::for_tests(id) };
+        let options = NodeOptions {
+            pre_vote: true,
+            cut_entries_min: 1,
+            ..NodeOptions::for_tests(id)
+        };
         let node = Node::new(options, Arc::clone(&log) as _, &state, flushed.clone());
         let (applied, received) = (flushed.clone(), AppliedState::default());
-        Self { log, node, applied, flushed, received, unsynced: VecDeque::new(), is_stalled: false }
+        Self {
+            log,
+            node,
+            applied,
+            flushed,
+            received,
+            unsynced: VecDeque::new(),
+            is_stalled: false,
+        }
     }
 }
 
@@ -127,7 +139,10 @@ impl Cluster {
                 self.is_quiet = false;
             }
             "propose" => {
-                let batch: Vec<Bytes> = words[2..].iter().map(|word| Bytes::copy_from_slice(word.as_bytes())).collect();
+                let batch: Vec<Bytes> = words[2..]
+                    .iter()
+                    .map(|word| Bytes::copy_from_slice(word.as_bytes()))
+                    .collect();
                 let offered = self.node(number(1)).propose(&batch);
                 self.note_refusal(offered);
             }
@@ -150,7 +165,8 @@ impl Cluster {
             "deliver" if words.len() > 1 => self.deliver(),
             "deliver" => self.deliver_all(),
             "cut" => {
-                let pairs = (2..words.len()).flat_map(|at| [(number(1), number(at)), (number(at), number(1))]);
+                let pairs = (2..words.len())
+                    .flat_map(|at| [(number(1), number(at)), (number(at), number(1))]);
                 self.cut.extend(pairs);
             }
             "heal" => self.cut.clear(),
@@ -169,7 +185,8 @@ impl Cluster {
         for id in 1..=size {
             let log = Arc::new(MemoryLog::default());
             bootstrap(&*log, (1..=size).map(|id| (id, Bytes::new())).collect()).unwrap();
-            self.members.insert(id, Member::start(id, log, AppliedState::default()));
+            self.members
+                .insert(id, Member::start(id, log, AppliedState::default()));
         }
         self.quietly(Self::settle);
     }
@@ -192,11 +209,14 @@ impl Cluster {
     fn restart(&mut self, id: u64) {
         let old = self.members.remove(&id).expect("a member");
         self.messages.retain(|(message, _)| message.from != id);
-        self.members.insert(id, Member::start(id, old.log, old.flushed));
+        self.members
+            .insert(id, Member::start(id, old.log, old.flushed));
     }
 
     fn member(&mut self, id: u64) -> &mut Member {
-        self.members.get_mut(&id).unwrap_or_else(|| panic!("no member {id}"))
+        self.members
+            .get_mut(&id)
+            .unwrap_or_else(|| panic!("no member {id}"))
     }
 
     fn node(&mut self, id: u64) -> &mut Node {
@@ -223,8 +243,17 @@ impl Cluster {
 
     fn status(&mut self) {
         let describe = |(id, member): (&u64, &Member)| {
-            let Status { term, leader, role, committed, last_index, .. } = member.node.status();
-            let Configuration { voters, learners, .. } = member.node.configuration();
+            let Status {
+                term,
+                leader,
+                role,
+                committed,
+                last_index,
+                ..
+            } = member.node.status();
+            let Configuration {
+                voters, learners, ..
+            } = member.node.configuration();
             format!(
                 "{id}: {role:?} term {term} leader {leader} commit {committed} last {last_index} voters {voters:?} learners {learners:?}"
             )
@@ -239,7 +268,9 @@ impl Cluster {
         for id in ids {
             loop {
                 self.sync(id);
-                let Some(effects) = self.node(id).poll() else { break };
+                let Some(effects) = self.node(id).poll() else {
+                    break;
+                };
                 self.carry_out(id, effects);
             }
         }
@@ -256,7 +287,12 @@ impl Cluster {
     }
 
     fn carry_out(&mut self, id: u64, effects: Effects) {
-        if let Some(Leadership { term, leader, is_self }) = effects.leadership {
+        if let Some(Leadership {
+            term,
+            leader,
+            is_self,
+        }) = effects.leadership
+        {
             let text = match leader {
                 0 => "has no leader".into(),
                 _ if is_self => "leads".into(),
@@ -275,7 +311,10 @@ impl Cluster {
             (member.applied.index, member.applied.term) = (entry.index, entry.term);
             if let Some(change) = member.node.change_at(entry.index) {
                 let expected = member.node.configuration().after(change);
-                member.applied.configuration = member.node.conf_change_applied(entry.index, true, &expected);
+                member.applied.configuration =
+                    member
+                        .node
+                        .conf_change_applied(entry.index, true, &expected);
                 self.note(&format!("{id} applies {}: {change:?}", entry.index));
             } else if !text.is_empty() {
                 self.note(&format!("{id} applies {}: {text}", entry.index));
@@ -284,13 +323,20 @@ impl Cluster {
         }
         if let Some(point) = effects.install_snapshot {
             let member = self.member(id);
-            assert_eq!(member.received.point(), point, "the state came with its message");
+            assert_eq!(
+                member.received.point(),
+                point,
+                "the state came with its message"
+            );
             (member.applied, member.flushed) = (member.received.clone(), member.received.clone());
             member.node.snapshot_installed(member.applied.clone());
             self.note(&format!("{id} installs the snapshot at {}", point.index));
         }
         for read in effects.reads {
-            self.note(&format!("{id} may answer read {} at {}", read.request, read.index));
+            self.note(&format!(
+                "{id} may answer read {} at {}",
+                read.request, read.index
+            ));
         }
     }
 
@@ -311,7 +357,10 @@ impl Cluster {
         messages.sort_by_key(|(message, _)| (message.from, message.to));
         for (message, state) in messages {
             let (from, to) = (message.from, message.to);
-            let kind = KINDS.into_iter().find(|kind| *kind as i32 == message.r#type).expect("a kind that members send");
+            let kind = KINDS
+                .into_iter()
+                .find(|kind| *kind as i32 == message.r#type)
+                .expect("a kind that members send");
             let is_lost = self.cut.contains(&(from, to)) || !self.members.contains_key(&to);
             let about = describe(&message, kind);
             if !is_lost && let Some(queued) = self.paused.get_mut(&to) {
@@ -319,7 +368,10 @@ impl Cluster {
                 self.note(&format!("{from} -> {to} {about} (queued)"));
                 continue;
             }
-            self.note(&format!("{from} -> {to} {about}{}", if is_lost { " (lost)" } else { "" }));
+            self.note(&format!(
+                "{from} -> {to} {about}{}",
+                if is_lost { " (lost)" } else { "" }
+            ));
             if is_lost {
                 match kind {
                     MessageType::MsgSnapshot => self.node(from).report_snapshot(to, false),
@@ -342,13 +394,30 @@ impl Cluster {
 }
 
 fn describe(message: &wire::Message, kind: MessageType) -> String {
-    let mut text = format!("{} term {}", format!("{kind:?}").trim_start_matches("Msg"), message.term);
-    let wire::Message { index, commit, entries, reject, .. } = message;
+    let mut text = format!(
+        "{} term {}",
+        format!("{kind:?}").trim_start_matches("Msg"),
+        message.term
+    );
+    let wire::Message {
+        index,
+        commit,
+        entries,
+        reject,
+        ..
+    } = message;
     match kind {
         MessageType::MsgAppend => {
-            write!(text, " after {index}, {} entries, commit {commit}", entries.len()).expect("a string takes text");
+            write!(
+                text,
+                " after {index}, {} entries, commit {commit}",
+                entries.len()
+            )
+            .expect("a string takes text");
         }
-        MessageType::MsgAppendResponse => write!(text, " index {index}").expect("a string takes text"),
+        MessageType::MsgAppendResponse => {
+            write!(text, " index {index}").expect("a string takes text")
+        }
         _ => {}
     }
     if *reject {
@@ -361,7 +430,10 @@ fn describe(message: &wire::Message, kind: MessageType) -> String {
 fn scripts_match_their_expected_output() {
     let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("testscripts");
     let update = env::var_os("QUORATE_UPDATE_SCRIPTS").is_some();
-    let mut paths: Vec<_> = fs::read_dir(&dir).unwrap().map(|entry| entry.unwrap().path()).collect();
+    let mut paths: Vec<_> = fs::read_dir(&dir)
+        .unwrap()
+        .map(|entry| entry.unwrap().path())
+        .collect();
     paths.sort();
     assert!(paths.len() >= 25, "{} scripts", paths.len());
     let mut differing = Vec::new();
@@ -377,7 +449,11 @@ fn scripts_match_their_expected_output() {
         if update {
             fs::write(&path, &cluster.out).unwrap();
         } else if cluster.out != script {
-            differing.push(format!("{} gives another output:\n{}", path.display(), cluster.out));
+            differing.push(format!(
+                "{} gives another output:\n{}",
+                path.display(),
+                cluster.out
+            ));
         }
     }
     assert!(differing.is_empty(), "{}", differing.join("\n"));

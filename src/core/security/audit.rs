@@ -103,7 +103,10 @@ impl AuditLog {
         let mut out = match target {
             AuditTarget::Stderr => Out::Stderr(Lines::new(io::stderr())),
             AuditTarget::File(path) => {
-                let failed = |source| AuditError::Open { path: path.display().to_string(), source };
+                let failed = |source| AuditError::Open {
+                    path: path.display().to_string(),
+                    source,
+                };
                 Out::File(AuditFile::open(path, clock::now()).map_err(failed)?)
             }
         };
@@ -120,8 +123,14 @@ impl AuditLog {
                 }
             }
         };
-        thread::Builder::new().name("audit".into()).spawn(write).map_err(AuditError::Thread)?;
-        Ok(Self { queue, capacity: Arc::new(Semaphore::new(KIB_MAX)) })
+        thread::Builder::new()
+            .name("audit".into())
+            .spawn(write)
+            .map_err(AuditError::Thread)?;
+        Ok(Self {
+            queue,
+            capacity: Arc::new(Semaphore::new(KIB_MAX)),
+        })
     }
 
     /// Waits until all queued lines are written or have failed.
@@ -145,9 +154,20 @@ impl AuditLog {
         let mut text = serde_json::to_vec(&line).expect("strings and numbers have a JSON form");
         text.push(b'\n');
         // A line larger than the whole queue takes all of its capacity.
-        let kib = u32::try_from((text.len() / 1024 + 1).min(KIB_MAX)).expect("it is at most KIB_MAX");
-        let Ok(capacity) = Arc::clone(&self.capacity).acquire_many_owned(kib).await else { return };
-        if self.queue.send(Queued::Line { text, _permit: capacity }).await.is_err() {
+        let kib =
+            u32::try_from((text.len() / 1024 + 1).min(KIB_MAX)).expect("it is at most KIB_MAX");
+        let Ok(capacity) = Arc::clone(&self.capacity).acquire_many_owned(kib).await else {
+            return;
+        };
+        if self
+            .queue
+            .send(Queued::Line {
+                text,
+                _permit: capacity,
+            })
+            .await
+            .is_err()
+        {
             tracing::error!("the audit log has ended");
         }
     }
@@ -164,19 +184,38 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("audit");
         let audit = AuditLog::open(&AuditTarget::File(path.clone())).unwrap();
-        let author = Author { user: "alice".into(), revision: 3 };
-        let caller = Caller { author, address: Some("10.0.0.1:7".into()) };
-        audit.record(&caller, &Change::plain("defragment"), "ok").await;
-        audit.record(&caller, &Change::user_add("bob"), "etcdserver: permission denied").await;
+        let author = Author {
+            user: "alice".into(),
+            revision: 3,
+        };
+        let caller = Caller {
+            author,
+            address: Some("10.0.0.1:7".into()),
+        };
+        audit
+            .record(&caller, &Change::plain("defragment"), "ok")
+            .await;
+        audit
+            .record(
+                &caller,
+                &Change::user_add("bob"),
+                "etcdserver: permission denied",
+            )
+            .await;
         audit.flushed().await;
         let text = fs::read_to_string(&path).unwrap();
-        let lines: Vec<_> = text.lines().map(|line| line.split_once(',').unwrap().1).collect();
+        let lines: Vec<_> = text
+            .lines()
+            .map(|line| line.split_once(',').unwrap().1)
+            .collect();
         let who = r#""user":"alice","address":"10.0.0.1:7""#;
         assert_eq!(
             lines,
             [
                 format!(r#"{who},"operation":"defragment","verdict":"ok"}}"#),
-                format!(r#"{who},"operation":"user add","subject":"bob","verdict":"etcdserver: permission denied"}}"#),
+                format!(
+                    r#"{who},"operation":"user add","subject":"bob","verdict":"etcdserver: permission denied"}}"#
+                ),
             ]
         );
     }
@@ -185,7 +224,13 @@ mod tests {
     async fn queue_is_limited_in_bytes() {
         let dir = tempfile::tempdir().unwrap();
         let pipe = dir.path().join("pipe");
-        assert!(std::process::Command::new("mkfifo").arg(&pipe).status().unwrap().success());
+        assert!(
+            std::process::Command::new("mkfifo")
+                .arg(&pipe)
+                .status()
+                .unwrap()
+                .success()
+        );
         // Nothing reads from the pipe, which holds 64 KiB: all other lines stay queued.
         let reader = File::options().read(true).write(true).open(&pipe).unwrap();
         let audit = AuditLog::open(&AuditTarget::File(pipe)).unwrap();
@@ -197,7 +242,12 @@ mod tests {
             }
         };
         let mut noting = std::pin::pin!(noting);
-        assert!(futures_util::future::poll_immediate(&mut noting).await.is_none(), "no room for all of them");
+        assert!(
+            futures_util::future::poll_immediate(&mut noting)
+                .await
+                .is_none(),
+            "no room for all of them"
+        );
         assert!(audit.capacity.available_permits() < 1024);
         let mut reader = io::BufReader::new(reader);
         let read = tokio::task::spawn_blocking(move || {

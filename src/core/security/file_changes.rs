@@ -47,7 +47,12 @@ impl FileChanges {
     /// Records the present state. The caller reads the files after this call.
     pub(crate) fn since_now(paths: Vec<PathBuf>, unix_millis: i64) -> Self {
         let stamp = Stamp::of(&paths);
-        Self { paths, settled: stamp.is_settled(unix_millis / 1000), stamp, changing_since: None }
+        Self {
+            paths,
+            settled: stamp.is_settled(unix_millis / 1000),
+            stamp,
+            changing_since: None,
+        }
     }
 
     /// Returns whether the files must be read again: they have changed, and are complete or were
@@ -57,7 +62,9 @@ impl FileChanges {
         if stamp == self.stamp && self.settled {
             return false;
         }
-        if !stamp.is_quiet(unix_millis) && now.duration_since(*self.changing_since.get_or_insert(now)) < QUIET_WAIT_MAX {
+        if !stamp.is_quiet(unix_millis)
+            && now.duration_since(*self.changing_since.get_or_insert(now)) < QUIET_WAIT_MAX
+        {
             return false;
         }
         self.changing_since = None;
@@ -100,7 +107,10 @@ impl Stamp {
     /// tick of the file system's clock get the same time, so files with a recent time must be read
     /// again.
     fn is_settled(&self, unix_secs: i64) -> bool {
-        self.0.iter().flatten().all(|file| file.changed.0.max(file.modified.0) + 2 <= unix_secs)
+        self.0
+            .iter()
+            .flatten()
+            .all(|file| file.changed.0.max(file.modified.0) + 2 <= unix_secs)
     }
 }
 
@@ -111,7 +121,10 @@ impl Stamp {
 pub(crate) fn read(path: &Path) -> io::Result<Vec<u8>> {
     let found = fs::metadata(path)?;
     if !found.is_file() || found.len() > FILE_BYTES_MAX {
-        return Err(io::Error::new(io::ErrorKind::InvalidInput, "it is not a regular file, or is too large"));
+        return Err(io::Error::new(
+            io::ErrorKind::InvalidInput,
+            "it is not a regular file, or is too large",
+        ));
     }
     fs::read(path)
 }

@@ -104,26 +104,62 @@ impl Assembly {
     /// # Errors
     /// When the log does not fit the state, or either cannot be read.
     pub fn new(parts: Parts) -> Result<Self, AssemblyError> {
-        let Parts { identity, options, limits, slow_apply, state, applier, log, .. } = parts;
-        let Parts { start_writer, files, transport, metrics, clock, auth, seeds, on_fault, on_removed, .. } = parts;
+        let Parts {
+            identity,
+            options,
+            limits,
+            slow_apply,
+            state,
+            applier,
+            log,
+            ..
+        } = parts;
+        let Parts {
+            start_writer,
+            files,
+            transport,
+            metrics,
+            clock,
+            auth,
+            seeds,
+            on_fault,
+            on_removed,
+            ..
+        } = parts;
         let backend: Arc<Backend> = Arc::clone(state.store.backend());
         let applied = applier.applied().clone();
         let received = Arc::new(ReceivedSnapshots::new(Arc::clone(&files)));
-        let pending_requests =
-            Arc::new(PendingRequests::new(first_proposal_id(identity.member_id, clock.unix_millis()), limits.request_timeout));
+        let pending_requests = Arc::new(PendingRequests::new(
+            first_proposal_id(identity.member_id, clock.unix_millis()),
+            limits.request_timeout,
+        ));
         let (tasks, task_queue) = unbounded_channel();
-        let wiring = wiring(tasks, &pending_requests, &received, &transport, start_writer, &clock, &metrics);
+        let wiring = wiring(
+            tasks,
+            &pending_requests,
+            &received,
+            &transport,
+            start_writer,
+            &clock,
+            &metrics,
+        );
         let (node, mut raft) = NodeLoop::new(options, log, applied.clone(), wiring)?;
         if state.members.read().is_removed(identity.member_id) {
             raft.was_removed();
         }
         let progress = Arc::new(ApplyProgress::default());
         progress.advance(applied.index, applied.term);
-        let leases = Arc::new(LeaseClock::new(Arc::clone(&state.lessor), limits.election_timeout, clock.now()));
+        let leases = Arc::new(LeaseClock::new(
+            Arc::clone(&state.lessor),
+            limits.election_timeout,
+            clock.now(),
+        ));
         let (flush, woken) = FlushSignal::new(slow_apply);
-        let StoredRevisions { compact, swept, .. } = StoredRevisions::read(backend.state().durable.read()?.as_ref())?;
+        let StoredRevisions { compact, swept, .. } =
+            StoredRevisions::read(backend.state().durable.read()?.as_ref())?;
         let sweep = Arc::new(SweepProgress::new(compact, swept));
-        let (watch, watch_loop) = WatchHandle::new(Arc::new(StoreHistory(Arc::clone(&state.store))));
+        let (watch, watch_loop) =
+            WatchHandle::new(Arc::new(StoreHistory(Arc::clone(&state.store))));
         let (compact_hashes, hash_jobs) = CompactHashes::new(Arc::clone(&sweep), flush.clone());
         let compact_hashes = Arc::new(compact_hashes);
         let response_budget = ResponseBudget::new(limits.unread_bytes_max);
@@ -152,7 +188,10 @@ impl Assembly {
         let inbound = Arc::new(PeerHandler {
             server: server.clone(),
             received: Arc::clone(&received),
-            removal: RemovalConfirmations::new(identity.member_id, mark_removed(removed, on_removed)),
+            removal: RemovalConfirmations::new(
+                identity.member_id,
+                mark_removed(removed, on_removed),
+            ),
             directory_conflicts: DirectoryConflicts::default(),
         });
         let applier = Arc::new(Mutex::new(applier));
@@ -173,7 +212,12 @@ impl Assembly {
             install_received: Box::new(move |index| received.install(index)),
             member_id: identity.member_id,
             members: Arc::clone(&state.members),
-            on_members_changed: update_peers(Arc::clone(&state.members), transport, identity.member_id, seeds),
+            on_members_changed: update_peers(
+                Arc::clone(&state.members),
+                transport,
+                identity.member_id,
+                seeds,
+            ),
             clock: clock.clone(),
             known_leader: 0,
             leader: 0,
@@ -193,7 +237,16 @@ impl Assembly {
             defragmenting,
             log_syncs: Mutex::default(),
         };
-        Ok(Self { server, watch, inbound, raft, apply, flusher, watch_loop, hash_jobs })
+        Ok(Self {
+            server,
+            watch,
+            inbound,
+            raft,
+            apply,
+            flusher,
+            watch_loop,
+            hash_jobs,
+        })
     }
 }
 
@@ -244,10 +297,22 @@ fn update_peers(
 
 /// Returns the members to connect to. While `own` is not in the member list, this includes the
 /// `seeds`, which were named when it joined.
-pub fn peers_of(members: &Membership, own: u64, seeds: &[(u64, Vec<String>)]) -> Vec<(u64, Vec<String>)> {
-    let mut peers: Vec<_> = members.iter().map(|member| (member.id, member.peer_urls.clone())).collect();
+pub fn peers_of(
+    members: &Membership,
+    own: u64,
+    seeds: &[(u64, Vec<String>)],
+) -> Vec<(u64, Vec<String>)> {
+    let mut peers: Vec<_> = members
+        .iter()
+        .map(|member| (member.id, member.peer_urls.clone()))
+        .collect();
     if members.get(own).is_none() {
-        peers.extend(seeds.iter().filter(|(id, _)| members.get(*id).is_none() && !members.is_removed(*id)).cloned());
+        peers.extend(
+            seeds
+                .iter()
+                .filter(|(id, _)| members.get(*id).is_none() && !members.is_removed(*id))
+                .cloned(),
+        );
     }
     peers
 }

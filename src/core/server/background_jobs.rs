@@ -87,7 +87,11 @@ async fn run_token_expiry(server: &ServerHandle) {
 
 fn expire_requests(server: &ServerHandle) {
     let status = server.node.status();
-    let error = if status.leader == 0 { Unavailable::TimeoutLeaderFail } else { Unavailable::Timeout };
+    let error = if status.leader == 0 {
+        Unavailable::TimeoutLeaderFail
+    } else {
+        Unavailable::Timeout
+    };
     server.pending_requests.expire(server.clock.now(), || error);
 }
 
@@ -117,10 +121,16 @@ async fn decide_cluster_version(server: &ServerHandle) {
         };
         let versions: Vec<_> = members.iter().map(|member| version_of(member.id)).collect();
         if members.is_etcd_mode() {
-            // The cluster keeps its version. Without one, it gets a version at which every etcd can take over.
-            members.is_before("3.1").then(|| limits::OLDEST_ETCD_VERSION.to_owned())
+            // The cluster keeps its version. Without one, it gets a version at which every etcd can
+            // take over.
+            members
+                .is_before("3.1")
+                .then(|| limits::OLDEST_ETCD_VERSION.to_owned())
         } else {
-            next_cluster_version(members.cluster_version(), versions.iter().map(Option::as_deref))
+            next_cluster_version(
+                members.cluster_version(),
+                versions.iter().map(Option::as_deref),
+            )
         }
     };
     if let Some(ver) = next {
@@ -131,17 +141,31 @@ async fn decide_cluster_version(server: &ServerHandle) {
     }
 }
 
-/// Members of etcd wait until the leader sets the version of a downgrade, and ends it when all have that version.
-/// Source: etcd 3.7, `server/etcdserver/version/monitor.go`.
+/// Members of etcd wait until the leader sets the version of a downgrade, and ends it when all have
+/// that version. Source: etcd 3.7, `server/etcdserver/version/monitor.go`.
 fn next_step_of_downgrade(server: &ServerHandle) -> Option<Command> {
     let ver = server.state.members.read().downgrade()?.to_owned();
-    let is_target = |version: &str| compare_versions(version, &ver).is_some_and(std::cmp::Ordering::is_eq);
+    let is_target =
+        |version: &str| compare_versions(version, &ver).is_some_and(std::cmp::Ordering::is_eq);
     let others = server.possible_etcd_members();
-    others.iter().find(|member| server.transport.runs_etcd(member.id))?;
-    if !server.state.members.read().decided_version().is_some_and(is_target) {
+    others
+        .iter()
+        .find(|member| server.transport.runs_etcd(member.id))?;
+    if !server
+        .state
+        .members
+        .read()
+        .decided_version()
+        .is_some_and(is_target)
+    {
         return Some(Command::ClusterVersion(ClusterVersionSetRequest { ver }));
     }
-    let is_done = others.iter().all(|member| server.transport.version_of(member.id).is_some_and(|version| is_target(&version)));
+    let is_done = others.iter().all(|member| {
+        server
+            .transport
+            .version_of(member.id)
+            .is_some_and(|version| is_target(&version))
+    });
     is_done.then(|| Command::Downgrade(Default::default()))
 }
 
@@ -154,8 +178,16 @@ async fn renew_tokens(server: &ServerHandle) {
     if server.state.is_etcd_mode() {
         return server.auth.token_expiry.renew_here(due, server.clock.now());
     }
-    let renewal = TokenRenewal { digests: due.iter().map(|digest| Bytes::copy_from_slice(digest)).collect() };
-    if let Err(error) = server.propose(Command::Auth(AuthCommand::TokenRenew(renewal))).await {
+    let renewal = TokenRenewal {
+        digests: due
+            .iter()
+            .map(|digest| Bytes::copy_from_slice(digest))
+            .collect(),
+    };
+    if let Err(error) = server
+        .propose(Command::Auth(AuthCommand::TokenRenew(renewal)))
+        .await
+    {
         // Their next use tries again.
         tracing::warn!(%error, "tokens in use not renewed yet");
     }
@@ -179,7 +211,9 @@ mod tests {
         }
         for _ in 0..2 {
             let request = server.propose(Command::LeaseExpire(LeaseExpiry { id: 1, term: 1 }));
-            let outcome = tokio::time::timeout(Duration::from_secs(120), request).await.expect("it times out");
+            let outcome = tokio::time::timeout(Duration::from_secs(120), request)
+                .await
+                .expect("it times out");
             assert_eq!(outcome, Err(Unavailable::TimeoutLeaderFail));
         }
         jobs.abort();

@@ -130,7 +130,9 @@ impl Deref for ServerHandle {
 
 impl ServerHandle {
     pub fn new(parts: ServerParts) -> Self {
-        parts.progress.set_role(&parts.state.members.read(), parts.identity.member_id);
+        parts
+            .progress
+            .set_role(&parts.state.members.read(), parts.identity.member_id);
         Self(Arc::new(parts))
     }
 
@@ -154,7 +156,9 @@ impl ServerHandle {
         queue: Option<&WriteQueue>,
         mut command: Command,
     ) -> Result<Result<Reply, Refusal>, Unavailable> {
-        let timer = self.metrics.time_request(command.name(), Stage::Admission.begin());
+        let timer = self
+            .metrics
+            .time_request(command.name(), Stage::Admission.begin());
         if let Some(refusal) = self.refuse_unauthenticated(author, &command).await? {
             return Ok(Err(refusal));
         }
@@ -165,24 +169,36 @@ impl ServerHandle {
         let (mut author, mut nested) = (author.clone(), None);
         if self.state.is_etcd_mode() {
             if let Command::MemberUpdate(update) = command {
-                let member = Member { id: update.id, peer_urls: update.peer_ur_ls, ..Member::default() };
-                return Box::pin(self.propose_change(MemberChange::new(Operation::Update, member))).await;
+                let member = Member {
+                    id: update.id,
+                    peer_urls: update.peer_ur_ls,
+                    ..Member::default()
+                };
+                return Box::pin(self.propose_change(MemberChange::new(Operation::Update, member)))
+                    .await;
             }
             match self.state.adapt_to_etcd(&mut author, &mut command) {
                 Ok(ranges) => nested = ranges,
                 Err(refusal) => return Ok(Err(refusal)),
             }
         }
-        // A write waits in its encoded form. A decoded transaction may take many times as much memory.
+        // A write waits in its encoded form. A decoded transaction may take many times as much
+        // memory.
         let encode = Proposal::prepare(author, &command);
         drop(command);
-        let permit = self.admit_write(cost, queue).await.inspect_err(|_| self.metrics.writes_refused.inc())?;
+        let permit = self
+            .admit_write(cost, queue)
+            .await
+            .inspect_err(|_| self.metrics.writes_refused.inc())?;
         let queue = |id| {
             let data = encode(id);
             self.check_size(&data)?;
             self.node.queue_proposal(id, data)
         };
-        let mut outcome = self.outcome_of(permit, queue).await?.inspect(|_| timer.succeeded(clock::now()));
+        let mut outcome = self
+            .outcome_of(permit, queue)
+            .await?
+            .inspect(|_| timer.succeeded(clock::now()));
         if let (Some(nested), Ok(reply)) = (nested, &mut outcome) {
             nested.unnest(reply);
         }
@@ -190,10 +206,16 @@ impl ServerHandle {
     }
 
     /// Proposes a change of membership, and waits until it is applied here or refused.
-    pub(super) async fn propose_change(&self, mut change: MemberChange) -> Result<Result<Reply, Refusal>, Unavailable> {
+    pub(super) async fn propose_change(
+        &self,
+        mut change: MemberChange,
+    ) -> Result<Result<Reply, Refusal>, Unavailable> {
         let is_etcd_mode = self.state.is_etcd_mode();
         // etcd checks the quorum only before it proposes a change.
-        (change.learners_max, change.strict) = (self.limits.learners_max, self.limits.strict_reconfig && !is_etcd_mode);
+        (change.learners_max, change.strict) = (
+            self.limits.learners_max,
+            self.limits.strict_reconfig && !is_etcd_mode,
+        );
         let queue = |id| {
             change.proposal = id;
             if is_etcd_mode {
@@ -206,13 +228,27 @@ impl ServerHandle {
         self.outcome_of(None, queue).await
     }
 
-    /// Waits until there is capacity for a command. Commands with priority have no cost, and need no permit.
-    async fn admit_write(&self, cost: Option<WriteCost>, queue: Option<&WriteQueue>) -> Result<Option<WritePermit>, Unavailable> {
-        if self.node.status().committed.saturating_sub(self.progress.index()) > limits::APPLY_BACKLOG_MAX {
+    /// Waits until there is capacity for a command. Commands with priority have no cost, and need
+    /// no permit.
+    async fn admit_write(
+        &self,
+        cost: Option<WriteCost>,
+        queue: Option<&WriteQueue>,
+    ) -> Result<Option<WritePermit>, Unavailable> {
+        if self
+            .node
+            .status()
+            .committed
+            .saturating_sub(self.progress.index())
+            > limits::APPLY_BACKLOG_MAX
+        {
             return Err(Unavailable::TooManyRequests);
         }
         let Some(cost) = cost else { return Ok(None) };
-        self.write_admission.admit(cost, queue, &self.clock, self.limits.request_timeout).await.map(Some)
+        self.write_admission
+            .admit(cost, queue, &self.clock, self.limits.request_timeout)
+            .await
+            .map(Some)
     }
 
     /// Registers a request, queues its proposal with `queue`, and waits for the outcome.
@@ -226,14 +262,23 @@ impl ServerHandle {
             return Err(Unavailable::Stopped);
         };
         if let Err(refused) = queue(id) {
-            self.pending_requests.answer(std::iter::once((id, Err(refused))));
+            self.pending_requests
+                .answer(std::iter::once((id, Err(refused))));
             return Err(refused);
         }
         // The guard also counts a failure if the client disconnects and this future is dropped.
         let failed = scopeguard::guard((), |()| self.metrics.proposals_failed.inc());
-        let Delivery { outcome, charge: _charge, times } =
-            delivery.await.unwrap_or_else(|_| Err(Unavailable::StoppedInProgress).into());
-        for (stage, time) in [Stage::ApplyQueue, Stage::Apply, Stage::Respond].into_iter().zip(times.into_iter().flatten()) {
+        let Delivery {
+            outcome,
+            charge: _charge,
+            times,
+        } = delivery
+            .await
+            .unwrap_or_else(|_| Err(Unavailable::StoppedInProgress).into());
+        for (stage, time) in [Stage::ApplyQueue, Stage::Apply, Stage::Respond]
+            .into_iter()
+            .zip(times.into_iter().flatten())
+        {
             stage.began_at(time);
         }
         outcome.inspect(|_| ScopeGuard::into_inner(failed))
@@ -241,7 +286,11 @@ impl ServerHandle {
 
     /// Checks the size of an encoded proposal.
     fn check_size(&self, data: &[u8]) -> Result<(), Unavailable> {
-        if data.len() > self.limits.request_bytes_max { Err(Unavailable::TooLarge) } else { Ok(()) }
+        if data.len() > self.limits.request_bytes_max {
+            Err(Unavailable::TooLarge)
+        } else {
+            Ok(())
+        }
     }
 
     /// Refuses a command that needs a user but has none, before it reaches the log. Otherwise
@@ -250,8 +299,14 @@ impl ServerHandle {
     ///
     /// # Errors
     /// [`Unavailable::TooLarge`], which takes precedence, and those of [`Self::linearizable`].
-    async fn refuse_unauthenticated(&self, author: &Author, command: &Command) -> Result<Option<Refusal>, Unavailable> {
-        let Some(refusal) = self.state.refusal_without_user(author, command) else { return Ok(None) };
+    async fn refuse_unauthenticated(
+        &self,
+        author: &Author,
+        command: &Command,
+    ) -> Result<Option<Refusal>, Unavailable> {
+        let Some(refusal) = self.state.refusal_without_user(author, command) else {
+            return Ok(None);
+        };
         self.check_size(&Proposal::prepare(Author::default(), command)(u64::MAX))?;
         self.linearizable().await?;
         Ok(self.state.auth.is_enabled().then_some(refusal))
@@ -274,7 +329,9 @@ impl ServerHandle {
         let confirm = |is_closed| self.clone().confirm_reads(is_closed);
         let (index_known, confirmed) = self.shared_reads.join(self.clock.now(), confirm).await;
         index_known.inspect(|time| Stage::ApplyQueue.began_at(*time));
-        confirmed.inspect(|()| _ = Stage::Check.begin()).inspect_err(|_| self.metrics.read_indexes_failed.inc())
+        confirmed
+            .inspect(|()| _ = Stage::Check.begin())
+            .inspect_err(|_| self.metrics.read_indexes_failed.inc())
     }
 
     /// Gets a read index for a group of reads, and waits until it is applied.
@@ -286,13 +343,18 @@ impl ServerHandle {
             self.progress.reached(index).await;
             Ok(())
         };
-        let confirmed = self.clock.timeout(self.limits.request_timeout, confirmed).await;
+        let confirmed = self
+            .clock
+            .timeout(self.limits.request_timeout, confirmed)
+            .await;
         (index_known, confirmed.unwrap_or(Err(Unavailable::Timeout)))
     }
 
     fn decides_alone(&self) -> bool {
         let status = self.node.status();
-        status.is_alone && status.leader == self.identity.member_id && status.term == self.progress.term()
+        status.is_alone
+            && status.leader == self.identity.member_id
+            && status.term == self.progress.term()
     }
 
     /// Whether this member leads, as far as it knows.
@@ -300,11 +362,20 @@ impl ServerHandle {
         self.node.status().leader == self.identity.member_id
     }
 
-    /// Returns the other members that may run etcd: in etcd mode, all that are not connected as Quorate.
+    /// Returns the other members that may run etcd: in etcd mode, all that are not connected as
+    /// Quorate.
     pub(crate) fn possible_etcd_members(&self) -> Vec<Member> {
-        let may_run_etcd = |id| self.transport.runs_etcd(id) || self.transport.active_since(id).is_none();
-        let members = if self.state.is_etcd_mode() { self.members() } else { Vec::new() };
-        members.into_iter().filter(|member| member.id != self.identity.member_id && may_run_etcd(member.id)).collect()
+        let may_run_etcd =
+            |id| self.transport.runs_etcd(id) || self.transport.active_since(id).is_none();
+        let members = if self.state.is_etcd_mode() {
+            self.members()
+        } else {
+            Vec::new()
+        };
+        members
+            .into_iter()
+            .filter(|member| member.id != self.identity.member_id && may_run_etcd(member.id))
+            .collect()
     }
 
     /// Returns all members, ordered by id.
@@ -319,14 +390,29 @@ impl ServerHandle {
 
     /// Returns a response header without a revision, as responses about members have it.
     pub fn header(&self) -> ResponseHeader {
-        let Identity { cluster_id, member_id } = self.identity;
-        ResponseHeader { cluster_id, member_id, revision: 0, raft_term: self.progress.term() }
+        let Identity {
+            cluster_id,
+            member_id,
+        } = self.identity;
+        ResponseHeader {
+            cluster_id,
+            member_id,
+            revision: 0,
+            raft_term: self.progress.term(),
+        }
     }
 
     /// Returns the header for a response at `revision`. 0 stands for the current revision.
     pub fn header_at(&self, revision: i64) -> Option<ResponseHeader> {
-        let revision = if revision == 0 { self.state.store.current_revision() } else { revision };
-        Some(ResponseHeader { revision, ..self.header() })
+        let revision = if revision == 0 {
+            self.state.store.current_revision()
+        } else {
+            revision
+        };
+        Some(ResponseHeader {
+            revision,
+            ..self.header()
+        })
     }
 
     /// Waits until everything that is applied now is in the state file.
@@ -335,7 +421,10 @@ impl ServerHandle {
     /// [`Unavailable::Timeout`] after the request timeout.
     pub(crate) async fn flush_applied(&self) -> Result<(), Unavailable> {
         let flushed = self.flush.flush_until(self.progress.index());
-        self.clock.timeout(self.limits.request_timeout, flushed).await.map_err(|_| Unavailable::Timeout)
+        self.clock
+            .timeout(self.limits.request_timeout, flushed)
+            .await
+            .map_err(|_| Unavailable::Timeout)
     }
 
     /// Waits until the history that is compacted at `revision` is deleted from the state file.
@@ -343,15 +432,26 @@ impl ServerHandle {
     /// # Errors
     /// `Unavailable` if nothing is deleted for ten request timeouts.
     pub(crate) async fn wait_for_sweep(&self, revision: i64) -> Result<(), tonic::Status> {
-        let swept = self.sweep.completed_unless_stalled(revision, &self.clock, self.limits.request_timeout * 10).await;
+        let swept = self
+            .sweep
+            .completed_unless_stalled(revision, &self.clock, self.limits.request_timeout * 10)
+            .await;
         swept.map_err(|stalled| tonic::Status::unavailable(format!("quorate: {stalled}")))
     }
 
     /// Raises or disarms an alarm. A failure is logged; the caller tries again at its next check.
     pub(crate) async fn set_alarm(&self, kind: AlarmKind, action: AlarmAction, member: u64) {
-        let outcome = self.propose(Command::Alarm(kind.request(action, member))).await;
+        let outcome = self
+            .propose(Command::Alarm(kind.request(action, member)))
+            .await;
         if !matches!(outcome, Ok(Ok(_))) {
-            tracing::warn!(?kind, ?action, ?outcome, member_id = format!("{member:x}"), "the alarm was not changed");
+            tracing::warn!(
+                ?kind,
+                ?action,
+                ?outcome,
+                member_id = format!("{member:x}"),
+                "the alarm was not changed"
+            );
         }
     }
 }

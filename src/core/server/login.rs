@@ -97,31 +97,46 @@ impl From<SignError> for LoginError {
 ///
 /// # Errors
 /// [`LoginError::InvalidToken`] for an invalid token.
-pub(crate) async fn identify(server: &ServerHandle, credentials: Credentials<'_>) -> Result<Author, LoginError> {
+pub(crate) async fn identify(
+    server: &ServerHandle,
+    credentials: Credentials<'_>,
+) -> Result<Author, LoginError> {
     let auth = &server.auth;
     let Some(token) = credentials.token else {
         // An empty common name still gives an author, but it matches no user, so access to keys is
         // refused. Source: etcd 3.7, `server/auth/store.go`.
-        let name = credentials.certificate_name.filter(|_| auth.certificates_name_users);
-        let author = |name: &str| Author { user: name.to_owned(), revision: server.state.auth.revision() };
+        let name = credentials
+            .certificate_name
+            .filter(|_| auth.certificates_name_users);
+        let author = |name: &str| Author {
+            user: name.to_owned(),
+            revision: server.state.auth.revision(),
+        };
         return Ok(name.map(author).unwrap_or_default());
     };
     match &auth.tokens {
         Provider::None => Err(LoginError::InvalidToken),
         Provider::Simple => author_of(server, token).await,
-        Provider::Jwt(keys) => keys.author_of(token, server.clock.now()).ok_or(LoginError::InvalidToken),
+        Provider::Jwt(keys) => keys
+            .author_of(token, server.clock.now())
+            .ok_or(LoginError::InvalidToken),
     }
 }
 
 async fn author_of(server: &ServerHandle, token: &str) -> Result<Author, LoginError> {
     let (letters, index) = parse_simple_token(token).ok_or(LoginError::InvalidToken)?;
-    // A token of etcd mode names the entry before its own. Older tokens need not take the lock of the mode.
-    let issued = index.saturating_add((server.progress.index() <= index && server.state.is_etcd_mode()).into());
+    // A token of etcd mode names the entry before its own. Older tokens need not take the lock of
+    // the mode.
+    let issued = index
+        .saturating_add((server.progress.index() <= index && server.state.is_etcd_mode()).into());
     if server.progress.index() < issued {
         // Another member issued the token, and its entry is not applied here yet. An
         // uncommitted token is not valid.
         let reached = server.progress.reached(issued);
-        let waited = server.clock.timeout(TOKEN_WAIT.min(server.limits.request_timeout), reached).await;
+        let waited = server
+            .clock
+            .timeout(TOKEN_WAIT.min(server.limits.request_timeout), reached)
+            .await;
         waited.map_err(|_| LoginError::InvalidToken)?;
     }
     let key = token_digest(letters);
@@ -131,11 +146,21 @@ async fn author_of(server: &ServerHandle, token: &str) -> Result<Author, LoginEr
     if !store.is_enabled() {
         return Ok(Author::default());
     }
-    let found = store.tokens().get(&key).filter(|found| found.index == index).ok_or(LoginError::InvalidToken)?;
-    if !auth.token_expiry.use_token(key, found.renewed, server.clock.now()) {
+    let found = store
+        .tokens()
+        .get(&key)
+        .filter(|found| found.index == index)
+        .ok_or(LoginError::InvalidToken)?;
+    if !auth
+        .token_expiry
+        .use_token(key, found.renewed, server.clock.now())
+    {
         return Err(LoginError::InvalidToken);
     }
-    Ok(Author { user: found.user.clone(), revision: store.revision() })
+    Ok(Author {
+        user: found.user.clone(),
+        revision: store.revision(),
+    })
 }
 
 /// Issues a token for a correct password.
@@ -143,9 +168,16 @@ async fn author_of(server: &ServerHandle, token: &str) -> Result<Author, LoginEr
 /// # Errors
 /// See [`LoginError`]. An unknown user takes as long as a wrong password and gets the same
 /// error.
-pub(crate) async fn authenticate(server: &ServerHandle, login: Login) -> Result<IssuedToken, LoginError> {
+pub(crate) async fn authenticate(
+    server: &ServerHandle,
+    login: Login,
+) -> Result<IssuedToken, LoginError> {
     server.linearizable().await?;
-    let Login { name, password, source } = login;
+    let Login {
+        name,
+        password,
+        source,
+    } = login;
     let (login_key, password) = (LoginKey::new(&name, source), LoginPassword::new(password));
     let (mut claimed, mut revision) = stored_password(server, &name)?;
     // The name is freed early, because clients may send long names and this call can wait long.
@@ -154,9 +186,13 @@ pub(crate) async fn authenticate(server: &ServerHandle, login: Login) -> Result<
     for _ in 0..ATTEMPTS_MAX {
         let checking = passwords.is_right(&server.clock, &login_key, &password, claimed.clone());
         let is_right = with_hash_timeout(server, checking).await?;
-        let Some(StoredUser { name, .. }) = claimed.filter(|_| is_right) else { return Err(AuthRefusal::AuthFailed.into()) };
+        let Some(StoredUser { name, .. }) = claimed.filter(|_| is_right) else {
+            return Err(AuthRefusal::AuthFailed.into());
+        };
         match token_for(server, &name, revision).await {
-            Err(LoginError::Refused(AuthRefusal::OldRevision)) => (claimed, revision) = stored_password(server, &name)?,
+            Err(LoginError::Refused(AuthRefusal::OldRevision)) => {
+                (claimed, revision) = stored_password(server, &name)?
+            }
             token => return token,
         }
     }
@@ -168,18 +204,41 @@ pub(crate) async fn authenticate(server: &ServerHandle, login: Login) -> Result<
 ///
 /// # Errors
 /// Those of [`authenticate`].
-pub(crate) async fn verify_password(server: &ServerHandle, login: Login) -> Result<Author, LoginError> {
-    let Login { name, password, source } = login;
+pub(crate) async fn verify_password(
+    server: &ServerHandle,
+    login: Login,
+) -> Result<Author, LoginError> {
+    let Login {
+        name,
+        password,
+        source,
+    } = login;
     let (login_key, password) = (LoginKey::new(&name, source), LoginPassword::new(password));
     let (claimed, revision) = stored_password(server, &name)?;
-    let is_right =
-        with_hash_timeout(server, server.auth.passwords.is_right(&server.clock, &login_key, &password, claimed)).await?;
-    if is_right { Ok(Author { user: name, revision }) } else { Err(AuthRefusal::AuthFailed.into()) }
+    let is_right = with_hash_timeout(
+        server,
+        server
+            .auth
+            .passwords
+            .is_right(&server.clock, &login_key, &password, claimed),
+    )
+    .await?;
+    if is_right {
+        Ok(Author {
+            user: name,
+            revision,
+        })
+    } else {
+        Err(AuthRefusal::AuthFailed.into())
+    }
 }
 
 /// Returns the user's password hash, `None` for an unknown user, and the auth revision at which
 /// it was read.
-fn stored_password(server: &ServerHandle, name: &str) -> Result<(Option<StoredUser>, u64), AuthRefusal> {
+fn stored_password(
+    server: &ServerHandle,
+    name: &str,
+) -> Result<(Option<StoredUser>, u64), AuthRefusal> {
     let store = server.state.auth.read();
     if !store.is_enabled() {
         return Err(AuthRefusal::NotEnabled);
@@ -187,38 +246,73 @@ fn stored_password(server: &ServerHandle, name: &str) -> Result<(Option<StoredUs
     match store.user(name) {
         Some(user) if user.has_no_password() => Err(AuthRefusal::NoPasswordUser),
         user => {
-            let claimed = user.map(|user| StoredUser { name: name.to_owned(), hash: user.password_hash().to_vec() });
+            let claimed = user.map(|user| StoredUser {
+                name: name.to_owned(),
+                hash: user.password_hash().to_vec(),
+            });
             Ok((claimed, store.revision()))
         }
     }
 }
 
-async fn token_for(server: &ServerHandle, name: &str, revision: u64) -> Result<IssuedToken, LoginError> {
+async fn token_for(
+    server: &ServerHandle,
+    name: &str,
+    revision: u64,
+) -> Result<IssuedToken, LoginError> {
     match &server.auth.tokens {
         Provider::None => Err(AuthRefusal::AuthFailed.into()),
         Provider::Jwt(keys) => {
             if server.state.auth.revision() != revision {
                 return Err(AuthRefusal::OldRevision.into());
             }
-            let token = keys.sign(name, revision, server.clock.unix_millis(), server.clock.now())?;
-            Ok(IssuedToken { token, revision: server.state.store.current_revision() })
+            let token = keys.sign(
+                name,
+                revision,
+                server.clock.unix_millis(),
+                server.clock.now(),
+            )?;
+            Ok(IssuedToken {
+                token,
+                revision: server.state.store.current_revision(),
+            })
         }
         Provider::Simple => {
             let letters = server.auth.random_letters();
             let login = if server.state.is_etcd_mode() {
                 let (name, simple_token) = (name.to_owned(), letters.clone());
-                AuthCommand::Login(InternalAuthenticateRequest { name, simple_token, ..Default::default() })
+                AuthCommand::Login(InternalAuthenticateRequest {
+                    name,
+                    simple_token,
+                    ..Default::default()
+                })
             } else {
                 let digest = Bytes::copy_from_slice(&token_digest(&letters));
                 let expired_index = server.auth.token_expiry.expired_index(server.clock.now());
-                let expired = server.state.auth.read().tokens().renewed_until(expired_index);
-                AuthCommand::TokenIssue(TokenIssue { user: name.to_owned(), digest, revision, expired })
+                let expired = server
+                    .state
+                    .auth
+                    .read()
+                    .tokens()
+                    .renewed_until(expired_index);
+                AuthCommand::TokenIssue(TokenIssue {
+                    user: name.to_owned(),
+                    digest,
+                    revision,
+                    expired,
+                })
             };
             let checks_revision = matches!(login, AuthCommand::TokenIssue(_));
             match server.propose(Command::Auth(login)).await? {
-                // The password may have changed since it was checked. The client never learns this token.
-                Ok(_) if !checks_revision && server.state.auth.revision() != revision => Err(AuthRefusal::OldRevision.into()),
-                Ok(Reply::TokenIssued { revision, index }) => Ok(IssuedToken { token: format!("{letters}.{index}"), revision }),
+                // The password may have changed since it was checked. The client never learns this
+                // token.
+                Ok(_) if !checks_revision && server.state.auth.revision() != revision => {
+                    Err(AuthRefusal::OldRevision.into())
+                }
+                Ok(Reply::TokenIssued { revision, index }) => Ok(IssuedToken {
+                    token: format!("{letters}.{index}"),
+                    revision,
+                }),
                 Ok(reply) => Err(LoginError::Internal(format!("unexpected reply {reply:?}"))),
                 Err(Refusal::Auth(refusal)) => Err(refusal.into()),
                 Err(refusal) => Err(LoginError::Internal(refusal.to_string())),
@@ -231,7 +325,10 @@ async fn token_for(server: &ServerHandle, name: &str, revision: u64) -> Result<I
 ///
 /// # Errors
 /// When the password is too long, or too many passwords are being hashed.
-pub(crate) async fn hash_password(server: &ServerHandle, password: &str) -> Result<Vec<u8>, LoginError> {
+pub(crate) async fn hash_password(
+    server: &ServerHandle,
+    password: &str,
+) -> Result<Vec<u8>, LoginError> {
     with_hash_timeout(server, server.auth.passwords.hash(password)).await
 }
 
@@ -254,7 +351,9 @@ fn parse_simple_token(token: &str) -> Option<(&str, u64)> {
 impl Authenticator {
     /// Draws the letters of a new token before the login is proposed.
     fn random_letters(&self) -> String {
-        (0..TOKEN_LETTERS).map(|_| char::from(LETTERS[(self.random)() as usize % LETTERS.len()])).collect()
+        (0..TOKEN_LETTERS)
+            .map(|_| char::from(LETTERS[(self.random)() as usize % LETTERS.len()]))
+            .collect()
     }
 }
 
@@ -262,7 +361,9 @@ impl Authenticator {
 mod tests {
     use std::{future::poll_fn, pin::pin, task::Poll};
 
-    use quorate_proto::etcdserverpb::{AuthDisableRequest, AuthEnableRequest, AuthUserAddRequest, AuthUserGrantRoleRequest};
+    use quorate_proto::etcdserverpb::{
+        AuthDisableRequest, AuthEnableRequest, AuthUserAddRequest, AuthUserGrantRoleRequest,
+    };
 
     use super::{super::testing::isolated_server, *};
     use quorate_storage::backend::Generation;
@@ -274,15 +375,40 @@ mod tests {
         let (server, out) = (isolated_server(), Generation::default());
         let state = server.state.clone();
         let change = |command: AuthCommand, user: &str| {
-            let author = Author { user: user.into(), revision: state.auth.revision() };
+            let author = Author {
+                user: user.into(),
+                revision: state.auth.revision(),
+            };
             state.auth.apply(&command, &author, 1, false, &out).unwrap();
         };
         let (name, options) = ("root".to_owned(), None);
-        change(AuthCommand::UserAdd(AuthUserAddRequest { name, options, ..AuthUserAddRequest::default() }), "");
-        change(AuthCommand::UserGrantRole(AuthUserGrantRoleRequest { user: "root".into(), role: "root".into() }), "");
+        change(
+            AuthCommand::UserAdd(AuthUserAddRequest {
+                name,
+                options,
+                ..AuthUserAddRequest::default()
+            }),
+            "",
+        );
+        change(
+            AuthCommand::UserGrantRole(AuthUserGrantRoleRequest {
+                user: "root".into(),
+                role: "root".into(),
+            }),
+            "",
+        );
         change(AuthCommand::Enable(AuthEnableRequest {}), "");
-        let mut identified = pin!(identify(&server, Credentials { token: Some("letters.5"), certificate_name: None }));
-        assert!(poll_fn(|cx| Poll::Ready(identified.as_mut().poll(cx).is_pending())).await, "its entry is not here yet");
+        let mut identified = pin!(identify(
+            &server,
+            Credentials {
+                token: Some("letters.5"),
+                certificate_name: None
+            }
+        ));
+        assert!(
+            poll_fn(|cx| Poll::Ready(identified.as_mut().poll(cx).is_pending())).await,
+            "its entry is not here yet"
+        );
         change(AuthCommand::Disable(AuthDisableRequest {}), "root");
         server.progress.advance(5, 1);
         assert_eq!(identified.await, Ok(Author::default()));
@@ -292,12 +418,17 @@ mod tests {
     fn token_has_letters_and_an_index() {
         assert_eq!(parse_simple_token("abc.17"), Some(("abc", 17)));
         assert_eq!(parse_simple_token("abc.0"), Some(("abc", 0)));
-        for wrong in ["", "abc", "no.such", "abc.", "abc.1.2", "abc.-1", "abc.+17", "abc.017", "abc.00"] {
+        for wrong in [
+            "", "abc", "no.such", "abc.", "abc.1.2", "abc.-1", "abc.+17", "abc.017", "abc.00",
+        ] {
             assert_eq!(parse_simple_token(wrong), None, "{wrong}");
         }
         let auth = Authenticator::default();
         let letters = auth.random_letters();
-        assert!(letters.len() == TOKEN_LETTERS && letters.bytes().all(|letter| letter.is_ascii_alphabetic()));
+        assert!(
+            letters.len() == TOKEN_LETTERS
+                && letters.bytes().all(|letter| letter.is_ascii_alphabetic())
+        );
         assert_ne!(letters, auth.random_letters());
     }
 }

@@ -13,7 +13,9 @@ use super::{
     metrics::Metrics,
 };
 use crate::{clock::Clock, peer::NoPeers};
-use quorate_proto::etcdserverpb::{AuthEnableRequest, AuthUserAddRequest, AuthUserGrantRoleRequest};
+use quorate_proto::etcdserverpb::{
+    AuthEnableRequest, AuthUserAddRequest, AuthUserGrantRoleRequest,
+};
 use quorate_state::{
     apply::SharedState,
     auth::{AuthCommand, Author},
@@ -30,11 +32,27 @@ pub(crate) fn isolated_server() -> ServerHandle {
 pub(crate) fn isolated_server_with_users() -> ServerHandle {
     let server = isolated_server();
     for command in [
-        AuthCommand::UserAdd(AuthUserAddRequest { name: "root".into(), ..AuthUserAddRequest::default() }),
-        AuthCommand::UserGrantRole(AuthUserGrantRoleRequest { user: "root".into(), role: "root".into() }),
+        AuthCommand::UserAdd(AuthUserAddRequest {
+            name: "root".into(),
+            ..AuthUserAddRequest::default()
+        }),
+        AuthCommand::UserGrantRole(AuthUserGrantRoleRequest {
+            user: "root".into(),
+            role: "root".into(),
+        }),
         AuthCommand::Enable(AuthEnableRequest {}),
     ] {
-        server.state.auth.apply(&command, &Author::default(), 1, false, &Generation::default()).unwrap();
+        server
+            .state
+            .auth
+            .apply(
+                &command,
+                &Author::default(),
+                1,
+                false,
+                &Generation::default(),
+            )
+            .unwrap();
     }
     server
 }
@@ -51,12 +69,21 @@ pub(crate) fn isolated_server_with(timeout: Duration, clock: Clock) -> ServerHan
 
 /// Returns the parts of such a member, for tests that change some of them.
 pub(crate) fn isolated_parts(timeout: Duration, clock: Clock) -> ServerParts {
-    let state = SharedState::load(Arc::new(Backend::open(Arc::new(MemoryStore::default())).unwrap())).unwrap();
+    let state = SharedState::load(Arc::new(
+        Backend::open(Arc::new(MemoryStore::default())).unwrap(),
+    ))
+    .unwrap();
     let node = NodeHandle::disconnected();
-    let (flush, sweep) = (FlushSignal::new(timeout).0, Arc::new(SweepProgress::new(-1, -1)));
+    let (flush, sweep) = (
+        FlushSignal::new(timeout).0,
+        Arc::new(SweepProgress::new(-1, -1)),
+    );
     ServerParts {
         removed: Arc::default(),
-        identity: Identity { cluster_id: 1, member_id: node.status().leader },
+        identity: Identity {
+            cluster_id: 1,
+            member_id: node.status().leader,
+        },
         limits: RequestLimits {
             request_bytes_max: 1000,
             txn_ops_max: 1,
@@ -69,7 +96,11 @@ pub(crate) fn isolated_parts(timeout: Duration, clock: Clock) -> ServerParts {
             strict_reconfig: true,
             learners_max: 1,
         },
-        leases: Arc::new(LeaseClock::new(Arc::clone(&state.lessor), timeout, clock.now())),
+        leases: Arc::new(LeaseClock::new(
+            Arc::clone(&state.lessor),
+            timeout,
+            clock.now(),
+        )),
         state,
         node,
         pending_requests: Arc::new(PendingRequests::new(0, timeout)),

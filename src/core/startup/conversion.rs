@@ -17,11 +17,17 @@ use quorate_storage::data_dir::etcd_files::kept_etcd_files;
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);
 
 pub(crate) fn paths_of(config: &ServerConfig) -> DataPaths {
-    DataPaths { data_dir: config.data_dir.clone(), wal_dir: config.wal_dir.clone() }
+    DataPaths {
+        data_dir: config.data_dir.clone(),
+        wal_dir: config.wal_dir.clone(),
+    }
 }
 
 /// Converts the directory, and answers `/livez` meanwhile. The process may end at any moment.
-pub(crate) async fn convert_directory(config: &ServerConfig, ports: &BoundPorts) -> Result<(), ServeError> {
+pub(crate) async fn convert_directory(
+    config: &ServerConfig,
+    ports: &BoundPorts,
+) -> Result<(), ServeError> {
     tokio::select! {
         converted = check_and_convert(config) => converted,
         never = ports.answer_probes() => match never {},
@@ -58,5 +64,7 @@ async fn check_and_convert(config: &ServerConfig) -> Result<(), ServeError> {
 async fn run_blocking<T: Send + 'static>(
     work: impl FnOnce() -> Result<T, BackupError> + Send + 'static,
 ) -> Result<T, ServeError> {
-    Ok(tokio::task::spawn_blocking(work).await.map_err(|panic| ServeError::Fault(panic.to_string()))??)
+    Ok(tokio::task::spawn_blocking(work)
+        .await
+        .map_err(|panic| ServeError::Fault(panic.to_string()))??)
 }

@@ -9,22 +9,36 @@ use quorate_storage::data_dir::DataDir;
 /// Loads the directory ids that member `own` knows. A directory without an id, new or of an earlier
 /// version, gets one now.
 ///
-/// `origin` is that of a converted cluster. A founder that begins without its data then cannot agree on another.
-pub(crate) fn open_directories(dir: &Arc<DataDir>, own: u64, origin: Option<u64>) -> Result<Directories, ServeError> {
+/// `origin` is that of a converted cluster. A founder that begins without its data then cannot
+/// agree on another.
+pub(crate) fn open_directories(
+    dir: &Arc<DataDir>,
+    own: u64,
+    origin: Option<u64>,
+) -> Result<Directories, ServeError> {
     let known = match dir.directories()? {
         Some(known) => known,
         None => {
-            let first = [(own, random())].into_iter().chain(origin.map(|origin| (CLUSTER, origin))).collect();
+            let first = [(own, random())]
+                .into_iter()
+                .chain(origin.map(|origin| (CLUSTER, origin)))
+                .collect();
             dir.set_directories(&first)?;
             first
         }
     };
     let dir = Arc::clone(dir);
-    let save = move |known: &DirectoryIds| dir.set_directories(known).map_err(|error| error.to_string());
+    let save = move |known: &DirectoryIds| {
+        dir.set_directories(known)
+            .map_err(|error| error.to_string())
+    };
     Ok(Directories::new(own, known, Box::new(save)))
 }
 
-#[expect(clippy::disallowed_methods, reason = "no two data directories may have the same id")]
+#[expect(
+    clippy::disallowed_methods,
+    reason = "no two data directories may have the same id"
+)]
 fn random() -> u64 {
     rand::random()
 }

@@ -48,8 +48,13 @@ pub enum ServeError {
     /// The files of etcd cannot be converted.
     #[error(transparent)]
     Conversion(#[from] BackupError),
-    #[error("quorate cannot be a member beside {url}: {refusal}. Nothing was changed, so etcd can be started here again")]
-    UnsupportedEtcd { url: String, refusal: UnsupportedEtcd },
+    #[error(
+        "quorate cannot be a member beside {url}: {refusal}. Nothing was changed, so etcd can be started here again"
+    )]
+    UnsupportedEtcd {
+        url: String,
+        refusal: UnsupportedEtcd,
+    },
     /// A new member did not find its cluster, or must not start. Its data directory is unchanged.
     #[error(transparent)]
     Join(#[from] JoinError),
@@ -79,7 +84,12 @@ pub enum ServeError {
          etcd with the printed settings. {WITHOUT_QUORUM}. The damage: {reason}",
         .peer_urls.join(",")
     )]
-    DamagedInEtcdMode { id: u64, name: String, peer_urls: Vec<String>, reason: String },
+    DamagedInEtcdMode {
+        id: u64,
+        name: String,
+        peer_urls: Vec<String>,
+        reason: String,
+    },
     /// A thread reported a fault.
     #[error("this member cannot continue: {0}")]
     Fault(String),
@@ -107,21 +117,36 @@ pub enum JoinError {
          {name} --peer-urls={}",
         .peer_urls.join(","), .cluster.join(", "), .peer_urls.join(",")
     )]
-    NotInCluster { name: String, peer_urls: Vec<String>, cluster_id: u64, cluster: Vec<String> },
+    NotInCluster {
+        name: String,
+        peer_urls: Vec<String>,
+        cluster_id: u64,
+        cluster: Vec<String>,
+    },
     #[error(
         "--initial-cluster lists {} members, {}, but the cluster has {}, {}; list just these",
         .listed.len(), .listed.join(", "), .cluster.len(), .cluster.join(", ")
     )]
-    OtherCount { listed: Vec<String>, cluster: Vec<String> },
+    OtherCount {
+        listed: Vec<String>,
+        cluster: Vec<String>,
+    },
     #[error("--initial-cluster lists {listed}, which is not a member of the cluster; its members are {}", .cluster.join(", "))]
-    NoSuchMember { listed: String, cluster: Vec<String> },
+    NoSuchMember {
+        listed: String,
+        cluster: Vec<String>,
+    },
     #[error("the URLs in --initial-cluster lead to different clusters: {first:x} and {second:x}")]
     TwoClusters { first: u64, second: u64 },
     #[error(
         "the cluster has version {cluster}, and this program can join clusters from version {min} to {max}; use a program of the \
          cluster's version"
     )]
-    OtherVersion { cluster: String, min: &'static str, max: &'static str },
+    OtherVersion {
+        cluster: String,
+        min: &'static str,
+        max: &'static str,
+    },
     #[error(
         "member {id:x} ({name}) has already been bootstrapped: {asked} knows it as a started member of cluster {cluster_id:x}, but \
          --data-dir={data_dir} is empty. A member that lost its data must not return under its old id, because it may have lost \
@@ -129,7 +154,14 @@ pub enum JoinError {
          --peer-urls={}",
         .peer_urls.join(",")
     )]
-    AlreadyStarted { id: u64, name: String, asked: String, cluster_id: u64, data_dir: String, peer_urls: Vec<String> },
+    AlreadyStarted {
+        id: u64,
+        name: String,
+        asked: String,
+        cluster_id: u64,
+        data_dir: String,
+        peer_urls: Vec<String>,
+    },
     #[error(
         "member {id:x} ({name}) has already been bootstrapped, and was removed from cluster {cluster_id:x}, according to {asked}; \
          add it again: quorate member add {name} --peer-urls={} (unless `member replace` did that), \
@@ -137,11 +169,21 @@ pub enum JoinError {
          --data-dir",
         .peer_urls.join(",")
     )]
-    Removed { id: u64, name: String, asked: String, cluster_id: u64, peer_urls: Vec<String> },
+    Removed {
+        id: u64,
+        name: String,
+        asked: String,
+        cluster_id: u64,
+        peer_urls: Vec<String>,
+    },
     #[error(
         "cluster {cluster_id:x} waits for this member, {name}, to join, according to {asked}; start it with --initial-cluster-state=existing"
     )]
-    AddedToExisting { name: String, asked: String, cluster_id: u64 },
+    AddedToExisting {
+        name: String,
+        asked: String,
+        cluster_id: u64,
+    },
     #[error(
         "member {id:x} has already been bootstrapped: other members of its cluster call it, but --data-dir={data_dir} is \
          empty. Put the data directory back, or replace the member (`quorate member replace`). To begin an empty cluster, stop the \
@@ -153,6 +195,9 @@ pub enum JoinError {
 impl JoinError {
     /// Returns whether a later answer may be different.
     pub(super) fn is_temporary(&self) -> bool {
-        matches!(self, Self::NotInCluster { .. } | Self::OtherCount { .. } | Self::NoSuchMember { .. })
+        matches!(
+            self,
+            Self::NotInCluster { .. } | Self::OtherCount { .. } | Self::NoSuchMember { .. }
+        )
     }
 }

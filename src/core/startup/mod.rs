@@ -2,8 +2,8 @@
 //!
 //! 1. `tls_files` reads certificates and keys.
 //! 2. `joining` finds the cluster, if the data directory is new; `discovery` looks members up in
-//!    DNS or a discovery service. `repair` replaces the data of a directory that is marked as damaged.
-//!    `conversion` converts a directory of etcd.
+//!    DNS or a discovery service. `repair` replaces the data of a directory that is marked as
+//!    damaged. `conversion` converts a directory of etcd.
 //! 3. `ports` binds the addresses.
 //! 4. `opening` opens the data directory, and `running_member` starts the threads for consensus,
 //!    apply, flush and watch.
@@ -54,7 +54,10 @@ use crate::{
     listener::{call_metrics, traces::Traces},
     offline::backup::needs_conversion,
     peer::{Outbox, Transport},
-    server::{ServerHandle, agree_on_origin, metrics::Metrics, peers_of, publish, run_auto_compaction, run_background_jobs},
+    server::{
+        ServerHandle, agree_on_origin, metrics::Metrics, peers_of, publish, run_auto_compaction,
+        run_background_jobs,
+    },
 };
 use quorate_storage::data_dir::{DataDir, needs_new_layout, notes};
 
@@ -79,7 +82,11 @@ const AUDIT_SHUTDOWN: Duration = Duration::from_secs(5);
 /// # Errors
 /// If the member cannot start, or stops because of a fault. All acknowledged writes are on disk
 /// even then.
-pub fn run(mut config: ServerConfig, stop: CancellationToken, hooks: Hooks) -> Result<(), ServeError> {
+pub fn run(
+    mut config: ServerConfig,
+    stop: CancellationToken,
+    hooks: Hooks,
+) -> Result<(), ServeError> {
     open_files::raise_limit();
     memory::avoid_huge_pages();
     memory::limit_heap_of_libraries();
@@ -88,17 +95,33 @@ pub fn run(mut config: ServerConfig, stop: CancellationToken, hooks: Hooks) -> R
     }
     // A damaged member restarts with the flags of its first start. It must not remove the other
     // members then, because it needs them for the repair.
-    config.force_new_cluster = config.force_new_cluster && notes::damage(&config.data_dir)?.is_none();
+    config.force_new_cluster =
+        config.force_new_cluster && notes::damage(&config.data_dir)?.is_none();
     let mut threads = RuntimeThreads::default();
-    let ended = serve(&config, &stop, hooks, &threads.start_all().map_err(ServeError::Runtime)?);
+    let ended = serve(
+        &config,
+        &stop,
+        hooks,
+        &threads.start_all().map_err(ServeError::Runtime)?,
+    );
     drop(threads);
     ended.map_err(|error| repair::mark_if_damaged(&config, error))
 }
 
-fn serve(config: &ServerConfig, stop: &CancellationToken, hooks: Hooks, runtimes: &Runtimes) -> Result<(), ServeError> {
+fn serve(
+    config: &ServerConfig,
+    stop: &CancellationToken,
+    hooks: Hooks,
+    runtimes: &Runtimes,
+) -> Result<(), ServeError> {
     let Runtimes { jobs, peers, .. } = runtimes;
     let _inside = jobs.enter();
-    let traces = config.tracing.as_ref().map(Traces::start).transpose()?.map(Arc::new);
+    let traces = config
+        .tracing
+        .as_ref()
+        .map(Traces::start)
+        .transpose()?
+        .map(Arc::new);
     // Joining comes before the ports are bound. Members of a new cluster that start together query
     // each other. An unbound port fails such a query at once. A port that is bound but not served
     // yet would let both members wait for each other.
@@ -106,25 +129,45 @@ fn serve(config: &ServerConfig, stop: &CancellationToken, hooks: Hooks, runtimes
     let mut ports = None;
     let new_member = if needs_conversion(&conversion::paths_of(config))? {
         let ports = ports.insert(BoundPorts::bind(config, &member_tls)?);
-        let Some(()) = unless_stopped(stop, jobs, conversion::convert_directory(config, ports))? else { return Ok(()) };
+        let Some(()) = unless_stopped(stop, jobs, conversion::convert_directory(config, ports))?
+        else {
+            return Ok(());
+        };
         None
     } else if config.has_data() {
-        let Some(()) = unless_stopped(stop, jobs, repair::repair_if_damaged(config, &member_tls))? else { return Ok(()) };
+        let Some(()) = unless_stopped(stop, jobs, repair::repair_if_damaged(config, &member_tls))?
+        else {
+            return Ok(());
+        };
         None
     } else {
         let found = unless_stopped(stop, jobs, joining::find(config));
-        let Some(found) = found.map_err(|error| opening::blame_directory(config, error))? else { return Ok(()) };
+        let Some(found) = found.map_err(|error| opening::blame_directory(config, error))? else {
+            return Ok(());
+        };
         Some(found)
     };
     let is_restart = new_member.is_none();
     // Binding comes before opening the data directory, so a second start with the same ports
     // changes nothing.
     let ports = ports.map_or_else(|| BoundPorts::bind(config, &member_tls), Ok)?;
-    if let Some(founder) = new_member.as_ref().filter(|member| member.members.len() == 1) {
-        let checked = unless_stopped(stop, jobs, joining::refuse_running_cluster(config, founder.identity, &ports));
-        let Some(()) = checked.map_err(|error| opening::blame_directory(config, error))? else { return Ok(()) };
+    if let Some(founder) = new_member
+        .as_ref()
+        .filter(|member| member.members.len() == 1)
+    {
+        let checked = unless_stopped(
+            stop,
+            jobs,
+            joining::refuse_running_cluster(config, founder.identity, &ports),
+        );
+        let Some(()) = checked.map_err(|error| opening::blame_directory(config, error))? else {
+            return Ok(());
+        };
     }
-    let metrics = Arc::new(Metrics::new(&call_metrics::methods(), config.metrics_extensive));
+    let metrics = Arc::new(Metrics::new(
+        &call_metrics::methods(),
+        config.metrics_extensive,
+    ));
     metrics.set_features(config);
     metrics.set_settings(config);
     member_tls.report_to(&metrics);
@@ -132,15 +175,31 @@ fn serve(config: &ServerConfig, stop: &CancellationToken, hooks: Hooks, runtimes
     let server = member.server().clone();
     jobs.spawn(run_background_jobs(server.clone()).boxed());
     if is_restart {
-        jobs.spawn(update_peers(config.clone(), server.clone(), Arc::clone(member.outbox())).boxed());
+        jobs.spawn(
+            update_peers(config.clone(), server.clone(), Arc::clone(member.outbox())).boxed(),
+        );
     }
     if let Some(mode) = config.auto_compaction {
         jobs.spawn(run_auto_compaction(server.clone(), mode).boxed());
     }
     let (opened, is_open) = watch::channel(false);
-    let monitoring = Monitoring { metrics, traces, set_log_level: hooks.set_log_level };
+    let monitoring = Monitoring {
+        metrics,
+        traces,
+        set_log_level: hooks.set_log_level,
+    };
     let serving = ports.serve(config, &member, &monitoring, (&is_open, stop), runtimes);
-    jobs.spawn(open_for_clients(config.clone(), server, Arc::clone(member.outbox()), is_restart, opened, hooks.ready).boxed());
+    jobs.spawn(
+        open_for_clients(
+            config.clone(),
+            server,
+            Arc::clone(member.outbox()),
+            is_restart,
+            opened,
+            hooks.ready,
+        )
+        .boxed(),
+    );
 
     return_free_memory();
     jobs.block_on(stop.cancelled());
@@ -152,14 +211,21 @@ fn serve(config: &ServerConfig, stop: &CancellationToken, hooks: Hooks, runtimes
 }
 
 /// Stops serving, and then the member. Returns the fault that stopped it, if there was one.
-fn shut_down(member: RunningMember, mut serving: ServingPorts, jobs: &Handle) -> Result<(), ServeError> {
+fn shut_down(
+    member: RunningMember,
+    mut serving: ServingPorts,
+    jobs: &Handle,
+) -> Result<(), ServeError> {
     tracing::info!("stopping");
     let began = now();
     // Watch streams end at once, so that open connections do not wait for them. Meanwhile
     // leadership is handed over.
     member.begin_stop();
     jobs.block_on(async {
-        if timeout(REQUESTS_GRACE, serving.clients_ended()).await.is_err() {
+        if timeout(REQUESTS_GRACE, serving.clients_ended())
+            .await
+            .is_err()
+        {
             member.end_requests();
             serving.clients_ended().await;
         }
@@ -167,7 +233,9 @@ fn shut_down(member: RunningMember, mut serving: ServingPorts, jobs: &Handle) ->
     member.end_requests();
     jobs.block_on(serving.end_peers());
     if let Some(audit) = member.server().auth.audit()
-        && jobs.block_on(timeout(AUDIT_SHUTDOWN, audit.flushed())).is_err()
+        && jobs
+            .block_on(timeout(AUDIT_SHUTDOWN, audit.flushed()))
+            .is_err()
     {
         tracing::error!("the last lines of the audit log are not written");
     }
@@ -199,7 +267,8 @@ async fn update_peers(config: ServerConfig, server: ServerHandle, outbox: Arc<Ou
     let own = server.identity.member_id;
     while server.state.members.read().get(own).is_none() {
         if let Some(found) = joining::find_peers(&config, server.identity).await {
-            // `set_peers` reads the members too. With this lock held, it would wait for a writer that waits for this lock.
+            // `set_peers` reads the members too. With this lock held, it would wait for a writer
+            // that waits for this lock.
             let peers = peers_of(&server.state.members.read(), own, &found);
             outbox.set_peers(peers);
         }
@@ -216,28 +285,50 @@ async fn open_for_clients(
     opened: watch::Sender<bool>,
     ready: fn(),
 ) {
-    publish(&server, config.name.clone(), config.advertise_client_urls.clone()).await;
+    publish(
+        &server,
+        config.name.clone(),
+        config.advertise_client_urls.clone(),
+    )
+    .await;
     if server.state.is_etcd_mode() {
-        tracing::info!("the cluster is in etcd mode and can go back to etcd, until `quorate migrate finish`");
+        tracing::info!(
+            "the cluster is in etcd mode and can go back to etcd, until `quorate migrate finish`"
+        );
     }
     let origin = agree_on_origin(&server, outbox.directories().own_id()).await;
     if let Err(error) = outbox.directories().set_origin(origin).await {
-        return (server.on_fault)(format!("this member does not belong to its cluster: {error}"));
+        return (server.on_fault)(format!(
+            "this member does not belong to its cluster: {error}"
+        ));
     }
     if let Err(fault) = upkeep::start(&config, &server, outbox, is_restart).await {
         return (server.on_fault)(fault);
     }
     let member_id = format!("{:x}", server.identity.member_id);
     let (name, client_urls) = (&config.name, &config.advertise_client_urls);
-    tracing::info!(member_id, name, ?client_urls, "published local member to cluster through raft");
+    tracing::info!(
+        member_id,
+        name,
+        ?client_urls,
+        "published local member to cluster through raft"
+    );
     opened.send_replace(true);
     tracing::info!("ready to serve client requests");
     for (address, is_secure) in ports::announcement(&config) {
         if is_secure {
-            tracing::info!(traffic = "grpc+http", address, "serving client traffic securely");
+            tracing::info!(
+                traffic = "grpc+http",
+                address,
+                "serving client traffic securely"
+            );
             continue;
         }
-        tracing::info!(traffic = "grpc+http", address, "serving client traffic insecurely; this is strongly discouraged!");
+        tracing::info!(
+            traffic = "grpc+http",
+            address,
+            "serving client traffic insecurely; this is strongly discouraged!"
+        );
     }
     ready();
 }

@@ -34,8 +34,20 @@ impl NewMember {
             other => Err(other),
         })?;
         let members: Vec<_> = config.initial_cluster.iter().map(member).collect();
-        let own = config.initial_cluster.iter().position(|initial| initial.name == config.name).expect("checked just above");
+        let own = config
+            .initial_cluster
+            .iter()
+            .position(|initial| initial.name == config.name)
+            .expect("checked just above");
         let cluster_id = cluster_id(members.iter().map(|member| member.id).collect());
-        Ok(Self { identity: Identity { cluster_id, member_id: members[own].id }, members, peers: Vec::new(), term: 0 })
+        Ok(Self {
+            identity: Identity {
+                cluster_id,
+                member_id: members[own].id,
+            },
+            members,
+            peers: Vec::new(),
+            term: 0,
+        })
     }
 }

@@ -3,7 +3,8 @@
 //! Opening takes the lock and reads identity, state and log, in this order: the log can be checked
 //! only with the state's applied index. Creating writes state, first log entries and identity, in
 //! this order. So a directory with an identity but without state or log has lost them. One without
-//! an identity has lost it, unless it has only those first entries. A member that joins a running cluster starts with an empty log.
+//! an identity has lost it, unless it has only those first entries. A member that joins a running
+//! cluster starts with an empty log.
 
 use std::sync::Arc;
 
@@ -47,7 +48,10 @@ pub struct OpenedMember {
 ///
 /// # Errors
 /// If the directory is unusable, damaged, or belongs to another member.
-pub fn open_member(config: &ServerConfig, log_files: FileSizes) -> Result<OpenedMember, ServeError> {
+pub fn open_member(
+    config: &ServerConfig,
+    log_files: FileSizes,
+) -> Result<OpenedMember, ServeError> {
     open_or_create(config, log_files, || Ok(NewMember::from_flags(config)?))
 }
 
@@ -61,14 +65,20 @@ pub(crate) fn open_or_create(
     let dir = Arc::new(DataDir::open(&config.data_dir, config.wal_dir.as_deref())?);
     let stored = dir.identity()?;
     // Opening the state converts it, so earlier builds must refuse the directory from here on.
-    stored.iter().try_for_each(|stored| dir.upgrade_layout(stored))?;
+    stored
+        .iter()
+        .try_for_each(|stored| dir.upgrade_layout(stored))?;
     let backend = Arc::new(Backend::open(dir.open_state()?)?);
     let state = SharedState::load(Arc::clone(&backend))?;
     let mut applier = Applier::open(state.clone())?;
-    applier.etcd_settings =
-        EtcdSettings { lease_ttl_secs_min: config.lease_ttl_secs_min(), learners_max: config.max_learners as u64 };
-    let log_lost =
-        || DataDirError::LogLost { log: dir.log().display().to_string(), data_dir: config.data_dir.display().to_string() };
+    applier.etcd_settings = EtcdSettings {
+        lease_ttl_secs_min: config.lease_ttl_secs_min(),
+        learners_max: config.max_learners as u64,
+    };
+    let log_lost = || DataDirError::LogLost {
+        log: dir.log().display().to_string(),
+        data_dir: config.data_dir.display().to_string(),
+    };
     // An empty log must not be created beside the real one, in case `--wal-dir` is wrong.
     if stored.is_some() && !dir.has_log()? {
         return Err(log_lost().into());
@@ -79,7 +89,10 @@ pub(crate) fn open_or_create(
         return Err(log_lost().into());
     }
     if stored.is_none() && !found.is_empty() {
-        if applier.applied().index > 0 || found.start.index > 0 || found.last.term.max(found.hard_state.term) > FIRST_TERM {
+        if applier.applied().index > 0
+            || found.start.index > 0
+            || found.last.term.max(found.hard_state.term) > FIRST_TERM
+        {
             return Err(dir.identity_lost().into());
         }
         // The first start was interrupted, and may have had other flags.
@@ -91,24 +104,51 @@ pub(crate) fn open_or_create(
         Some(stored) => {
             check_same_member(config, &stored, &state.members.read())?;
             // Only `snap` and `wal` were replaced, by those of a restore with other ids.
-            if found.start == found.last && found.last.term == FIRST_TERM && state.members.read().get(stored.member_id).is_none()
+            if found.start == found.last
+                && found.last.term == FIRST_TERM
+                && state.members.read().get(stored.member_id).is_none()
             {
-                return Err(DataDirError::OtherState { path: config.data_dir.display().to_string() }.into());
+                return Err(DataDirError::OtherState {
+                    path: config.data_dir.display().to_string(),
+                }
+                .into());
             }
-            (Identity { cluster_id: stored.cluster_id, member_id: stored.member_id }, Vec::new())
+            (
+                Identity {
+                    cluster_id: stored.cluster_id,
+                    member_id: stored.member_id,
+                },
+                Vec::new(),
+            )
         }
         None => create(config, &dir, log.as_ref(), new_member()?)?,
     };
-    // This build cannot apply the entries of `migrate live`, so members that join must get a snapshot instead.
-    let applied = LogPoint { index: applier.applied().index, term: applier.applied().term };
-    if backend.state().durable.read()?.get(Table::Meta, meta::MIGRATION)?.is_some()
+    // This build cannot apply the entries of `migrate live`, so members that join must get a
+    // snapshot instead.
+    let applied = LogPoint {
+        index: applier.applied().index,
+        term: applier.applied().term,
+    };
+    if backend
+        .state()
+        .durable
+        .read()?
+        .get(Table::Meta, meta::MIGRATION)?
+        .is_some()
         && (found.start.index + 1..=found.last.index).contains(&applied.index)
     {
-        log.write(&[LogWrite { cut: Some(applied), ..LogWrite::default() }])?;
+        log.write(&[LogWrite {
+            cut: Some(applied),
+            ..LogWrite::default()
+        }])?;
     }
     // A member that joins has an empty log, so there are no members to remove.
     if config.force_new_cluster && log.state()?.last.index > 0 {
-        force_new_cluster(Arc::clone(&backend.state().durable), log.as_ref(), identity.member_id)?;
+        force_new_cluster(
+            Arc::clone(&backend.state().durable),
+            log.as_ref(),
+            identity.member_id,
+        )?;
     }
     tracing::info!(
         cluster_id = %format!("{:x}", identity.cluster_id),
@@ -117,34 +157,71 @@ pub(crate) fn open_or_create(
         revision = state.store.current_revision(),
         "opened data directory"
     );
-    Ok(OpenedMember { dir, backend, state, applier, log, identity, seeds })
+    Ok(OpenedMember {
+        dir,
+        backend,
+        state,
+        applier,
+        log,
+        identity,
+        seeds,
+    })
 }
 
-/// Returns why a member without an identity cannot join. If it has data, or its files cannot be read,
-/// that is the reason: `error` would call it empty, and scripts would delete it.
+/// Returns why a member without an identity cannot join. If it has data, or its files cannot be
+/// read, that is the reason: `error` would call it empty, and scripts would delete it.
 pub(super) fn blame_directory(config: &ServerConfig, error: ServeError) -> ServeError {
     let log = log_dir(&config.data_dir, config.wal_dir.as_deref());
-    if state_file(&config.data_dir).try_exists().is_ok_and(|exists| !exists)
+    if state_file(&config.data_dir)
+        .try_exists()
+        .is_ok_and(|exists| !exists)
         && log_files(&log).is_ok_and(|files| files.is_empty())
     {
         return error;
     }
     let mut error = Some(error);
-    let opened = open_or_create(config, FileSizes::default(), || Err(error.take().expect("it is called once")));
-    opened.err().or(error).expect("the error was either returned or kept")
+    let opened = open_or_create(config, FileSizes::default(), || {
+        Err(error.take().expect("it is called once"))
+    });
+    opened
+        .err()
+        .or(error)
+        .expect("the error was either returned or kept")
 }
 
 /// Fills a new data directory: the first log entries if there are any, then the identity.
-fn create(config: &ServerConfig, dir: &DataDir, log: &dyn LogStore, member: NewMember) -> Result<(Identity, Seeds), ServeError> {
-    let NewMember { identity, members, peers, term } = member;
+fn create(
+    config: &ServerConfig,
+    dir: &DataDir,
+    log: &dyn LogStore,
+    member: NewMember,
+) -> Result<(Identity, Seeds), ServeError> {
+    let NewMember {
+        identity,
+        members,
+        peers,
+        term,
+    } = member;
     if !members.is_empty() {
-        bootstrap(log, members.iter().map(|member| (member.id, member.encode().into())).collect())?;
+        bootstrap(
+            log,
+            members
+                .iter()
+                .map(|member| (member.id, member.encode().into()))
+                .collect(),
+        )?;
     }
     dir.set_identity(identity.cluster_id, identity.member_id, &config.name)?;
     if members.is_empty() && term > 0 {
         // A term near its own is always plausible to a member, even if its clock is set back. See
         // `raft/message_checks.rs`.
-        log.write(&[LogWrite { hard_state: Some(HardState { term, ..HardState::default() }), ..LogWrite::default() }])?;
+        log.write(&[LogWrite {
+            hard_state: Some(HardState {
+                term,
+                ..HardState::default()
+            }),
+            ..LogWrite::default()
+        }])?;
     }
     Ok((identity, peers))
 }
@@ -153,11 +230,23 @@ fn create(config: &ServerConfig, dir: &DataDir, log: &dyn LogStore, member: NewM
 ///
 /// Otherwise the flags that describe the initial cluster have no effect on a used directory, as in
 /// etcd. The members may have moved to new addresses since.
-fn check_same_member(config: &ServerConfig, stored: &StoredIdentity, members: &Membership) -> Result<(), DataDirError> {
+fn check_same_member(
+    config: &ServerConfig,
+    stored: &StoredIdentity,
+    members: &Membership,
+) -> Result<(), DataDirError> {
     let is_given = |member: &&Member| {
-        member.name == config.name && member.peer_urls.iter().any(|url| config.initial_advertise_peer_urls.contains(url))
+        member.name == config.name
+            && member
+                .peer_urls
+                .iter()
+                .any(|url| config.initial_advertise_peer_urls.contains(url))
     };
-    match members.iter().find(is_given).filter(|given| given.id != stored.member_id) {
+    match members
+        .iter()
+        .find(is_given)
+        .filter(|given| given.id != stored.member_id)
+    {
         Some(given) => Err(DataDirError::OtherMember {
             path: config.data_dir.display().to_string(),
             stored: stored.member_id,
@@ -175,24 +264,52 @@ mod tests {
 
     /// Checks the directory of member 7, "a", in a cluster with "b" at `http://b:1`.
     fn check(name: &str, url: &str) -> Result<(), String> {
-        let config = ServerConfig { name: name.into(), initial_advertise_peer_urls: vec![url.into()], ..ServerConfig::default() };
+        let config = ServerConfig {
+            name: name.into(),
+            initial_advertise_peer_urls: vec![url.into()],
+            ..ServerConfig::default()
+        };
         let mut members = Membership::default();
         for (id, name) in [(7, "a"), (8, "b")] {
-            let member = Member { id, name: name.into(), peer_urls: vec![format!("http://{name}:1")], ..Member::default() };
+            let member = Member {
+                id,
+                name: name.into(),
+                peer_urls: vec![format!("http://{name}:1")],
+                ..Member::default()
+            };
             members.set(member, &Generation::default());
         }
-        let stored = StoredIdentity { layout: 1, cluster_id: 5, member_id: 7, name: "a".into() };
+        let stored = StoredIdentity {
+            layout: 1,
+            cluster_id: 5,
+            member_id: 7,
+            name: "a".into(),
+        };
         check_same_member(&config, &stored, &members).map_err(|error| error.to_string())
     }
 
-    /// Regression: a joining member had no term, so it stored any term that a forged message had. The
-    /// cluster then refused the member's messages.
+    /// Regression: a joining member had no term, so it stored any term that a forged message had.
+    /// The cluster then refused the member's messages.
     #[test]
     fn joining_member_stores_the_term_of_its_cluster() {
         let dir = tempfile::tempdir().unwrap();
-        let config = ServerConfig { name: "a".into(), data_dir: dir.path().join("a"), ..ServerConfig::default() };
-        let identity = Identity { cluster_id: 5, member_id: 7 };
-        let joins = || Ok(NewMember { identity, members: Vec::new(), peers: Vec::new(), term: 9 });
+        let config = ServerConfig {
+            name: "a".into(),
+            data_dir: dir.path().join("a"),
+            ..ServerConfig::default()
+        };
+        let identity = Identity {
+            cluster_id: 5,
+            member_id: 7,
+        };
+        let joins = || {
+            Ok(NewMember {
+                identity,
+                members: Vec::new(),
+                peers: Vec::new(),
+                term: 9,
+            })
+        };
         for _ in 0..2 {
             let opened = open_or_create(&config, FileSizes::default(), joins).unwrap();
             let stored = opened.log.state().unwrap();
@@ -205,13 +322,20 @@ mod tests {
     fn member_starts_with_any_flags_of_its_own() {
         assert_eq!(check("a", "http://a:1"), Ok(()));
         assert_eq!(check("a", "http://moved:1"), Ok(()));
-        assert_eq!(check("a", "http://b:1"), Ok(()), "the two have exchanged their addresses");
+        assert_eq!(
+            check("a", "http://b:1"),
+            Ok(()),
+            "the two have exchanged their addresses"
+        );
         assert_eq!(check("renamed", "http://a:1"), Ok(()));
     }
 
     #[test]
     fn directory_of_another_member_is_refused() {
         let error = check("b", "http://b:1").unwrap_err();
-        assert!(error.contains("belongs to member 7 (a), not to 8"), "{error}");
+        assert!(
+            error.contains("belongs to member 7 (a), not to 8"),
+            "{error}"
+        );
     }
 }

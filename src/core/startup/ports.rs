@@ -5,7 +5,10 @@ use std::{convert::Infallible, sync::Arc, time::Duration};
 use futures_util::FutureExt;
 use http::{Request, StatusCode};
 use quorate_proto::{
-    etcdserverpb::{auth_server::AuthServer, cluster_server::ClusterServer, maintenance_server::MaintenanceServer},
+    etcdserverpb::{
+        auth_server::AuthServer, cluster_server::ClusterServer,
+        maintenance_server::MaintenanceServer,
+    },
     storage::storage_server::StorageServer,
     v3electionpb::election_server::ElectionServer,
     v3lockpb::lock_server::LockServer,
@@ -14,7 +17,10 @@ use tokio::{runtime::Handle, sync::watch, task::JoinSet};
 use tokio_util::sync::CancellationToken;
 use tonic_health::{ServingStatus, pb::health_server::HealthServer, server::HealthReporter};
 
-use super::{error::ServeError, memory::client_memory_bytes, running_member::RunningMember, tls_files::MemberTls};
+use super::{
+    error::ServeError, memory::client_memory_bytes, running_member::RunningMember,
+    tls_files::MemberTls,
+};
 use crate::{
     api::{
         auth::AuthService,
@@ -105,33 +111,70 @@ impl BoundPorts {
     /// If an address cannot be bound; the text names its flag.
     pub(crate) fn bind(config: &ServerConfig, member_tls: &MemberTls) -> Result<Self, ServeError> {
         let split = !config.listen_client_http.is_empty();
-        let bind = |urls: &[ListenUrl], flag| Listener::bind_all(urls, (flag, ""), member_tls.clients.as_ref(), config);
-        let serves = if split { Serves::Grpc } else { Serves::GrpcAndHttp };
-        let grpc = bind(&config.listen_client, "listen-client-urls")?.into_iter().map(|listener| (listener, serves));
+        let bind = |urls: &[ListenUrl], flag| {
+            Listener::bind_all(urls, (flag, ""), member_tls.clients.as_ref(), config)
+        };
+        let serves = if split {
+            Serves::Grpc
+        } else {
+            Serves::GrpcAndHttp
+        };
+        let grpc = bind(&config.listen_client, "listen-client-urls")?
+            .into_iter()
+            .map(|listener| (listener, serves));
         let http = bind(&config.listen_client_http, "listen-client-http-urls")?;
-        let clients: Vec<_> = grpc.chain(http.into_iter().map(|listener| (listener, Serves::Http))).collect();
+        let clients: Vec<_> = grpc
+            .chain(http.into_iter().map(|listener| (listener, Serves::Http)))
+            .collect();
         let metrics = bind(&config.listen_metrics, "listen-metrics-urls")?;
-        let peers = Listener::bind_all(&config.listen_peer, ("listen-peer-urls", "peer-"), member_tls.peers.as_ref(), config)?;
-        for listener in clients.iter().map(|(listener, _)| listener).chain(&metrics).chain(&peers) {
+        let peers = Listener::bind_all(
+            &config.listen_peer,
+            ("listen-peer-urls", "peer-"),
+            member_tls.peers.as_ref(),
+            config,
+        )?;
+        for listener in clients
+            .iter()
+            .map(|(listener, _)| listener)
+            .chain(&metrics)
+            .chain(&peers)
+        {
             tracing::info!(url = listener.url(), "listening");
         }
-        Ok(Self { clients, metrics, peers })
+        Ok(Self {
+            clients,
+            metrics,
+            peers,
+        })
     }
 
     /// Answers `/livez` with success and all else with an error, until the future is dropped.
     pub(crate) async fn answer_probes(&self) -> Infallible {
         tokio::time::sleep(PROBES_AFTER).await;
-        let all: Vec<_> = self.clients.iter().map(|(listener, _)| listener).chain(&self.metrics).chain(&self.peers).collect();
+        let all: Vec<_> = self
+            .clients
+            .iter()
+            .map(|(listener, _)| listener)
+            .chain(&self.metrics)
+            .chain(&self.peers)
+            .collect();
         let is_live = |path: &str| path == "/livez" || path.starts_with("/livez/");
         let status = move |request: &Request<_>| {
-            if is_live(request.uri().path()) { StatusCode::OK } else { StatusCode::SERVICE_UNAVAILABLE }
+            if is_live(request.uri().path()) {
+                StatusCode::OK
+            } else {
+                StatusCode::SERVICE_UNAVAILABLE
+            }
         };
         early::answer(&all, Versions::Http1, status).await
     }
 
     /// Waits until another member calls this member or this cluster at a peer port.
     pub(crate) async fn called(&self, ids: peer::Ids) {
-        let (called, peers) = (CancellationToken::new(), self.peers.iter().collect::<Vec<_>>());
+        let (called, peers) = (
+            CancellationToken::new(),
+            self.peers.iter().collect::<Vec<_>>(),
+        );
         let report = called.clone();
         let status = move |request: &Request<_>| {
             if peer::is_call_for(request.headers(), ids) {
@@ -139,7 +182,9 @@ impl BoundPorts {
             }
             StatusCode::SERVICE_UNAVAILABLE
         };
-        called.run_until_cancelled(early::answer(&peers, Versions::Both, status)).await;
+        called
+            .run_until_cancelled(early::answer(&peers, Versions::Both, status))
+            .await;
     }
 
     /// Starts the listeners. Metrics and other members are served at once, clients as soon as
@@ -148,16 +193,36 @@ impl BoundPorts {
         self,
         config: &ServerConfig,
         member: &RunningMember,
-        Monitoring { metrics, traces, set_log_level }: &Monitoring,
+        Monitoring {
+            metrics,
+            traces,
+            set_log_level,
+        }: &Monitoring,
         (ready, stop): (&watch::Receiver<bool>, &CancellationToken),
-        Runtimes { clients, peers, jobs }: &Runtimes,
+        Runtimes {
+            clients,
+            peers,
+            jobs,
+        }: &Runtimes,
     ) -> ServingPorts {
-        let mut serving = ServingPorts { clients: JoinSet::new(), peers: JoinSet::new(), close_peers: CancellationToken::new() };
+        let mut serving = ServingPorts {
+            clients: JoinSet::new(),
+            peers: JoinSet::new(),
+            close_peers: CancellationToken::new(),
+        };
         let grpc = router(config, member, jobs);
-        let facts = Arc::new(ServerHealth::new(member.server().clone(), member.watch().clone(), ready.clone()));
-        let connections = ConnectionLimits::new(config, Arc::clone(&member.server().response_budget), client_memory_bytes())
-            .with_traces(config, traces.clone())
-            .with_threads(clients);
+        let facts = Arc::new(ServerHealth::new(
+            member.server().clone(),
+            member.watch().clone(),
+            ready.clone(),
+        ));
+        let connections = ConnectionLimits::new(
+            config,
+            Arc::clone(&member.server().response_budget),
+            client_memory_bytes(),
+        )
+        .with_traces(config, traces.clone())
+        .with_threads(clients);
         jobs.spawn(connections.enforce_limits().boxed());
         let mut http = HttpRouter {
             endpoints: HttpService::new(facts, Arc::clone(metrics), &config.command_line),
@@ -168,18 +233,38 @@ impl BoundPorts {
         };
         let serve = |listener, serves, http: &HttpRouter| {
             let (grpc, http, metrics) = (grpc.clone(), http.clone(), Arc::clone(metrics));
-            accept::serve(listener, serves, grpc, http, metrics, connections.clone(), stop.clone())
+            accept::serve(
+                listener,
+                serves,
+                grpc,
+                http,
+                metrics,
+                connections.clone(),
+                stop.clone(),
+            )
         };
         for listener in self.metrics {
-            serving.clients.spawn_on(serve(listener, Serves::Http, &http), jobs);
+            serving
+                .clients
+                .spawn_on(serve(listener, Serves::Http, &http), jobs);
         }
-        http.gateway = config.json_gateway.then(|| JsonGateway::new(grpc.clone(), Arc::clone(metrics), connections.clone()));
-        let keys = KeysApi::new(member.server().clone(), Arc::clone(&connections.unfinished), stop.clone());
+        http.gateway = config
+            .json_gateway
+            .then(|| JsonGateway::new(grpc.clone(), Arc::clone(metrics), connections.clone()));
+        let keys = KeysApi::new(
+            member.server().clone(),
+            Arc::clone(&connections.unfinished),
+            stop.clone(),
+        );
         jobs.spawn(Arc::clone(&keys).run().boxed());
         http.keys = config.http_keys.then_some(keys);
-        http.log_level = Some(LogLevelService { server: member.server().clone(), set_level: Arc::clone(set_log_level) });
+        http.log_level = Some(LogLevelService {
+            server: member.server().clone(),
+            set_level: Arc::clone(set_log_level),
+        });
         for (listener, serves) in self.clients {
-            let (service, mut ready, stop) = (serve(listener, serves, &http), ready.clone(), stop.clone());
+            let (service, mut ready, stop) =
+                (serve(listener, serves, &http), ready.clone(), stop.clone());
             let when_ready = async move {
                 tokio::select! {
                     () = stop.cancelled() => return,
@@ -191,12 +276,29 @@ impl BoundPorts {
             serving.clients.spawn_on(when_ready, jobs);
         }
         let (inbound, ids) = member.inbound();
-        let (inbound, outbox, close) = (Arc::clone(inbound), Arc::clone(member.outbox()), serving.close_peers.clone());
-        let listeners = self.peers.into_iter().map(|listener| listener.into_peer(jobs)).collect();
+        let (inbound, outbox, close) = (
+            Arc::clone(inbound),
+            Arc::clone(member.outbox()),
+            serving.close_peers.clone(),
+        );
+        let listeners = self
+            .peers
+            .into_iter()
+            .map(|listener| listener.into_peer(jobs))
+            .collect();
         let until = async move { close.cancelled().await };
         serving.peers.spawn_on(
             async move {
-                if let Err(error) = peer::serve(listeners, inbound, ids, Some(outbox), peer::AcceptLimits::DEFAULT, until).await {
+                if let Err(error) = peer::serve(
+                    listeners,
+                    inbound,
+                    ids,
+                    Some(outbox),
+                    peer::AcceptLimits::DEFAULT,
+                    until,
+                )
+                .await
+                {
                     tracing::error!(%error, "peer listener failed");
                 }
             },
@@ -226,13 +328,21 @@ fn router(config: &ServerConfig, member: &RunningMember, jobs: &Handle) -> GrpcR
             progress_interval: config.watch_progress_notify_interval,
         },
         lease: leases,
-        lock: LockServer::new(LockService::new(coordinator.clone())).max_decoding_message_size(bytes_max),
-        election: ElectionServer::new(ElectionService::new(coordinator)).max_decoding_message_size(bytes_max),
-        cluster: ClusterServer::new(ClusterService::new(server.clone(), Arc::clone(member.outbox()) as _))
+        lock: LockServer::new(LockService::new(coordinator.clone()))
             .max_decoding_message_size(bytes_max),
-        auth: AuthServer::new(AuthService::new(server.clone())).max_decoding_message_size(bytes_max),
-        maintenance: MaintenanceServer::new(MaintenanceService::new(server.clone())).max_decoding_message_size(bytes_max),
-        storage: StorageServer::new(ExtensionsService::new(server.clone())).max_decoding_message_size(bytes_max),
+        election: ElectionServer::new(ElectionService::new(coordinator))
+            .max_decoding_message_size(bytes_max),
+        cluster: ClusterServer::new(ClusterService::new(
+            server.clone(),
+            Arc::clone(member.outbox()) as _,
+        ))
+        .max_decoding_message_size(bytes_max),
+        auth: AuthServer::new(AuthService::new(server.clone()))
+            .max_decoding_message_size(bytes_max),
+        maintenance: MaintenanceServer::new(MaintenanceService::new(server.clone()))
+            .max_decoding_message_size(bytes_max),
+        storage: StorageServer::new(ExtensionsService::new(server.clone()))
+            .max_decoding_message_size(bytes_max),
         health: HealthServer::new(HealthCheck::new(reporter)),
         leader_loss,
     }
@@ -240,6 +350,15 @@ fn router(config: &ServerConfig, member: &RunningMember, jobs: &Handle) -> GrpcR
 
 /// Returns the addresses that clients are served on, each with whether it uses TLS. For the log.
 pub(crate) fn announcement(config: &ServerConfig) -> Vec<(String, bool)> {
-    let host = |url: &ListenUrl| url.text.split_once("://").map_or(url.text.clone(), |(_, host)| host.to_owned());
-    config.listen_client.iter().chain(&config.listen_client_http).map(|url| (host(url), url.tls)).collect()
+    let host = |url: &ListenUrl| {
+        url.text
+            .split_once("://")
+            .map_or(url.text.clone(), |(_, host)| host.to_owned())
+    };
+    config
+        .listen_client
+        .iter()
+        .chain(&config.listen_client_http)
+        .map(|url| (host(url), url.tls))
+        .collect()
 }

@@ -3,11 +3,11 @@
 //! 1. A member that finds damage stops, marks its directory and starts again.
 //! 2. With the mark it opens no ports. It asks another member to raise its alarm, and waits.
 //! 3. After `quorate member repair`, or with `--auto-repair`, it fetches a snapshot.
-//! 4. It replaces the state and the log, has the alarm disarmed, and removes the mark. After a crash
-//!    before that, it repeats from step 2.
+//! 4. It replaces the state and the log, has the alarm disarmed, and removes the mark. After a
+//!    crash before that, it repeats from step 2.
 //!
-//! In etcd mode there is no repair: the log must not have these alarms, and etcd sends no snapshot on
-//! request. The member exits in step 2, and the operator replaces it.
+//! In etcd mode there is no repair: the log must not have these alarms, and etcd sends no snapshot
+//! on request. The member exits in step 2, and the operator replaces it.
 //!
 //! The member forgets its votes and the entries that it has confirmed. That is safe, because the
 //! snapshot contains an entry that a quorum has committed *after the member stopped*:
@@ -43,8 +43,12 @@ const FAILING_MAX: Duration = Duration::from_secs(15);
 /// Marks the directory if the member has stopped because of damage, and other members exist.
 pub(crate) fn mark_if_damaged(config: &ServerConfig, error: ServeError) -> ServeError {
     let reason = error.to_string();
-    let is_damage = reason.contains(DAMAGE_REMEDY) || matches!(error, ServeError::Log(LogFault::Corrupt { .. }));
-    let is_marked = matches!(error, ServeError::NotRepaired { .. } | ServeError::DamagedInEtcdMode { .. });
+    let is_damage = reason.contains(DAMAGE_REMEDY)
+        || matches!(error, ServeError::Log(LogFault::Corrupt { .. }));
+    let is_marked = matches!(
+        error,
+        ServeError::NotRepaired { .. } | ServeError::DamagedInEtcdMode { .. }
+    );
     if !is_damage || is_marked || LastRun::read(&config.data_dir).peers.is_empty() {
         return error;
     }
@@ -59,11 +63,21 @@ pub(crate) fn mark_if_damaged(config: &ServerConfig, error: ServeError) -> Serve
 
 /// Repairs a directory that is marked as damaged, which may wait for an operator. Returns at once
 /// if there is no mark.
-pub(crate) async fn repair_if_damaged(config: &ServerConfig, tls: &MemberTls) -> Result<(), ServeError> {
-    let Some(reason) = notes::damage(&config.data_dir)? else { return Ok(()) };
+pub(crate) async fn repair_if_damaged(
+    config: &ServerConfig,
+    tls: &MemberTls,
+) -> Result<(), ServeError> {
+    let Some(reason) = notes::damage(&config.data_dir)? else {
+        return Ok(());
+    };
     let dir = Arc::new(DataDir::open(&config.data_dir, config.wal_dir.as_deref())?);
     let identity = dir.identity()?.ok_or_else(|| dir.identity_lost())?;
-    let LastRun { own_peer_urls, peers, is_etcd_mode, .. } = LastRun::read(&config.data_dir);
+    let LastRun {
+        own_peer_urls,
+        peers,
+        is_etcd_mode,
+        ..
+    } = LastRun::read(&config.data_dir);
     if is_etcd_mode {
         return Err(ServeError::DamagedInEtcdMode {
             id: identity.member_id,
@@ -72,7 +86,10 @@ pub(crate) async fn repair_if_damaged(config: &ServerConfig, tls: &MemberTls) ->
             reason,
         });
     }
-    let ids = Ids { cluster_id: identity.cluster_id, member_id: identity.member_id };
+    let ids = Ids {
+        cluster_id: identity.cluster_id,
+        member_id: identity.member_id,
+    };
     let directories = open_directories(&dir, ids.member_id, None)?.announced();
     tracing::error!(
         reason,
@@ -80,11 +97,24 @@ pub(crate) async fn repair_if_damaged(config: &ServerConfig, tls: &MemberTls) ->
         ids.member_id
     );
 
-    let mut repair = Repair { dir, own: ids.member_id, is_allowed: config.auto_repair };
+    let mut repair = Repair {
+        dir,
+        own: ids.member_id,
+        is_allowed: config.auto_repair,
+    };
     let (mut answered, mut failure) = (now(), "no other member is known".to_owned());
     while now() - answered < FAILING_MAX {
-        for peer in peers.iter().flat_map(|(id, urls)| urls.iter().map(|url| (*id, url.as_str()))) {
-            let client = RepairClient::new(ids, peer, tls.peer_calls.as_ref(), config.peer_source_address, directories.clone());
+        for peer in peers
+            .iter()
+            .flat_map(|(id, urls)| urls.iter().map(|url| (*id, url.as_str())))
+        {
+            let client = RepairClient::new(
+                ids,
+                peer,
+                tls.peer_calls.as_ref(),
+                config.peer_source_address,
+                directories.clone(),
+            );
             let attempt = async { repair.attempt(client?).await };
             match attempt.await {
                 Ok(true) => return Ok(notes::mark_repaired(&config.data_dir)?),
@@ -104,7 +134,8 @@ struct Repair {
 }
 
 impl Repair {
-    /// Reports the damage to one member, and repairs from it if that is allowed. Returns whether it did.
+    /// Reports the damage to one member, and repairs from it if that is allowed. Returns whether it
+    /// did.
     async fn attempt(&mut self, mut peer: RepairClient) -> Result<bool, String> {
         self.is_allowed |= peer.report(false).await?;
         if !self.is_allowed {
@@ -114,7 +145,12 @@ impl Repair {
         let (file, state) = NewStateFile::create(Arc::clone(&self.dir) as _).map_err(text)?;
         peer.fetch(|table, rows| {
             let table = Table::from_name(table).ok_or_else(|| format!("no table {table}"))?;
-            state.commit(&mut |batch| rows.iter().try_for_each(|(key, value)| batch.append(table, key, value))).map_err(text)
+            state
+                .commit(&mut |batch| {
+                    rows.iter()
+                        .try_for_each(|(key, value)| batch.append(table, key, value))
+                })
+                .map_err(text)
         })
         .await?;
         let index = replace_state_and_log(&self.dir, file, &*state, self.own).map_err(text)?;
@@ -125,7 +161,12 @@ impl Repair {
 }
 
 /// Installs a fetched state in a directory that is marked as damaged. Returns its applied index.
-pub fn replace_state_and_log(dir: &DataDir, file: NewStateFile, state: &dyn Durable, member: u64) -> Result<u64, ServeError> {
+pub fn replace_state_and_log(
+    dir: &DataDir,
+    file: NewStateFile,
+    state: &dyn Durable,
+    member: u64,
+) -> Result<u64, ServeError> {
     let applied = read_applied(&*state.read()?)?;
     file.install()?;
     start_after_repair(&EngineLog::recreate(dir.log())?, &applied, member)?;

@@ -31,8 +31,8 @@ use crate::{
     peer::{Ids, Outbox, Transport},
     security::users::Authenticator,
     server::{
-        Assembly, AssemblyError, BackendSnapshotSource, FlushSignal, Identity, MeasuredLog, OnRemoved, Parts, PeerHandler,
-        RequestLimits, ServerHandle,
+        Assembly, AssemblyError, BackendSnapshotSource, FlushSignal, Identity, MeasuredLog,
+        OnRemoved, Parts, PeerHandler, RequestLimits, ServerHandle,
         apply::apply_loop::SharedApplyLoop,
         consensus::node_loop::{LoopOptions, group_writer},
         corruption::spawn_scrubber,
@@ -139,10 +139,20 @@ impl RunningMember {
     ) -> Result<Self, ServeError> {
         // Without `new_member`, the directory had data a moment ago. If it must be created now, it
         // was emptied since.
-        let new_member =
-            || new_member.ok_or_else(|| ServeError::IdentityGone { data_dir: config.data_dir.display().to_string() });
-        let OpenedMember { dir, backend, state, applier, log, identity, seeds } =
-            open_or_create(config, log_files(config), new_member)?;
+        let new_member = || {
+            new_member.ok_or_else(|| ServeError::IdentityGone {
+                data_dir: config.data_dir.display().to_string(),
+            })
+        };
+        let OpenedMember {
+            dir,
+            backend,
+            state,
+            applier,
+            log,
+            identity,
+            seeds,
+        } = open_or_create(config, log_files(config), new_member)?;
         let log: Arc<dyn LogStore> = Arc::new(MeasuredLog::new(log, Arc::clone(metrics)));
         // A removed member still starts, because the others may need its vote to commit the
         // removal. See `server/members/removal.rs`.
@@ -150,14 +160,22 @@ impl RunningMember {
             .members
             .read()
             .is_removed(identity.member_id)
-            .then(|| ServeError::Removed { member: identity.member_id, path: config.data_dir.display().to_string() });
+            .then(|| ServeError::Removed {
+                member: identity.member_id,
+                path: config.data_dir.display().to_string(),
+            });
         let has_left = Arc::<AtomicBool>::default();
         if was_removed.is_some() {
-            tracing::warn!("this member was removed from the cluster; it stops when most other members have confirmed that");
+            tracing::warn!(
+                "this member was removed from the cluster; it stops when most other members have confirmed that"
+            );
         }
         metrics.set_member_id(identity.member_id);
 
-        let faults = Faults { first: Arc::default(), stop: stop.clone() };
+        let faults = Faults {
+            first: Arc::default(),
+            stop: stop.clone(),
+        };
         let transport = Arc::new(LateOutbox::default());
         let request_timeout = REQUEST_TIMEOUT_BASE + config.election_timeout * 2;
         let limits = request_limits(config, request_timeout);
@@ -181,17 +199,45 @@ impl RunningMember {
             seeds: seeds.clone(),
             on_removed: stop_when_removed(config, stop.clone(), Arc::clone(&has_left)),
         })?;
-        let Assembly { server, watch, inbound, mut raft, apply, flusher, watch_loop, hash_jobs } = assembly;
+        let Assembly {
+            server,
+            watch,
+            inbound,
+            mut raft,
+            apply,
+            flusher,
+            watch_loop,
+            hash_jobs,
+        } = assembly;
         let flush = flusher.signal.clone();
-        let ids = Ids { cluster_id: identity.cluster_id, member_id: identity.member_id };
-        let source = Arc::new(BackendSnapshotSource { backend, quota_bytes: server.limits.quota_bytes });
+        let ids = Ids {
+            cluster_id: identity.cluster_id,
+            member_id: identity.member_id,
+        };
+        let source = Arc::new(BackendSnapshotSource {
+            backend,
+            quota_bytes: server.limits.quota_bytes,
+        });
         let own_urls = config.initial_advertise_peer_urls.clone();
-        let outbox = Outbox::new(ids, Arc::clone(&inbound) as _, source, peers.clone(), own_urls)
-            .with_source_address(config.peer_source_address)
-            .with_election_timeout(config.election_timeout);
-        let origin = state.is_etcd_mode().then(|| state.members.read().origin()).flatten();
+        let outbox = Outbox::new(
+            ids,
+            Arc::clone(&inbound) as _,
+            source,
+            peers.clone(),
+            own_urls,
+        )
+        .with_source_address(config.peer_source_address)
+        .with_election_timeout(config.election_timeout);
+        let origin = state
+            .is_etcd_mode()
+            .then(|| state.members.read().origin())
+            .flatten();
         let directories = open_directories(&dir, identity.member_id, origin)?;
-        let outbox = Arc::new(outbox.with_tls(member_tls.peer_calls.clone()).with_directories(directories));
+        let outbox = Arc::new(
+            outbox
+                .with_tls(member_tls.peer_calls.clone())
+                .with_directories(directories),
+        );
         let known = peers_of(&state.members.read(), identity.member_id, &seeds);
         outbox.set_peers(known);
         // Set before the threads start that send messages.
@@ -200,15 +246,33 @@ impl RunningMember {
         let (shared_apply, apply) = SharedApplyLoop::new(apply, faults.reporter());
         raft.try_apply = Box::new(move |entry| shared_apply.try_apply(entry));
         let raft = peers.spawn(raft.run(server.node.clone(), faults.reporter()));
-        watch_loop.spawn(faults.reporter()).map_err(ServeError::Runtime)?;
-        hash_jobs.spawn(faults.reporter()).map_err(ServeError::Runtime)?;
+        watch_loop
+            .spawn(faults.reporter())
+            .map_err(ServeError::Runtime)?;
+        hash_jobs
+            .spawn(faults.reporter())
+            .map_err(ServeError::Runtime)?;
         if let Some(interval) = config.hash_check_interval {
             spawn_scrubber(server.clone(), &log, interval / 4).map_err(ServeError::Runtime)?;
         }
         let of_flush = faults.reporter();
         let apply = thread("apply", apply)?;
         let flusher = thread("flush", move || flusher.run().unwrap_or_else(of_flush))?;
-        Ok(Self { server, watch, outbox, inbound, ids, flush, faults, raft, apply, flusher, has_left, was_removed, _dir: dir })
+        Ok(Self {
+            server,
+            watch,
+            outbox,
+            inbound,
+            ids,
+            flush,
+            faults,
+            raft,
+            apply,
+            flusher,
+            has_left,
+            was_removed,
+            _dir: dir,
+        })
     }
 
     pub(crate) fn server(&self) -> &ServerHandle {
@@ -255,8 +319,20 @@ impl RunningMember {
     /// Waits for the threads, after [`Self::end_requests`]. The flush thread writes the applied
     /// state to disk. Returns the fault that stopped the member, if there was one.
     pub(crate) fn end(self, jobs: &Handle) -> Result<(), ServeError> {
-        let Self { flush, faults, raft, apply, flusher, has_left, was_removed, .. } = self;
-        for (name, has_panicked) in [("raft", jobs.block_on(raft).is_err()), ("apply", apply.join().is_err())] {
+        let Self {
+            flush,
+            faults,
+            raft,
+            apply,
+            flusher,
+            has_left,
+            was_removed,
+            ..
+        } = self;
+        for (name, has_panicked) in [
+            ("raft", jobs.block_on(raft).is_err()),
+            ("apply", apply.join().is_err()),
+        ] {
             if has_panicked {
                 faults.report(format!("the thread {name} panicked"));
             }
@@ -267,14 +343,20 @@ impl RunningMember {
         }
         match faults.first.lock().take() {
             Some(fault) => Err(ServeError::Fault(fault)),
-            None => was_removed.filter(|_| has_left.load(Ordering::Relaxed)).map_or(Ok(()), Err),
+            None => was_removed
+                .filter(|_| has_left.load(Ordering::Relaxed))
+                .map_or(Ok(()), Err),
         }
     }
 }
 
 /// Returns the function that stops this member when the others have confirmed its removal. The
 /// function also sets `has_left`.
-fn stop_when_removed(config: &ServerConfig, stop: CancellationToken, has_left: Arc<AtomicBool>) -> OnRemoved {
+fn stop_when_removed(
+    config: &ServerConfig,
+    stop: CancellationToken,
+    has_left: Arc<AtomicBool>,
+) -> OnRemoved {
     let data_dir = config.data_dir.display().to_string();
     Box::new(move || {
         if !has_left.swap(true, Ordering::Relaxed) {
@@ -291,11 +373,16 @@ fn stop_when_removed(config: &ServerConfig, stop: CancellationToken, has_left: A
 fn log_files(config: &ServerConfig) -> FileSizes {
     // The directory may not exist yet.
     let path = Path::new(".").join(config.wal_dir.as_ref().unwrap_or(&config.data_dir));
-    path.ancestors().find_map(DiskSpace::of).map_or_else(FileSizes::default, FileSizes::for_disk)
+    path.ancestors()
+        .find_map(DiskSpace::of)
+        .map_or_else(FileSizes::default, FileSizes::for_disk)
 }
 
 fn thread(name: &str, work: impl FnOnce() + Send + 'static) -> Result<JoinHandle<()>, ServeError> {
-    std::thread::Builder::new().name(name.into()).spawn(work).map_err(ServeError::Runtime)
+    std::thread::Builder::new()
+        .name(name.into())
+        .spawn(work)
+        .map_err(ServeError::Runtime)
 }
 
 impl From<AssemblyError> for ServeError {
@@ -307,13 +394,22 @@ impl From<AssemblyError> for ServeError {
     }
 }
 
-fn loop_options(config: &ServerConfig, identity: Identity, request_timeout: Duration) -> LoopOptions {
-    let election_ticks = (config.election_timeout.as_millis() / config.heartbeat_interval.as_millis().max(1)).max(2) as usize;
+fn loop_options(
+    config: &ServerConfig,
+    identity: Identity,
+    request_timeout: Duration,
+) -> LoopOptions {
+    let election_ticks = (config.election_timeout.as_millis()
+        / config.heartbeat_interval.as_millis().max(1))
+    .max(2) as usize;
     LoopOptions {
         node: NodeOptions {
             id: identity.member_id,
             election_ticks,
-            #[expect(clippy::disallowed_methods, reason = "each member needs other election timeouts")]
+            #[expect(
+                clippy::disallowed_methods,
+                reason = "each member needs other election timeouts"
+            )]
             election_seed: rand::random(),
             pre_vote: config.pre_vote,
             start_nonce: first_proposal_id(identity.member_id, unix_millis()),

@@ -1,4 +1,5 @@
-//! Threads that each run a separate tokio runtime: for clients, for consensus with other members, and for periodic jobs.
+//! Threads that each run a separate tokio runtime: for clients, for consensus with other members,
+//! and for periodic jobs.
 //!
 //! A connection stays on its thread. So threads share neither a queue of tasks nor timers, and a
 //! request wakes no second thread to look for work.
@@ -18,10 +19,11 @@ use tokio_util::sync::CancellationToken;
 use super::ports::Runtimes;
 use crate::background::{RETURN_INTERVAL, return_free_memory};
 
-/// How often a runtime takes a task that another thread has woken. By default it runs 30 local tasks
-/// first, so clients that send very many requests would delay the responses of all others.
+/// How often a runtime takes a task that another thread has woken. By default it runs 30 local
+/// tasks first, so clients that send very many requests would delay the responses of all others.
 const GLOBAL_QUEUE_INTERVAL: u32 = 2;
-/// A busy runtime checks its sockets after this many tasks. One task of a client may take milliseconds.
+/// A busy runtime checks its sockets after this many tasks. One task of a client may take
+/// milliseconds.
 const CLIENT_EVENT_INTERVAL: u32 = 2;
 const EVENT_INTERVAL: u32 = 16;
 /// How long running blocking reads may take at the end.
@@ -35,11 +37,18 @@ pub(super) struct RuntimeThreads {
 }
 
 impl RuntimeThreads {
-    /// Starts the threads: one for the clients on each core that this process may use, and two others.
+    /// Starts the threads: one for the clients on each core that this process may use, and two
+    /// others.
     pub(super) fn start_all(&mut self) -> io::Result<Runtimes> {
         let cores = thread::available_parallelism().map_or(1, usize::from);
-        let clients = (0..cores).map(|_| self.start("client", CLIENT_EVENT_INTERVAL)).collect::<io::Result<_>>()?;
-        Ok(Runtimes { clients, peers: self.start("raft", EVENT_INTERVAL)?, jobs: self.start("jobs", EVENT_INTERVAL)? })
+        let clients = (0..cores)
+            .map(|_| self.start("client", CLIENT_EVENT_INTERVAL))
+            .collect::<io::Result<_>>()?;
+        Ok(Runtimes {
+            clients,
+            peers: self.start("raft", EVENT_INTERVAL)?,
+            jobs: self.start("jobs", EVENT_INTERVAL)?,
+        })
     }
 
     fn start(&mut self, name: &str, event_interval: u32) -> io::Result<Handle> {
@@ -50,14 +59,15 @@ impl RuntimeThreads {
             .enable_all()
             .build()?;
         let (handle, stop) = (runtime.handle().clone(), self.stop.clone());
-        self.threads.push(thread::Builder::new().name(name.into()).spawn(move || {
-            runtime.block_on(async {
-                while timeout(RETURN_INTERVAL, stop.cancelled()).await.is_err() {
-                    return_free_memory();
-                }
-            });
-            runtime.shutdown_timeout(SHUTDOWN_TIMEOUT);
-        })?);
+        self.threads
+            .push(thread::Builder::new().name(name.into()).spawn(move || {
+                runtime.block_on(async {
+                    while timeout(RETURN_INTERVAL, stop.cancelled()).await.is_err() {
+                        return_free_memory();
+                    }
+                });
+                runtime.shutdown_timeout(SHUTDOWN_TIMEOUT);
+            })?);
         Ok(handle)
     }
 }
@@ -66,6 +76,8 @@ impl Drop for RuntimeThreads {
     fn drop(&mut self) {
         self.stop.cancel();
         // The panic of a thread is already in the log.
-        self.threads.drain(..).for_each(|thread| drop(thread.join()));
+        self.threads
+            .drain(..)
+            .for_each(|thread| drop(thread.join()));
     }
 }

@@ -31,9 +31,18 @@ impl MemberTls {
     /// Reads the files and starts the thread that reloads them.
     pub(crate) fn new(config: &ServerConfig) -> Result<Self, ServeError> {
         let listening = |urls: &[crate::config::ListenUrl]| urls.iter().any(|url| url.tls);
-        let clients =
-            [&config.listen_client, &config.listen_client_http, &config.listen_metrics].iter().any(|urls| listening(urls));
-        let serving = |name, flag, settings: &TlsSettings, wanted: bool| -> Result<Option<Arc<ServerTls>>, TlsError> {
+        let clients = [
+            &config.listen_client,
+            &config.listen_client_http,
+            &config.listen_metrics,
+        ]
+        .iter()
+        .any(|urls| listening(urls));
+        let serving = |name,
+                       flag,
+                       settings: &TlsSettings,
+                       wanted: bool|
+         -> Result<Option<Arc<ServerTls>>, TlsError> {
             // Without a certificate, binding the port reports the missing flag.
             if !wanted || !settings.can_serve() {
                 return Ok(None);
@@ -41,7 +50,12 @@ impl MemberTls {
             ServerTls::new(name, flag, settings).map(Arc::new).map(Some)
         };
         let clients = serving("client", "trusted-ca-file", &config.client_tls, clients)?;
-        let peers = serving("peer", "peer-trusted-ca-file", &config.peer_tls, listening(&config.listen_peer))?;
+        let peers = serving(
+            "peer",
+            "peer-trusted-ca-file",
+            &config.peer_tls,
+            listening(&config.listen_peer),
+        )?;
         if let Some(identity) = &config.peer_tls.identity
             && peers.is_some()
         {
@@ -53,11 +67,17 @@ impl MemberTls {
             None => peer_calls(config)?,
         };
         let servers = clients.iter().chain(&peers).map(|server| server.watched());
-        let watched: Vec<_> = servers.chain(peer_calls.iter().map(|calls| calls.watched())).collect();
+        let watched: Vec<_> = servers
+            .chain(peer_calls.iter().map(|calls| calls.watched()))
+            .collect();
         if !watched.is_empty() {
             reload::watch(watched).map_err(ServeError::Runtime)?;
         }
-        Ok(Self { clients, peers, peer_calls })
+        Ok(Self {
+            clients,
+            peers,
+            peer_calls,
+        })
     }
 
     /// Reports the expiry dates of the files as metrics.
@@ -65,7 +85,10 @@ impl MemberTls {
         let report = |port: &'static str| {
             let metrics = Arc::clone(metrics);
             move |expiries: &Expiries| {
-                for Expiry { kind, path, until, .. } in expiries {
+                for Expiry {
+                    kind, path, until, ..
+                } in expiries
+                {
                     let labels = [port, kind.name(), &path.display().to_string()];
                     metrics.tls_expiry.with_label_values(&labels).set(*until);
                 }
@@ -86,11 +109,14 @@ impl MemberTls {
 /// Logs a warning if the certificate is not valid for a URL of this member. Without it, only the
 /// logs of the other members would show the problem.
 fn warn_of_other_names(path: &Path, urls: &[String]) -> Result<(), TlsError> {
-    let chain = Contents::read(&[(path.to_owned(), CERTIFICATE)])?.certificates(path, CERTIFICATE)?;
+    let chain =
+        Contents::read(&[(path.to_owned(), CERTIFICATE)])?.certificates(path, CERTIFICATE)?;
     let certificate = PeerCertificate::read(&chain[0]).unwrap_or_default();
     for url in urls {
         if let Ok(uri) = url.parse::<Uri>()
-            && uri.host().is_some_and(|host| !certificate.is_valid_for(host))
+            && uri
+                .host()
+                .is_some_and(|host| !certificate.is_valid_for(host))
         {
             let (certificate, names) = (path.display(), certificate.hosts().join(", "));
             tracing::warn!(%certificate, names, %url, "the certificate is not valid for the URL of this member; connections will fail");
@@ -101,10 +127,17 @@ fn warn_of_other_names(path: &Path, urls: &[String]) -> Result<(), TlsError> {
 
 /// Returns the TLS configuration for connections to other members, if a known URL uses TLS.
 pub(crate) fn peer_calls(config: &ServerConfig) -> Result<Option<Arc<ClientTls>>, TlsError> {
-    let others = config.initial_cluster.iter().flat_map(|member| &member.peer_urls);
+    let others = config
+        .initial_cluster
+        .iter()
+        .flat_map(|member| &member.peer_urls);
     let mut urls = others.chain(&config.initial_advertise_peer_urls);
-    if config.peer_tls == TlsSettings::default() && !urls.any(|url| url.starts_with("https:") || url.starts_with("unixs:")) {
+    if config.peer_tls == TlsSettings::default()
+        && !urls.any(|url| url.starts_with("https:") || url.starts_with("unixs:"))
+    {
         return Ok(None);
     }
-    ClientTls::of_member(&config.peer_tls).map(Arc::new).map(Some)
+    ClientTls::of_member(&config.peer_tls)
+        .map(Arc::new)
+        .map(Some)
 }

@@ -28,11 +28,19 @@ const CHECK_INTERVAL: Duration = Duration::from_millis(100);
 
 /// Refuses a space quota that was lowered below the size of the stored data. A member that has only
 /// filled its unchanged quota may start.
-pub(crate) fn check_quota(config: &ServerConfig, quota: i64, backend: &Backend) -> Result<(), ServeError> {
+pub(crate) fn check_quota(
+    config: &ServerConfig,
+    quota: i64,
+    backend: &Backend,
+) -> Result<(), ServeError> {
     let charged = backend.state().durable.sizes()?.charged;
     // A negative quota means no limit. As an unsigned number it is above all other quotas.
     let before = LastRun::read(&config.data_dir).quota_bytes.cast_unsigned();
-    if quota.cast_unsigned() < before.min(charged) { Err(ServeError::QuotaBelowData { quota, charged }) } else { Ok(()) }
+    if quota.cast_unsigned() < before.min(charged) {
+        Err(ServeError::QuotaBelowData { quota, charged })
+    } else {
+        Ok(())
+    }
 }
 
 /// Checks a member that has caught up, and starts its jobs.
@@ -48,7 +56,10 @@ pub(crate) async fn start(
     let saved = last_run(server);
     save(config.data_dir.clone(), server).await;
     exclusion(server).map_or(Ok(()), Err)?;
-    let comparison = Comparison { server: server.clone(), link: outbox };
+    let comparison = Comparison {
+        server: server.clone(),
+        link: outbox,
+    };
     if is_restart && config.initial_corrupt_check {
         tracing::info!("starting initial corruption check");
         if let Err(difference) = check_corruption(server, &*comparison.link).await
@@ -57,7 +68,10 @@ pub(crate) async fn start(
             return Err(difference.to_string());
         }
         tracing::info!("initial corruption checking passed; no corruption");
-    } else if (is_restart || server.state.is_etcd_mode()) && config.hash_check_interval.is_some() && !saved.peers.is_empty() {
+    } else if (is_restart || server.state.is_etcd_mode())
+        && config.hash_check_interval.is_some()
+        && !saved.peers.is_empty()
+    {
         tracing::info!("starting initial corruption check");
         comparison.at_start().await.map_or(Ok(()), Err)?;
     }
@@ -73,7 +87,11 @@ pub(crate) async fn start(
         spawn_task(run_nospace_recovery(server.clone()));
     }
     spawn_task(run_space_warnings(server.clone()));
-    spawn_task(follow_cluster(config.data_dir.clone(), server.clone(), saved));
+    spawn_task(follow_cluster(
+        config.data_dir.clone(),
+        server.clone(),
+        saved,
+    ));
     Ok(())
 }
 
@@ -87,8 +105,12 @@ async fn follow_cluster(data_dir: PathBuf, server: ServerHandle, mut saved: Last
             has_etcd_files = false;
             let data_dir = data_dir.clone();
             tokio::task::spawn_blocking(move || match remove_kept_etcd_files(&data_dir) {
-                Ok(()) => tracing::info!("etcd mode has ended; removed the files that were kept from etcd"),
-                Err(error) => tracing::warn!(%error, "the files that were kept from etcd were not removed"),
+                Ok(()) => tracing::info!(
+                    "etcd mode has ended; removed the files that were kept from etcd"
+                ),
+                Err(error) => {
+                    tracing::warn!(%error, "the files that were kept from etcd were not removed")
+                }
             });
         }
         if saved != last_run(&server) {
@@ -102,10 +124,19 @@ async fn follow_cluster(data_dir: PathBuf, server: ServerHandle, mut saved: Last
 }
 
 fn last_run(server: &ServerHandle) -> LastRun {
-    let (own, others): (Vec<_>, Vec<_>) = server.members().into_iter().partition(|member| member.id == server.identity.member_id);
+    let (own, others): (Vec<_>, Vec<_>) = server
+        .members()
+        .into_iter()
+        .partition(|member| member.id == server.identity.member_id);
     LastRun {
-        own_peer_urls: own.into_iter().flat_map(|member| member.peer_urls).collect(),
-        peers: others.into_iter().map(|member| (member.id, member.peer_urls)).collect(),
+        own_peer_urls: own
+            .into_iter()
+            .flat_map(|member| member.peer_urls)
+            .collect(),
+        peers: others
+            .into_iter()
+            .map(|member| (member.id, member.peer_urls))
+            .collect(),
         quota_bytes: server.limits.quota_bytes,
         is_etcd_mode: server.state.is_etcd_mode(),
     }

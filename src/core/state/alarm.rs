@@ -30,7 +30,11 @@ impl AlarmKind {
 
     /// Returns the request that raises or disarms this alarm. Earlier builds ignore unknown kinds.
     pub fn request(self, action: AlarmAction, member_id: u64) -> AlarmRequest {
-        AlarmRequest { action: action.into(), member_id, alarm: self as i32 }
+        AlarmRequest {
+            action: action.into(),
+            member_id,
+            alarm: self as i32,
+        }
     }
 
     pub(crate) fn from_number(number: u32) -> Option<Self> {
@@ -57,10 +61,14 @@ impl Alarms {
         for row in disk.scan(Table::Alarm, &[])? {
             let (key, _) = row?;
             let read = || {
-                let kind = AlarmKind::from_number(u32::from_be_bytes(key.get(..4)?.try_into().ok()?))?;
+                let kind =
+                    AlarmKind::from_number(u32::from_be_bytes(key.get(..4)?.try_into().ok()?))?;
                 Some((kind, u64::from_be_bytes(key.get(4..)?.try_into().ok()?)))
             };
-            raised.insert(read().ok_or_else(|| BackendError::Damaged { table: Table::Alarm.name(), key: key.to_vec() })?);
+            raised.insert(read().ok_or_else(|| BackendError::Damaged {
+                table: Table::Alarm.name(),
+                key: key.to_vec(),
+            })?);
         }
         Ok(Self { raised })
     }
@@ -96,7 +104,8 @@ impl Alarms {
 
     /// The alarms as clients see them.
     pub fn public(&self) -> impl Iterator<Item = (AlarmType, u64)> {
-        self.iter().filter_map(|(kind, member)| Some((kind.public_type()?, member)))
+        self.iter()
+            .filter_map(|(kind, member)| Some((kind.public_type()?, member)))
     }
 
     /// Whether any member has raised this alarm.

@@ -19,7 +19,12 @@ fn make(path: &Path) {
     for number in 0..KEYS {
         let mut disk = WriterDisk::default();
         let mut txn = WriteTxn::begin(&state.store, &mut disk);
-        txn.put(&format!("key {number:04}").into(), format!("a value {number:04}").as_bytes(), 0, None);
+        txn.put(
+            &format!("key {number:04}").into(),
+            format!("a value {number:04}").as_bytes(),
+            0,
+            None,
+        );
         txn.end();
     }
     let generation = backend.rotate().unwrap();
@@ -32,20 +37,36 @@ fn read_all(path: &Path) -> Result<u32> {
     let backend = Arc::new(Backend::open(Arc::new(Lmdb::open(path)?))?);
     let state = SharedState::load(backend)?;
     let options = RangeOptions::all(KeyRange::From(Bytes::new()));
-    let (all, _) = state.store.read_at(0, |view| run_range(view, &options))?.unwrap();
+    let (all, _) = state
+        .store
+        .read_at(0, |view| run_range(view, &options))?
+        .unwrap();
     assert_eq!(all.count, KEYS as i64);
     Ok(hash_kv(&state.store, 0)?.unwrap().hash)
 }
 
 fn places(bytes: &[u8], text: &[u8]) -> Vec<usize> {
-    bytes.windows(text.len()).enumerate().filter(|(_, window)| *window == text).map(|(at, _)| at).collect()
+    bytes
+        .windows(text.len())
+        .enumerate()
+        .filter(|(_, window)| *window == text)
+        .map(|(at, _)| at)
+        .collect()
 }
 
 /// Changes two bytes of a file that may be open.
 fn change(path: &Path, at: usize, new: impl FnOnce(u16) -> u16) {
-    let (file, mut old) = (std::fs::File::options().read(true).write(true).open(path).unwrap(), [0; 2]);
+    let (file, mut old) = (
+        std::fs::File::options()
+            .read(true)
+            .write(true)
+            .open(path)
+            .unwrap(),
+        [0; 2],
+    );
     file.read_exact_at(&mut old, at as u64).unwrap();
-    file.write_all_at(&new(u16::from_le_bytes(old)).to_le_bytes(), at as u64).unwrap();
+    file.write_all_at(&new(u16::from_le_bytes(old)).to_le_bytes(), at as u64)
+        .unwrap();
 }
 
 fn hide_last_node(path: &Path, page_start: usize) {
@@ -61,7 +82,13 @@ fn flipped_bit_in_a_row_is_an_error_that_names_the_row() {
     let bytes = std::fs::read(&good).unwrap();
     // The text occurs in records and in the index.
     let mut tables = std::collections::BTreeSet::new();
-    for (text, into) in [("a value 0123", 9), ("key 0000", 5), ("key 0200", 7), ("key 0200", 24), ("a value 0299", 0)] {
+    for (text, into) in [
+        ("a value 0123", 9),
+        ("key 0000", 5),
+        ("key 0200", 7),
+        ("key 0200", 24),
+        ("a value 0299", 0),
+    ] {
         for place in places(&bytes, text.as_bytes()) {
             for bit in [0, 6] {
                 let mut bad = bytes.clone();
@@ -114,7 +141,10 @@ fn file_that_is_not_lmdb_is_refused() {
     let path = dir.path().join("state.mdb");
     std::fs::write(&path, [7; 8192]).unwrap();
     let error = read_all(&path).unwrap_err().to_string();
-    assert!(error.contains("is not an LMDB meta page") && error.contains("restore"), "{error}");
+    assert!(
+        error.contains("is not an LMDB meta page") && error.contains("restore"),
+        "{error}"
+    );
 }
 
 #[test]
@@ -123,10 +153,19 @@ fn missing_record_is_an_error_that_names_its_revision() {
     let path = dir.path().join("state.mdb");
     make(&path);
     let lmdb = Lmdb::open(&path).unwrap();
-    lmdb.commit(&mut |batch| batch.delete(Table::Record, Revision::new(7, 0).record_key(false).as_ref())).unwrap();
+    lmdb.commit(&mut |batch| {
+        batch.delete(
+            Table::Record,
+            Revision::new(7, 0).record_key(false).as_ref(),
+        )
+    })
+    .unwrap();
     drop(lmdb);
     let error = read_all(&path).unwrap_err().to_string();
-    assert!(error.contains("record of revision 7_0 is missing"), "{error}");
+    assert!(
+        error.contains("record of revision 7_0 is missing"),
+        "{error}"
+    );
 }
 
 /// Regression test: a smaller count of rows in the header of a leaf hid keys until the next scrub.
@@ -137,10 +176,21 @@ fn damaged_leaf_of_an_open_file_hides_no_rows() {
     make(&path);
     let disk = Lmdb::open(&path).unwrap().read().unwrap();
     let (bytes, page_bytes) = (std::fs::read(&path).unwrap(), rustix::param::page_size());
-    hide_last_node(&path, places(&bytes, b"a value 0123")[0] / page_bytes * page_bytes);
-    assert!(disk.scan(Table::Record, &[]).and_then(Iterator::collect::<Result<Vec<_>>>).unwrap_err().is_damage());
+    hide_last_node(
+        &path,
+        places(&bytes, b"a value 0123")[0] / page_bytes * page_bytes,
+    );
+    assert!(
+        disk.scan(Table::Record, &[])
+            .and_then(Iterator::collect::<Result<Vec<_>>>)
+            .unwrap_err()
+            .is_damage()
+    );
     for key in (0..KEYS).map(|number| Revision::new(number as i64 + 2, 0).record_key(false)) {
-        match disk.scan(Table::Record, key.as_ref()).and_then(|mut rows| rows.next().transpose()) {
+        match disk
+            .scan(Table::Record, key.as_ref())
+            .and_then(|mut rows| rows.next().transpose())
+        {
             Ok(row) => assert_eq!(row.unwrap().0, key.as_ref()),
             Err(error) => assert!(error.is_damage()),
         }
@@ -155,13 +205,23 @@ fn damaged_branch_is_not_copied() {
     make(&path);
     let disk = Lmdb::open(&path).unwrap().read().unwrap();
     let (bytes, page_bytes) = (std::fs::read(&path).unwrap(), rustix::param::page_size());
-    for branch in (0..bytes.len()).step_by(page_bytes).filter(|page| bytes[page + 10] == 1) {
+    for branch in (0..bytes.len())
+        .step_by(page_bytes)
+        .filter(|page| bytes[page + 10] == 1)
+    {
         hide_last_node(&path, branch);
     }
-    assert!(matches!(disk.scan(Table::Record, &[]).unwrap().last(), Some(Err(BackendError::RowCount { .. }))));
+    assert!(matches!(
+        disk.scan(Table::Record, &[]).unwrap().last(),
+        Some(Err(BackendError::RowCount { .. }))
+    ));
     let mut copy = StoreCopy::new(Arc::new(Lmdb::open(&dir.path().join("copy.mdb")).unwrap()));
-    let end = std::iter::repeat_with(|| copy.step(&*disk, 2000)).find(|step| !matches!(step, Ok(false)));
-    assert!(matches!(end, Some(Err(BackendError::RowCount { .. }))), "{end:?}");
+    let end =
+        std::iter::repeat_with(|| copy.step(&*disk, 2000)).find(|step| !matches!(step, Ok(false)));
+    assert!(
+        matches!(end, Some(Err(BackendError::RowCount { .. }))),
+        "{end:?}"
+    );
 }
 
 /// Regression test: the table was created again, and all its rows were gone.
@@ -170,19 +230,37 @@ fn damaged_name_of_a_table_is_refused() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("state.mdb");
     make(&path);
-    places(&std::fs::read(&path).unwrap(), b"index").into_iter().for_each(|name| change(&path, name + 3, |bytes| bytes ^ 1));
-    assert!(read_all(&path).unwrap_err().to_string().contains("unknown table"));
+    places(&std::fs::read(&path).unwrap(), b"index")
+        .into_iter()
+        .for_each(|name| change(&path, name + 3, |bytes| bytes ^ 1));
+    assert!(
+        read_all(&path)
+            .unwrap_err()
+            .to_string()
+            .contains("unknown table")
+    );
 }
 
-/// Regression test: the checksum was computed beyond the end of the file, and SIGBUS killed the member.
+/// Regression test: the checksum was computed beyond the end of the file, and SIGBUS killed the
+/// member.
 #[test]
 fn damaged_length_of_a_large_value_is_an_error() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("state.mdb");
     let lmdb = Lmdb::open(&path).unwrap();
-    lmdb.commit(&mut |batch| batch.put(Table::Record, b"large", &[0; 40_000])).unwrap();
-    change(&path, places(&std::fs::read(&path).unwrap(), b"large")[0] - 6, |high| high ^ 0x4000);
+    lmdb.commit(&mut |batch| batch.put(Table::Record, b"large", &[0; 40_000]))
+        .unwrap();
+    change(
+        &path,
+        places(&std::fs::read(&path).unwrap(), b"large")[0] - 6,
+        |high| high ^ 0x4000,
+    );
     let disk = lmdb.read().unwrap();
     assert!(disk.get(Table::Record, b"large").unwrap_err().is_damage());
-    assert!(disk.scan(Table::Record, b"a").and_then(|mut rows| rows.next().transpose()).unwrap_err().is_damage());
+    assert!(
+        disk.scan(Table::Record, b"a")
+            .and_then(|mut rows| rows.next().transpose())
+            .unwrap_err()
+            .is_damage()
+    );
 }

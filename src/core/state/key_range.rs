@@ -16,8 +16,8 @@ pub enum KeyRange {
 /// Paths are cut to this length, which limits the memory of statistics.
 const PATH_BYTES_MAX: usize = 256;
 
-/// Returns the path that contains `key`, up to `depth` levels below its first `known` bytes. A level
-/// ends with a slash. A slash directly after the known bytes does not count as a level.
+/// Returns the path that contains `key`, up to `depth` levels below its first `known` bytes. A
+/// level ends with a slash. A slash directly after the known bytes does not count as a level.
 pub fn parent_path(key: &[u8], known: usize, depth: usize) -> &[u8] {
     let slashes = (known + 1..key.len().min(PATH_BYTES_MAX)).filter(|at| key[*at] == b'/');
     &key[..slashes.take(depth).last().map_or(known, |slash| slash + 1)]

@@ -41,26 +41,46 @@ impl PrefixQuotaChange {
         while let Some((key, found)) = scan.next_key()?
             && key.starts_with(&quota.prefix)
         {
-            add(&mut quota, key, None, Some(found.version.value_bytes as usize));
+            add(
+                &mut quota,
+                key,
+                None,
+                Some(found.version.value_bytes as usize),
+            );
         }
-        Ok(Self { quota, counted_at: view.upper().main })
+        Ok(Self {
+            quota,
+            counted_at: view.upper().main,
+        })
     }
 
     /// Adds the directories that exist now.
     pub(crate) fn add_directories(&mut self, records: &Records) {
-        records.counted_directories(&self.quota.prefix).iter().for_each(|path| add_directory(&mut self.quota, path, true));
+        records
+            .counted_directories(&self.quota.prefix)
+            .iter()
+            .for_each(|path| add_directory(&mut self.quota, path, true));
     }
 
     /// Adds the changes up to the revision of `view`. `counted_at` must not be compacted.
     pub fn catch_up(&mut self, view: &View) -> Result<()> {
         let mut changed = BTreeSet::new();
         view.records(Revision::new(self.counted_at + 1, 0), |_, _, record| {
-            changed.extend(key_in(record).filter(|key| key.starts_with(&self.quota.prefix)).map(Bytes::copy_from_slice));
+            changed.extend(
+                key_in(record)
+                    .filter(|key| key.starts_with(&self.quota.prefix))
+                    .map(Bytes::copy_from_slice),
+            );
             Ok(true)
         })?;
         let now = view.upper().main;
         for key in changed {
-            add(&mut self.quota, &key, size_at(view, &key, self.counted_at)?, size_at(view, &key, now)?);
+            add(
+                &mut self.quota,
+                &key,
+                size_at(view, &key, self.counted_at)?,
+                size_at(view, &key, now)?,
+            );
         }
         self.counted_at = now;
         Ok(())
@@ -79,8 +99,10 @@ impl PrefixQuotas {
         let mut quotas = BTreeMap::new();
         for row in disk.scan(Table::Quota, &[])? {
             let (key, value) = row?;
-            let quota =
-                Quota::decode(value).map_err(|_| BackendError::Damaged { table: Table::Quota.name(), key: key.to_vec() })?;
+            let quota = Quota::decode(value).map_err(|_| BackendError::Damaged {
+                table: Table::Quota.name(),
+                key: key.to_vec(),
+            })?;
             quotas.insert(quota.prefix.clone(), quota);
         }
         Ok(Self(quotas))
@@ -101,7 +123,10 @@ impl PrefixQuotas {
         let state = store.backend().state();
         let prefix = Bytes::copy_from_slice(&change.quota.prefix);
         if (change.quota.keys_max, change.quota.bytes_max) == (0, 0) {
-            let removed = self.0.remove(&prefix).map(|_| state.active.delete_small(Table::Quota, &prefix));
+            let removed = self
+                .0
+                .remove(&prefix)
+                .map(|_| state.active.delete_small(Table::Quota, &prefix));
             return Ok(removed.ok_or(PrefixQuotaRefusal::NotFound.into()));
         }
         if change.counted_at < store.compact_revision() {
@@ -109,18 +134,25 @@ impl PrefixQuotas {
         }
         change.catch_up(&View::new(state.clone(), store.current_revision()))?;
         change.add_directories(records);
-        let quota = Quota { prefix: prefix.clone(), ..change.quota };
+        let quota = Quota {
+            prefix: prefix.clone(),
+            ..change.quota
+        };
         if let Err(refusal) = self.check_setting(&quota) {
             return Ok(Err(refusal.into()));
         }
-        state.active.put_small(Table::Quota, &prefix, &quota.encode_to_vec());
+        state
+            .active
+            .put_small(Table::Quota, &prefix, &quota.encode_to_vec());
         self.0.insert(prefix, quota);
         Ok(Ok(()))
     }
 
     fn check_setting(&self, quota: &Quota) -> std::result::Result<(), PrefixQuotaRefusal> {
         let is_new = !self.0.contains_key(&quota.prefix);
-        if !(1..=PREFIX_BYTES_MAX).contains(&quota.prefix.len()) || is_new && self.0.len() >= QUOTAS_MAX {
+        if !(1..=PREFIX_BYTES_MAX).contains(&quota.prefix.len())
+            || is_new && self.0.len() >= QUOTAS_MAX
+        {
             return Err(PrefixQuotaRefusal::Invalid);
         }
         if is_new && quota.keys == 0 {
@@ -144,45 +176,85 @@ impl PrefixQuotas {
         }
         let view = View::new(store.backend().state(), store.current_revision());
         let mut after = BTreeMap::new();
-        for (key, size) in plan().into_iter().filter(|(key, _)| self.covering(key).next().is_some()) {
+        for (key, size) in plan()
+            .into_iter()
+            .filter(|(key, _)| self.covering(key).next().is_some())
+        {
             let before = size_at(&view, &key, view.upper().main)?;
             for quota in self.covering(&key) {
-                add(after.entry(quota.prefix.clone()).or_insert_with(|| at_least_usage(quota)), &key, before, size);
+                add(
+                    after
+                        .entry(quota.prefix.clone())
+                        .or_insert_with(|| at_least_usage(quota)),
+                    &key,
+                    before,
+                    size,
+                );
             }
         }
         for (path, is_created) in directories {
             for quota in self.covering(path) {
-                add_directory(after.entry(quota.prefix.clone()).or_insert_with(|| at_least_usage(quota)), path, *is_created);
+                add_directory(
+                    after
+                        .entry(quota.prefix.clone())
+                        .or_insert_with(|| at_least_usage(quota)),
+                    path,
+                    *is_created,
+                );
             }
         }
-        Ok(after.values().try_for_each(check_limits).map_err(Refusal::from))
+        Ok(after
+            .values()
+            .try_for_each(check_limits)
+            .map_err(Refusal::from))
     }
 
     /// Updates the usage after the newest revision was written.
-    pub fn record(&mut self, store: &MvccStore, RevisionChanges { revision, changes }: &RevisionChanges) -> Result<()> {
+    pub fn record(
+        &mut self,
+        store: &MvccStore,
+        RevisionChanges { revision, changes }: &RevisionChanges,
+    ) -> Result<()> {
         if self.0.is_empty() {
             return Ok(());
         }
         let state = store.backend().state();
         let view = View::new(state.clone(), *revision);
-        let keys: BTreeSet<_> =
-            changes.iter().map(|change| &change.key).filter(|key| self.covering(key).next().is_some()).collect();
+        let keys: BTreeSet<_> = changes
+            .iter()
+            .map(|change| &change.key)
+            .filter(|key| self.covering(key).next().is_some())
+            .collect();
         let mut changed = BTreeSet::new();
         for key in keys {
-            let (before, after) = (size_at(&view, key, revision - 1)?, size_at(&view, key, *revision)?);
-            for quota in self.0.values_mut().filter(|quota| key.starts_with(&quota.prefix)) {
+            let (before, after) = (
+                size_at(&view, key, revision - 1)?,
+                size_at(&view, key, *revision)?,
+            );
+            for quota in self
+                .0
+                .values_mut()
+                .filter(|quota| key.starts_with(&quota.prefix))
+            {
                 add(quota, key, before, after);
                 changed.insert(quota.prefix.clone());
             }
         }
-        changed.iter().for_each(|prefix| state.active.put_small(Table::Quota, prefix, &self.0[prefix].encode_to_vec()));
+        changed.iter().for_each(|prefix| {
+            state
+                .active
+                .put_small(Table::Quota, prefix, &self.0[prefix].encode_to_vec())
+        });
         Ok(())
     }
 
     /// Updates the usage for directories that were created (`true`) or deleted.
     pub(crate) fn record_directories(&mut self, directories: &[(Bytes, bool)], out: &Generation) {
         for (prefix, quota) in &mut self.0 {
-            let mut covered = directories.iter().filter(|(path, _)| path.starts_with(prefix)).peekable();
+            let mut covered = directories
+                .iter()
+                .filter(|(path, _)| path.starts_with(prefix))
+                .peekable();
             if covered.peek().is_some() {
                 covered.for_each(|(path, is_created)| add_directory(quota, path, *is_created));
                 out.put_small(Table::Quota, prefix, &quota.encode_to_vec());
@@ -199,7 +271,11 @@ impl PrefixQuotas {
 /// writes that add to the usage must be refused.
 fn at_least_usage(quota: &Quota) -> Quota {
     let raised = |limit: i64, usage| if limit == 0 { 0 } else { limit.max(usage) };
-    Quota { keys_max: raised(quota.keys_max, quota.keys), bytes_max: raised(quota.bytes_max, quota.bytes), ..quota.clone() }
+    Quota {
+        keys_max: raised(quota.keys_max, quota.keys),
+        bytes_max: raised(quota.bytes_max, quota.bytes),
+        ..quota.clone()
+    }
 }
 
 fn check_limits(quota: &Quota) -> std::result::Result<(), PrefixQuotaRefusal> {
@@ -214,11 +290,18 @@ fn check_limits(quota: &Quota) -> std::result::Result<(), PrefixQuotaRefusal> {
 
 /// Returns the size of a key's value at a main revision. `None` if the key does not exist.
 fn size_at(view: &View, key: &Bytes, main: i64) -> Result<Option<usize>> {
-    Ok(view.get_at(key, main)?.map(|found| found.version.value_bytes as usize))
+    Ok(view
+        .get_at(key, main)?
+        .map(|found| found.version.value_bytes as usize))
 }
 
 fn add_directory(quota: &mut Quota, path: &[u8], is_created: bool) {
-    add(quota, path, (!is_created).then_some(0), is_created.then_some(0));
+    add(
+        quota,
+        path,
+        (!is_created).then_some(0),
+        is_created.then_some(0),
+    );
 }
 
 /// Adds the change of one key to the usage.

@@ -18,10 +18,19 @@ pub struct DiskSpace {
 impl DiskSpace {
     /// Measures the file system that holds `path`. `None` if it does not report its size.
     pub fn of(path: &Path) -> Option<Self> {
-        let disk = rustix::fs::statvfs(path).ok().filter(|disk| disk.f_blocks > 0)?;
+        let disk = rustix::fs::statvfs(path)
+            .ok()
+            .filter(|disk| disk.f_blocks > 0)?;
         let has_inodes = disk.f_files == 0 || disk.f_favail >= INODES_MIN;
-        let free = if has_inodes { disk.f_bavail.saturating_mul(disk.f_frsize) } else { 0 };
-        Some(Self { free, total: disk.f_blocks.saturating_mul(disk.f_frsize) })
+        let free = if has_inodes {
+            disk.f_bavail.saturating_mul(disk.f_frsize)
+        } else {
+            0
+        };
+        Some(Self {
+            free,
+            total: disk.f_blocks.saturating_mul(disk.f_frsize),
+        })
     }
 
     /// Returns the bytes that new data may take, with `reusable` bytes of unused pages in the state
@@ -29,6 +38,10 @@ impl DiskSpace {
     pub fn usable(self, reusable: u64) -> u64 {
         let reserve = (self.total / RESERVE_PART).min(RESERVE_BYTES_MAX);
         // The log cannot use pages of the state file, so a quarter of the reserve must be free.
-        if self.free < reserve / 4 { 0 } else { self.free.saturating_add(reusable).saturating_sub(reserve) }
+        if self.free < reserve / 4 {
+            0
+        } else {
+            self.free.saturating_add(reusable).saturating_sub(reserve)
+        }
     }
 }

@@ -1,5 +1,5 @@
-//! Reads the write-ahead log of a stopped etcd member. [`write`](mod@write) creates one, and [`snapshot`] has the
-//! `.snap` files that belong to it.
+//! Reads the write-ahead log of a stopped etcd member. [`write`](mod@write) creates one, and
+//! [`snapshot`] has the `.snap` files that belong to it.
 //!
 //! ```text
 //! file      <sequence>-<first index>.wal, both in 16 hexadecimal digits
@@ -42,13 +42,25 @@ pub enum EtcdLogError {
     #[error("write-ahead log {path} lacks the file with number {number:x}")]
     MissingFile { path: String, number: u64 },
     #[error("write-ahead log {path} is damaged at byte {at}: {detail}")]
-    Damaged { path: String, at: usize, detail: String },
+    Damaged {
+        path: String,
+        at: usize,
+        detail: String,
+    },
     #[error("write-ahead log {path} lacks the entries between {applied} and {found}")]
-    Gap { path: String, found: u64, applied: u64 },
+    Gap {
+        path: String,
+        found: u64,
+        applied: u64,
+    },
     #[error(
         "write-ahead log {path} is damaged: it ends with entry {last}, but the member has had entry {applied}; replace this member, or import another one"
     )]
-    TooShort { path: String, last: u64, applied: u64 },
+    TooShort {
+        path: String,
+        last: u64,
+        applied: u64,
+    },
 }
 
 type Result<T> = std::result::Result<T, EtcdLogError>;
@@ -72,13 +84,15 @@ pub struct EtcdLog {
 
 impl EtcdEntry {
     fn may_change_v2_store(&self) -> bool {
-        /// The request by which Quorate and etcd 3.6 publish their name. etcd 3.5 sends a v2 request instead.
+        /// The request by which Quorate and etcd 3.6 publish their name. etcd 3.5 sends a v2
+        /// request instead.
         #[derive(Message)]
         struct Attributes {
             #[prost(message, optional, tag = "1301")]
             set: Option<()>,
         }
-        let sets_attributes = || Attributes::decode(&self.data[..]).is_ok_and(|request| request.set.is_some());
+        let sets_attributes =
+            || Attributes::decode(&self.data[..]).is_ok_and(|request| request.set.is_some());
         self.kind != 0 || self.data.first() == Some(&V2_REQUEST) || sets_attributes()
     }
 }
@@ -149,31 +163,57 @@ const SNAPSHOT: u64 = 5;
 /// an entry is missing or damaged, but ignores an unfinished last record.
 pub fn read_etcd_log(dir: &Path, applied: u64) -> Result<EtcdLog> {
     let files = files(dir)?;
-    let mut reading = Reading { applied, ..Reading::default() };
+    let mut reading = Reading {
+        applied,
+        ..Reading::default()
+    };
     for (position, path) in files.iter().enumerate() {
-        let bytes = fs::read(path).map_err(|source| EtcdLogError::Io { path: path.display().to_string(), source })?;
-        let damaged = |(at, detail)| EtcdLogError::Damaged { path: path.display().to_string(), at, detail };
-        reading.file(&bytes.into(), position + 1 == files.len()).map_err(damaged)?;
+        let bytes = fs::read(path).map_err(|source| EtcdLogError::Io {
+            path: path.display().to_string(),
+            source,
+        })?;
+        let damaged = |(at, detail)| EtcdLogError::Damaged {
+            path: path.display().to_string(),
+            at,
+            detail,
+        };
+        reading
+            .file(&bytes.into(), position + 1 == files.len())
+            .map_err(damaged)?;
     }
     reading.finish(dir.display().to_string())
 }
 
 /// Returns the files of a log in order.
 fn files(dir: &Path) -> Result<Vec<PathBuf>> {
-    let io = |source| EtcdLogError::Io { path: dir.display().to_string(), source };
+    let io = |source| EtcdLogError::Io {
+        path: dir.display().to_string(),
+        source,
+    };
     let mut found = Vec::new();
     for entry in fs::read_dir(dir).map_err(io)? {
         let path = entry.map_err(io)?.path();
-        let name = path.file_name().and_then(|name| name.to_str()).unwrap_or_default();
-        let number = name.strip_suffix(".wal").and_then(|name| u64::from_str_radix(name.split('-').next()?, 16).ok());
+        let name = path
+            .file_name()
+            .and_then(|name| name.to_str())
+            .unwrap_or_default();
+        let number = name
+            .strip_suffix(".wal")
+            .and_then(|name| u64::from_str_radix(name.split('-').next()?, 16).ok());
         found.extend(number.map(|number| (number, path)));
     }
     found.sort();
     let path = || dir.display().to_string();
-    let first = found.first().ok_or_else(|| EtcdLogError::Empty { path: path() })?.0;
+    let first = found
+        .first()
+        .ok_or_else(|| EtcdLogError::Empty { path: path() })?
+        .0;
     for ((number, _), expected) in found.iter().zip(first..) {
         if *number != expected {
-            return Err(EtcdLogError::MissingFile { path: path(), number: expected });
+            return Err(EtcdLogError::MissingFile {
+                path: path(),
+                number: expected,
+            });
         }
     }
     Ok(found.into_iter().map(|(_, path)| path).collect())
@@ -184,15 +224,29 @@ fn files(dir: &Path) -> Result<Vec<PathBuf>> {
 fn check_end(bytes: &Bytes, end: usize) -> std::result::Result<(), (usize, String)> {
     let record_at = |at: usize| {
         let length = u64::from_le_bytes(*bytes.get(at..)?.first_chunk()?) << 8 >> 8;
-        let data = bytes[at + LENGTH_BYTES..].get(..usize::try_from(length).ok().filter(|length| *length > 0)?)?;
-        let record = Record::decode(bytes.slice_ref(data)).ok().filter(|record| !record.data.is_empty())?;
-        Some((record, (at + LENGTH_BYTES + data.len()).next_multiple_of(LENGTH_BYTES)))
+        let data = bytes[at + LENGTH_BYTES..]
+            .get(..usize::try_from(length).ok().filter(|length| *length > 0)?)?;
+        let record = Record::decode(bytes.slice_ref(data))
+            .ok()
+            .filter(|record| !record.data.is_empty())?;
+        Some((
+            record,
+            (at + LENGTH_BYTES + data.len()).next_multiple_of(LENGTH_BYTES),
+        ))
     };
-    let continues =
-        (end.next_multiple_of(LENGTH_BYTES)..bytes.len()).step_by(LENGTH_BYTES).filter_map(record_at).any(|(first, next)| {
-            record_at(next).is_some_and(|(second, _)| second.crc == crc32c::crc32c_append(first.crc, &second.data))
+    let continues = (end.next_multiple_of(LENGTH_BYTES)..bytes.len())
+        .step_by(LENGTH_BYTES)
+        .filter_map(record_at)
+        .any(|(first, next)| {
+            record_at(next).is_some_and(|(second, _)| {
+                second.crc == crc32c::crc32c_append(first.crc, &second.data)
+            })
         });
-    if continues { Err((end, "intact records follow a damaged one".to_owned())) } else { Ok(()) }
+    if continues {
+        Err((end, "intact records follow a damaged one".to_owned()))
+    } else {
+        Ok(())
+    }
 }
 
 /// A log that is being read.
@@ -211,26 +265,59 @@ struct Reading {
 
 impl Reading {
     fn finish(self, path: String) -> Result<EtcdLog> {
-        let Self { applied, last, snapshots, mut log, .. } = self;
+        let Self {
+            applied,
+            last,
+            snapshots,
+            mut log,
+            ..
+        } = self;
         // etcd ignores a snapshot whose hard state it has not written any more.
-        log.snapshot = snapshots.into_iter().rfind(|snapshot| snapshot.index <= log.hard_state.commit).unwrap_or_default();
+        log.snapshot = snapshots
+            .into_iter()
+            .rfind(|snapshot| snapshot.index <= log.hard_state.commit)
+            .unwrap_or_default();
         log.start = match log.entries.first() {
             _ if log.snapshot.index >= applied => log.snapshot,
-            Some(first) if first.index == applied => LogPoint { index: applied, term: first.term },
-            Some(first) => return Err(EtcdLogError::Gap { path, found: first.index, applied }),
-            None => return Err(EtcdLogError::TooShort { path, last, applied }),
+            Some(first) if first.index == applied => LogPoint {
+                index: applied,
+                term: first.term,
+            },
+            Some(first) => {
+                return Err(EtcdLogError::Gap {
+                    path,
+                    found: first.index,
+                    applied,
+                });
+            }
+            None => {
+                return Err(EtcdLogError::TooShort {
+                    path,
+                    last,
+                    applied,
+                });
+            }
         };
         log.entries.retain(|entry| entry.index > log.start.index);
-        log.replayed.retain(|entry| entry.index > log.snapshot.index);
+        log.replayed
+            .retain(|entry| entry.index > log.snapshot.index);
         let mut before = log.start.index;
         for entry in &log.entries {
             if entry.index - 1 != before {
-                return Err(EtcdLogError::Gap { path, found: entry.index, applied: before });
+                return Err(EtcdLogError::Gap {
+                    path,
+                    found: entry.index,
+                    applied: before,
+                });
             }
             before = entry.index;
         }
         if log.hard_state.commit > before {
-            return Err(EtcdLogError::TooShort { path, last: before, applied: log.hard_state.commit });
+            return Err(EtcdLogError::TooShort {
+                path,
+                last: before,
+                applied: log.hard_state.commit,
+            });
         }
         Ok(log)
     }
@@ -243,18 +330,32 @@ impl Reading {
             if length == 0 {
                 return check_end(bytes, at);
             }
-            let padding = if length >> 63 == 1 { (length >> 56 & 7) as usize } else { 0 };
+            let padding = if length >> 63 == 1 {
+                (length >> 56 & 7) as usize
+            } else {
+                0
+            };
             let begin = at + LENGTH_BYTES;
-            let end = usize::try_from(length << 8 >> 8).ok().and_then(|length| begin.checked_add(length));
+            let end = usize::try_from(length << 8 >> 8)
+                .ok()
+                .and_then(|length| begin.checked_add(length));
             let end = end.filter(|end| *end <= bytes.len());
-            if let Err(detail) = end.ok_or_else(|| "a record is longer than the file".to_owned()).and_then(|end| {
-                let record = Record::decode(bytes.slice(begin..end)).map_err(|_| "a record cannot be decoded".to_owned())?;
-                self.record(&record)
-            }) {
+            if let Err(detail) = end
+                .ok_or_else(|| "a record is longer than the file".to_owned())
+                .and_then(|end| {
+                    let record = Record::decode(bytes.slice(begin..end))
+                        .map_err(|_| "a record cannot be decoded".to_owned())?;
+                    self.record(&record)
+                })
+            {
                 if self.is_complete_record(&bytes[begin..]) {
                     return Err((at, "the length of a record is wrong".to_owned()));
                 }
-                return if is_last && is_unfinished(bytes, begin, end) { check_end(bytes, at) } else { Err((at, detail)) };
+                return if is_last && is_unfinished(bytes, begin, end) {
+                    check_end(bytes, at)
+                } else {
+                    Err((at, detail))
+                };
             }
             at = end.expect("checked above") + padding;
         }
@@ -265,8 +366,9 @@ impl Reading {
     fn is_complete_record(&self, mut bytes: &[u8]) -> bool {
         let mut record = Record::default();
         while record.data.is_empty() {
-            let field = decode_key(&mut bytes)
-                .and_then(|(tag, kind)| record.merge_field(tag, kind, &mut bytes, DecodeContext::default()));
+            let field = decode_key(&mut bytes).and_then(|(tag, kind)| {
+                record.merge_field(tag, kind, &mut bytes, DecodeContext::default())
+            });
             if field.is_err() {
                 return false;
             }
@@ -295,27 +397,39 @@ impl Reading {
                 (self.log.member_id, self.log.cluster_id) = (ids.member_id, ids.cluster_id);
             }
             HARD_STATE => {
-                let HardStateRecord { term, vote, commit } = Message::decode(record.data.clone()).map_err(malformed)?;
+                let HardStateRecord { term, vote, commit } =
+                    Message::decode(record.data.clone()).map_err(malformed)?;
                 self.log.hard_state = HardState { term, vote, commit };
             }
             ENTRY => {
                 let entry = EtcdEntry::decode(record.data.clone()).map_err(malformed)?;
                 self.last = entry.index;
                 // The data is copied, because a slice would keep the whole file in memory.
-                let copy = || EtcdEntry { data: Bytes::copy_from_slice(&entry.data), ..entry };
+                let copy = || EtcdEntry {
+                    data: Bytes::copy_from_slice(&entry.data),
+                    ..entry
+                };
                 let is_replayed = entry.index <= self.applied && entry.may_change_v2_store();
-                for (kept, keeps) in [(&mut self.log.entries, entry.index >= self.applied), (&mut self.log.replayed, is_replayed)]
-                {
+                for (kept, keeps) in [
+                    (&mut self.log.entries, entry.index >= self.applied),
+                    (&mut self.log.replayed, is_replayed),
+                ] {
                     // An entry replaces all earlier ones with its index or a higher one.
                     kept.truncate(kept.partition_point(|kept| kept.index < entry.index));
                     kept.extend(keeps.then(copy));
                 }
             }
             SNAPSHOT => {
-                let SnapshotRecord { index, term, .. } = Message::decode(record.data.clone()).map_err(malformed)?;
+                let SnapshotRecord { index, term, .. } =
+                    Message::decode(record.data.clone()).map_err(malformed)?;
                 self.snapshots.push(LogPoint { index, term });
                 // A received snapshot replaces the entries of a lost leader, also those after it.
-                if self.log.entries.iter().any(|entry| entry.index == index && entry.term != term) {
+                if self
+                    .log
+                    .entries
+                    .iter()
+                    .any(|entry| entry.index == index && entry.term != term)
+                {
                     self.log.entries.retain(|entry| entry.index < index);
                 }
             }
@@ -349,7 +463,13 @@ mod tests {
     };
 
     fn entry(index: u64, term: u64, size: usize) -> Vec<u8> {
-        EtcdEntry { kind: 0, term, index, data: vec![7; size].into() }.encode_to_vec()
+        EtcdEntry {
+            kind: 0,
+            term,
+            index,
+            data: vec![7; size].into(),
+        }
+        .encode_to_vec()
     }
 
     fn sample() -> Vec<u8> {
@@ -365,30 +485,65 @@ mod tests {
         file
     }
 
-    fn read(bytes: Vec<u8>, applied: u64, is_last: bool) -> std::result::Result<EtcdLog, (usize, String)> {
-        let mut reading = Reading { applied, ..Reading::default() };
+    fn read(
+        bytes: Vec<u8>,
+        applied: u64,
+        is_last: bool,
+    ) -> std::result::Result<EtcdLog, (usize, String)> {
+        let mut reading = Reading {
+            applied,
+            ..Reading::default()
+        };
         reading.file(&bytes.into(), is_last)?;
-        reading.finish(String::new()).map_err(|error| (0, error.to_string()))
+        reading
+            .finish(String::new())
+            .map_err(|error| (0, error.to_string()))
     }
 
     fn points(log: &EtcdLog) -> Vec<(u64, u64)> {
-        [(log.start.index, log.start.term)].into_iter().chain(log.entries.iter().map(|entry| (entry.index, entry.term))).collect()
+        [(log.start.index, log.start.term)]
+            .into_iter()
+            .chain(log.entries.iter().map(|entry| (entry.index, entry.term)))
+            .collect()
     }
 
     /// The sample with a snapshot of term 3, and with a hard state that commits it.
     fn with_snapshot(index: u64, is_committed: bool) -> Vec<u8> {
         let mut file = sample();
         let mut crc = read_crc(&file);
-        push(&mut file, &mut crc, SNAPSHOT, SnapshotRecord { index, term: 3, ..Default::default() }.encode_to_vec());
+        push(
+            &mut file,
+            &mut crc,
+            SNAPSHOT,
+            SnapshotRecord {
+                index,
+                term: 3,
+                ..Default::default()
+            }
+            .encode_to_vec(),
+        );
         if is_committed {
-            push(&mut file, &mut crc, HARD_STATE, HardStateRecord { term: 3, vote: 0, commit: index }.encode_to_vec());
+            push(
+                &mut file,
+                &mut crc,
+                HARD_STATE,
+                HardStateRecord {
+                    term: 3,
+                    vote: 0,
+                    commit: index,
+                }
+                .encode_to_vec(),
+            );
         }
         file
     }
 
     #[test]
     fn later_entries_replace_earlier_ones() {
-        assert_eq!(points(&read(sample(), 4, true).unwrap()), [(4, 1), (5, 1), (6, 1), (7, 2)]);
+        assert_eq!(
+            points(&read(sample(), 4, true).unwrap()),
+            [(4, 1), (5, 1), (6, 1), (7, 2)]
+        );
     }
 
     #[test]
@@ -396,28 +551,54 @@ mod tests {
         let mut file = with_snapshot(20, true);
         let mut crc = read_crc(&file);
         push(&mut file, &mut crc, ENTRY, entry(21, 3, 10));
-        assert_eq!(points(&read(file.clone(), 4, true).unwrap()), [(20, 3), (21, 3)]);
+        assert_eq!(
+            points(&read(file.clone(), 4, true).unwrap()),
+            [(20, 3), (21, 3)]
+        );
         assert_eq!(points(&read(file, 21, true).unwrap()), [(21, 3)]);
         for applied in [4, 6] {
-            assert_eq!(points(&read(with_snapshot(6, true), applied, true).unwrap()), [(6, 3)], "entry 7 is of a lost leader");
+            assert_eq!(
+                points(&read(with_snapshot(6, true), applied, true).unwrap()),
+                [(6, 3)],
+                "entry 7 is of a lost leader"
+            );
         }
     }
 
     #[test]
     fn snapshot_without_its_hard_state_is_ignored() {
-        assert_eq!(points(&read(with_snapshot(20, false), 6, true).unwrap()), [(6, 1), (7, 2)]);
+        assert_eq!(
+            points(&read(with_snapshot(20, false), 6, true).unwrap()),
+            [(6, 1), (7, 2)]
+        );
     }
 
     #[test]
     fn highest_snapshot_index_does_not_overflow() {
-        assert_eq!(read(with_snapshot(u64::MAX, true), 0, true).unwrap().start.index, u64::MAX);
+        assert_eq!(
+            read(with_snapshot(u64::MAX, true), 0, true)
+                .unwrap()
+                .start
+                .index,
+            u64::MAX
+        );
     }
 
     #[test]
     fn written_log_reads_back() {
         let start = LogPoint { index: 4, term: 1 };
-        let hard_state = HardState { term: 2, vote: 7, commit: 5 };
-        let log = EtcdLog { member_id: 7, cluster_id: 9, hard_state, snapshot: start, ..read(sample(), 4, true).unwrap() };
+        let hard_state = HardState {
+            term: 2,
+            vote: 7,
+            commit: 5,
+        };
+        let log = EtcdLog {
+            member_id: 7,
+            cluster_id: 9,
+            hard_state,
+            snapshot: start,
+            ..read(sample(), 4, true).unwrap()
+        };
         let mut file = Vec::new();
         write_etcd_log(&log, &Default::default(), &mut file).unwrap();
         assert_eq!(read(file, 4, false).unwrap(), log);
@@ -427,15 +608,24 @@ mod tests {
     fn damage_is_not_taken_for_the_end_of_the_log() {
         let dir = tempfile::tempdir().unwrap();
         fs::write(dir.path().join(FIRST_FILE), sample()).unwrap();
-        assert!(matches!(read_etcd_log(dir.path(), 8), Err(EtcdLogError::TooShort { last: 7, .. })));
+        assert!(matches!(
+            read_etcd_log(dir.path(), 8),
+            Err(EtcdLogError::TooShort { last: 7, .. })
+        ));
         // The first entry now seems to reach into the reserved space.
         let mut file = sample();
         file.resize(1 << 17, 0);
         file[34] ^= 1;
-        assert_eq!(read(file, 0, true).unwrap_err(), (32, "the length of a record is wrong".to_owned()));
+        assert_eq!(
+            read(file, 0, true).unwrap_err(),
+            (32, "the length of a record is wrong".to_owned())
+        );
         let mut file = sample();
         file[SECTOR_BYTES..2 * SECTOR_BYTES].fill(0);
-        assert_eq!(read(file, 0, true).unwrap_err().1, "intact records follow a damaged one");
+        assert_eq!(
+            read(file, 0, true).unwrap_err().1,
+            "intact records follow a damaged one"
+        );
     }
 
     #[test]

@@ -9,7 +9,10 @@
 //! - [`revision`]: a [`revision::Revision`] is a position in the history, and orders the records.
 //! - [`disk_space`] and [`writeback`]: free space, and large writes that do not delay other syncs.
 
-#![cfg_attr(test, expect(clippy::disallowed_methods, reason = "tests wait with deadlines"))]
+#![cfg_attr(
+    test,
+    expect(clippy::disallowed_methods, reason = "tests wait with deadlines")
+)]
 
 // The tests include a file of `quorate-testing` that uses this name.
 #[cfg(test)]

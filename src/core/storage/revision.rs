@@ -28,7 +28,10 @@ impl Revision {
         bytes[8] = b'_';
         bytes[9..17].copy_from_slice(&i64::from(self.sub).to_be_bytes());
         bytes[17] = TOMBSTONE_MARK;
-        RecordKey { bytes, len: if tombstone { 18 } else { 17 } }
+        RecordKey {
+            bytes,
+            len: if tombstone { 18 } else { 17 },
+        }
     }
 
     /// Decodes a record key into the revision and whether it is a tombstone. Returns `None` for
@@ -41,7 +44,13 @@ impl Revision {
         };
         let main = i64::from_be_bytes(key[..8].try_into().ok()?);
         let sub = i64::from_be_bytes(key[9..17].try_into().ok()?);
-        (key[8] == b'_' && main >= 0).then_some((Self { main, sub: u32::try_from(sub).ok()? }, tombstone))
+        (key[8] == b'_' && main >= 0).then_some((
+            Self {
+                main,
+                sub: u32::try_from(sub).ok()?,
+            },
+            tombstone,
+        ))
     }
 }
 
@@ -70,11 +79,20 @@ mod tests {
 
     #[test]
     fn record_keys_round_trip() {
-        for (revision, tombstone) in [(Revision::new(2, 0), false), (Revision::new(i64::MAX, u32::MAX), true)] {
-            assert_eq!(Revision::from_record_key(revision.record_key(tombstone).as_ref()), Some((revision, tombstone)));
+        for (revision, tombstone) in [
+            (Revision::new(2, 0), false),
+            (Revision::new(i64::MAX, u32::MAX), true),
+        ] {
+            assert_eq!(
+                Revision::from_record_key(revision.record_key(tombstone).as_ref()),
+                Some((revision, tombstone))
+            );
         }
         assert_eq!(Revision::from_record_key(b"short"), None);
-        assert_eq!(Revision::from_record_key(Revision::new(-1, 0).record_key(false).as_ref()), None);
+        assert_eq!(
+            Revision::from_record_key(Revision::new(-1, 0).record_key(false).as_ref()),
+            None
+        );
     }
 
     #[test]

@@ -19,7 +19,9 @@ pub struct Writeback {
 impl Writeback {
     /// Starts to write what was appended. Does not wait, and does not replace a sync.
     pub fn start(&mut self, file: &File) {
-        let end = file.metadata().map_or(0, |metadata| metadata.len() / STEP_BYTES * STEP_BYTES);
+        let end = file
+            .metadata()
+            .map_or(0, |metadata| metadata.len() / STEP_BYTES * STEP_BYTES);
         if let Some(bytes) = NonZero::new(end.saturating_sub(self.started)) {
             // On this advice Linux starts to write changed pages. The final sync reports errors.
             let _ = fadvise(file, self.started, Some(bytes), Advice::DontNeed);

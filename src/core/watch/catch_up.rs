@@ -37,7 +37,8 @@ const SLICE_ENCODED_BYTES: usize = 8 * 1024 * 1024;
 const REVISIONS_PER_SEARCH: i64 = 8;
 /// A watcher that gets more than one in this many changes reads all of them.
 const DENSE: i64 = 4;
-/// After a search has given up, the watcher reads this part of the remaining history before the next one.
+/// After a search has given up, the watcher reads this part of the remaining history before the
+/// next one.
 const PART_WITHOUT_SEARCH: i64 = 8;
 
 impl WatchHub {
@@ -53,7 +54,9 @@ impl WatchHub {
     /// [`WatchFault`] if history is unreadable.
     pub(crate) fn catch_up(&mut self) -> Result<(), WatchFault> {
         self.resume();
-        let Some((from, first)) = self.read_order.next(&self.behind) else { return Ok(()) };
+        let Some((from, first)) = self.read_order.next(&self.behind) else {
+            return Ok(());
+        };
         let compacted = self.history.compact_revision();
         if from < compacted {
             self.end_compacted(compacted);
@@ -73,13 +76,22 @@ impl WatchHub {
         self.serve(&Slice::new(&revisions, group), from, covered)
     }
 
-    /// Reads history for a watcher whose next revision is `from`. Also returns the last revision that
-    /// the slice covers, and the watcher's group if the slice has only its keys.
-    fn read_slice(&mut self, index: usize, from: i64, current: i64) -> Result<(Revisions, i64, Option<GroupId>), HistoryError> {
+    /// Reads history for a watcher whose next revision is `from`. Also returns the last revision
+    /// that the slice covers, and the watcher's group if the slice has only its keys.
+    fn read_slice(
+        &mut self,
+        index: usize,
+        from: i64,
+        current: i64,
+    ) -> Result<(Revisions, i64, Option<GroupId>), HistoryError> {
         let watcher = &mut self.watchers[index];
-        if from > watcher.reads_all_until && (current - from) / REVISIONS_PER_SEARCH >= self.behind.len() as i64 {
+        if from > watcher.reads_all_until
+            && (current - from) / REVISIONS_PER_SEARCH >= self.behind.len() as i64
+        {
             let keys = self.groups.get(watcher.group).keys.range();
-            if let Some((revisions, covered)) = self.history.search(&keys, from, current, SLICE_BYTES)? {
+            if let Some((revisions, covered)) =
+                self.history.search(&keys, from, current, SLICE_BYTES)?
+            {
                 return Ok((revisions, covered, Some(watcher.group)));
             }
             watcher.reads_all_until = from + (current - from) / PART_WITHOUT_SEARCH;
@@ -92,7 +104,8 @@ impl WatchHub {
         Ok((revisions, covered, None))
     }
 
-    /// Sends the events of the slice to each of its watchers whose next revision is in `[from, covered]`.
+    /// Sends the events of the slice to each of its watchers whose next revision is in
+    /// `[from, covered]`.
     fn serve(&mut self, slice: &Slice<'_>, from: i64, covered: i64) -> Result<(), WatchFault> {
         let (mut events_made, mut bytes_made) = (0, 0);
         let mut share: Option<Share> = None;
@@ -117,7 +130,12 @@ impl WatchHub {
                 bytes_made += made.events.as_ref().map_or(0, Events::encoded_len);
                 share = Some(made);
             }
-            let Share { events, count, changes, .. } = share.as_ref().expect("made above");
+            let Share {
+                events,
+                count,
+                changes,
+                ..
+            } = share.as_ref().expect("made above");
             self.behind.remove(&(from, index));
             let sent = match events {
                 // A client may resume at the header's revision, so it must not be above what this
@@ -128,9 +146,14 @@ impl WatchHub {
             if sent.is_ok() {
                 self.events_total += *count as u64;
                 if *changes as i64 * DENSE
-                    > (covered - from).max(if slice.group.is_some() { 0 } else { slice.changes.len() as i64 })
+                    > (covered - from).max(if slice.group.is_some() {
+                        0
+                    } else {
+                        slice.changes.len() as i64
+                    })
                 {
-                    self.watchers[index].reads_all_until = self.watchers[index].reads_all_until.max(covered + 1);
+                    self.watchers[index].reads_all_until =
+                        self.watchers[index].reads_all_until.max(covered + 1);
                 }
                 self.enlist(index, covered + 1);
             } else {
@@ -144,38 +167,73 @@ impl WatchHub {
     /// Returns the watchers to serve, furthest behind first. Those of one [`Share`] are adjacent.
     fn next_to_serve(&self, from: i64, covered: i64, group: Option<GroupId>) -> Vec<usize> {
         let listed: Range<(i64, usize)> = (from, 0)..(covered + 1, 0);
-        let mut next: Vec<usize> = self.behind.range(listed).take(SLICE_WATCHERS).map(|&(_, index)| index).collect();
+        let mut next: Vec<usize> = self
+            .behind
+            .range(listed)
+            .take(SLICE_WATCHERS)
+            .map(|&(_, index)| index)
+            .collect();
         next.retain(|&index| group.is_none_or(|group| self.watchers[index].group == group));
         next.sort_by_cached_key(|&index| {
             let watcher = &self.watchers[index];
-            (watcher.reads_from(), watcher.group, watcher.format.index(), index)
+            (
+                watcher.reads_from(),
+                watcher.group,
+                watcher.format.index(),
+                index,
+            )
         });
         next
     }
 
-    fn share(&self, slice: &Slice<'_>, of: (GroupId, EventFormat, i64)) -> Result<Share, WatchFault> {
+    fn share(
+        &self,
+        slice: &Slice<'_>,
+        of: (GroupId, EventFormat, i64),
+    ) -> Result<Share, WatchFault> {
         let (group, format, from) = of;
         let mut encoded = BytesMut::new();
         let (mut count, mut changes) = (0, 0);
         for (revision, change) in slice.of_keys(&self.groups.get(group).keys) {
             changes += 1;
             if revision >= from && format.wants(change.kind) {
-                append_event(&mut encoded, self.history.as_ref(), change, revision, format)?;
+                append_event(
+                    &mut encoded,
+                    self.history.as_ref(),
+                    change,
+                    revision,
+                    format,
+                )?;
                 count += 1;
             }
         }
         let events = (count > 0).then(|| Events::One(encoded.freeze()));
-        Ok(Share { of, events, count, changes })
+        Ok(Share {
+            of,
+            events,
+            count,
+            changes,
+        })
     }
 
     /// Ends every watcher that needs history below `compacted`. It stays registered but gets
     /// nothing more.
     fn end_compacted(&mut self, compacted: i64) {
-        let lost: Vec<(i64, usize)> = self.behind.range(..(compacted, 0)).take(SLICE_WATCHERS).copied().collect();
+        let lost: Vec<(i64, usize)> = self
+            .behind
+            .range(..(compacted, 0))
+            .take(SLICE_WATCHERS)
+            .copied()
+            .collect();
         for (from, index) in lost {
             self.behind.remove(&(from, index));
             let watcher = &mut self.watchers[index];
-            let notified = watcher.outlet.try_send(watcher.delivery(0, Notice::Canceled { compact_revision: compacted }));
+            let notified = watcher.outlet.try_send(watcher.delivery(
+                0,
+                Notice::Canceled {
+                    compact_revision: compacted,
+                },
+            ));
             if notified.is_ok() {
                 watcher.state = State::Compacted;
             } else {
@@ -205,17 +263,28 @@ struct Slice<'a> {
 
 impl<'a> Slice<'a> {
     fn new(revisions: &'a [Arc<RevisionChanges>], group: Option<GroupId>) -> Self {
-        let changes: Vec<(i64, &Change)> =
-            revisions.iter().flat_map(|one| one.changes.iter().map(|change| (one.revision, change))).collect();
+        let changes: Vec<(i64, &Change)> = revisions
+            .iter()
+            .flat_map(|one| one.changes.iter().map(|change| (one.revision, change)))
+            .collect();
         let mut by_key: Vec<usize> = (0..changes.len()).collect();
         by_key.sort_unstable_by_key(|&at| &changes[at].1.key);
-        Self { group, changes, by_key }
+        Self {
+            group,
+            changes,
+            by_key,
+        }
     }
 
     /// Returns the changes of these keys, in order.
     fn of_keys(&self, keys: &Keys) -> impl Iterator<Item = (i64, &'a Change)> {
-        let first = self.by_key.partition_point(|&at| self.changes[at].1.key < keys.start());
-        let held = self.by_key[first..].iter().copied().take_while(|&at| keys.contains(&self.changes[at].1.key));
+        let first = self
+            .by_key
+            .partition_point(|&at| self.changes[at].1.key < keys.start());
+        let held = self.by_key[first..]
+            .iter()
+            .copied()
+            .take_while(|&at| keys.contains(&self.changes[at].1.key));
         let mut places: Vec<usize> = held.collect();
         places.sort_unstable();
         places.into_iter().map(|at| self.changes[at])

@@ -149,8 +149,8 @@ pub(crate) trait Outlet: Send + Sync {
     /// Queues events, progress or the end of a compacted watcher.
     ///
     /// # Errors
-    /// [`Full`] if the queue is full; nothing was queued. [`super::WatchHub::on_capacity`] must be called
-    /// once it has capacity.
+    /// [`Full`] if the queue is full; nothing was queued. [`super::WatchHub::on_capacity`] must be
+    /// called once it has capacity.
     fn try_send(&self, delivery: Delivery) -> Result<(), Full>;
     /// Queues the response to a request of this stream. It is always accepted: the caller limits
     /// the number of unanswered requests.
@@ -171,7 +171,11 @@ mod tests {
     #[test]
     fn events_are_split_at_their_boundaries() {
         let all: Vec<u8> = [event(0), event(5), event(300)].concat();
-        let sizes: Vec<usize> = Events::One(all.into()).split().iter().map(Bytes::len).collect();
+        let sizes: Vec<usize> = Events::One(all.into())
+            .split()
+            .iter()
+            .map(Bytes::len)
+            .collect();
         assert_eq!(sizes, [2, 7, 303]);
     }
 
@@ -179,13 +183,24 @@ mod tests {
     fn events_below_the_limit_stay_together() {
         let events = Events::from(vec![Bytes::from(event(10)), Bytes::from(event(10))]);
         assert_eq!(fragments(&events, 6, 31).len(), 1);
-        assert_eq!(fragments(&events, 6, 30).len(), 2, "a piece as large as the limit is split");
+        assert_eq!(
+            fragments(&events, 6, 30).len(),
+            2,
+            "a piece as large as the limit is split"
+        );
     }
 
     #[test]
     fn an_oversized_event_is_sent_alone() {
-        let events = Events::One([event(10), event(1000), event(10), event(10)].concat().into());
-        let pieces: Vec<usize> = fragments(&events, 10, 100).iter().map(|piece| piece.split().len()).collect();
+        let events = Events::One(
+            [event(10), event(1000), event(10), event(10)]
+                .concat()
+                .into(),
+        );
+        let pieces: Vec<usize> = fragments(&events, 10, 100)
+            .iter()
+            .map(|piece| piece.split().len())
+            .collect();
         assert_eq!(pieces, [1, 1, 2]);
         let alone = Events::One(event(1000).into());
         assert_eq!(fragments(&alone, 10, 100).len(), 1);
@@ -196,7 +211,10 @@ mod tests {
         let all = (0..50).flat_map(event).collect::<Vec<u8>>();
         let pieces = fragments(&Events::One(all.clone().into()), 20, 128);
         assert!(pieces.len() > 5);
-        let joined: Vec<u8> = pieces.iter().flat_map(|piece| piece.parts().iter().flatten().copied()).collect();
+        let joined: Vec<u8> = pieces
+            .iter()
+            .flat_map(|piece| piece.parts().iter().flatten().copied())
+            .collect();
         assert_eq!(joined, all);
     }
 }

@@ -25,12 +25,21 @@ pub(super) struct RevisionEvents<'a> {
 
 impl<'a> RevisionEvents<'a> {
     pub(crate) fn new(history: &'a dyn History, revision: &'a RevisionChanges) -> Self {
-        Self { history, revision, plain: Vec::new(), with_previous: Vec::new() }
+        Self {
+            history,
+            revision,
+            plain: Vec::new(),
+            with_previous: Vec::new(),
+        }
     }
 
     /// Returns the events of these changes that `format` includes, and their number. `None` if
     /// there are none.
-    pub(crate) fn select(&mut self, matched: &[u32], format: EventFormat) -> Result<Option<(Events, u64)>, WatchFault> {
+    pub(crate) fn select(
+        &mut self,
+        matched: &[u32],
+        format: EventFormat,
+    ) -> Result<Option<(Events, u64)>, WatchFault> {
         let mut parts = Vec::with_capacity(matched.len());
         for &at in matched {
             let at = at as usize;
@@ -44,7 +53,11 @@ impl<'a> RevisionEvents<'a> {
 
     fn event(&mut self, at: usize, prev_kv: bool) -> Result<Bytes, WatchFault> {
         let change = &self.revision.changes[at];
-        let cache = if prev_kv && !change.creates { &mut self.with_previous } else { &mut self.plain };
+        let cache = if prev_kv && !change.creates {
+            &mut self.with_previous
+        } else {
+            &mut self.plain
+        };
         if cache.is_empty() {
             cache.resize(self.revision.changes.len(), None);
         }
@@ -53,7 +66,12 @@ impl<'a> RevisionEvents<'a> {
         }
         let mut encoded = BytesMut::new();
         let previous = previous(self.history, change, self.revision.revision, prev_kv)?;
-        write_event(&mut encoded, change, self.revision.revision, previous.as_ref());
+        write_event(
+            &mut encoded,
+            change,
+            self.revision.revision,
+            previous.as_ref(),
+        );
         let encoded = encoded.freeze();
         cache[at] = Some(encoded.clone());
         Ok(encoded)
@@ -74,7 +92,12 @@ pub(super) fn append_event(
 }
 
 /// The previous record, if it is requested, exists and is not compacted.
-fn previous(history: &dyn History, change: &Change, revision: i64, prev_kv: bool) -> Result<Option<Bytes>, WatchFault> {
+fn previous(
+    history: &dyn History,
+    change: &Change,
+    revision: i64,
+    prev_kv: bool,
+) -> Result<Option<Bytes>, WatchFault> {
     if !prev_kv || change.creates {
         return Ok(None);
     }
@@ -87,7 +110,8 @@ fn previous(history: &dyn History, change: &Change, revision: i64, prev_kv: bool
 
 fn write_event(out: &mut BytesMut, change: &Change, revision: i64, previous: Option<&Bytes>) {
     // The event of a delete has only the key and the revision, whatever the store keeps.
-    let tombstone_len = 1 + length_delimited(change.key.len()) + 1 + encoded_len_varint(revision as u64);
+    let tombstone_len =
+        1 + length_delimited(change.key.len()) + 1 + encoded_len_varint(revision as u64);
     let (type_len, kv_len) = match change.kind {
         ChangeKind::Put => (0, change.record.len()),
         ChangeKind::Delete => (2, tombstone_len),

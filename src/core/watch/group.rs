@@ -55,7 +55,10 @@ impl Groups {
         if group.members > 0 {
             return;
         }
-        assert!(group.synced.is_empty(), "a group without members has no synced ones");
+        assert!(
+            group.synced.is_empty(),
+            "a group without members has no synced ones"
+        );
         match &self.groups.remove(id).keys {
             Keys::One(key) => {
                 self.by_key.remove(key);
@@ -77,9 +80,17 @@ impl Groups {
     /// these groups to `touched`.
     ///
     /// Returns the groups that must read the revision from history; see [`MATCHES_MAX`].
-    pub(crate) fn match_changes(&mut self, revision: &RevisionChanges, touched: &mut Vec<GroupId>) -> Vec<GroupId> {
+    pub(crate) fn match_changes(
+        &mut self,
+        revision: &RevisionChanges,
+        touched: &mut Vec<GroupId>,
+    ) -> Vec<GroupId> {
         let mut matches = 0;
-        let Self { groups, by_key, by_range } = self;
+        let Self {
+            groups,
+            by_key,
+            by_range,
+        } = self;
         for (at, change) in revision.changes.iter().enumerate() {
             if matches > MATCHES_MAX {
                 return self.match_few(revision, touched);
@@ -93,7 +104,9 @@ impl Groups {
                 if group.matched.is_empty() {
                     touched.push(id);
                 }
-                group.matched.push(u32::try_from(at).expect("a revision's changes fit one request"));
+                group
+                    .matched
+                    .push(u32::try_from(at).expect("a revision's changes fit one request"));
             };
             if let Some(&id) = by_key.get(&change.key) {
                 touch(id);
@@ -105,14 +118,30 @@ impl Groups {
 
     /// Replaces the result of [`Self::match_changes`] for a revision that exceeds [`MATCHES_MAX`].
     /// It searches the sorted changes once per group, and stops above [`FEW_MATCHES`].
-    fn match_few(&mut self, revision: &RevisionChanges, touched: &mut Vec<GroupId>) -> Vec<GroupId> {
+    fn match_few(
+        &mut self,
+        revision: &RevisionChanges,
+        touched: &mut Vec<GroupId>,
+    ) -> Vec<GroupId> {
         touched.clear();
-        let mut by_key: Vec<(&Bytes, u32)> = revision.changes.iter().map(|change| &change.key).zip(0..).collect();
+        let mut by_key: Vec<(&Bytes, u32)> = revision
+            .changes
+            .iter()
+            .map(|change| &change.key)
+            .zip(0..)
+            .collect();
         by_key.sort_unstable();
         let mut deferred = Vec::new();
-        for (id, group) in self.groups.iter_mut().filter(|(_, group)| !group.synced.is_empty()) {
+        for (id, group) in self
+            .groups
+            .iter_mut()
+            .filter(|(_, group)| !group.synced.is_empty())
+        {
             let first = by_key.partition_point(|(key, _)| *key < group.keys.start());
-            let matching = by_key[first..].iter().take(FEW_MATCHES + 1).take_while(|(key, _)| group.keys.contains(key));
+            let matching = by_key[first..]
+                .iter()
+                .take(FEW_MATCHES + 1)
+                .take_while(|(key, _)| group.keys.contains(key));
             group.matched = matching.map(|(_, at)| *at).collect();
             group.matched.sort_unstable();
             if group.matched.len() > FEW_MATCHES {
@@ -126,7 +155,12 @@ impl Groups {
     }
 
     fn insert(&mut self, keys: Keys) -> GroupId {
-        let id = self.groups.insert(Box::new(Group { keys: keys.clone(), synced: Vec::new(), matched: Vec::new(), members: 0 }));
+        let id = self.groups.insert(Box::new(Group {
+            keys: keys.clone(),
+            synced: Vec::new(),
+            matched: Vec::new(),
+            members: 0,
+        }));
         match keys {
             Keys::One(key) => _ = self.by_key.insert(key, id),
             Keys::Range { start, end } => self.by_range.insert(start, end, id),

@@ -24,9 +24,15 @@ pub trait History: Send + Sync + 'static {
     /// but returns at least one revision if there is one. An empty result means that the range has
     /// none.
     fn read(&self, from: i64, to: i64, bytes_max: usize) -> Result<Revisions, HistoryError>;
-    /// Like [`Self::read`], but returns only the changes of `keys`, and the revision up to which they
-    /// are complete. `None` if there are too many to search them.
-    fn search(&self, keys: &KeyRange, from: i64, to: i64, bytes_max: usize) -> Result<Option<(Revisions, i64)>, HistoryError>;
+    /// Like [`Self::read`], but returns only the changes of `keys`, and the revision up to which
+    /// they are complete. `None` if there are too many to search them.
+    fn search(
+        &self,
+        keys: &KeyRange,
+        from: i64,
+        to: i64,
+        bytes_max: usize,
+    ) -> Result<Option<(Revisions, i64)>, HistoryError>;
     /// Returns the record that `key` had before main revision `before`. `None` if it had none, or
     /// it is compacted.
     fn previous(&self, key: &[u8], before: i64) -> Result<Option<Bytes>, HistoryError>;

@@ -45,7 +45,11 @@ pub(crate) struct WatchLimits {
 
 #[cfg(test)]
 impl WatchLimits {
-    pub(crate) const ANY: Self = Self { stream_bytes: usize::MAX, all_bytes: usize::MAX, guaranteed_bytes: usize::MAX };
+    pub(crate) const ANY: Self = Self {
+        stream_bytes: usize::MAX,
+        all_bytes: usize::MAX,
+        guaranteed_bytes: usize::MAX,
+    };
 }
 
 /// Metrics of the hub.
@@ -110,7 +114,11 @@ struct Stream {
 
 impl WatchHub {
     /// Creates a hub without streams. Revisions are passed to it only while `interest` is set.
-    pub(crate) fn new(history: Arc<dyn History>, interest: Arc<Interest>, bounds: WatchLimits) -> Self {
+    pub(crate) fn new(
+        history: Arc<dyn History>,
+        interest: Arc<Interest>,
+        bounds: WatchLimits,
+    ) -> Self {
         Self {
             history,
             interest,
@@ -157,10 +165,12 @@ impl WatchHub {
         assert!(before.is_none(), "stream ids are used once");
     }
 
-    /// Closes a stream. Nothing is sent, and an unknown id is ignored. [`Self::remove_closed_watchers`]
-    /// removes its watchers later.
+    /// Closes a stream. Nothing is sent, and an unknown id is ignored.
+    /// [`Self::remove_closed_watchers`] removes its watchers later.
     pub(crate) fn close_stream(&mut self, stream: StreamId) {
-        let Some(closed) = self.streams.remove(&stream) else { return };
+        let Some(closed) = self.streams.remove(&stream) else {
+            return;
+        };
         self.waiting_progress.remove(&stream);
         self.resuming.remove(&stream);
         self.closed.extend(closed.watchers.into_values());
@@ -184,7 +194,9 @@ impl WatchHub {
 
     /// Creates a watcher, or refuses it. Sends one response in either case, before any event.
     pub(crate) fn create(&mut self, stream: StreamId, spec: WatchSpec) {
-        let Some(asking) = self.streams.get(&stream) else { return };
+        let Some(asking) = self.streams.get(&stream) else {
+            return;
+        };
         let keys = match validate(asking, &spec) {
             Ok(keys) => keys,
             Err(rejection) => return self.reject(stream, rejection),
@@ -192,7 +204,13 @@ impl WatchHub {
         let bytes = WATCHER_BYTES + spec.key.len() + spec.range_end.len();
         let of_stream = asking.watcher_bytes + bytes;
         let are_many = self.watcher_bytes + bytes > self.bounds.all_bytes;
-        if of_stream > if are_many { self.bounds.guaranteed_bytes } else { self.bounds.stream_bytes } {
+        if of_stream
+            > if are_many {
+                self.bounds.guaranteed_bytes
+            } else {
+                self.bounds.stream_bytes
+            }
+        {
             return self.reject(stream, Rejection::TooMany);
         }
         if self.watchers.is_empty() {
@@ -205,13 +223,20 @@ impl WatchHub {
         let current = self.history.current_revision();
         let asking = self.streams.get_mut(&stream).expect("looked up above");
         let id = asking.choose_id(spec.watch_id);
-        let from = if spec.start_revision == 0 { current + 1 } else { spec.start_revision };
+        let from = if spec.start_revision == 0 {
+            current + 1
+        } else {
+            spec.start_revision
+        };
         let index = self.watchers.insert(Box::new(Watcher {
             stream,
             id,
             bytes,
             group: self.groups.join(keys),
-            format: EventFormat { prev_kv: spec.prev_kv, filters: spec.filters },
+            format: EventFormat {
+                prev_kv: spec.prev_kv,
+                filters: spec.filters,
+            },
             start_revision: spec.start_revision,
             may_fragment: spec.fragment,
             progress_notify: spec.progress_notify,
@@ -223,7 +248,9 @@ impl WatchHub {
         asking.watchers.insert(id, index);
         asking.watcher_bytes += bytes;
         self.watcher_bytes += bytes;
-        asking.outlet.reply(self.watchers[index].delivery(current, Notice::Created));
+        asking
+            .outlet
+            .reply(self.watchers[index].delivery(current, Notice::Created));
         self.enlist(index, from);
     }
 
@@ -235,10 +262,20 @@ impl WatchHub {
 
     /// Cancels a watcher. Sends one response, and nothing after it. An unknown id gets no response.
     pub(crate) fn cancel(&mut self, stream: StreamId, watch_id: i64) {
-        let Some(asking) = self.streams.get_mut(&stream) else { return };
-        let Some(index) = asking.watchers.remove(&watch_id) else { return };
+        let Some(asking) = self.streams.get_mut(&stream) else {
+            return;
+        };
+        let Some(index) = asking.watchers.remove(&watch_id) else {
+            return;
+        };
         self.remove_watcher(index);
-        self.reply(stream, watch_id, Notice::Canceled { compact_revision: 0 });
+        self.reply(
+            stream,
+            watch_id,
+            Notice::Canceled {
+                compact_revision: 0,
+            },
+        );
         // Waiting progress requests are checked again when their revision is reached.
     }
 
@@ -247,7 +284,9 @@ impl WatchHub {
     /// watcher of the stream is not synced then, or has not started.
     pub(crate) fn progress_request(&mut self, stream: StreamId) {
         let current = self.history.current_revision();
-        let Some(asking) = self.streams.get_mut(&stream) else { return };
+        let Some(asking) = self.streams.get_mut(&stream) else {
+            return;
+        };
         if asking.watchers.is_empty() {
             return;
         }
@@ -261,17 +300,28 @@ impl WatchHub {
     /// and had no events since the last tick. If the outlet is full, the next tick begins with the
     /// rest.
     pub(crate) fn progress_tick(&mut self, stream: StreamId) {
-        let Some(ticking) = self.streams.get_mut(&stream) else { return };
+        let Some(ticking) = self.streams.get_mut(&stream) else {
+            return;
+        };
         let first = ticking.progress_from;
         let mut next = None;
-        for (&id, &index) in ticking.watchers.range(first..).chain(ticking.watchers.range(..first)) {
+        for (&id, &index) in ticking
+            .watchers
+            .range(first..)
+            .chain(ticking.watchers.range(..first))
+        {
             let watcher = &mut self.watchers[index];
             if !watcher.progress_notify {
                 continue;
             }
             if next.is_none()
-                && let Some(level) = watcher.synced_revision(self.revision).filter(|_| watcher.quiet)
-                && watcher.outlet.try_send(watcher.delivery(level, Notice::Progress)).is_err()
+                && let Some(level) = watcher
+                    .synced_revision(self.revision)
+                    .filter(|_| watcher.quiet)
+                && watcher
+                    .outlet
+                    .try_send(watcher.delivery(level, Notice::Progress))
+                    .is_err()
             {
                 next = Some(id);
             }
@@ -284,7 +334,10 @@ impl WatchHub {
     /// furthest behind first. [`Self::catch_up`] unblocks the rest, until the outlet is full again.
     pub(crate) fn on_capacity(&mut self, stream: StreamId) {
         for _ in 0..RESUMED_AT_ONCE {
-            let next = self.streams.get_mut(&stream).and_then(|stream| stream.blocked.pop_first());
+            let next = self
+                .streams
+                .get_mut(&stream)
+                .and_then(|stream| stream.blocked.pop_first());
             let Some((from, index)) = next else {
                 self.resuming.remove(&stream);
                 return;
@@ -306,7 +359,10 @@ impl WatchHub {
     ///
     /// # Errors
     /// [`WatchFault`] if a previous value could not be read.
-    pub(crate) fn on_changes(&mut self, revisions: &[Arc<RevisionChanges>]) -> Result<(), WatchFault> {
+    pub(crate) fn on_changes(
+        &mut self,
+        revisions: &[Arc<RevisionChanges>],
+    ) -> Result<(), WatchFault> {
         if self.watchers.is_empty() {
             return Ok(());
         }
@@ -334,7 +390,9 @@ impl WatchHub {
             .watchers
             .iter()
             .filter_map(|(index, watcher)| match watcher.state {
-                State::Synced { from, .. } if from <= self.revision => Some((index, from.max(lost_from))),
+                State::Synced { from, .. } if from <= self.revision => {
+                    Some((index, from.max(lost_from)))
+                }
                 _ => None,
             })
             .collect();
@@ -357,9 +415,14 @@ impl WatchHub {
         self.touched = touched;
         self.block_refused(changes.revision);
         self.revision = changes.revision;
-        let watchers: Vec<usize> = deferred.iter().flat_map(|&id| &self.groups.get(id).synced).copied().collect();
+        let watchers: Vec<usize> = deferred
+            .iter()
+            .flat_map(|&id| &self.groups.get(id).synced)
+            .copied()
+            .collect();
         for index in watchers {
-            if matches!(self.watchers[index].state, State::Synced { from, .. } if from <= changes.revision) {
+            if matches!(self.watchers[index].state, State::Synced { from, .. } if from <= changes.revision)
+            {
                 self.unlist(index);
                 self.enlist(index, changes.revision);
             }
@@ -367,7 +430,12 @@ impl WatchHub {
         Ok(())
     }
 
-    fn deliver_to_group(&mut self, id: GroupId, revision: i64, events: &mut RevisionEvents<'_>) -> Result<(), WatchFault> {
+    fn deliver_to_group(
+        &mut self,
+        id: GroupId,
+        revision: i64,
+        events: &mut RevisionEvents<'_>,
+    ) -> Result<(), WatchFault> {
         let group = self.groups.get_mut(id);
         let mut matched = std::mem::take(&mut group.matched);
         let mut synced = std::mem::take(&mut group.synced);
@@ -381,7 +449,8 @@ impl WatchHub {
                 Some(known) => known,
                 unknown => unknown.insert(events.select(&matched, format)?),
             };
-            let starts_later = matches!(watcher.state, State::Synced { from, .. } if from > revision);
+            let starts_later =
+                matches!(watcher.state, State::Synced { from, .. } if from > revision);
             let Some((wanted, count)) = wanted.as_ref().filter(|_| !starts_later) else {
                 slot += 1;
                 continue;
@@ -413,7 +482,10 @@ impl WatchHub {
         let watcher = &mut self.watchers[index];
         if from > self.revision {
             let synced = &mut self.groups.get_mut(watcher.group).synced;
-            watcher.state = State::Synced { from, slot: synced.len() };
+            watcher.state = State::Synced {
+                from,
+                slot: synced.len(),
+            };
             synced.push(index);
         } else {
             watcher.state = State::Behind { from };
@@ -433,14 +505,16 @@ impl WatchHub {
         self.resuming.remove(&watcher.stream);
     }
 
-    /// Adds the watchers that were refused `revision` to the blocked ones of their streams. One put may
-    /// match a million watchers, so they are added together.
+    /// Adds the watchers that were refused `revision` to the blocked ones of their streams. One put
+    /// may match a million watchers, so they are added together.
     fn block_refused(&mut self, revision: i64) {
         for (id, watchers) in std::mem::take(&mut self.refused) {
             self.blocked += watchers.len();
             self.resuming.remove(&id);
             // The stream may be closed.
-            let Some(stream) = self.streams.get_mut(&id) else { continue };
+            let Some(stream) = self.streams.get_mut(&id) else {
+                continue;
+            };
             let is_small_part = watchers.len() < stream.blocked.len() / MERGED_PART;
             let added = watchers.into_iter().map(|index| (revision, index));
             if is_small_part {
@@ -503,20 +577,33 @@ impl WatchHub {
     /// - If a watcher is ahead, the response waits: revisions on a stream must not go back.
     /// - If the outlet is full, there is no response. The client asks again.
     fn answer_progress(&mut self, stream: StreamId) {
-        let asking = self.streams.get_mut(&stream).expect("closing a stream withdraws its requests");
+        let asking = self
+            .streams
+            .get_mut(&stream)
+            .expect("closing a stream withdraws its requests");
         let watchers = asking.watchers.values().map(|&index| &self.watchers[index]);
-        let levels: Option<Vec<i64>> = watchers.map(|watcher| watcher.synced_revision(self.revision)).collect();
-        let highest = levels.as_ref().and_then(|levels| levels.iter().copied().max());
+        let levels: Option<Vec<i64>> = watchers
+            .map(|watcher| watcher.synced_revision(self.revision))
+            .collect();
+        let highest = levels
+            .as_ref()
+            .and_then(|levels| levels.iter().copied().max());
         let due = match highest {
             Some(ahead) if ahead > self.revision => 0,
-            _ => asking.progress_at.partition_point(|&at| at <= self.revision),
+            _ => asking
+                .progress_at
+                .partition_point(|&at| at <= self.revision),
         };
         asking.progress_at.drain(..due);
         if highest.is_some() {
             for _ in 0..due {
                 let notice = Notice::Progress;
-                let _full =
-                    asking.outlet.try_send(Delivery { watch_id: -1, revision: self.revision, may_fragment: false, notice });
+                let _full = asking.outlet.try_send(Delivery {
+                    watch_id: -1,
+                    revision: self.revision,
+                    may_fragment: false,
+                    notice,
+                });
             }
         }
         if !asking.progress_at.is_empty() {
@@ -525,9 +612,16 @@ impl WatchHub {
     }
 
     fn reply(&self, stream: StreamId, watch_id: i64, notice: Notice) {
-        let Some(asking) = self.streams.get(&stream) else { return };
+        let Some(asking) = self.streams.get(&stream) else {
+            return;
+        };
         let revision = self.history.current_revision();
-        asking.outlet.reply(Delivery { watch_id, revision, may_fragment: false, notice });
+        asking.outlet.reply(Delivery {
+            watch_id,
+            revision,
+            may_fragment: false,
+            notice,
+        });
     }
 }
 

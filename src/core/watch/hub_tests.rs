@@ -5,7 +5,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 
 use super::{
-    Delivery, Filters, Interest, Notice, RevisionChanges, StreamId, WatchHub, WatchLimits, WatchSpec,
+    Delivery, Filters, Interest, Notice, RevisionChanges, StreamId, WatchHub, WatchLimits,
+    WatchSpec,
     hub::WATCHER_BYTES,
     memory::{MemoryHistory, MemoryOutlet, Op, decode, delete, put, show},
 };
@@ -27,7 +28,12 @@ impl Rig {
         let history = Arc::new(MemoryHistory::default());
         let interest = Arc::new(Interest::default());
         let hub = WatchHub::new(history.clone(), interest.clone(), bounds);
-        Self { history, interest, hub, outlets: Vec::new() }
+        Self {
+            history,
+            interest,
+            hub,
+            outlets: Vec::new(),
+        }
     }
 
     /// A rig with one stream of large capacity.
@@ -72,7 +78,12 @@ impl Rig {
 
     /// Returns the responses of the stream since the last call.
     pub(super) fn sent(&self, stream: StreamId) -> Vec<String> {
-        self.outlets[stream as usize].queue.lock().drain(..).map(|delivery| line(&delivery)).collect()
+        self.outlets[stream as usize]
+            .queue
+            .lock()
+            .drain(..)
+            .map(|delivery| line(&delivery))
+            .collect()
     }
 }
 
@@ -80,9 +91,18 @@ impl Rig {
 fn line(delivery: &Delivery) -> String {
     let head = format!("{}@{}", delivery.watch_id, delivery.revision);
     match &delivery.notice {
-        Notice::Events(_) => format!("{head} {}", decode(delivery).iter().map(show).collect::<Vec<_>>().join(" ")),
+        Notice::Events(_) => format!(
+            "{head} {}",
+            decode(delivery)
+                .iter()
+                .map(show)
+                .collect::<Vec<_>>()
+                .join(" ")
+        ),
         Notice::Created => format!("{head} created"),
-        Notice::Canceled { compact_revision: 0 } => format!("{head} canceled"),
+        Notice::Canceled {
+            compact_revision: 0,
+        } => format!("{head} canceled"),
         Notice::Canceled { compact_revision } => format!("{head} compacted at {compact_revision}"),
         Notice::Rejected(rejection) => format!("{head} rejected: {}", rejection.reason()),
         Notice::Progress => format!("{head} progress"),
@@ -90,15 +110,24 @@ fn line(delivery: &Delivery) -> String {
 }
 
 pub(super) fn on(key: &str) -> WatchSpec {
-    WatchSpec { key: Bytes::from(key.to_owned()), ..WatchSpec::default() }
+    WatchSpec {
+        key: Bytes::from(key.to_owned()),
+        ..WatchSpec::default()
+    }
 }
 
 pub(super) fn range(key: &str, end: &str) -> WatchSpec {
-    WatchSpec { range_end: Bytes::from(end.to_owned()), ..on(key) }
+    WatchSpec {
+        range_end: Bytes::from(end.to_owned()),
+        ..on(key)
+    }
 }
 
 pub(super) fn since(start_revision: i64, spec: WatchSpec) -> WatchSpec {
-    WatchSpec { start_revision, ..spec }
+    WatchSpec {
+        start_revision,
+        ..spec
+    }
 }
 
 /// Bytes that this many watchers of a one-letter key count for.
@@ -108,31 +137,66 @@ fn bytes_of(watchers: usize) -> usize {
 
 #[test]
 fn the_watchers_of_a_stream_are_limited() {
-    let bounds = WatchLimits { stream_bytes: bytes_of(2), all_bytes: bytes_of(100), guaranteed_bytes: bytes_of(1) };
+    let bounds = WatchLimits {
+        stream_bytes: bytes_of(2),
+        all_bytes: bytes_of(100),
+        guaranteed_bytes: bytes_of(1),
+    };
     let mut rig = Rig::within(bounds);
     let (full, other) = (rig.open(1000), rig.open(1000));
     (0..3).for_each(|_| rig.hub.create(full, on("a")));
-    assert_eq!(rig.sent(full), ["0@1 created", "1@1 created", "-1@1 rejected: quorate: too many watchers"]);
+    assert_eq!(
+        rig.sent(full),
+        [
+            "0@1 created",
+            "1@1 created",
+            "-1@1 rejected: quorate: too many watchers"
+        ]
+    );
     rig.hub.create(other, on("a"));
     assert_eq!(rig.sent(other), ["0@1 created"]);
     rig.hub.cancel(full, 0);
     rig.hub.create(full, range("a", "b"));
     rig.hub.create(full, on("b"));
-    assert_eq!(rig.sent(full), ["0@1 canceled", "-1@1 rejected: quorate: too many watchers", "2@1 created",]);
+    assert_eq!(
+        rig.sent(full),
+        [
+            "0@1 canceled",
+            "-1@1 rejected: quorate: too many watchers",
+            "2@1 created",
+        ]
+    );
 }
 
 #[test]
 fn above_the_total_limit_each_stream_may_have_a_few_watchers() {
-    let bounds = WatchLimits { stream_bytes: bytes_of(50), all_bytes: bytes_of(10), guaranteed_bytes: bytes_of(2) };
+    let bounds = WatchLimits {
+        stream_bytes: bytes_of(50),
+        all_bytes: bytes_of(10),
+        guaranteed_bytes: bytes_of(2),
+    };
     let mut rig = Rig::within(bounds);
     let (many, few) = (rig.open(1000), rig.open(1000));
     (0..11).for_each(|_| rig.hub.create(many, on("a")));
-    assert_eq!(rig.sent(many).pop().unwrap(), "-1@1 rejected: quorate: too many watchers");
+    assert_eq!(
+        rig.sent(many).pop().unwrap(),
+        "-1@1 rejected: quorate: too many watchers"
+    );
     (0..3).for_each(|_| rig.hub.create(few, on("a")));
-    assert_eq!(rig.sent(few), ["0@1 created", "1@1 created", "-1@1 rejected: quorate: too many watchers"]);
+    assert_eq!(
+        rig.sent(few),
+        [
+            "0@1 created",
+            "1@1 created",
+            "-1@1 rejected: quorate: too many watchers"
+        ]
+    );
     rig.close(many);
     (0..8).for_each(|_| rig.hub.create(few, on("a")));
-    assert!(rig.sent(few).iter().all(|line| line.ends_with("created")), "a stream that is closed makes room");
+    assert!(
+        rig.sent(few).iter().all(|line| line.ends_with("created")),
+        "a stream that is closed makes room"
+    );
 }
 
 #[test]
@@ -141,7 +205,10 @@ fn each_revision_is_one_response_with_its_events_in_order() {
     rig.hub.create(0, range("a", "z"));
     rig.commit(&[put("b", "1"), put("zz", "no"), delete("a"), put("c", "2")]);
     rig.commit(&[put("b", "3")]);
-    assert_eq!(rig.sent(0), ["0@1 created", "0@2 b=1@2 -a@2 c=2@2", "0@3 b=3@3"]);
+    assert_eq!(
+        rig.sent(0),
+        ["0@1 created", "0@2 b=1@2 -a@2 c=2@2", "0@3 b=3@3"]
+    );
 }
 
 #[test]
@@ -172,7 +239,10 @@ fn lost_revisions_are_read_from_history() {
     rig.commit(&[put("a", "handed over")]);
     rig.catch_up();
     rig.commit(&[put("a", "after")]);
-    assert_eq!(rig.sent(0)[1..], ["0@4 a=lost@2 a=lost too@3 a=handed over@4", "0@5 a=after@5"]);
+    assert_eq!(
+        rig.sent(0)[1..],
+        ["0@4 a=lost@2 a=lost too@3 a=handed over@4", "0@5 a=after@5"]
+    );
 }
 
 #[test]
@@ -188,7 +258,17 @@ fn a_replaced_store_makes_synced_watchers_read_history() {
     rig.commit(&[put("a", "4")]);
     let mut sent = rig.sent(0);
     sent.sort();
-    assert_eq!(sent, ["0@1 created", "0@4 a=1@2 a=2@3 a=3@4", "0@5 a=4@5", "1@1 created", "1@4 a=3@4", "1@5 a=4@5"]);
+    assert_eq!(
+        sent,
+        [
+            "0@1 created",
+            "0@4 a=1@2 a=2@3 a=3@4",
+            "0@5 a=4@5",
+            "1@1 created",
+            "1@4 a=3@4",
+            "1@5 a=4@5"
+        ]
+    );
 }
 
 #[test]
@@ -229,7 +309,13 @@ fn a_start_now_gets_no_earlier_revision() {
 #[test]
 fn a_start_in_the_future_gets_neither_earlier_events_nor_progress_issue_20221() {
     let mut rig = Rig::with_stream();
-    rig.hub.create(0, WatchSpec { progress_notify: true, ..since(4, on("a")) });
+    rig.hub.create(
+        0,
+        WatchSpec {
+            progress_notify: true,
+            ..since(4, on("a"))
+        },
+    );
     rig.commit(&[put("a", "2")]);
     rig.commit(&[put("a", "3")]);
     rig.hub.progress_request(0);
@@ -279,7 +365,15 @@ fn a_start_below_the_compact_revision_is_created_then_ended_with_that_revision()
     rig.hub.create(0, since(3, on("a")));
     rig.catch_up();
     let sent = rig.sent(0);
-    assert_eq!(sent, ["0@4 created", "1@4 created", "0@0 compacted at 3", "1@4 a=2@3 a=3@4"]);
+    assert_eq!(
+        sent,
+        [
+            "0@4 created",
+            "1@4 created",
+            "0@0 compacted at 3",
+            "1@4 a=2@3 a=3@4"
+        ]
+    );
 }
 
 /// #18089 and #19179: the delete at the very revision of a compaction was missing.
@@ -300,12 +394,36 @@ fn a_compacted_watcher_stays_registered_until_cancelled_and_holds_back_progress(
     rig.history.commit(&[put("a", "1")]);
     rig.history.commit(&[put("a", "2")]);
     rig.history.compact(3);
-    rig.hub.create(0, WatchSpec { watch_id: 5, ..since(1, on("a")) });
-    rig.hub.create(0, WatchSpec { watch_id: 6, ..on("a") });
+    rig.hub.create(
+        0,
+        WatchSpec {
+            watch_id: 5,
+            ..since(1, on("a"))
+        },
+    );
+    rig.hub.create(
+        0,
+        WatchSpec {
+            watch_id: 6,
+            ..on("a")
+        },
+    );
     rig.catch_up();
     rig.hub.progress_request(0);
-    rig.hub.create(0, WatchSpec { watch_id: 5, ..on("b") });
-    assert_eq!(rig.sent(0)[2..], ["5@0 compacted at 3", "-1@3 rejected: mvcc: duplicate watch ID provided on the WatchStream"]);
+    rig.hub.create(
+        0,
+        WatchSpec {
+            watch_id: 5,
+            ..on("b")
+        },
+    );
+    assert_eq!(
+        rig.sent(0)[2..],
+        [
+            "5@0 compacted at 3",
+            "-1@3 rejected: mvcc: duplicate watch ID provided on the WatchStream"
+        ]
+    );
     rig.hub.cancel(0, 5);
     rig.hub.progress_request(0);
     assert_eq!(rig.sent(0), ["5@3 canceled", "-1@3 progress"]);
@@ -314,22 +432,57 @@ fn a_compacted_watcher_stays_registered_until_cancelled_and_holds_back_progress(
 #[test]
 fn ids_are_chosen_from_zero_and_not_reused() {
     let mut rig = Rig::with_stream();
-    rig.hub.create(0, WatchSpec { watch_id: 1, ..on("a") });
+    rig.hub.create(
+        0,
+        WatchSpec {
+            watch_id: 1,
+            ..on("a")
+        },
+    );
     rig.hub.create(0, on("a"));
     rig.hub.create(0, on("a"));
     rig.hub.cancel(0, 0);
     rig.hub.create(0, on("a"));
     rig.hub.cancel(0, 1);
-    rig.hub.create(0, WatchSpec { watch_id: 1, ..on("a") });
+    rig.hub.create(
+        0,
+        WatchSpec {
+            watch_id: 1,
+            ..on("a")
+        },
+    );
     let sent = rig.sent(0);
-    assert_eq!(sent, ["1@1 created", "0@1 created", "2@1 created", "0@1 canceled", "3@1 created", "1@1 canceled", "1@1 created"]);
+    assert_eq!(
+        sent,
+        [
+            "1@1 created",
+            "0@1 created",
+            "2@1 created",
+            "0@1 canceled",
+            "3@1 created",
+            "1@1 canceled",
+            "1@1 created"
+        ]
+    );
 }
 
 #[test]
 fn a_rejection_is_one_message_and_the_stream_stays_open() {
     let mut rig = Rig::with_stream();
-    rig.hub.create(0, WatchSpec { watch_id: 3, ..on("a") });
-    rig.hub.create(0, WatchSpec { watch_id: 3, ..on("b") });
+    rig.hub.create(
+        0,
+        WatchSpec {
+            watch_id: 3,
+            ..on("a")
+        },
+    );
+    rig.hub.create(
+        0,
+        WatchSpec {
+            watch_id: 3,
+            ..on("b")
+        },
+    );
     rig.hub.create(0, range("b", "a"));
     rig.hub.create(0, range("b", "b"));
     rig.hub.create(0, since(-1, range("b", "b")));
@@ -361,7 +514,10 @@ fn a_cancel_is_confirmed_once_and_an_unknown_id_is_ignored() {
 #[test]
 fn filters_drop_events_and_responses_left_empty() {
     let mut rig = Rig::with_stream();
-    let filters = |no_put, no_delete| WatchSpec { filters: Filters { no_put, no_delete }, ..on("a") };
+    let filters = |no_put, no_delete| WatchSpec {
+        filters: Filters { no_put, no_delete },
+        ..on("a")
+    };
     rig.hub.create(0, filters(true, false));
     rig.hub.create(0, filters(false, true));
     rig.hub.create(0, filters(true, true));
@@ -377,18 +533,42 @@ fn filters_drop_events_and_responses_left_empty() {
 #[test]
 fn previous_values_come_with_deletes_and_overwriting_puts() {
     let mut rig = Rig::with_stream();
-    rig.hub.create(0, WatchSpec { prev_kv: true, ..on("a") });
+    rig.hub.create(
+        0,
+        WatchSpec {
+            prev_kv: true,
+            ..on("a")
+        },
+    );
     rig.hub.create(0, on("a"));
     rig.commit(&[put("a", "1")]);
     rig.commit(&[put("a", "2")]);
     rig.commit(&[delete("a")]);
     rig.commit(&[put("a", "3")]);
-    rig.hub.create(0, WatchSpec { prev_kv: true, ..since(2, on("a")) });
+    rig.hub.create(
+        0,
+        WatchSpec {
+            prev_kv: true,
+            ..since(2, on("a"))
+        },
+    );
     rig.catch_up();
     let sent = rig.sent(0);
-    let of = |id: &str| sent.iter().filter(|line| line.starts_with(id)).skip(1).cloned().collect::<Vec<_>>();
-    assert_eq!(of("0@"), ["0@2 a=1@2", "0@3 a=2@3 (1)", "0@4 -a@4 (2)", "0@5 a=3@5"]);
-    assert_eq!(of("1@"), ["1@2 a=1@2", "1@3 a=2@3", "1@4 -a@4", "1@5 a=3@5"]);
+    let of = |id: &str| {
+        sent.iter()
+            .filter(|line| line.starts_with(id))
+            .skip(1)
+            .cloned()
+            .collect::<Vec<_>>()
+    };
+    assert_eq!(
+        of("0@"),
+        ["0@2 a=1@2", "0@3 a=2@3 (1)", "0@4 -a@4 (2)", "0@5 a=3@5"]
+    );
+    assert_eq!(
+        of("1@"),
+        ["1@2 a=1@2", "1@3 a=2@3", "1@4 -a@4", "1@5 a=3@5"]
+    );
     assert_eq!(of("2@"), ["2@5 a=1@2 a=2@3 (1) -a@4 (2) a=3@5"]);
 }
 
@@ -399,7 +579,13 @@ fn a_compacted_previous_value_is_silently_missing() {
         rig.history.commit(&[put("a", value)]);
     }
     rig.history.compact(3);
-    rig.hub.create(0, WatchSpec { prev_kv: true, ..since(3, on("a")) });
+    rig.hub.create(
+        0,
+        WatchSpec {
+            prev_kv: true,
+            ..since(3, on("a"))
+        },
+    );
     rig.catch_up();
     assert_eq!(rig.sent(0)[1..], ["0@4 a=2@3 a=3@4 (2)"]);
 }
@@ -409,7 +595,13 @@ fn a_compacted_previous_value_is_silently_missing() {
 fn no_progress_while_a_watcher_is_behind_issue_15220() {
     let mut rig = Rig::new();
     let stream = rig.open(2);
-    rig.hub.create(stream, WatchSpec { progress_notify: true, ..on("a") });
+    rig.hub.create(
+        stream,
+        WatchSpec {
+            progress_notify: true,
+            ..on("a")
+        },
+    );
     rig.hub.create(stream, on("b"));
     rig.sent(stream);
     for value in ["2", "3", "4"] {
@@ -419,7 +611,11 @@ fn no_progress_while_a_watcher_is_behind_issue_15220() {
     rig.hub.progress_request(stream);
     rig.hub.progress_tick(stream);
     rig.hub.progress_tick(stream);
-    assert_eq!(rig.sent(stream), [""; 0], "blocked: revision 4 is yet to be sent");
+    assert_eq!(
+        rig.sent(stream),
+        [""; 0],
+        "blocked: revision 4 is yet to be sent"
+    );
     rig.hub.on_capacity(stream);
     rig.hub.progress_request(stream);
     assert_eq!(rig.sent(stream), [""; 0], "behind");
@@ -468,8 +664,20 @@ fn no_progress_without_watchers_or_with_a_full_outlet() {
 #[test]
 fn a_tick_reports_progress_to_quiet_watchers() {
     let mut rig = Rig::with_stream();
-    rig.hub.create(0, WatchSpec { progress_notify: true, ..on("a") });
-    rig.hub.create(0, WatchSpec { progress_notify: true, ..on("b") });
+    rig.hub.create(
+        0,
+        WatchSpec {
+            progress_notify: true,
+            ..on("a")
+        },
+    );
+    rig.hub.create(
+        0,
+        WatchSpec {
+            progress_notify: true,
+            ..on("b")
+        },
+    );
     rig.hub.create(0, on("c"));
     rig.commit(&[put("a", "2")]);
     rig.sent(0);
@@ -508,8 +716,16 @@ fn a_full_stream_loses_no_events_and_delays_no_other_issue_17529() {
 }
 
 fn take_events(rig: &Rig, stream: StreamId) -> Vec<String> {
-    let taken: Vec<Delivery> = rig.outlets[stream as usize].queue.lock().drain(..).collect();
-    taken.iter().flat_map(decode).map(|event| show(&event)).collect()
+    let taken: Vec<Delivery> = rig.outlets[stream as usize]
+        .queue
+        .lock()
+        .drain(..)
+        .collect();
+    taken
+        .iter()
+        .flat_map(decode)
+        .map(|event| show(&event))
+        .collect()
 }
 
 #[test]
@@ -522,7 +738,11 @@ fn a_blocked_watcher_learns_of_a_compaction_once_the_outlet_has_capacity() {
     rig.history.compact(3);
     rig.hub.on_capacity(stream);
     rig.catch_up();
-    assert_eq!(rig.sent(stream), ["0@1 created"], "the outlet is full again");
+    assert_eq!(
+        rig.sent(stream),
+        ["0@1 created"],
+        "the outlet is full again"
+    );
     rig.hub.on_capacity(stream);
     rig.catch_up();
     assert_eq!(rig.sent(stream), ["0@0 compacted at 3"]);
@@ -532,7 +752,8 @@ fn a_blocked_watcher_learns_of_a_compaction_once_the_outlet_has_capacity() {
 fn catching_up_keeps_revisions_whole_and_responses_bounded() {
     let mut rig = Rig::with_stream();
     for _ in 0..2500 {
-        rig.history.commit(&[put("a", "x"), put("b", "x"), put("c", "x")]);
+        rig.history
+            .commit(&[put("a", "x"), put("b", "x"), put("c", "x")]);
     }
     rig.hub.create(0, since(1, range("a", "z")));
     rig.catch_up();
@@ -540,13 +761,20 @@ fn catching_up_keeps_revisions_whole_and_responses_bounded() {
     assert_eq!(taken.len(), 3);
     let mut next = 2;
     for delivery in &taken {
-        let revisions: Vec<i64> = decode(delivery).iter().map(|event| event.kv.as_ref().unwrap().mod_revision).collect();
+        let revisions: Vec<i64> = decode(delivery)
+            .iter()
+            .map(|event| event.kv.as_ref().unwrap().mod_revision)
+            .collect();
         assert!(revisions.len().is_multiple_of(3) && revisions.len() <= 3000);
         for three in revisions.chunks(3) {
             assert_eq!(three, [next; 3]);
             next += 1;
         }
-        assert_eq!(delivery.revision, next - 1, "a client may continue after the header's revision");
+        assert_eq!(
+            delivery.revision,
+            next - 1,
+            "a client may continue after the header's revision"
+        );
     }
     assert_eq!(next, 2502);
 }
@@ -560,7 +788,13 @@ fn large_history_is_read_in_slices_of_bytes() {
     }
     rig.hub.create(0, since(1, on("a")));
     rig.catch_up();
-    let sizes: Vec<usize> = rig.outlets[0].queue.lock().iter().skip(1).map(|delivery| decode(delivery).len()).collect();
+    let sizes: Vec<usize> = rig.outlets[0]
+        .queue
+        .lock()
+        .iter()
+        .skip(1)
+        .map(|delivery| decode(delivery).len())
+        .collect();
     assert_eq!(sizes, [2, 2, 2, 2, 2]);
 }
 
@@ -580,7 +814,10 @@ fn many_watchers_of_the_same_keys_share_reads_and_bytes() {
     }
     let before = rig.history.reads();
     rig.catch_up();
-    assert!(rig.history.reads() - before <= 2, "one read serves them all");
+    assert!(
+        rig.history.reads() - before <= 2,
+        "one read serves them all"
+    );
     let queue = rig.outlets[1].queue.lock();
     let parts = |at: usize| match &queue[at].notice {
         Notice::Events(events) => events.parts()[0].as_ptr(),
@@ -593,7 +830,8 @@ fn many_watchers_of_the_same_keys_share_reads_and_bytes() {
 fn thousands_of_different_watchers_share_reads() {
     let mut rig = Rig::with_stream();
     for at in 0..3000 {
-        rig.history.commit(&[put(&format!("{at:04}"), "x"), put("all", "x")]);
+        rig.history
+            .commit(&[put(&format!("{at:04}"), "x"), put("all", "x")]);
     }
     let stream = rig.open(10_000);
     for at in 0..3000 {
@@ -604,7 +842,12 @@ fn thousands_of_different_watchers_share_reads() {
     assert!(rig.history.reads() <= 8, "{} reads", rig.history.reads());
     let mut got: Vec<String> = take_events(&rig, stream);
     got.sort();
-    assert_eq!(got, (0..3000).map(|at| format!("{at:04}=x@{}", at + 2)).collect::<Vec<_>>());
+    assert_eq!(
+        got,
+        (0..3000)
+            .map(|at| format!("{at:04}=x@{}", at + 2))
+            .collect::<Vec<_>>()
+    );
 }
 
 #[test]
@@ -674,8 +917,20 @@ fn closing_a_stream_removes_its_watchers_in_every_state() {
 fn a_store_fault_stops_the_hub() {
     let mut rig = Rig::with_stream();
     rig.history.commit(&[put("a", "2")]);
-    rig.hub.create(0, since(1, WatchSpec { prev_kv: true, ..on("a") }));
+    rig.hub.create(
+        0,
+        since(
+            1,
+            WatchSpec {
+                prev_kv: true,
+                ..on("a")
+            },
+        ),
+    );
     rig.history.fail_reads("page 7 is torn");
     let fault = rig.hub.catch_up().unwrap_err();
-    assert_eq!(fault.to_string(), "watch history is unreadable: page 7 is torn");
+    assert_eq!(
+        fault.to_string(),
+        "watch history is unreadable: page 7 is torn"
+    );
 }

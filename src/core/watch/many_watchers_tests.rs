@@ -18,7 +18,11 @@ fn watchers_of_a_closed_stream_are_removed_in_steps() {
     }
     rig.hub.create(0, on("a00007"));
     rig.hub.close_stream(other);
-    assert_eq!(rig.hub.facts().watchers, COUNT + 1, "closing alone does no work");
+    assert_eq!(
+        rig.hub.facts().watchers,
+        COUNT + 1,
+        "closing alone does no work"
+    );
     let mut parts = 0;
     while rig.hub.has_work() {
         rig.hub.remove_closed_watchers();
@@ -42,7 +46,10 @@ fn a_full_outlet_refuses_an_event_once_for_all_watchers() {
     rig.sent(other);
     rig.commit(&[put("b", "event")]);
     assert_eq!(*rig.outlets[stream as usize].refusals.lock(), 1);
-    assert_eq!((rig.sent(other).len(), rig.hub.facts().blocked_watchers), (1, COUNT - 100));
+    assert_eq!(
+        (rig.sent(other).len(), rig.hub.facts().blocked_watchers),
+        (1, COUNT - 100)
+    );
     let mut events = 0;
     while events < COUNT {
         let sent = rig.sent(stream).len();
@@ -60,7 +67,13 @@ fn progress_reaches_all_watchers_in_turn_when_the_outlet_is_small() {
     let mut rig = Rig::new();
     let stream = rig.open(4);
     for _ in 0..10 {
-        rig.hub.create(stream, WatchSpec { progress_notify: true, ..on("a") });
+        rig.hub.create(
+            stream,
+            WatchSpec {
+                progress_notify: true,
+                ..on("a")
+            },
+        );
     }
     rig.sent(stream);
     let mut notified: Vec<_> = (0..5)
@@ -93,10 +106,18 @@ fn short_histories_do_not_wait_for_long_ones() {
     let short = rig.open(1000);
     rig.hub.create(short, since(20 * SLICE as i64, on("a")));
     (0..8).for_each(|_| rig.hub.catch_up().unwrap());
-    assert_eq!(rig.sent(short).len(), 2, "it has its events while the others read on");
+    assert_eq!(
+        rig.sent(short).len(),
+        2,
+        "it has its events while the others read on"
+    );
     assert_eq!(rig.hub.facts().slow_watchers, 3);
     rig.catch_up();
-    assert!(rig.history.reads() <= 40, "together they read little more than the longest history: {}", rig.history.reads());
+    assert!(
+        rig.history.reads() <= 40,
+        "together they read little more than the longest history: {}",
+        rig.history.reads()
+    );
 }
 
 /// All blocked watchers tried to send whenever the client had read a few responses.
@@ -117,7 +138,10 @@ fn only_as_many_blocked_watchers_try_as_may_fit() {
         rig.catch_up();
     }
     let refusals = *rig.outlets[stream as usize].refusals.lock();
-    assert!(refusals < 4 * COUNT, "{refusals} attempts for {COUNT} events");
+    assert!(
+        refusals < 4 * COUNT,
+        "{refusals} attempts for {COUNT} events"
+    );
 }
 
 #[test]
@@ -131,7 +155,10 @@ fn wide_revision_reaches_overlapping_ranges_in_slices() {
     rig.sent(other);
     let keys: Vec<_> = (0..COUNT).map(|at| format!("b{at}")).collect();
     rig.commit(&keys.iter().map(|key| put(key, "")).collect::<Vec<_>>());
-    assert_eq!((rig.sent(other).len(), rig.hub.facts().events_total), (1, 1));
+    assert_eq!(
+        (rig.sent(other).len(), rig.hub.facts().events_total),
+        (1, 1)
+    );
     rig.catch_up();
     assert_eq!(rig.hub.facts().events_total as usize, 1 + COUNT * COUNT);
 }

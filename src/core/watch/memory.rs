@@ -52,7 +52,11 @@ impl Inner {
     }
 
     fn latest(&self, key: &[u8], before: i64) -> Option<KeyValue> {
-        let change = self.revisions.range(..before).rev().find_map(|(_, r)| r.changes.iter().rev().find(|c| c.key == key))?;
+        let change = self
+            .revisions
+            .range(..before)
+            .rev()
+            .find_map(|(_, r)| r.changes.iter().rev().find(|c| c.key == key))?;
         (change.kind == ChangeKind::Put).then(|| KeyValue::decode(change.record.clone()).unwrap())
     }
 }
@@ -77,12 +81,25 @@ impl MemoryHistory {
                         lease: 0,
                     };
                     let creates = old.is_none();
-                    Change { kind: ChangeKind::Put, key: record.key.clone(), record: record.encode_to_vec().into(), creates }
+                    Change {
+                        kind: ChangeKind::Put,
+                        key: record.key.clone(),
+                        record: record.encode_to_vec().into(),
+                        creates,
+                    }
                 }
                 Op::Delete(key) => {
                     let key = Bytes::from(key.clone());
-                    let record = KeyValue { key: key.clone(), ..KeyValue::default() };
-                    Change { kind: ChangeKind::Delete, key, record: record.encode_to_vec().into(), creates: false }
+                    let record = KeyValue {
+                        key: key.clone(),
+                        ..KeyValue::default()
+                    };
+                    Change {
+                        kind: ChangeKind::Delete,
+                        key,
+                        record: record.encode_to_vec().into(),
+                        creates: false,
+                    }
                 }
             })
             .collect();
@@ -107,7 +124,13 @@ impl MemoryHistory {
                 }
             }
             if !left.is_empty() {
-                rest.insert(revision, Arc::new(RevisionChanges { revision, changes: left }));
+                rest.insert(
+                    revision,
+                    Arc::new(RevisionChanges {
+                        revision,
+                        changes: left,
+                    }),
+                );
             }
         }
         inner.revisions = rest;
@@ -133,7 +156,12 @@ impl History for MemoryHistory {
         self.0.lock().compact_revision.unwrap_or(-1)
     }
 
-    fn read(&self, from: i64, to: i64, bytes_max: usize) -> Result<Vec<Arc<RevisionChanges>>, HistoryError> {
+    fn read(
+        &self,
+        from: i64,
+        to: i64,
+        bytes_max: usize,
+    ) -> Result<Vec<Arc<RevisionChanges>>, HistoryError> {
         let mut inner = self.0.lock();
         inner.reads += 1;
         if let Some(fault) = &inner.fault {
@@ -143,23 +171,51 @@ impl History for MemoryHistory {
             return Err(HistoryError::Compacted { compact_revision });
         }
         let mut bytes = 0;
-        let taken = inner.revisions.range(from..=to).take_while(|(_, revision)| {
-            let first = bytes == 0;
-            bytes += revision.changes.iter().map(|change| change.record.len()).sum::<usize>();
-            first || bytes <= bytes_max
-        });
+        let taken = inner
+            .revisions
+            .range(from..=to)
+            .take_while(|(_, revision)| {
+                let first = bytes == 0;
+                bytes += revision
+                    .changes
+                    .iter()
+                    .map(|change| change.record.len())
+                    .sum::<usize>();
+                first || bytes <= bytes_max
+            });
         Ok(taken.map(|(_, revision)| Arc::clone(revision)).collect())
     }
 
     /// Gives up for every third start revision.
-    fn search(&self, keys: &KeyRange, from: i64, to: i64, bytes_max: usize) -> Result<Option<(Revisions, i64)>, HistoryError> {
+    fn search(
+        &self,
+        keys: &KeyRange,
+        from: i64,
+        to: i64,
+        bytes_max: usize,
+    ) -> Result<Option<(Revisions, i64)>, HistoryError> {
         let all = self.read(from, to, bytes_max)?;
         let all = &all[..all.len().min(1000)];
         let of_keys = |one: &Arc<RevisionChanges>| {
-            let changes: Vec<_> = one.changes.iter().filter(|change| keys.contains(&change.key)).cloned().collect();
-            (!changes.is_empty()).then(|| Arc::new(RevisionChanges { revision: one.revision, changes }))
+            let changes: Vec<_> = one
+                .changes
+                .iter()
+                .filter(|change| keys.contains(&change.key))
+                .cloned()
+                .collect();
+            (!changes.is_empty()).then(|| {
+                Arc::new(RevisionChanges {
+                    revision: one.revision,
+                    changes,
+                })
+            })
         };
-        Ok((from % 3 != 0).then(|| (all.iter().filter_map(of_keys).collect(), all.last().map_or(to, |last| last.revision))))
+        Ok((from % 3 != 0).then(|| {
+            (
+                all.iter().filter_map(of_keys).collect(),
+                all.last().map_or(to, |last| last.revision),
+            )
+        }))
     }
 
     fn previous(&self, key: &[u8], before: i64) -> Result<Option<Bytes>, HistoryError> {
@@ -170,7 +226,9 @@ impl History for MemoryHistory {
         if let Some(compact_revision) = inner.compact_revision.filter(|&at| before - 1 < at) {
             return Err(HistoryError::Compacted { compact_revision });
         }
-        Ok(inner.latest(key, before).map(|record| record.encode_to_vec().into()))
+        Ok(inner
+            .latest(key, before)
+            .map(|record| record.encode_to_vec().into()))
     }
 }
 
@@ -185,7 +243,11 @@ pub(crate) struct MemoryOutlet {
 
 impl MemoryOutlet {
     pub(crate) fn new(capacity: usize) -> Arc<Self> {
-        Arc::new(Self { queue: Mutex::default(), capacity, refusals: Mutex::default() })
+        Arc::new(Self {
+            queue: Mutex::default(),
+            capacity,
+            refusals: Mutex::default(),
+        })
     }
 }
 
@@ -207,7 +269,9 @@ impl Outlet for MemoryOutlet {
 
 /// Decodes the events of a delivery.
 pub(crate) fn decode(delivery: &Delivery) -> Vec<Event> {
-    let Notice::Events(events) = &delivery.notice else { return Vec::new() };
+    let Notice::Events(events) = &delivery.notice else {
+        return Vec::new();
+    };
     let decode = |encoded: Bytes| {
         let mut body = encoded.slice(1..);
         Event::decode_length_delimited(&mut body).unwrap()
@@ -219,9 +283,18 @@ pub(crate) fn decode(delivery: &Delivery) -> Vec<Event> {
 pub(crate) fn show(event: &Event) -> String {
     let kv = event.kv.as_ref().unwrap();
     let text = |bytes: &Bytes| String::from_utf8(bytes.to_vec()).unwrap();
-    let previous = event.prev_kv.as_ref().map(|kv| format!(" ({})", text(&kv.value))).unwrap_or_default();
+    let previous = event
+        .prev_kv
+        .as_ref()
+        .map(|kv| format!(" ({})", text(&kv.value)))
+        .unwrap_or_default();
     match event.r#type {
-        0 => format!("{}={}@{}{previous}", text(&kv.key), text(&kv.value), kv.mod_revision),
+        0 => format!(
+            "{}={}@{}{previous}",
+            text(&kv.key),
+            text(&kv.value),
+            kv.mod_revision
+        ),
         _ => format!("-{}@{}{previous}", text(&kv.key), kv.mod_revision),
     }
 }

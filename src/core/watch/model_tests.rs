@@ -68,11 +68,20 @@ impl World {
         let interest = Arc::new(Interest::default());
         let mut hub = WatchHub::new(history.clone(), interest, WatchLimits::ANY);
         let mut random = Random(seed.wrapping_mul(0x9e37_79b9_7f4a_7c15) | 1);
-        let streams: Vec<_> = (0..3).map(|_| (MemoryOutlet::new(1 + random.below(12) as usize), Vec::new())).collect();
+        let streams: Vec<_> = (0..3)
+            .map(|_| (MemoryOutlet::new(1 + random.below(12) as usize), Vec::new()))
+            .collect();
         for (id, (outlet, _)) in streams.iter().enumerate() {
             hub.open_stream(id as u64, outlet.clone());
         }
-        Self { history, hub, streams, past: Past::default(), in_flight: Vec::new(), random }
+        Self {
+            history,
+            hub,
+            streams,
+            past: Past::default(),
+            in_flight: Vec::new(),
+            random,
+        }
     }
 
     fn current(&self) -> i64 {
@@ -98,7 +107,8 @@ impl World {
                 self.hub.on_capacity(stream);
             }
             86..87 if self.current() > 3 => {
-                let at = self.current() - self.random.below(4).min(self.current() as u64 - 2) as i64;
+                let at =
+                    self.current() - self.random.below(4).min(self.current() as u64 - 2) as i64;
                 if at > super::History::compact_revision(self.history.as_ref()) {
                     self.history.compact(at);
                 }
@@ -111,9 +121,15 @@ impl World {
         let mut ops: Vec<Op> = Vec::new();
         for _ in 0..=self.random.below(3) {
             let key = self.random.key();
-            let fresh = !ops.iter().any(|op| matches!(op, Op::Put(k, _) | Op::Delete(k) if *k == key));
+            let fresh = !ops
+                .iter()
+                .any(|op| matches!(op, Op::Put(k, _) | Op::Delete(k) if *k == key));
             if fresh {
-                ops.push(if self.random.below(4) == 0 { delete(&key) } else { put(&key, &self.current().to_string()) });
+                ops.push(if self.random.below(4) == 0 {
+                    delete(&key)
+                } else {
+                    put(&key, &self.current().to_string())
+                });
             }
         }
         let changes = self.history.commit(&ops);
@@ -138,7 +154,10 @@ impl World {
             _ => 1 + self.random.below(self.current() as u64 + 3) as i64,
         };
         let seen = &mut self.streams[stream as usize].1;
-        let filters = Filters { no_put: self.random.below(6) == 0, no_delete: self.random.below(6) == 0 };
+        let filters = Filters {
+            no_put: self.random.below(6) == 0,
+            no_delete: self.random.below(6) == 0,
+        };
         let spec = WatchSpec {
             key: Bytes::from(self.random.key()),
             range_end: Bytes::from(end),
@@ -148,12 +167,19 @@ impl World {
             progress_notify: self.random.below(2) == 0,
             ..WatchSpec::default()
         };
-        let named = [(filters.no_put, FilterType::Noput), (filters.no_delete, FilterType::Nodelete)];
+        let named = [
+            (filters.no_put, FilterType::Noput),
+            (filters.no_delete, FilterType::Nodelete),
+        ];
         let request = WatchCreateRequest {
             key: spec.key.clone(),
             range_end: spec.range_end.clone(),
             start_revision,
-            filters: named.iter().filter(|(is_set, _)| *is_set).map(|(_, filter)| i32::from(*filter)).collect(),
+            filters: named
+                .iter()
+                .filter(|(is_set, _)| *is_set)
+                .map(|(_, filter)| i32::from(*filter))
+                .collect(),
             ..WatchCreateRequest::default()
         };
         seen.push(Seen {
@@ -193,14 +219,24 @@ impl World {
 
     fn receive_one(&mut self, stream: usize, at: usize, delivery: &Delivery) {
         let seen = &mut self.streams[stream].1[at];
-        let confirms = matches!(delivery.notice, Notice::Canceled { compact_revision: 0 });
-        assert!(!seen.ended || confirms, "nothing after the end but the answer to a cancel");
+        let confirms = matches!(
+            delivery.notice,
+            Notice::Canceled {
+                compact_revision: 0
+            }
+        );
+        assert!(
+            !seen.ended || confirms,
+            "nothing after the end but the answer to a cancel"
+        );
         match delivery.notice {
             Notice::Created => {
                 seen.reference = Some(Watcher::new(&seen.request, delivery.revision));
             }
             Notice::Progress => self.bookmark(stream, at, delivery.revision),
-            Notice::Canceled { compact_revision: 0 } => seen.ended = true,
+            Notice::Canceled {
+                compact_revision: 0,
+            } => seen.ended = true,
             Notice::Canceled { compact_revision } => {
                 assert!(seen.complete_to < compact_revision);
                 seen.ended = true;
@@ -209,7 +245,10 @@ impl World {
                 let events = decode(delivery);
                 assert!(!events.is_empty());
                 let first = events[0].kv.as_ref().unwrap().mod_revision;
-                assert!(first > seen.last_revision, "atomic: a revision is in one response");
+                assert!(
+                    first > seen.last_revision,
+                    "atomic: a revision is in one response"
+                );
                 seen.last_revision = events.last().unwrap().kv.as_ref().unwrap().mod_revision;
                 assert!(delivery.revision >= seen.last_revision);
                 seen.events.extend(events);
@@ -223,13 +262,24 @@ impl World {
     /// Checks that everything up to `revision` was received.
     fn bookmark(&mut self, stream: usize, at: usize, revision: i64) {
         let seen = &self.streams[stream].1[at];
-        let Some(reference) = seen.reference.as_ref().filter(|_| !seen.ended) else { return };
+        let Some(reference) = seen.reference.as_ref().filter(|_| !seen.ended) else {
+            return;
+        };
         let from = reference.from().max(seen.complete_to + 1);
-        let expected: Vec<Event> = (from..=revision).flat_map(|revision| reference.events(&self.past, revision)).collect();
+        let expected: Vec<Event> = (from..=revision)
+            .flat_map(|revision| reference.events(&self.past, revision))
+            .collect();
         let seen = &mut self.streams[stream].1[at];
-        assert!(revision >= seen.header_revision, "{revision} after {}", seen.header_revision);
+        assert!(
+            revision >= seen.header_revision,
+            "{revision} after {}",
+            seen.header_revision
+        );
         seen.header_revision = revision;
-        assert_eq!(seen.events, expected, "watcher {at} of stream {stream} up to {revision}");
+        assert_eq!(
+            seen.events, expected,
+            "watcher {at} of stream {stream} up to {revision}"
+        );
         seen.confirmed += seen.events.len();
         seen.events.clear();
         seen.complete_to = revision;
@@ -262,12 +312,30 @@ impl World {
 /// Converts changes to the form of the reference model.
 fn ledger(changes: &RevisionChanges) -> LedgerRevision {
     let event = |kind: ChangeKind, record: &Bytes| {
-        let kind = if kind == ChangeKind::Put { EventType::Put } else { EventType::Delete };
-        let kv = KeyValue { mod_revision: changes.revision, ..KeyValue::decode(record.clone()).unwrap() };
-        Event { r#type: kind.into(), kv: Some(kv), prev_kv: None }
+        let kind = if kind == ChangeKind::Put {
+            EventType::Put
+        } else {
+            EventType::Delete
+        };
+        let kv = KeyValue {
+            mod_revision: changes.revision,
+            ..KeyValue::decode(record.clone()).unwrap()
+        };
+        Event {
+            r#type: kind.into(),
+            kv: Some(kv),
+            prev_kv: None,
+        }
     };
-    let events = changes.changes.iter().map(|change| event(change.kind, &change.record)).collect();
-    LedgerRevision { revision: changes.revision, events }
+    let events = changes
+        .changes
+        .iter()
+        .map(|change| event(change.kind, &change.record))
+        .collect();
+    LedgerRevision {
+        revision: changes.revision,
+        events,
+    }
 }
 
 #[test]
@@ -282,11 +350,17 @@ fn watchers_get_every_revision_once_whole_and_in_order() {
             }
             world.settle();
             let seen = || world.streams.iter().flat_map(|(_, seen)| seen);
-            (seen().map(|seen| seen.confirmed).sum::<usize>(), seen().filter(|seen| seen.ended).count())
+            (
+                seen().map(|seen| seen.confirmed).sum::<usize>(),
+                seen().filter(|seen| seen.ended).count(),
+            )
         });
         let (event_count, ended_count) = outcome.unwrap_or_else(|_| panic!("seed {seed}"));
         events += event_count;
         ended += ended_count;
     }
-    assert!(events > 100_000 && ended > 500, "the runs are not trivial: {events} events, {ended} ended");
+    assert!(
+        events > 100_000 && ended > 500,
+        "the runs are not trivial: {events} events, {ended} ended"
+    );
 }

@@ -37,11 +37,21 @@ pub(super) enum Keys {
 impl Keys {
     /// Converts a key and range end of the wire format. `None` if the range is empty.
     pub(crate) fn parse(key: &Bytes, range_end: &Bytes) -> Option<Self> {
-        let start = if key.is_empty() { Bytes::from_static(&[0]) } else { key.clone() };
+        let start = if key.is_empty() {
+            Bytes::from_static(&[0])
+        } else {
+            key.clone()
+        };
         match range_end.as_ref() {
             [] => Some(Self::One(start)),
-            [0] => Some(Self::Range { start, end: End::Open }),
-            end if start.as_ref() < end => Some(Self::Range { start, end: End::Before(range_end.clone()) }),
+            [0] => Some(Self::Range {
+                start,
+                end: End::Open,
+            }),
+            end if start.as_ref() < end => Some(Self::Range {
+                start,
+                end: End::Before(range_end.clone()),
+            }),
             _ => None,
         }
     }
@@ -49,8 +59,14 @@ impl Keys {
     pub(crate) fn range(&self) -> KeyRange {
         match self.clone() {
             Self::One(only) => KeyRange::One(only),
-            Self::Range { start, end: End::Before(end) } => KeyRange::Between(start, end),
-            Self::Range { start, end: End::Open } => KeyRange::From(start),
+            Self::Range {
+                start,
+                end: End::Before(end),
+            } => KeyRange::Between(start, end),
+            Self::Range {
+                start,
+                end: End::Open,
+            } => KeyRange::From(start),
         }
     }
 
@@ -95,7 +111,10 @@ struct Node<T> {
 
 impl<T> Default for RangeIndex<T> {
     fn default() -> Self {
-        Self { nodes: Slab::new(), root: None }
+        Self {
+            nodes: Slab::new(),
+            root: None,
+        }
     }
 }
 
@@ -116,7 +135,15 @@ impl<T: Copy> RangeIndex<T> {
     /// Inserts a range, which must not be in the index yet.
     pub(crate) fn insert(&mut self, start: Bytes, end: End, value: T) {
         let last = self.nodes.vacant_key();
-        let new = self.nodes.insert(Box::new(Node { start, end, value, left: None, right: None, height: 1, last }));
+        let new = self.nodes.insert(Box::new(Node {
+            start,
+            end,
+            value,
+            left: None,
+            right: None,
+            height: 1,
+            last,
+        }));
         self.root = Some(self.insert_below(self.root, new));
     }
 
@@ -178,7 +205,9 @@ impl<T: Copy> RangeIndex<T> {
 
     /// Removes the first node of a subtree. Returns it and the new root.
     fn take_first(&mut self, root: usize) -> (usize, Link) {
-        let Some(left) = self.nodes[root].left else { return (root, self.nodes[root].right) };
+        let Some(left) = self.nodes[root].left else {
+            return (root, self.nodes[root].right);
+        };
         let (first, rest) = self.take_first(left);
         self.nodes[root].left = rest;
         (first, Some(self.balanced(root)))
@@ -229,8 +258,17 @@ impl<T: Copy> RangeIndex<T> {
     fn update(&mut self, at: usize) {
         let node = &self.nodes[at];
         let height = 1 + self.height(node.left).max(self.height(node.right));
-        let below = [node.left, node.right].into_iter().flatten().map(|side| self.nodes[side].last);
-        let last = below.fold(at, |last, other| if self.nodes[other].end > self.nodes[last].end { other } else { last });
+        let below = [node.left, node.right]
+            .into_iter()
+            .flatten()
+            .map(|side| self.nodes[side].last);
+        let last = below.fold(at, |last, other| {
+            if self.nodes[other].end > self.nodes[last].end {
+                other
+            } else {
+                last
+            }
+        });
         (self.nodes[at].height, self.nodes[at].last) = (height, last);
     }
 }
@@ -246,7 +284,13 @@ mod tests {
     #[test]
     fn an_empty_key_is_a_zero_byte_and_a_zero_end_is_open() {
         assert_eq!(keys("", ""), Some(Keys::One(Bytes::from("\0"))));
-        assert_eq!(keys("b", "\0"), Some(Keys::Range { start: Bytes::from("b"), end: End::Open }));
+        assert_eq!(
+            keys("b", "\0"),
+            Some(Keys::Range {
+                start: Bytes::from("b"),
+                end: End::Open
+            })
+        );
         assert!(keys("", "\0").is_some_and(|all| all.contains(b"\0") && all.contains(b"\xff\xff")));
     }
 
@@ -270,7 +314,11 @@ mod tests {
         let mut plain: Vec<(Bytes, End, u64)> = Vec::new();
         for round in 0..2000 {
             let start = Bytes::from(format!("{:02}", draw(60)));
-            let end = if draw(10) == 0 { End::Open } else { End::Before(Bytes::from(format!("{:02}", draw(60)))) };
+            let end = if draw(10) == 0 {
+                End::Open
+            } else {
+                End::Before(Bytes::from(format!("{:02}", draw(60))))
+            };
             match index.get(&start, &end) {
                 None => {
                     index.insert(start.clone(), end.clone(), round);
@@ -301,11 +349,17 @@ mod tests {
     #[test]
     fn the_tree_stays_balanced() {
         const COUNT: u32 = 50_000;
-        let range =
-            |at: u32| (Bytes::copy_from_slice(&at.to_be_bytes()), End::Before(Bytes::copy_from_slice(&(at + 1).to_be_bytes())));
+        let range = |at: u32| {
+            (
+                Bytes::copy_from_slice(&at.to_be_bytes()),
+                End::Before(Bytes::copy_from_slice(&(at + 1).to_be_bytes())),
+            )
+        };
         let mut index = RangeIndex::default();
         // The height of an AVL tree is at most 1.44 times the logarithm.
-        let is_low = |index: &RangeIndex<u32>| f64::from(index.height(index.root)) <= 1.44 * f64::from(COUNT).log2() + 1.0;
+        let is_low = |index: &RangeIndex<u32>| {
+            f64::from(index.height(index.root)) <= 1.44 * f64::from(COUNT).log2() + 1.0
+        };
         for at in (0..COUNT).rev() {
             let (start, end) = range(at);
             index.insert(start, end, at);

@@ -26,7 +26,11 @@ impl ReadOrder {
 
     /// Records a slice that ended before `to`.
     pub(super) fn served(&mut self, to: i64) {
-        let turn = if self.is_for_others { &mut self.others } else { &mut self.furthest };
+        let turn = if self.is_for_others {
+            &mut self.others
+        } else {
+            &mut self.furthest
+        };
         *turn = to;
         self.is_for_others = !self.is_for_others;
     }

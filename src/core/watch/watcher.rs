@@ -49,7 +49,9 @@ impl EventFormat {
 
     /// Returns a different number in `[0, COUNT)` for each format.
     pub(crate) fn index(self) -> usize {
-        usize::from(self.prev_kv) | usize::from(self.filters.no_put) << 1 | usize::from(self.filters.no_delete) << 2
+        usize::from(self.prev_kv)
+            | usize::from(self.filters.no_put) << 1
+            | usize::from(self.filters.no_delete) << 2
     }
 
     pub(crate) fn wants(self, kind: ChangeKind) -> bool {
@@ -95,31 +97,43 @@ pub(super) struct Watcher {
 impl Watcher {
     /// Sends events with `revision` in the header.
     pub(crate) fn send_events(&mut self, revision: i64, events: Events) -> Result<(), Full> {
-        self.outlet.try_send(self.delivery(revision, Notice::Events(events)))?;
+        self.outlet
+            .try_send(self.delivery(revision, Notice::Events(events)))?;
         self.quiet = false;
         Ok(())
     }
 
     pub(crate) fn delivery(&self, revision: i64, notice: Notice) -> Delivery {
-        Delivery { watch_id: self.id, revision, may_fragment: self.may_fragment, notice }
+        Delivery {
+            watch_id: self.id,
+            revision,
+            may_fragment: self.may_fragment,
+            notice,
+        }
     }
 
     /// Records its new index in the group's list.
     pub(crate) fn set_slot(&mut self, to: usize) {
-        let State::Synced { slot, .. } = &mut self.state else { unreachable!("only synced watchers are in the list") };
+        let State::Synced { slot, .. } = &mut self.state else {
+            unreachable!("only synced watchers are in the list")
+        };
         *slot = to;
     }
 
     /// The next revision to read. The watcher must be behind.
     pub(crate) fn reads_from(&self) -> i64 {
-        let State::Behind { from } = self.state else { unreachable!("only watchers that are behind are listed") };
+        let State::Behind { from } = self.state else {
+            unreachable!("only watchers that are behind are listed")
+        };
         from
     }
 
     /// The revision up to which the watcher has everything, if it is synced and has started. That
     /// is `hub_revision`, or a later one if it read history that the hub has yet to get.
     pub(crate) fn synced_revision(&self, hub_revision: i64) -> Option<i64> {
-        let State::Synced { from, .. } = self.state else { return None };
+        let State::Synced { from, .. } = self.state else {
+            return None;
+        };
         let level = hub_revision.max(from - 1);
         (self.start_revision <= level).then_some(level)
     }

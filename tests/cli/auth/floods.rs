@@ -12,8 +12,8 @@ use std::{
 use quorate_proto::{
     authpb::permission::Type,
     etcdserverpb::{
-        AuthUserAddRequest, AuthenticateRequest, LeaseGrantRequest, LeaseRevokeRequest, RequestOp, StatusRequest, TxnRequest,
-        request_op::Request as Op,
+        AuthUserAddRequest, AuthenticateRequest, LeaseGrantRequest, LeaseRevokeRequest, RequestOp,
+        StatusRequest, TxnRequest, request_op::Request as Op,
     },
 };
 use tokio::{
@@ -40,16 +40,33 @@ const CONCURRENT_CALLS: usize = 16;
 async fn send_unauthorized(mut clients: Clients, stop: Arc<AtomicBool>, sent: Arc<AtomicU64>) {
     while !stop.load(Ordering::Relaxed) {
         let forged = with_token("AAAAAAAAAAAAAAAA.1", put("key"));
-        let anonymous = AuthUserAddRequest { name: "mallory".into(), password: "p".into(), ..Default::default() };
-        let op = RequestOp { request: Some(Op::RequestPut(put("key"))) };
-        let txn = TxnRequest { success: vec![op], ..Default::default() };
+        let anonymous = AuthUserAddRequest {
+            name: "mallory".into(),
+            password: "p".into(),
+            ..Default::default()
+        };
+        let op = RequestOp {
+            request: Some(Op::RequestPut(put("key"))),
+        };
+        let txn = TxnRequest {
+            success: vec![op],
+            ..Default::default()
+        };
         let refused = [
             clients.kv.put(put("key")).await.is_err(),
             clients.kv.put(forged).await.is_err(),
             clients.kv.range(range("key", "")).await.is_err(),
             clients.kv.txn(txn).await.is_err(),
-            clients.lease.lease_grant(LeaseGrantRequest { ttl: 60, id: 0 }).await.is_err(),
-            clients.lease.lease_revoke(LeaseRevokeRequest { id: 1 }).await.is_err(),
+            clients
+                .lease
+                .lease_grant(LeaseGrantRequest { ttl: 60, id: 0 })
+                .await
+                .is_err(),
+            clients
+                .lease
+                .lease_revoke(LeaseRevokeRequest { id: 1 })
+                .await
+                .is_err(),
             clients.auth.user_add(anonymous).await.is_err(),
         ];
         assert_eq!(refused, [true; 7]);
@@ -60,7 +77,10 @@ async fn send_unauthorized(mut clients: Clients, stop: Arc<AtomicBool>, sent: Ar
 /// Logs in with a wrong password repeatedly.
 async fn guess_passwords(mut clients: Clients, stop: Arc<AtomicBool>) {
     while !stop.load(Ordering::Relaxed) {
-        let request = AuthenticateRequest { name: "alice".into(), password: "guess".into() };
+        let request = AuthenticateRequest {
+            name: "alice".into(),
+            password: "guess".into(),
+        };
         clients.auth.authenticate(request).await.unwrap_err();
     }
 }
@@ -76,8 +96,12 @@ async fn open_connections(endpoint: String, stop: Arc<AtomicBool>) {
         if silent.len() > 200 {
             silent.clear();
         }
-        let Ok(mut stream) = TcpStream::connect(&endpoint).await else { continue };
-        let sent = stream.write_all(b"GET /health HTTP/1.1\r\nhost: a\r\nconnection: close\r\n\r\n").await;
+        let Ok(mut stream) = TcpStream::connect(&endpoint).await else {
+            continue;
+        };
+        let sent = stream
+            .write_all(b"GET /health HTTP/1.1\r\nhost: a\r\nconnection: close\r\n\r\n")
+            .await;
         let mut answer = Vec::new();
         if sent.is_ok() {
             _ = stream.read_to_end(&mut answer).await;
@@ -87,7 +111,12 @@ async fn open_connections(endpoint: String, stop: Arc<AtomicBool>) {
 
 async fn status(cluster: &Cluster, member: usize, token: &str) -> (u64, u64) {
     let mut clients = Clients::to(&cluster.members[member].endpoint()).await;
-    let status = clients.maintenance.status(with_token(token, StatusRequest {})).await.unwrap().into_inner();
+    let status = clients
+        .maintenance
+        .status(with_token(token, StatusRequest {}))
+        .await
+        .unwrap()
+        .into_inner();
     (status.raft_term, status.raft_applied_index)
 }
 
@@ -95,9 +124,21 @@ async fn status(cluster: &Cluster, member: usize, token: &str) -> (u64, u64) {
 async fn unauthorized_floods_do_not_disturb_the_cluster() {
     let grants = [(Type::Readwrite, "a", "b")];
     // The default cost of password hashes.
-    let cluster = cluster(3, &["--bcrypt-cost=10", ELECTION_TIMEOUT, "--heartbeat-interval=100"], &grants).await;
+    let cluster = cluster(
+        3,
+        &[
+            "--bcrypt-cost=10",
+            ELECTION_TIMEOUT,
+            "--heartbeat-interval=100",
+        ],
+        &grants,
+    )
+    .await;
     let mut alice = cluster.clients().await;
-    let (root, token) = (log_in(&mut alice, "root").await, log_in(&mut alice, "alice").await);
+    let (root, token) = (
+        log_in(&mut alice, "root").await,
+        log_in(&mut alice, "alice").await,
+    );
     let leader_index = leader(&cluster, &root).await;
     let before = status(&cluster, leader_index, &root).await;
 
@@ -107,14 +148,25 @@ async fn unauthorized_floods_do_not_disturb_the_cluster() {
         for _ in 0..CONNECTIONS {
             let clients = Clients::to(&endpoint).await;
             floods.spawn(guess_passwords(clients.clone(), Arc::clone(&stop)));
-            (0..CONCURRENT_CALLS)
-                .for_each(|_| drop(floods.spawn(send_unauthorized(clients.clone(), Arc::clone(&stop), Arc::clone(&sent)))));
+            (0..CONCURRENT_CALLS).for_each(|_| {
+                drop(floods.spawn(send_unauthorized(
+                    clients.clone(),
+                    Arc::clone(&stop),
+                    Arc::clone(&sent),
+                )))
+            });
         }
         floods.spawn(open_connections(endpoint, Arc::clone(&stop)));
     }
     let (mut writes, began) = (0, Instant::now());
-    while writes < WRITES_MIN || sent.load(Ordering::Relaxed) < REFUSED_MIN || began.elapsed() < FLOOD_MIN {
-        assert!(began.elapsed() < DEADLINE, "{sent:?} refused requests and {writes} writes");
+    while writes < WRITES_MIN
+        || sent.load(Ordering::Relaxed) < REFUSED_MIN
+        || began.elapsed() < FLOOD_MIN
+    {
+        assert!(
+            began.elapsed() < DEADLINE,
+            "{sent:?} refused requests and {writes} writes"
+        );
         alice.kv.put(with_token(&token, put("a"))).await.unwrap();
         writes += 1;
     }
@@ -124,14 +176,24 @@ async fn unauthorized_floods_do_not_disturb_the_cluster() {
     }
     let after = status(&cluster, leader_index, &root).await;
     let sent = sent.load(Ordering::Relaxed);
-    println!("{sent} refused, {writes} written,  {} entries", after.1 - before.1);
+    println!(
+        "{sent} refused, {writes} written,  {} entries",
+        after.1 - before.1
+    );
 
     assert_eq!(after.0, before.0, "the term changed");
     assert_eq!(leader(&cluster, &root).await, leader_index);
     // Other entries are renewed tokens and the members' own commands.
-    assert!(after.1 - before.1 <= writes + 50, "{} entries for {writes} writes", after.1 - before.1);
+    assert!(
+        after.1 - before.1 <= writes + 50,
+        "{} entries for {writes} writes",
+        after.1 - before.1
+    );
 
     // A correct password is still accepted.
-    let request = AuthenticateRequest { name: "alice".into(), password: PASSWORD.into() };
+    let request = AuthenticateRequest {
+        name: "alice".into(),
+        password: PASSWORD.into(),
+    };
     alice.auth.authenticate(request).await.unwrap();
 }

@@ -30,7 +30,10 @@ async fn login_succeeds_during_guessing(flags: &[&str]) {
         let mut attacker = attacker.clone();
         flood.spawn(async move {
             for number in 0..500 {
-                let request = AuthenticateRequest { name: "alice".into(), password: format!("guess {guesser} {number}") };
+                let request = AuthenticateRequest {
+                    name: "alice".into(),
+                    password: format!("guess {guesser} {number}"),
+                };
                 refused(attacker.auth.authenticate(request).await);
             }
         });
@@ -38,8 +41,12 @@ async fn login_succeeds_during_guessing(flags: &[&str]) {
     let mut attacker = attacker.clone();
     timeout(DEADLINE, async {
         for number in 0.. {
-            let request = AuthenticateRequest { name: "alice".into(), password: format!("another guess {number}") };
-            if refused(attacker.auth.authenticate(request).await) == "etcdserver: too many requests" {
+            let request = AuthenticateRequest {
+                name: "alice".into(),
+                password: format!("another guess {number}"),
+            };
+            if refused(attacker.auth.authenticate(request).await) == "etcdserver: too many requests"
+            {
                 break;
             }
         }
@@ -47,7 +54,9 @@ async fn login_succeeds_during_guessing(flags: &[&str]) {
     .await
     .expect("the guesses reach the limit");
     let mut clients = cluster.clients().await;
-    timeout(DEADLINE, log_in(&mut clients, "alice")).await.expect("alice can log in");
+    timeout(DEADLINE, log_in(&mut clients, "alice"))
+        .await
+        .expect("alice can log in");
     assert!(!flood.is_empty());
     flood.shutdown().await;
 }
@@ -60,7 +69,10 @@ async fn guessing_does_not_block_logins_from_other_addresses() {
 #[tokio::test]
 async fn guessing_does_not_block_logins_with_jwt() {
     let keys = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/core/security/users/jwt/testdata");
-    let flag = format!("--auth-token=jwt,sign-method=ES256,priv-key={}", keys.join("p256.pem").display());
+    let flag = format!(
+        "--auth-token=jwt,sign-method=ES256,priv-key={}",
+        keys.join("p256.pem").display()
+    );
     login_succeeds_during_guessing(&[&flag]).await;
 }
 
@@ -87,7 +99,10 @@ async fn long_names_and_passwords_do_not_fill_memory() {
     let before = cluster.members[0].anonymous_bytes();
     let long = "n".repeat(1_000_000);
     for number in 0..40 {
-        let request = AuthenticateRequest { name: format!("{number}{long}"), password: long.clone() };
+        let request = AuthenticateRequest {
+            name: format!("{number}{long}"),
+            password: long.clone(),
+        };
         assert_eq!(
             refused(clients.auth.authenticate(request).await),
             "etcdserver: authentication failed, invalid user ID or password"

@@ -35,37 +35,95 @@ async fn empty_cluster_never_costs_the_backup_of_the_lost_one() {
     process.stop(&backup).await;
 
     let [lost, empty] = backup.histories().await.try_into().unwrap();
-    for target in [&["--data-dir=new"][..], &["--snapshot-file=new"], &["--into-cluster", "--prefix=early"]] {
+    for target in [
+        &["--data-dir=new"][..],
+        &["--snapshot-file=new"],
+        &["--into-cluster", "--prefix=early"],
+    ] {
         let error = backup.run("restore", target).await.unwrap_err();
-        assert!(error.contains("choose one with --history") && error.contains(&lost) && error.contains(&empty), "{error}");
+        assert!(
+            error.contains("choose one with --history")
+                && error.contains(&lost)
+                && error.contains(&empty),
+            "{error}"
+        );
         assert!(!backup.path("new").exists());
     }
     assert_eq!(restored(&backup, &["--history", &lost]).await, precious);
-    assert_eq!(restored(&backup, &["--history=newest"]).await, hash(&mut clients, 0).await);
-    assert!(backup.run("verify", &[]).await.unwrap().contains(&format!("ended history {lost}")));
-    let printed = backup.run("restore", &["--rev=6", "--snapshot-file=six.db"]).await.unwrap();
-    assert!(printed.contains(&format!("another history, which lacks this moment: {lost}")), "{printed}");
+    assert_eq!(
+        restored(&backup, &["--history=newest"]).await,
+        hash(&mut clients, 0).await
+    );
+    assert!(
+        backup
+            .run("verify", &[])
+            .await
+            .unwrap()
+            .contains(&format!("ended history {lost}"))
+    );
+    let printed = backup
+        .run("restore", &["--rev=6", "--snapshot-file=six.db"])
+        .await
+        .unwrap();
+    assert!(
+        printed.contains(&format!("another history, which lacks this moment: {lost}")),
+        "{printed}"
+    );
 
     let remove = async |history: &str| backup.run("remove", &["--history", history, "--yes"]).await;
     let count = objects(&backup.url, "").len();
-    assert!(backup.run("remove", &["--history", &lost]).await.unwrap_err().contains("Give --yes"));
-    assert!(remove("abc").await.unwrap_err().contains("there is no history abc"));
-    assert!(remove(&empty).await.unwrap_err().contains("may still write this history"));
+    assert!(
+        backup
+            .run("remove", &["--history", &lost])
+            .await
+            .unwrap_err()
+            .contains("Give --yes")
+    );
+    assert!(
+        remove("abc")
+            .await
+            .unwrap_err()
+            .contains("there is no history abc")
+    );
+    assert!(
+        remove(&empty)
+            .await
+            .unwrap_err()
+            .contains("may still write this history")
+    );
     assert_eq!(objects(&backup.url, "").len(), count);
 
     // A rule of the bucket may delete old objects.
     let snapshot = objects(&backup.url, "_snapshot_").remove(0);
     fs::rename(&snapshot, backup.path("away")).unwrap();
-    assert!(backup.run("verify", &[]).await.unwrap_err().contains(&format!("in history {lost}, ")));
-    assert!(remove(&empty).await.unwrap_err().contains("no other history"));
+    assert!(
+        backup
+            .run("verify", &[])
+            .await
+            .unwrap_err()
+            .contains(&format!("in history {lost}, "))
+    );
+    assert!(
+        remove(&empty)
+            .await
+            .unwrap_err()
+            .contains("no other history")
+    );
     fs::rename(backup.path("away"), snapshot).unwrap();
 
     restore_member(&backup, &mut cluster.members[0], &["--history", &lost]).await;
-    backup.follow(&cluster.endpoints(), &[]).await.stop(&backup).await;
+    backup
+        .follow(&cluster.endpoints(), &[])
+        .await
+        .stop(&backup)
+        .await;
     for history in [&empty, &lost] {
         remove(history).await.unwrap();
     }
-    assert_eq!(restored(&backup, &[]).await, hash(&mut cluster.clients().await, 0).await);
+    assert_eq!(
+        restored(&backup, &[]).await,
+        hash(&mut cluster.clients().await, 0).await
+    );
 }
 
 #[tokio::test]
@@ -79,14 +137,24 @@ async fn two_restores_with_the_same_raised_revision_are_two_histories() {
     process.stop(&source).await;
 
     let backup = Backup::local();
-    restore_member(&source, &mut cluster.members[0], &[&format!("--rev={early}")]).await;
+    restore_member(
+        &source,
+        &mut cluster.members[0],
+        &[&format!("--rev={early}")],
+    )
+    .await;
     let process = backup.follow(&cluster.endpoints(), &[]).await;
-    backup.reaches(hash(&mut cluster.clients().await, 0).await.0).await;
+    backup
+        .reaches(hash(&mut cluster.clients().await, 0).await.0)
+        .await;
     restore_member(&source, &mut cluster.members[0], &[]).await;
     let mut clients = cluster.clients().await;
     backup.reaches(put(&mut clients, "c", "1").await).await;
     process.stop(&backup).await;
-    assert_eq!(restored(&backup, &["--history=newest"]).await, hash(&mut clients, 0).await);
+    assert_eq!(
+        restored(&backup, &["--history=newest"]).await,
+        hash(&mut clients, 0).await
+    );
 }
 
 #[tokio::test]
@@ -113,13 +181,25 @@ async fn history_with_the_old_key_stays_although_both_processes_ran_at_once() {
         backup
     };
     let ((), backup) = tokio::join!(load, update);
-    assert!(backup.hash(&[]).await.unwrap_err().contains("2 histories that could be meant"));
+    assert!(
+        backup
+            .hash(&[])
+            .await
+            .unwrap_err()
+            .contains("2 histories that could be meant")
+    );
 }
 
 #[tokio::test]
 async fn two_clusters_with_one_id_and_one_url_are_not_mixed_up() {
-    let flags = ["--initial-advertise-peer-urls=http://127.0.0.1:1", "--initial-cluster=m1=http://127.0.0.1:1"];
-    let clusters = [Cluster::start(1, &flags).await, Cluster::start(1, &flags).await];
+    let flags = [
+        "--initial-advertise-peer-urls=http://127.0.0.1:1",
+        "--initial-cluster=m1=http://127.0.0.1:1",
+    ];
+    let clusters = [
+        Cluster::start(1, &flags).await,
+        Cluster::start(1, &flags).await,
+    ];
     let backup = Backup::local();
     let mut processes = Vec::new();
     for (cluster, value) in clusters.iter().zip(["one", "other"]) {
@@ -130,11 +210,23 @@ async fn two_clusters_with_one_id_and_one_url_are_not_mixed_up() {
         put(&mut cluster.clients().await, "k", "same").await;
     }
     wait_until("both have the last revision", async || {
-        backup.list().await.iter().filter(|row| row["state"] == "complete" && row["last_revision"] == 3).count() == 2
+        backup
+            .list()
+            .await
+            .iter()
+            .filter(|row| row["state"] == "complete" && row["last_revision"] == 3)
+            .count()
+            == 2
     })
     .await;
     for moment in [&[][..], &["--rev=3"]] {
-        assert!(backup.hash(moment).await.unwrap_err().contains("choose one with --history"));
+        assert!(
+            backup
+                .hash(moment)
+                .await
+                .unwrap_err()
+                .contains("choose one with --history")
+        );
     }
 }
 
@@ -153,7 +245,10 @@ async fn process_with_several_endpoints_follows_a_cluster_that_is_restored_with_
     let revision = put(&mut clients, "after", "1").await;
     process.logs("has replaced").await;
     backup.reaches(revision).await;
-    assert_eq!(restored(&backup, &["--history=newest"]).await, hash(&mut clients, 0).await);
+    assert_eq!(
+        restored(&backup, &["--history=newest"]).await,
+        hash(&mut clients, 0).await
+    );
 }
 
 #[tokio::test]
@@ -162,7 +257,11 @@ async fn restart_stays_with_its_cluster_although_another_one_answers_first() {
     let stranger = Cluster::single().await;
     let backup = Backup::local();
     put(&mut cluster.clients().await, "k", "1").await;
-    backup.follow(&cluster.endpoints(), &[]).await.stop(&backup).await;
+    backup
+        .follow(&cluster.endpoints(), &[])
+        .await
+        .stop(&backup)
+        .await;
     let endpoints = [stranger.endpoints(), cluster.endpoints()].concat();
     let log = backup.follow(&endpoints, &[]).await.stop(&backup).await;
     assert!(log.contains("the backup continues"), "{log}");
@@ -172,7 +271,9 @@ async fn restart_stays_with_its_cluster_although_another_one_answers_first() {
 async fn stop_without_the_last_changes_is_a_failure() {
     let mut cluster = Cluster::single().await;
     let backup = Backup::local();
-    let mut process = backup.follow(&cluster.endpoints(), &["--command-timeout=1s"]).await;
+    let mut process = backup
+        .follow(&cluster.endpoints(), &["--command-timeout=1s"])
+        .await;
     cluster.members[0].kill();
     process.logs("nothing is saved").await;
     process.signal(Signal::TERM);
@@ -187,10 +288,16 @@ async fn health_fails_until_a_moment_can_be_restored() {
     let address = format!("127.0.0.1:{}", free_ports(1)[0]);
     let mut process = backup.start(&cluster.endpoints(), &["--metrics-addr", &address]);
     let health = async || {
-        let request = ::http::Request::get("/health").header("host", "localhost").body(String::new()).unwrap();
+        let request = ::http::Request::get("/health")
+            .header("host", "localhost")
+            .body(String::new())
+            .unwrap();
         http::send(&address, request).await.status().as_u16()
     };
-    wait_until("the port is open", async || tokio::net::TcpStream::connect(&address).await.is_ok()).await;
+    wait_until("the port is open", async || {
+        tokio::net::TcpStream::connect(&address).await.is_ok()
+    })
+    .await;
     assert_eq!(health().await, 503);
     cluster.members[0].restart().await;
     process.logs("saved a snapshot").await;
@@ -202,13 +309,23 @@ async fn verify_prints_the_age_and_fails_above_the_limit() {
     let cluster = Cluster::single().await;
     let backup = Backup::local();
     let revision = put(&mut cluster.clients().await, "k", "1").await;
-    backup.follow(&cluster.endpoints(), &[]).await.stop(&backup).await;
+    backup
+        .follow(&cluster.endpoints(), &[])
+        .await
+        .stop(&backup)
+        .await;
     let time = backup.reaches(revision).await;
     let printed = backup.run("verify", &["--max-age=1d"]).await.unwrap();
-    assert!(printed.contains(&format!("revision {revision} of {time}, ")) && printed.contains("s ago"), "{printed}");
+    assert!(
+        printed.contains(&format!("revision {revision} of {time}, ")) && printed.contains("s ago"),
+        "{printed}"
+    );
 
     let limit = time.parse::<jiff::Timestamp>().unwrap() + jiff::SignedDuration::from_millis(1001);
-    wait_until("the moment is a second old", async || jiff::Timestamp::now() > limit).await;
+    wait_until("the moment is a second old", async || {
+        jiff::Timestamp::now() > limit
+    })
+    .await;
     let error = backup.run("verify", &["--max-age=1s"]).await.unwrap_err();
     assert!(error.contains("--max-age allows 1s"), "{error}");
 }
@@ -219,17 +336,32 @@ async fn plain_objects_are_neither_added_to_an_encrypted_backup_nor_read_with_a_
     let backup = Backup::local().encrypted();
     let mut clients = cluster.clients().await;
     put(&mut clients, "password", "first").await;
-    backup.follow(&cluster.endpoints(), &[]).await.stop(&backup).await;
+    backup
+        .follow(&cluster.endpoints(), &[])
+        .await
+        .stop(&backup)
+        .await;
     let trusted = hash(&mut clients, 0).await;
     let revision = put(&mut clients, "password", "forged").await;
 
-    let refused = command::output(&mut command::quorate(&cluster.endpoints(), &["backup", "run", &backup.url])).await;
-    assert!(String::from_utf8_lossy(&refused.stderr).contains("Give --recipient"), "{refused:?}");
+    let refused = command::output(&mut command::quorate(
+        &cluster.endpoints(),
+        &["backup", "run", &backup.url],
+    ))
+    .await;
+    assert!(
+        String::from_utf8_lossy(&refused.stderr).contains("Give --recipient"),
+        "{refused:?}"
+    );
     assert_eq!(objects(&backup.url, ".age"), objects(&backup.url, ""));
 
     // Anyone who can write to the store can add a history.
     let plain = Backup::local();
-    plain.follow(&cluster.endpoints(), &[]).await.stop(&plain).await;
+    plain
+        .follow(&cluster.endpoints(), &[])
+        .await
+        .stop(&plain)
+        .await;
     for file in objects(&plain.url, "") {
         fs::copy(&file, backup.path("store").join(file.file_name().unwrap())).unwrap();
     }
@@ -237,7 +369,10 @@ async fn plain_objects_are_neither_added_to_an_encrypted_backup_nor_read_with_a_
         ("verify", &[][..]),
         ("restore", &["--snapshot-file=new"]),
         ("restore", &["--snapshot-file=new", "--history=newest"]),
-        ("restore", &["--snapshot-file=new", &format!("--rev={revision}")]),
+        (
+            "restore",
+            &["--snapshot-file=new", &format!("--rev={revision}")],
+        ),
     ] {
         let error = backup.run(verb, args).await.unwrap_err();
         assert!(error.contains("not encrypted"), "{verb} {args:?}: {error}");
@@ -246,5 +381,11 @@ async fn plain_objects_are_neither_added_to_an_encrypted_backup_nor_read_with_a_
     assert_eq!(restored(&backup, &["--history", &encrypted]).await, trusted);
 
     fs::write(backup.path("key.txt"), "# no key\n").unwrap();
-    assert!(backup.run("verify", &["--history=newest"]).await.unwrap_err().contains("it has no key"));
+    assert!(
+        backup
+            .run("verify", &["--history=newest"])
+            .await
+            .unwrap_err()
+            .contains("it has no key")
+    );
 }

@@ -26,7 +26,12 @@ async fn restore_file(member: &mut Member, args: &[&str]) -> String {
 }
 
 async fn revision(cluster: &Cluster) -> i64 {
-    header_revision(&range_all(&mut cluster.clients().await).await.unwrap().header)
+    header_revision(
+        &range_all(&mut cluster.clients().await)
+            .await
+            .unwrap()
+            .header,
+    )
 }
 
 #[tokio::test]
@@ -42,14 +47,25 @@ async fn moment_lacks_the_history_that_the_cluster_had_compacted() {
     for round in 0..20 {
         put(&mut clients, "k", vec![round; VALUE_BYTES]).await;
     }
-    let compacted = txn(&mut clients, [delete_op("oldest"), storage::put_op("last", "1")]).await.unwrap();
+    let compacted = txn(
+        &mut clients,
+        [delete_op("oldest"), storage::put_op("last", "1")],
+    )
+    .await
+    .unwrap();
     backup.reaches(compacted).await;
     compact_all(&mut clients).await;
     put(&mut clients, "k", "newer").await;
     process.stop(&backup).await;
 
-    for (args, revision) in [(&[][..], 0), (&[&*format!("--rev={}", compacted + 1)], compacted + 1)] {
-        assert_eq!(restored(&backup, args).await.0, hash(&mut clients, revision).await.0);
+    for (args, revision) in [
+        (&[][..], 0),
+        (&[&*format!("--rev={}", compacted + 1)], compacted + 1),
+    ] {
+        assert_eq!(
+            restored(&backup, args).await.0,
+            hash(&mut clients, revision).await.0
+        );
     }
     assert_eq!(restored(&backup, &[]).await, hash(&mut clients, 0).await);
     let bytes = backup.path("moment.db").metadata().unwrap().len() as usize;
@@ -69,8 +85,19 @@ async fn compaction_that_no_process_has_followed_is_applied() {
     compact_all(&mut clients).await;
     let moment = put(&mut clients, "other", "1").await;
     put(&mut clients, "other", "2").await;
-    backup.follow(&cluster.endpoints(), &[]).await.stop(&backup).await;
-    assert_eq!(backup.hash(&[&format!("--rev={moment}")]).await.unwrap().compact_revision, compacted);
+    backup
+        .follow(&cluster.endpoints(), &[])
+        .await
+        .stop(&backup)
+        .await;
+    assert_eq!(
+        backup
+            .hash(&[&format!("--rev={moment}")])
+            .await
+            .unwrap()
+            .compact_revision,
+        compacted
+    );
 }
 
 #[tokio::test]
@@ -79,17 +106,33 @@ async fn alarms_of_the_old_members_are_removed() {
     let backup = Backup::local();
     let mut clients = cluster.clients().await;
     put(&mut clients, "k", "1").await;
-    let alarm = AlarmRequest { action: AlarmAction::Activate.into(), member_id: 7, alarm: AlarmType::Corrupt.into() };
+    let alarm = AlarmRequest {
+        action: AlarmAction::Activate.into(),
+        member_id: 7,
+        alarm: AlarmType::Corrupt.into(),
+    };
     clients.maintenance.alarm(alarm).await.unwrap();
-    backup.follow(&cluster.endpoints(), &[]).await.stop(&backup).await;
+    backup
+        .follow(&cluster.endpoints(), &[])
+        .await
+        .stop(&backup)
+        .await;
     let saved = backup.path("saved.db");
-    command::stdout(&mut command::quorate(&cluster.endpoints(), &["snapshot", "save", text(&saved)])).await;
+    command::stdout(&mut command::quorate(
+        &cluster.endpoints(),
+        &["snapshot", "save", text(&saved)],
+    ))
+    .await;
 
     let moment = backup.snapshot(&[]).await.unwrap();
     // The moment lacks the alarm itself, because etcd's tools would keep it.
     for (file, has_alarm) in [(saved, true), (moment, false)] {
         let printed = restore_file(&mut cluster.members[0], &[text(&file)]).await;
-        assert_eq!(printed.contains("member 7 of the old cluster had the alarm CORRUPT"), has_alarm, "{printed}");
+        assert_eq!(
+            printed.contains("member 7 of the old cluster had the alarm CORRUPT"),
+            has_alarm,
+            "{printed}"
+        );
         let mut clients = cluster.clients().await;
         assert_eq!(alarms(&mut clients).await, Some(Vec::new()));
         put(&mut clients, "k", "2").await;
@@ -108,7 +151,11 @@ async fn prefix_quotas_are_those_of_the_moment() {
         storage::run(&cluster, line).await.unwrap();
     }
     let process = backup.follow(&cluster.endpoints(), &[]).await;
-    for line in ["quota set raised/ --keys 5", "quota remove removed/", "quota set added/ --keys 2"] {
+    for line in [
+        "quota set raised/ --keys 5",
+        "quota remove removed/",
+        "quota set added/ --keys 2",
+    ] {
         storage::run(&cluster, line).await.unwrap();
     }
     for key in ["raised/1", "raised/2", "added/1"] {
@@ -134,26 +181,61 @@ async fn revision_is_raised_above_all_that_clients_have_seen() {
 
     restore_member(&backup, &mut cluster.members[0], &[&rev]).await;
     assert!(revision(&cluster).await > seen);
-    assert_eq!(range_all(&mut cluster.clients().await).await.unwrap().kvs[0].value, "restored");
-    let resumed =
-        command::output(&mut command::etcdctl(&cluster.endpoints(), &["watch", "k", &format!("--rev={}", seen + 1)])).await;
-    assert!(String::from_utf8_lossy(&resumed.stderr).contains("has been compacted"), "{resumed:?}");
+    assert_eq!(
+        range_all(&mut cluster.clients().await).await.unwrap().kvs[0].value,
+        "restored"
+    );
+    let resumed = command::output(&mut command::etcdctl(
+        &cluster.endpoints(),
+        &["watch", "k", &format!("--rev={}", seen + 1)],
+    ))
+    .await;
+    assert!(
+        String::from_utf8_lossy(&resumed.stderr).contains("has been compacted"),
+        "{resumed:?}"
+    );
 
     // A cluster of several members is restored from a file.
-    let separately = backup.run("restore", &["--initial-cluster=default=http://localhost:2380,b=http://b:2380"]).await;
-    assert!(separately.unwrap_err().contains("Make one file with --snapshot-file"));
+    let separately = backup
+        .run(
+            "restore",
+            &["--initial-cluster=default=http://localhost:2380,b=http://b:2380"],
+        )
+        .await;
+    assert!(
+        separately
+            .unwrap_err()
+            .contains("Make one file with --snapshot-file")
+    );
     // The backup does not know the revisions of the first restore.
     let unsaved = put(&mut cluster.clients().await, "k", "unsaved").await;
-    let printed = backup.run("restore", &[&rev, "--snapshot-file=first.db"]).await.unwrap();
-    let bump: i64 = printed.split(' ').skip_while(|word| *word != "--bump-revision").nth(1).unwrap().parse().unwrap();
-    assert!(moment + bump > unsaved && (moment + bump).to_string().len() <= 14, "{printed}");
+    let printed = backup
+        .run("restore", &[&rev, "--snapshot-file=first.db"])
+        .await
+        .unwrap();
+    let bump: i64 = printed
+        .split(' ')
+        .skip_while(|word| *word != "--bump-revision")
+        .nth(1)
+        .unwrap()
+        .parse()
+        .unwrap();
+    assert!(
+        moment + bump > unsaved && (moment + bump).to_string().len() <= 14,
+        "{printed}"
+    );
     let file = backup.path("first.db");
     for (flags, expected, message) in [
         (&["--keep-revision"][..], moment, "wrote revision"),
-        (&["--bump-revision=1", "--mark-compacted"], moment + 1, "which --bump-revision does not pass"),
+        (
+            &["--bump-revision=1", "--mark-compacted"],
+            moment + 1,
+            "which --bump-revision does not pass",
+        ),
         (&[], moment + bump, "raised revision"),
     ] {
-        let printed = restore_file(&mut cluster.members[0], &[&[text(&file)], flags].concat()).await;
+        let printed =
+            restore_file(&mut cluster.members[0], &[&[text(&file)], flags].concat()).await;
         assert_eq!(revision(&cluster).await, expected);
         assert!(printed.contains(message), "{printed}");
     }
@@ -161,14 +243,29 @@ async fn revision_is_raised_above_all_that_clients_have_seen() {
     // The backup of the restored cluster works too.
     let first = backup.histories().await.remove(0);
     let seen = put(&mut cluster.clients().await, "k", "second").await;
-    backup.follow(&cluster.endpoints(), &[]).await.stop(&backup).await;
+    backup
+        .follow(&cluster.endpoints(), &[])
+        .await
+        .stop(&backup)
+        .await;
     let saved = backup.path("saved.db");
-    command::stdout(&mut command::quorate(&cluster.endpoints(), &["snapshot", "save", text(&saved)])).await;
-    assert_eq!(restored(&backup, &["--history=newest"]).await, hash(&mut cluster.clients().await, 0).await);
+    command::stdout(&mut command::quorate(
+        &cluster.endpoints(),
+        &["snapshot", "save", text(&saved)],
+    ))
+    .await;
+    assert_eq!(
+        restored(&backup, &["--history=newest"]).await,
+        hash(&mut cluster.clients().await, 0).await
+    );
     restore_member(&backup, &mut cluster.members[0], &["--history", &first]).await;
     assert!(revision(&cluster).await > seen);
 
     // A single snapshot does not know what clients have seen.
-    assert!(restore_file(&mut cluster.members[0], &[text(&saved)]).await.contains("give --bump-revision"));
+    assert!(
+        restore_file(&mut cluster.members[0], &[text(&saved)])
+            .await
+            .contains("give --bump-revision")
+    );
     assert_eq!(revision(&cluster).await, seen);
 }

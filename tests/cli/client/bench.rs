@@ -16,18 +16,28 @@ use crate::common::{
 /// Runs a command. Returns exit code, standard output and standard error.
 pub async fn run(command: &mut Command) -> (i32, String, String) {
     let output = output(command).await;
-    (output.status.code().unwrap(), String::from_utf8(output.stdout).unwrap(), String::from_utf8(output.stderr).unwrap())
+    (
+        output.status.code().unwrap(),
+        String::from_utf8(output.stdout).unwrap(),
+        String::from_utf8(output.stderr).unwrap(),
+    )
 }
 
 /// Waits until 20 more revisions are written.
 pub async fn wait_for_writes(cluster: &Cluster) {
     let mut clients = cluster.clients().await;
     let before = header_revision(&clients.status().await.unwrap().header);
-    wait_until("the load writes", async || header_revision(&clients.status().await.unwrap().header) > before + 20).await;
+    wait_until("the load writes", async || {
+        header_revision(&clients.status().await.unwrap().header) > before + 20
+    })
+    .await;
 }
 
 fn bench(cluster: &Cluster, words: &str) -> Command {
-    let mut command = quorate(&[], &["bench", "--endpoints", &cluster.endpoints().join(",")]);
+    let mut command = quorate(
+        &[],
+        &["bench", "--endpoints", &cluster.endpoints().join(",")],
+    );
     command.args(words.split(' ')).current_dir(cluster.dir());
     command
 }
@@ -40,20 +50,44 @@ async fn json(command: &mut Command) -> Value {
 async fn kubernetes_profile_sends_its_mix_and_cleans_up() {
     let cluster = Cluster::single().await;
     let mut clients = cluster.clients().await;
-    let report = json(&mut bench(&cluster, "kubernetes --nodes=3 --pods=5 --api-servers=2 --total=100 --clients=8")).await;
+    let report = json(&mut bench(
+        &cluster,
+        "kubernetes --nodes=3 --pods=5 --api-servers=2 --total=100 --clients=8",
+    ))
+    .await;
     assert_eq!(report["error_distribution"], serde_json::json!({}));
-    let counts: Vec<_> = report["parts"].as_array().unwrap().iter().map(|part| part["requests"].as_u64().unwrap()).collect();
+    let counts: Vec<_> = report["parts"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .map(|part| part["requests"].as_u64().unwrap())
+        .collect();
     assert_eq!(counts, [4, 30, 40, 10, 19, 1, 140]);
     assert!(report["server_memory_bytes"].as_u64().unwrap() > 1 << 20);
     let left = range_all(&mut clients).await.unwrap();
-    assert_eq!((left.count, header_revision(&left.header)), (0, 1 + 8 + 80 + 1));
+    assert_eq!(
+        (left.count, header_revision(&left.header)),
+        (0, 1 + 8 + 80 + 1)
+    );
 
-    let endless = Running::start(&mut bench(&cluster, "kubernetes --nodes=3 --pods=5 --duration=1h"));
+    let endless = Running::start(&mut bench(
+        &cluster,
+        "kubernetes --nodes=3 --pods=5 --duration=1h",
+    ));
     wait_for_writes(&cluster).await;
     endless.signal(Signal::INT);
     assert_eq!(endless.finish().await.1, Some(0));
     assert_eq!(range_all(&mut clients).await.unwrap().count, 0);
-    assert!(clients.lease.lease_leases(LeaseLeasesRequest {}).await.unwrap().into_inner().leases.is_empty());
+    assert!(
+        clients
+            .lease
+            .lease_leases(LeaseLeasesRequest {})
+            .await
+            .unwrap()
+            .into_inner()
+            .leases
+            .is_empty()
+    );
 }
 
 #[tokio::test]
@@ -61,35 +95,73 @@ async fn kubernetes_objects_compress_moderately_and_are_never_overwritten() {
     let cluster = Cluster::single().await;
     let mut command = bench(&cluster, "kubernetes --nodes=2 --pods=20 --total=1 --keep");
     stdout(&mut command).await;
-    let refusal = "Error: prefix \"/quorate-bench/\" has keys: give another --prefix, or delete them\n";
-    assert_eq!(run(&mut command).await, (1, String::new(), refusal.to_owned()));
+    let refusal =
+        "Error: prefix \"/quorate-bench/\" has keys: give another --prefix, or delete them\n";
+    assert_eq!(
+        run(&mut command).await,
+        (1, String::new(), refusal.to_owned())
+    );
     let kept = range_all(&mut cluster.clients().await).await.unwrap().kvs;
     assert_eq!(kept.len(), 22);
     for pod in &kept[2..] {
-        let mut packer = flate2::write::DeflateEncoder::new(Vec::new(), flate2::Compression::default());
+        let mut packer =
+            flate2::write::DeflateEncoder::new(Vec::new(), flate2::Compression::default());
         packer.write_all(&pod.value).unwrap();
         let (size, packed) = (pod.value.len(), packer.finish().unwrap().len());
-        assert!(pod.value.starts_with(b"k8s\0") && size > 2500 && (size / 4..size * 2 / 3).contains(&packed), "{size} {packed}");
+        assert!(
+            pod.value.starts_with(b"k8s\0")
+                && size > 2500
+                && (size / 4..size * 2 / 3).contains(&packed),
+            "{size} {packed}"
+        );
     }
 }
 
 #[tokio::test]
 async fn user_logs_in_again_when_the_token_is_refused() {
     let cluster = Cluster::start(1, &["--bcrypt-cost=4"]).await;
-    let admin = async |args: &[&str]| stdout(etcdctl(&cluster.endpoints(), args).arg("--user=root:pw")).await;
+    let admin = async |args: &[&str]| {
+        stdout(etcdctl(&cluster.endpoints(), args).arg("--user=root:pw")).await
+    };
     admin(&["user", "add", "root:pw"]).await;
     admin(&["auth", "enable"]).await;
     let (code, _, error) = run(&mut bench(&cluster, "put --user=root:wrong")).await;
-    assert!(code == 1 && error.starts_with("Error: cannot log in: "), "{error}");
+    assert!(
+        code == 1 && error.starts_with("Error: cannot log in: "),
+        "{error}"
+    );
     assert_eq!(run(&mut bench(&cluster, "put --total=1")).await.0, 1);
-    assert_eq!(json(&mut bench(&cluster, "watch-latency --streams=1 --total=2 --user=root:pw")).await["requests"], 20);
+    assert_eq!(
+        json(&mut bench(
+            &cluster,
+            "watch-latency --streams=1 --total=2 --user=root:pw"
+        ))
+        .await["requests"],
+        20
+    );
 
-    let load = Running::start(&mut bench(&cluster, "put --duration=1h --rate=100 --user=root:pw -ojson"));
-    let wait_for_put = async || wait_until("the load writes", async || admin(&["del", "00000000"]).await == "1\n").await;
+    let load = Running::start(&mut bench(
+        &cluster,
+        "put --duration=1h --rate=100 --user=root:pw -ojson",
+    ));
+    let wait_for_put = async || {
+        wait_until("the load writes", async || {
+            admin(&["del", "00000000"]).await == "1\n"
+        })
+        .await
+    };
     wait_for_put().await;
     // Setting a password invalidates the tokens of the user.
-    let mut passwd =
-        Running::start(&mut etcdctl(&cluster.endpoints(), &["user", "passwd", "root", "--interactive=false", "--user=root:pw"]));
+    let mut passwd = Running::start(&mut etcdctl(
+        &cluster.endpoints(),
+        &[
+            "user",
+            "passwd",
+            "root",
+            "--interactive=false",
+            "--user=root:pw",
+        ],
+    ));
     passwd.write_line("pw").await;
     assert_eq!(passwd.finish().await.1, Some(0));
     for _ in 0..3 {
@@ -110,47 +182,114 @@ async fn load_fails_unless_it_has_put_all_keys() {
 
     let cluster = Cluster::single().await;
     stdout(&mut quorate(&cluster.endpoints(), &["put", "0", "v"])).await;
-    stdout(&mut quorate(&cluster.endpoints(), &["quota", "set", "0", "--keys=5"])).await;
+    stdout(&mut quorate(
+        &cluster.endpoints(),
+        &["quota", "set", "0", "--keys=5"],
+    ))
+    .await;
     let (code, _, error) = run(&mut bench(&cluster, "load --total=10")).await;
-    assert_eq!((code, error.as_str()), (1, "Error: the store has only a part of the keys; run the command again\n"));
+    assert_eq!(
+        (code, error.as_str()),
+        (
+            1,
+            "Error: the store has only a part of the keys; run the command again\n"
+        )
+    );
 }
 
 #[tokio::test]
 async fn csv_has_a_row_for_each_round_and_part() {
     let cluster = Cluster::single().await;
-    let mut command = bench(&cluster, "txn-mixed --rw-ratio=0 --total=5 --rounds=2 --pause=0 -ocsv --vs");
+    let mut command = bench(
+        &cluster,
+        "txn-mixed --rw-ratio=0 --total=5 --rounds=2 --pause=0 -ocsv --vs",
+    );
     let text = stdout(command.args(cluster.endpoints())).await;
     let rows: Vec<Vec<_>> = text.lines().map(|line| line.split(',').collect()).collect();
-    assert!(rows.len() == 13 && rows.iter().all(|row| row.len() == 20), "{text}");
+    assert!(
+        rows.len() == 13 && rows.iter().all(|row| row.len() == 20),
+        "{text}"
+    );
     let cells = |row: usize| [1, 2, 3, 7].map(|column| rows[row][column]).join(" ");
-    assert_eq!([0, 1, 2, 12].map(cells), ["side round part requests", "A 1  5", "A 1 Reads 0", "B 2 Writes 5"]);
+    assert_eq!(
+        [0, 1, 2, 12].map(cells),
+        [
+            "side round part requests",
+            "A 1  5",
+            "A 1 Reads 0",
+            "B 2 Writes 5"
+        ]
+    );
     let (code, out, error) = run(&mut bench(&cluster, "put --report=missing/report.html")).await;
-    assert!(code == 1 && out.is_empty() && error.starts_with("Error: cannot write missing/report.html: "), "{error}");
+    assert!(
+        code == 1
+            && out.is_empty()
+            && error.starts_with("Error: cannot write missing/report.html: "),
+        "{error}"
+    );
 }
 
 #[tokio::test]
 async fn suite_starts_both_servers_and_leaves_only_its_report() {
     let directory = tempfile::tempdir().unwrap();
     let suite = |server: &str| {
-        let mut command =
-            quorate(&[], &["bench", "suite", "--only=put-1", "--total=9", "--duration=1h", "--rounds=1", "--pause=0"]);
-        command.args(["--vs", server]).current_dir(&directory).env("ETCD_WAL_DIR", "of-a-real-member");
+        let mut command = quorate(
+            &[],
+            &[
+                "bench",
+                "suite",
+                "--only=put-1",
+                "--total=9",
+                "--duration=1h",
+                "--rounds=1",
+                "--pause=0",
+            ],
+        );
+        command
+            .args(["--vs", server])
+            .current_dir(&directory)
+            .env("ETCD_WAL_DIR", "of-a-real-member");
         command
     };
     let (code, _, error) = run(&mut suite("sh -c 'echo broken; exit 7'")).await;
-    assert!(code == 1 && error.ends_with("it ended with exit status: 7\n  broken\n"), "{error}");
+    assert!(
+        code == 1 && error.ends_with("it ended with exit status: 7\n  broken\n"),
+        "{error}"
+    );
 
     for flags in [&[][..], &["--secure", "--members=2"]] {
-        let results = json(suite(&format!("TAG='<script>' '{}' serve", env!("CARGO_BIN_EXE_quorate"))).args(flags)).await;
+        let results = json(
+            suite(&format!(
+                "TAG='<script>' '{}' serve",
+                env!("CARGO_BIN_EXE_quorate")
+            ))
+            .args(flags),
+        )
+        .await;
         for side in ["a", "b"] {
             let round = &results["loads"][0][side]["runs"][0];
-            assert!(round["requests"] == 9 && round["errors"] == 0 && round["server_memory_bytes"].is_number(), "{round}");
+            assert!(
+                round["requests"] == 9
+                    && round["errors"] == 0
+                    && round["server_memory_bytes"].is_number(),
+                "{round}"
+            );
         }
     }
     assert_eq!(fs::read_dir(&directory).unwrap().count(), 1);
     let page = fs::read_to_string(directory.path().join("bench-report.html")).unwrap();
-    assert!(["<polyline class='A'", "<polyline class='B'", "&lt;script>"].iter().all(|part| page.contains(part)), "{page}");
-    assert!(["<script", "src=", "href=", "NaN"].iter().all(|part| !page.contains(part)), "{page}");
+    assert!(
+        ["<polyline class='A'", "<polyline class='B'", "&lt;script>"]
+            .iter()
+            .all(|part| page.contains(part)),
+        "{page}"
+    );
+    assert!(
+        ["<script", "src=", "href=", "NaN"]
+            .iter()
+            .all(|part| !page.contains(part)),
+        "{page}"
+    );
 }
 
 /// Under the name `benchmark`, Quorate has the flags and the output of etcd's tool.
@@ -159,9 +298,20 @@ async fn suite_reads_the_figures_of_the_go_client() {
     let (directory, program) = (tempfile::tempdir().unwrap(), env!("CARGO_BIN_EXE_quorate"));
     std::os::unix::fs::symlink(program, directory.path().join("benchmark")).unwrap();
     let suite = |flag: &str| {
-        let mut command =
-            quorate(&[], &["bench", "suite", "--only=go-put,go-get,go-keep-alive", "--total=200", "--rounds=1", "--pause=0"]);
-        command.args(["--vs", &format!("'{program}' serve"), flag]).current_dir(&directory);
+        let mut command = quorate(
+            &[],
+            &[
+                "bench",
+                "suite",
+                "--only=go-put,go-get,go-keep-alive",
+                "--total=200",
+                "--rounds=1",
+                "--pause=0",
+            ],
+        );
+        command
+            .args(["--vs", &format!("'{program}' serve"), flag])
+            .current_dir(&directory);
         command
     };
     for (flag, reason) in [
@@ -176,7 +326,14 @@ async fn suite_reads_the_figures_of_the_go_client() {
     for load in 0..3 {
         let round = &results["loads"][load]["b"]["runs"][0];
         let number = |path| round.pointer(path).unwrap().as_f64().unwrap();
-        assert!((number("/requests_per_second") * number("/seconds") - 200.0).abs() < 1.0, "{round}");
-        assert!(number("/latency_us/p50") < number("/latency_us/max") && number("/server_memory_bytes") > 0.0, "{round}");
+        assert!(
+            (number("/requests_per_second") * number("/seconds") - 200.0).abs() < 1.0,
+            "{round}"
+        );
+        assert!(
+            number("/latency_us/p50") < number("/latency_us/max")
+                && number("/server_memory_bytes") > 0.0,
+            "{round}"
+        );
     }
 }

@@ -15,16 +15,38 @@ async fn used_prefix_and_unknown_load_are_refused() {
     let mut clients = cluster.clients().await;
     put(&mut clients, "p/key", "value").await;
     for (verb, flag, code, text) in [
-        ("perf", "--prefix=p/", 3, "prefix \"p/\" has keys. Delete with 'etcdctl del --prefix p/' first"),
-        ("datascale", "--prefix=p/", 3, "prefix \"p/\" has keys. Delete with etcdctl del --prefix p/ first"),
-        ("perf", "--prefix=", 3, "--prefix must not be empty: the cleanup would delete all keys"),
+        (
+            "perf",
+            "--prefix=p/",
+            3,
+            "prefix \"p/\" has keys. Delete with 'etcdctl del --prefix p/' first",
+        ),
+        (
+            "datascale",
+            "--prefix=p/",
+            3,
+            "prefix \"p/\" has keys. Delete with etcdctl del --prefix p/ first",
+        ),
+        (
+            "perf",
+            "--prefix=",
+            3,
+            "--prefix must not be empty: the cleanup would delete all keys",
+        ),
         ("perf", "--load=xs", 4, "unknown load option xs"),
     ] {
         let outcome = run(&mut etcdctl(&cluster.endpoints(), &["check", verb, flag])).await;
         assert_eq!(outcome, (code, String::new(), format!("Error: {text}\n")));
     }
     assert_eq!(range_all(&mut clients).await.unwrap().count, 1);
-    assert!(stdout(&mut etcdctl(&cluster.endpoints(), &["check", "perf", "--help"])).await.contains("--auto-compact"));
+    assert!(
+        stdout(&mut etcdctl(
+            &cluster.endpoints(),
+            &["check", "perf", "--help"]
+        ))
+        .await
+        .contains("--auto-compact")
+    );
 }
 
 #[tokio::test]
@@ -36,7 +58,14 @@ async fn interrupted_perf_prints_a_verdict_and_deletes_only_its_keys() {
     wait_for_writes(&cluster).await;
     check.signal(Signal::INT);
     let (lines, code) = check.finish().await;
-    assert!(lines.len() == 4 && matches!((lines[3].as_str(), code), ("PASS", Some(0)) | ("FAIL", Some(1))), "{lines:?}");
+    assert!(
+        lines.len() == 4
+            && matches!(
+                (lines[3].as_str(), code),
+                ("PASS", Some(0)) | ("FAIL", Some(1))
+            ),
+        "{lines:?}"
+    );
     assert_eq!(range_all(&mut clients).await.unwrap().count, 1);
 }
 
@@ -44,15 +73,31 @@ async fn interrupted_perf_prints_a_verdict_and_deletes_only_its_keys() {
 async fn datascale_reports_memory_after_compaction_and_defragmentation() {
     let cluster = Cluster::single().await;
     let endpoints = cluster.endpoints();
-    let out = stdout(&mut quorate(&endpoints, &["check", "datascale", "--total=100", "--auto-compact", "--auto-defrag"])).await;
+    let out = stdout(&mut quorate(
+        &endpoints,
+        &[
+            "check",
+            "datascale",
+            "--total=100",
+            "--auto-compact",
+            "--auto-defrag",
+        ],
+    ))
+    .await;
     let expected = format!(
         "Start data scale check for work load [100 key-value pairs, 1024 bytes per key-value, 50 concurrent clients].\n\
          Compacting with revision 102\nCompacted with revision 102\nDefragmenting {0:?}\nDefragmented {0:?}\n\
          PASS: Approximate system memory used : ",
         endpoints[0]
     );
-    assert!(out.starts_with(&expected) && out.ends_with(" MB.\n"), "{out}");
-    assert_eq!(range_all(&mut cluster.clients().await).await.unwrap().count, 0);
+    assert!(
+        out.starts_with(&expected) && out.ends_with(" MB.\n"),
+        "{out}"
+    );
+    assert_eq!(
+        range_all(&mut cluster.clients().await).await.unwrap().count,
+        0
+    );
 }
 
 #[tokio::test]
@@ -62,5 +107,8 @@ async fn interrupted_perf_has_no_verdict_under_our_name() {
     wait_for_writes(&cluster).await;
     check.signal(Signal::INT);
     assert_eq!(check.finish().await, (Vec::new(), Some(5)));
-    assert_eq!(range_all(&mut cluster.clients().await).await.unwrap().count, 0);
+    assert_eq!(
+        range_all(&mut cluster.clients().await).await.unwrap().count,
+        0
+    );
 }

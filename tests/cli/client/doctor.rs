@@ -28,7 +28,12 @@ async fn healthy_cluster_is_measured_and_a_lost_member_is_reported() {
     cluster.members[follower].kill();
     assert_has(
         &examine(&cluster, &[]).await,
-        &["warning quorum", "can stop the cluster", "warning member", "2 voters agree at revision 1"],
+        &[
+            "warning quorum",
+            "can stop the cluster",
+            "warning member",
+            "2 voters agree at revision 1",
+        ],
     );
 }
 
@@ -44,14 +49,30 @@ async fn election_is_not_taken_for_a_lost_quorum() {
 #[tokio::test]
 async fn expiring_certificate_is_critical() {
     let kit = Kit::new();
-    kit.put("server", &Leaf { until_days: 3, ..Leaf::default() });
+    kit.put(
+        "server",
+        &Leaf {
+            until_days: 3,
+            ..Leaf::default()
+        },
+    );
     let [ca, cert, key] = ["ca.pem", "client.pem", "client.key"].map(|name| kit.text(name));
-    let findings = examine(&kit.serve(&[]).await, &["--cacert", &ca, "--cert", &cert, "--key", &key]).await;
-    assert_has(&findings, &["critical certificates", "server.pem expires in"]);
+    let findings = examine(
+        &kit.serve(&[]).await,
+        &["--cacert", &ca, "--cert", &cert, "--key", &key],
+    )
+    .await;
+    assert_has(
+        &findings,
+        &["critical certificates", "server.pem expires in"],
+    );
 }
 
 #[tokio::test]
 async fn missing_login_is_not_taken_for_a_lost_quorum() {
     let findings = examine(&auth::cluster(1, &[], &[]).await, &[]).await;
-    assert!(findings.starts_with("critical access") && findings.lines().count() == 1, "{findings}");
+    assert!(
+        findings.starts_with("critical access") && findings.lines().count() == 1,
+        "{findings}"
+    );
 }

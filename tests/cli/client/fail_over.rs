@@ -13,8 +13,14 @@ async fn dead_endpoint_is_skipped() {
     let cluster = Cluster::single().await;
     let mut endpoints = vec![format!("127.0.0.1:{}", free_ports(1)[0])];
     endpoints.extend(cluster.endpoints());
-    assert_eq!(stdout(&mut etcdctl(&endpoints, &["put", "k", "v"])).await, "OK\n");
-    assert_eq!(stdout(&mut etcdctl(&endpoints, &["get", "k"])).await, "k\nv\n");
+    assert_eq!(
+        stdout(&mut etcdctl(&endpoints, &["put", "k", "v"])).await,
+        "OK\n"
+    );
+    assert_eq!(
+        stdout(&mut etcdctl(&endpoints, &["get", "k"])).await,
+        "k\nv\n"
+    );
 }
 
 /// A suspended process accepts connections. A write is sent only once, so it must go to another
@@ -35,23 +41,51 @@ async fn write_skips_silent_endpoints_and_members_without_a_leader() {
     let (mut broken, healthy) = tokio::join!(Cluster::start(2, &[]), Cluster::single());
     broken.members[1].kill();
     let mut clients = broken.clients().await;
-    wait_until("the leader is lost", async || clients.status().await.unwrap().leader == 0).await;
+    wait_until("the leader is lost", async || {
+        clients.status().await.unwrap().leader == 0
+    })
+    .await;
     let silent = TcpListener::bind("127.0.0.1:0").unwrap();
-    let endpoints = [silent.local_addr().unwrap().to_string(), broken.members[0].endpoint(), healthy.members[0].endpoint()];
-    assert_eq!(stdout(&mut etcdctl(&endpoints, &["put", "k", "v", "--dial-timeout=1h"])).await, "OK\n");
+    let endpoints = [
+        silent.local_addr().unwrap().to_string(),
+        broken.members[0].endpoint(),
+        healthy.members[0].endpoint(),
+    ];
+    assert_eq!(
+        stdout(&mut etcdctl(
+            &endpoints,
+            &["put", "k", "v", "--dial-timeout=1h"]
+        ))
+        .await,
+        "OK\n"
+    );
     // A member without a leader is better than none.
-    assert_eq!(stdout(&mut etcdctl(&endpoints[..2], &["get", "k", "--consistency=s", "--dial-timeout=1s"])).await, "");
+    assert_eq!(
+        stdout(&mut etcdctl(
+            &endpoints[..2],
+            &["get", "k", "--consistency=s", "--dial-timeout=1s"]
+        ))
+        .await,
+        ""
+    );
 }
 
 #[tokio::test]
 async fn timeout_reports_the_last_connection_error() {
     let endpoint = format!("127.0.0.1:{}", free_ports(1)[0]);
     let start = Instant::now();
-    let output = output(&mut etcdctl(std::slice::from_ref(&endpoint), &["get", "k", "--command-timeout=300ms"])).await;
+    let output = output(&mut etcdctl(
+        std::slice::from_ref(&endpoint),
+        &["get", "k", "--command-timeout=300ms"],
+    ))
+    .await;
     assert_eq!(output.status.code(), Some(1));
     assert!(start.elapsed().as_millis() >= 300, "{:?}", start.elapsed());
     let stderr = String::from_utf8_lossy(&output.stderr);
-    assert!(stderr.starts_with("Error: context deadline exceeded\nLast connection error: "), "{stderr}");
+    assert!(
+        stderr.starts_with("Error: context deadline exceeded\nLast connection error: "),
+        "{stderr}"
+    );
     assert!(stderr.contains(&endpoint), "{stderr}");
 }
 
@@ -63,14 +97,28 @@ async fn health_is_reported_for_each_endpoint() {
     cluster.members.swap(0, leader);
     let endpoints = cluster.endpoints();
     cluster.members[2].kill();
-    let output = output(&mut etcdctl(&endpoints, &["endpoint", "health", "--command-timeout=5s", "-w", "json"])).await;
+    let output = output(&mut etcdctl(
+        &endpoints,
+        &["endpoint", "health", "--command-timeout=5s", "-w", "json"],
+    ))
+    .await;
     assert_eq!(output.status.code(), Some(1));
-    let list: serde_json::Value = serde_json::from_slice(&output.stdout).expect("the output is JSON");
+    let list: serde_json::Value =
+        serde_json::from_slice(&output.stdout).expect("the output is JSON");
     let list = list.as_array().expect("a list").iter();
-    let health: Vec<_> = list.map(|entry| (entry["endpoint"].as_str(), entry["health"].as_bool())).collect();
-    let expected: Vec<_> = endpoints.iter().map(|endpoint| Some(endpoint.as_str())).zip([true, true, false].map(Some)).collect();
+    let health: Vec<_> = list
+        .map(|entry| (entry["endpoint"].as_str(), entry["health"].as_bool()))
+        .collect();
+    let expected: Vec<_> = endpoints
+        .iter()
+        .map(|endpoint| Some(endpoint.as_str()))
+        .zip([true, true, false].map(Some))
+        .collect();
     assert_eq!(health, expected);
-    assert!(String::from_utf8_lossy(&output.stderr).contains("Error: unhealthy cluster"), "{output:?}");
+    assert!(
+        String::from_utf8_lossy(&output.stderr).contains("Error: unhealthy cluster"),
+        "{output:?}"
+    );
 }
 
 /// Regression: a command continued in the other cluster, and mixed their keys.
@@ -78,15 +126,29 @@ async fn health_is_reported_for_each_endpoint() {
 async fn endpoints_of_two_clusters_are_not_mixed() {
     let secured = || Box::pin(auth::cluster(1, &[], &[]));
     let user = format!("--user=root:{}", auth::PASSWORD);
-    let (plain, secured) = (tokio::join!(Cluster::single(), Cluster::single()), tokio::join!(secured(), secured()));
-    tokio::join!(check_not_mixed(plain.into(), "--debug=false"), check_not_mixed(secured.into(), &user));
+    let (plain, secured) = (
+        tokio::join!(Cluster::single(), Cluster::single()),
+        tokio::join!(secured(), secured()),
+    );
+    tokio::join!(
+        check_not_mixed(plain.into(), "--debug=false"),
+        check_not_mixed(secured.into(), &user)
+    );
 }
 
 async fn check_not_mixed(mut clusters: [Cluster; 2], flag: &str) {
-    let endpoints = clusters.each_ref().map(|cluster| cluster.members[0].endpoint());
+    let endpoints = clusters
+        .each_ref()
+        .map(|cluster| cluster.members[0].endpoint());
     let status = output(&mut quorate(&endpoints, &["status", flag])).await;
-    assert!(String::from_utf8_lossy(&status.stderr).contains("another cluster"), "{status:?}");
-    let mut shell = Running::start(&mut quorate(&endpoints, &["shell", flag, "--command-timeout=5s"]));
+    assert!(
+        String::from_utf8_lossy(&status.stderr).contains("another cluster"),
+        "{status:?}"
+    );
+    let mut shell = Running::start(&mut quorate(
+        &endpoints,
+        &["shell", flag, "--command-timeout=5s"],
+    ));
     shell.write_line("member list").await;
     let used = usize::from(shell.lines(1).await[0].contains(&endpoints[1]));
     clusters[used].members[0].kill();

@@ -3,9 +3,9 @@
 use quorate_proto::{
     authpb::permission::Type,
     etcdserverpb::{
-        CompactionRequest, LeaseGrantRequest, LeaseKeepAliveRequest, MemberListRequest, RangeRequest, WatchCancelRequest,
-        WatchCreateRequest, WatchProgressRequest, WatchRequest, WatchResponse, range_request::SortTarget,
-        watch_request::RequestUnion,
+        CompactionRequest, LeaseGrantRequest, LeaseKeepAliveRequest, MemberListRequest,
+        RangeRequest, WatchCancelRequest, WatchCreateRequest, WatchProgressRequest, WatchRequest,
+        WatchResponse, range_request::SortTarget, watch_request::RequestUnion,
     },
 };
 use tokio::{sync::mpsc, time::timeout};
@@ -29,15 +29,34 @@ async fn start(endpoints: &[String], flags: &[&str]) -> Proxy {
 }
 
 async fn cached(clients: &mut Clients, token: &str) -> Result<String, Status> {
-    let request = RangeRequest { serializable: true, ..auth::range("k", "l") };
-    let pairs = clients.kv.range(with_token(token, request)).await?.into_inner().kvs;
-    Ok(pairs.iter().map(|pair| String::from_utf8_lossy(&pair.value)).collect())
+    let request = RangeRequest {
+        serializable: true,
+        ..auth::range("k", "l")
+    };
+    let pairs = clients
+        .kv
+        .range(with_token(token, request))
+        .await?
+        .into_inner()
+        .kvs;
+    Ok(pairs
+        .iter()
+        .map(|pair| String::from_utf8_lossy(&pair.value))
+        .collect())
 }
 
 /// Waits until the member behind the proxy has this number of watches.
 async fn wait_for_watches(proxy: &Proxy, count: usize) {
     let line = format!("\netcd_debugging_mvcc_watcher_total {count}\n");
-    wait_until(&line, async || get(&proxy.address, "/metrics").await.1.as_str().unwrap().contains(&line)).await;
+    wait_until(&line, async || {
+        get(&proxy.address, "/metrics")
+            .await
+            .1
+            .as_str()
+            .unwrap()
+            .contains(&line)
+    })
+    .await;
 }
 
 /// A watch of the key `k`, on a separate connection.
@@ -49,26 +68,54 @@ struct Watch {
 impl Watch {
     async fn open(proxy: &Proxy, token: &str, start_revision: i64) -> (Self, WatchResponse) {
         let (requests, receiver) = mpsc::channel(1);
-        let responses = proxy.clients().await.watch.watch(with_token(token, ReceiverStream::new(receiver))).await.unwrap();
-        let mut watch = Self { requests, responses: responses.into_inner() };
-        let create = WatchCreateRequest { key: "k".into(), start_revision, ..Default::default() };
+        let responses = proxy
+            .clients()
+            .await
+            .watch
+            .watch(with_token(token, ReceiverStream::new(receiver)))
+            .await
+            .unwrap();
+        let mut watch = Self {
+            requests,
+            responses: responses.into_inner(),
+        };
+        let create = WatchCreateRequest {
+            key: "k".into(),
+            start_revision,
+            ..Default::default()
+        };
         let created = watch.ask(RequestUnion::CreateRequest(create)).await;
         (watch, created)
     }
 
     async fn ask(&mut self, request: RequestUnion) -> WatchResponse {
-        self.requests.send(WatchRequest { request_union: Some(request) }).await.unwrap();
+        self.requests
+            .send(WatchRequest {
+                request_union: Some(request),
+            })
+            .await
+            .unwrap();
         self.next().await
     }
 
     async fn next(&mut self) -> WatchResponse {
-        timeout(DEADLINE, self.responses.message()).await.unwrap().unwrap().unwrap()
+        timeout(DEADLINE, self.responses.message())
+            .await
+            .unwrap()
+            .unwrap()
+            .unwrap()
     }
 
     async fn expect_revisions(&mut self, first: i64, last: i64) {
         let mut revisions = Vec::new();
         while revisions.last() < Some(&last) {
-            revisions.extend(self.next().await.events.into_iter().map(|event| event.kv.unwrap().mod_revision));
+            revisions.extend(
+                self.next()
+                    .await
+                    .events
+                    .into_iter()
+                    .map(|event| event.kv.unwrap().mod_revision),
+            );
         }
         assert_eq!(revisions, (first..=last).collect::<Vec<_>>());
     }
@@ -78,8 +125,14 @@ impl Watch {
 async fn serializable_reads_are_cached_until_a_write_passes() {
     let cluster = Cluster::single().await;
     for (ordering, after_newer_read) in [("false", "1"), ("true", "2")] {
-        let proxy =
-            start(&cluster.endpoints(), &["--cache-ttl=1h", &format!("--experimental-serializable-ordering={ordering}")]).await;
+        let proxy = start(
+            &cluster.endpoints(),
+            &[
+                "--cache-ttl=1h",
+                &format!("--experimental-serializable-ordering={ordering}"),
+            ],
+        )
+        .await;
         let mut clients = proxy.clients().await;
         put(&mut clients, "k1", "1").await;
         assert_eq!(cached(&mut clients, "").await.unwrap(), "1");
@@ -97,38 +150,90 @@ async fn users_share_neither_cached_reads_nor_watches() {
     let cluster = auth::cluster(1, &[], &[(Type::Read, "k", "l")]).await;
     let proxy = start(&cluster.endpoints(), &["--cache-ttl=1h"]).await;
     let mut clients = proxy.clients().await;
-    let (alice, bob) = (auth::log_in(&mut clients, "alice").await, auth::log_in(&mut clients, "bob").await);
+    let (alice, bob) = (
+        auth::log_in(&mut clients, "alice").await,
+        auth::log_in(&mut clients, "bob").await,
+    );
     cached(&mut clients, &alice).await.unwrap();
-    assert_eq!(auth::refused(cached(&mut clients, &bob).await), auth::DENIED);
+    assert_eq!(
+        auth::refused(cached(&mut clients, &bob).await),
+        auth::DENIED
+    );
     assert_eq!(auth::refused(cached(&mut clients, "").await), auth::NO_USER);
     let (_watch, created) = Watch::open(&proxy, &alice, 0).await;
     assert!(!created.canceled);
-    assert!(Watch::open(&proxy, &bob, 0).await.1.cancel_reason.contains(auth::DENIED));
+    assert!(
+        Watch::open(&proxy, &bob, 0)
+            .await
+            .1
+            .cancel_reason
+            .contains(auth::DENIED)
+    );
     assert_eq!(get(&proxy.address, "/health").await.0, 200);
 }
 
 #[tokio::test]
 async fn watches_are_merged_without_gaps_or_repetitions() {
     let cluster = Cluster::single().await;
-    let (proxy, mut clients) = (start(&cluster.endpoints(), &[]).await, cluster.clients().await);
+    let (proxy, mut clients) = (
+        start(&cluster.endpoints(), &[]).await,
+        cluster.clients().await,
+    );
     let mut watches = Vec::new();
     for start in [0, 0, 2, 8, 0, 3, 0, 2, 0, 0] {
-        let ((watch, created), _) = tokio::join!(Watch::open(&proxy, "", start), put(&mut clients, "k", "v"));
-        watches.push((watch, if start == 0 { header_revision(&created.header) + 1 } else { start }));
+        let ((watch, created), _) =
+            tokio::join!(Watch::open(&proxy, "", start), put(&mut clients, "k", "v"));
+        watches.push((
+            watch,
+            if start == 0 {
+                header_revision(&created.header) + 1
+            } else {
+                start
+            },
+        ));
     }
     let last = put(&mut clients, "k", "v").await;
     for (watch, first) in &mut watches {
         watch.expect_revisions(*first, last).await;
     }
     wait_for_watches(&proxy, 1).await;
-    let progress = watches[0].0.ask(RequestUnion::ProgressRequest(WatchProgressRequest {})).await;
-    assert_eq!((header_revision(&progress.header), progress.events.len()), (last, 0));
-    assert!(watches[1].0.ask(RequestUnion::CancelRequest(WatchCancelRequest { watch_id: 0 })).await.canceled);
+    let progress = watches[0]
+        .0
+        .ask(RequestUnion::ProgressRequest(WatchProgressRequest {}))
+        .await;
+    assert_eq!(
+        (header_revision(&progress.header), progress.events.len()),
+        (last, 0)
+    );
+    assert!(
+        watches[1]
+            .0
+            .ask(RequestUnion::CancelRequest(WatchCancelRequest {
+                watch_id: 0
+            }))
+            .await
+            .canceled
+    );
     // The other watches are still before the revisions that are compacted.
     put(&mut clients, "other", "v").await;
     let last = put(&mut clients, "other", "v").await;
-    clients.kv.compact(CompactionRequest { revision: last, physical: false }).await.unwrap();
-    assert_eq!(Watch::open(&proxy, "", last - 1).await.0.next().await.compact_revision, last);
+    clients
+        .kv
+        .compact(CompactionRequest {
+            revision: last,
+            physical: false,
+        })
+        .await
+        .unwrap();
+    assert_eq!(
+        Watch::open(&proxy, "", last - 1)
+            .await
+            .0
+            .next()
+            .await
+            .compact_revision,
+        last
+    );
     drop(watches);
     wait_for_watches(&proxy, 0).await;
 }
@@ -136,14 +241,27 @@ async fn watches_are_merged_without_gaps_or_repetitions() {
 #[tokio::test]
 async fn stalled_client_delays_no_other_and_misses_nothing() {
     let cluster = Cluster::single().await;
-    let (proxy, mut clients) = (start(&cluster.endpoints(), &[]).await, cluster.clients().await);
-    let ((mut stalled, _), (mut reading, _)) = (Watch::open(&proxy, "", 0).await, Watch::open(&proxy, "", 0).await);
+    let (proxy, mut clients) = (
+        start(&cluster.endpoints(), &[]).await,
+        cluster.clients().await,
+    );
+    let ((mut stalled, _), (mut reading, _)) = (
+        Watch::open(&proxy, "", 0).await,
+        Watch::open(&proxy, "", 0).await,
+    );
     let mut last = 0;
     for _ in 0..80 {
         last = put(&mut clients, "k", vec![0; 256 * 1024]).await;
         reading.expect_revisions(last, last).await;
     }
-    assert!(get(&proxy.address, "/proxy/metrics").await.1.as_str().unwrap().contains("watchers_coalescing_total 0\n"));
+    assert!(
+        get(&proxy.address, "/proxy/metrics")
+            .await
+            .1
+            .as_str()
+            .unwrap()
+            .contains("watchers_coalescing_total 0\n")
+    );
     stalled.expect_revisions(2, last).await;
 }
 
@@ -151,12 +269,23 @@ async fn stalled_client_delays_no_other_and_misses_nothing() {
 async fn watch_continues_on_a_member_that_the_proxy_has_learned() {
     let mut cluster = Cluster::stable(3, &[]).await;
     let follower = (cluster.leader().await + 1) % 3;
-    let proxy = start(&[cluster.members[follower].endpoint()], &["--endpoints-auto-sync-interval=50ms"]).await;
+    let proxy = start(
+        &[cluster.members[follower].endpoint()],
+        &["--endpoints-auto-sync-interval=50ms"],
+    )
+    .await;
     proxy.wait_for_log("added an endpoint").await;
     let (mut watch, _) = Watch::open(&proxy, "", 0).await;
     cluster.members[follower].kill();
     put_with_retries(&proxy.endpoints(), "k", "v").await;
-    assert_eq!(watch.next().await.events[0].kv.as_ref().unwrap().mod_revision, 2);
+    assert_eq!(
+        watch.next().await.events[0]
+            .kv
+            .as_ref()
+            .unwrap()
+            .mod_revision,
+        2
+    );
 }
 
 #[tokio::test]
@@ -164,14 +293,24 @@ async fn watch_leaves_a_failed_member_whose_connection_stays_open() {
     let mut cluster = Cluster::stable(3, &[]).await;
     let leader = cluster.leader().await;
     let follower = (leader + 1) % 3;
-    let flags = ["--endpoints-auto-sync-interval=50ms", "--dial-keepalive-timeout=1h"];
+    let flags = [
+        "--endpoints-auto-sync-interval=50ms",
+        "--dial-keepalive-timeout=1h",
+    ];
     let proxy = start(&[cluster.members[follower].endpoint()], &flags).await;
     proxy.wait_for_log("added an endpoint").await;
     let (mut watch, _) = Watch::open(&proxy, "", 0).await;
     cluster.members[follower].pause();
     proxy.wait_for_log("switching to another member").await;
     put_with_retries(&[cluster.members[leader].endpoint()], "k", "v").await;
-    assert_eq!(watch.next().await.events[0].kv.as_ref().unwrap().mod_revision, 2);
+    assert_eq!(
+        watch.next().await.events[0]
+            .kv
+            .as_ref()
+            .unwrap()
+            .mod_revision,
+        2
+    );
 }
 
 #[tokio::test]
@@ -179,25 +318,46 @@ async fn renewals_leave_a_frozen_or_killed_member() {
     for fail in [Member::pause, Member::kill] {
         let mut cluster = Cluster::stable(3, &[]).await;
         let follower = (cluster.leader().await + 1) % 3;
-        let flags = ["--endpoints-auto-sync-interval=50ms", "--dial-keepalive-timeout=1h"];
+        let flags = [
+            "--endpoints-auto-sync-interval=50ms",
+            "--dial-keepalive-timeout=1h",
+        ];
         let proxy = start(&[cluster.members[follower].endpoint()], &flags).await;
         proxy.wait_for_log("added an endpoint").await;
         let mut leases = proxy.clients().await.lease;
         for id in 1..=3 {
-            leases.lease_grant(LeaseGrantRequest { id, ttl: 600 }).await.unwrap();
+            leases
+                .lease_grant(LeaseGrantRequest { id, ttl: 600 })
+                .await
+                .unwrap();
         }
         let (requests, receiver) = mpsc::channel(2);
-        let mut answers = leases.lease_keep_alive(ReceiverStream::new(receiver)).await.unwrap().into_inner();
-        let mut next =
-            async || timeout(DEADLINE, answers.message()).await.unwrap().unwrap().map(|answer| (answer.id, answer.ttl));
-        requests.send(LeaseKeepAliveRequest { id: 1 }).await.unwrap();
+        let mut answers = leases
+            .lease_keep_alive(ReceiverStream::new(receiver))
+            .await
+            .unwrap()
+            .into_inner();
+        let mut next = async || {
+            timeout(DEADLINE, answers.message())
+                .await
+                .unwrap()
+                .unwrap()
+                .map(|answer| (answer.id, answer.ttl))
+        };
+        requests
+            .send(LeaseKeepAliveRequest { id: 1 })
+            .await
+            .unwrap();
         assert_eq!(next().await, Some((1, 600)));
         fail(&mut cluster.members[follower]);
         for id in [2, 3] {
             requests.send(LeaseKeepAliveRequest { id }).await.unwrap();
         }
         drop(requests);
-        assert_eq!([next().await, next().await, next().await], [Some((2, 600)), Some((3, 600)), None]);
+        assert_eq!(
+            [next().await, next().await, next().await],
+            [Some((2, 600)), Some((3, 600)), None]
+        );
     }
 }
 
@@ -207,29 +367,69 @@ async fn watches_at_the_stream_limit_block_no_writes() {
     let proxy = start(&cluster.endpoints(), &[]).await;
     let (mut watch, _) = Watch::open(&proxy, "", 0).await;
     for n in 1..8 {
-        let create = WatchCreateRequest { key: format!("other{n}").into(), ..Default::default() };
-        assert!(!watch.ask(RequestUnion::CreateRequest(create)).await.canceled);
+        let create = WatchCreateRequest {
+            key: format!("other{n}").into(),
+            ..Default::default()
+        };
+        assert!(
+            !watch
+                .ask(RequestUnion::CreateRequest(create))
+                .await
+                .canceled
+        );
     }
     let mut clients = proxy.clients().await;
-    let revision = timeout(DEADLINE, put(&mut clients, "k", "v")).await.unwrap();
+    let revision = timeout(DEADLINE, put(&mut clients, "k", "v"))
+        .await
+        .unwrap();
     watch.expect_revisions(revision, revision).await;
 }
 
 #[tokio::test]
 async fn namespace_confines_keys_watches_and_locks() {
     let cluster = Cluster::single().await;
-    let (proxy, mut direct) = (start(&cluster.endpoints(), &["--namespace=n/"]).await, cluster.clients().await);
+    let (proxy, mut direct) = (
+        start(&cluster.endpoints(), &["--namespace=n/"]).await,
+        cluster.clients().await,
+    );
     let run = async |args: &[&str]| stdout(&mut etcdctl(&proxy.endpoints(), args)).await;
     put(&mut direct, "a", "outside").await;
     put(&mut direct, "z", "outside").await;
     run(&["put", "k", "v"]).await;
     assert_eq!(run(&["get", "", "--from-key"]).await, "k\nv\n");
-    let mut watch = Running::start(&mut etcdctl(&proxy.endpoints(), &["watch", "", "--prefix", "--rev=1"]));
+    let mut watch = Running::start(&mut etcdctl(
+        &proxy.endpoints(),
+        &["watch", "", "--prefix", "--rev=1"],
+    ));
     assert_eq!(watch.lines(3).await, ["PUT", "k", "v"]);
-    let lock = Running::start(&mut etcdctl(&proxy.endpoints(), &["lock", "l", "--ttl=600"])).lines(1).await.remove(0);
-    let leader = Running::start(&mut etcdctl(&proxy.endpoints(), &["elect", "e", "me"])).lines(1).await.remove(0);
-    let keys: Vec<_> = range_all(&mut direct).await.unwrap().kvs.into_iter().map(|pair| pair.key).collect();
-    assert_eq!(keys, ["a", &format!("n/{leader}"), "n/k", &format!("n/{lock}"), "z"]);
+    let lock = Running::start(&mut etcdctl(
+        &proxy.endpoints(),
+        &["lock", "l", "--ttl=600"],
+    ))
+    .lines(1)
+    .await
+    .remove(0);
+    let leader = Running::start(&mut etcdctl(&proxy.endpoints(), &["elect", "e", "me"]))
+        .lines(1)
+        .await
+        .remove(0);
+    let keys: Vec<_> = range_all(&mut direct)
+        .await
+        .unwrap()
+        .kvs
+        .into_iter()
+        .map(|pair| pair.key)
+        .collect();
+    assert_eq!(
+        keys,
+        [
+            "a",
+            &format!("n/{leader}"),
+            "n/k",
+            &format!("n/{lock}"),
+            "z"
+        ]
+    );
     assert_eq!(run(&["del", "", "--prefix"]).await, "3\n");
 }
 
@@ -237,12 +437,31 @@ async fn namespace_confines_keys_watches_and_locks() {
 async fn proxies_list_each_other_while_they_run() {
     let cluster = Cluster::single().await;
     let register = async |url| {
-        start(&cluster.endpoints(), &["--resolver-prefix=p", "--resolver-ttl=2", "--advertise-client-url", url]).await
+        start(
+            &cluster.endpoints(),
+            &[
+                "--resolver-prefix=p",
+                "--resolver-ttl=2",
+                "--advertise-client-url",
+                url,
+            ],
+        )
+        .await
     };
     let (first, second) = (register("a:1").await, register("b:1").await);
     let listed = async || {
-        let list = first.clients().await.cluster.member_list(MemberListRequest::default()).await.unwrap().into_inner();
-        list.members.into_iter().flat_map(|member| member.client_ur_ls).collect::<Vec<_>>()
+        let list = first
+            .clients()
+            .await
+            .cluster
+            .member_list(MemberListRequest::default())
+            .await
+            .unwrap()
+            .into_inner();
+        list.members
+            .into_iter()
+            .flat_map(|member| member.client_ur_ls)
+            .collect::<Vec<_>>()
     };
     wait_until("both are listed", async || listed().await == ["a:1", "b:1"]).await;
     drop(second);
@@ -252,17 +471,53 @@ async fn proxies_list_each_other_while_they_run() {
 #[tokio::test]
 async fn tls_works_on_both_sides_but_lends_no_user() {
     let kit = Kit::new();
-    kit.put("proxy", &Leaf { common_name: "", serial: 9, ..Leaf::default() });
+    kit.put(
+        "proxy",
+        &Leaf {
+            common_name: "",
+            serial: 9,
+            ..Leaf::default()
+        },
+    );
     let cluster = kit.serve(&[]).await;
-    let [ca, cert, key, user_cert, user_key] =
-        ["ca.pem", "proxy.pem", "proxy.key", "client.pem", "client.key"].map(|name| kit.text(name));
-    let flags =
-        ["--cacert", &ca, "--cert", &cert, "--key", &key, "--cert-file", &cert, "--key-file", &key, "--trusted-ca-file", &ca];
+    let [ca, cert, key, user_cert, user_key] = [
+        "ca.pem",
+        "proxy.pem",
+        "proxy.key",
+        "client.pem",
+        "client.key",
+    ]
+    .map(|name| kit.text(name));
+    let flags = [
+        "--cacert",
+        &ca,
+        "--cert",
+        &cert,
+        "--key",
+        &key,
+        "--cert-file",
+        &cert,
+        "--key-file",
+        &key,
+        "--trusted-ca-file",
+        &ca,
+    ];
     let proxy = start(&cluster.endpoints(), &flags).await;
     let user = ["--cacert", &ca, "--cert", &user_cert, "--key", &user_key];
-    assert_eq!(stdout(etcdctl(&proxy.endpoints(), &["put", "k", "v"]).args(user)).await, "OK\n");
-    assert!(refusal("grpc-proxy", &user).await.contains("common name \"alice\""));
-    assert!(refusal("grpc-proxy", &["--trusted-ca-file", &ca]).await.contains("no certificate"));
+    assert_eq!(
+        stdout(etcdctl(&proxy.endpoints(), &["put", "k", "v"]).args(user)).await,
+        "OK\n"
+    );
+    assert!(
+        refusal("grpc-proxy", &user)
+            .await
+            .contains("common name \"alice\"")
+    );
+    assert!(
+        refusal("grpc-proxy", &["--trusted-ca-file", &ca])
+            .await
+            .contains("no certificate")
+    );
 }
 
 /// Regression: all watches shared one connection, and waited at the member's limit of streams.
@@ -272,8 +527,16 @@ async fn more_watches_than_the_streams_of_one_connection() {
     let proxy = start(&cluster.endpoints(), &[]).await;
     let (mut watch, _) = Watch::open(&proxy, "", 0).await;
     for number in 0..20 {
-        let create = WatchCreateRequest { key: format!("k{number}").into(), ..Default::default() };
-        assert!(!watch.ask(RequestUnion::CreateRequest(create)).await.canceled);
+        let create = WatchCreateRequest {
+            key: format!("k{number}").into(),
+            ..Default::default()
+        };
+        assert!(
+            !watch
+                .ask(RequestUnion::CreateRequest(create))
+                .await
+                .canceled
+        );
     }
     wait_for_watches(&proxy, 21).await;
 }
@@ -282,7 +545,19 @@ async fn more_watches_than_the_streams_of_one_connection() {
 #[tokio::test]
 async fn sorted_stream_is_refused_without_a_member() {
     let proxy = start(&["127.0.0.1:1".to_owned()], &[]).await;
-    let request = RangeRequest { sort_target: SortTarget::Value.into(), ..auth::range("k", "l") };
-    let status = proxy.clients().await.kv.range_stream(request).await.unwrap_err();
-    assert_eq!(status.message(), "RangeStream does not support custom sort orders");
+    let request = RangeRequest {
+        sort_target: SortTarget::Value.into(),
+        ..auth::range("k", "l")
+    };
+    let status = proxy
+        .clients()
+        .await
+        .kv
+        .range_stream(request)
+        .await
+        .unwrap_err();
+    assert_eq!(
+        status.message(),
+        "RangeStream does not support custom sort orders"
+    );
 }

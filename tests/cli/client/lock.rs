@@ -16,26 +16,48 @@ use crate::common::{
 async fn run_to_end(command: &mut Command) -> (Option<i32>, String, String) {
     let output = output(command).await;
     let text = |bytes| String::from_utf8(bytes).expect("the output is text");
-    (output.status.code(), text(output.stdout), text(output.stderr))
+    (
+        output.status.code(),
+        text(output.stdout),
+        text(output.stderr),
+    )
 }
 
 /// Returns the keys with `prefix`.
 async fn keys(endpoints: &[String], prefix: &str) -> Vec<String> {
-    let found = stdout(&mut etcdctl(endpoints, &["get", "--prefix", "--keys-only", prefix])).await;
-    found.lines().filter(|line| !line.is_empty()).map(str::to_owned).collect()
+    let found = stdout(&mut etcdctl(
+        endpoints,
+        &["get", "--prefix", "--keys-only", prefix],
+    ))
+    .await;
+    found
+        .lines()
+        .filter(|line| !line.is_empty())
+        .map(str::to_owned)
+        .collect()
 }
 
 async fn wait_for_keys(endpoints: &[String], prefix: &str, count: usize) {
-    wait_until(&format!("{count} keys below {prefix}"), async || keys(endpoints, prefix).await.len() == count).await;
+    wait_until(&format!("{count} keys below {prefix}"), async || {
+        keys(endpoints, prefix).await.len() == count
+    })
+    .await;
 }
 
 /// Ends a command with a signal. Returns its exit code and standard error.
 async fn finish_with_signal(mut running: Running, signal: Signal) -> (Option<i32>, String) {
-    let mut stderr = running.child.stderr.take().expect("standard error is a pipe");
+    let mut stderr = running
+        .child
+        .stderr
+        .take()
+        .expect("standard error is a pipe");
     running.signal(signal);
     let (_, code) = running.finish().await;
     let mut stderr_text = String::new();
-    stderr.read_to_string(&mut stderr_text).await.expect("standard error is text");
+    stderr
+        .read_to_string(&mut stderr_text)
+        .await
+        .expect("standard error is text");
     (code, stderr_text)
 }
 
@@ -45,20 +67,63 @@ async fn lock_runs_a_command_and_returns_its_exit_code() {
     let endpoints = cluster.endpoints();
     for (args, code, stderr_text) in [
         (&["lock", "a", "true"][..], 0, ""),
-        (&["lock", "a", "sh", "--", "-c", "exit 3"], 3, "Error: exit status 3\n"),
-        (&["lock", "a", "--", "sh", "-c", "kill -9 $$"], 255, "Error: signal: killed\n"),
-        (&["lock", "a", "nope"], 1, "Error: exec: \"nope\": executable file not found in $PATH\n"),
-        (&["lock", "a", "/no/such"], 1, "Error: fork/exec /no/such: no such file or directory\n"),
+        (
+            &["lock", "a", "sh", "--", "-c", "exit 3"],
+            3,
+            "Error: exit status 3\n",
+        ),
+        (
+            &["lock", "a", "--", "sh", "-c", "kill -9 $$"],
+            255,
+            "Error: signal: killed\n",
+        ),
+        (
+            &["lock", "a", "nope"],
+            1,
+            "Error: exec: \"nope\": executable file not found in $PATH\n",
+        ),
+        (
+            &["lock", "a", "/no/such"],
+            1,
+            "Error: fork/exec /no/such: no such file or directory\n",
+        ),
         (&["lock", "a", "--ttl", "0", "true"], 0, ""),
-        (&["lock"], 128, "Error: lock takes a lock name argument and an optional command to execute\n"),
-        (&["elect"], 128, "Error: elect takes one election name argument and an optional proposal argument\n"),
-        (&["elect", "a", "b", "c"], 128, "Error: elect takes one election name argument and an optional proposal argument\n"),
-        (&["elect", "a"], 128, "Error: no proposal argument but -l not set\n"),
-        (&["elect", "-l", "a", "b"], 128, "Error: proposal given but -l is set\n"),
+        (
+            &["lock"],
+            128,
+            "Error: lock takes a lock name argument and an optional command to execute\n",
+        ),
+        (
+            &["elect"],
+            128,
+            "Error: elect takes one election name argument and an optional proposal argument\n",
+        ),
+        (
+            &["elect", "a", "b", "c"],
+            128,
+            "Error: elect takes one election name argument and an optional proposal argument\n",
+        ),
+        (
+            &["elect", "a"],
+            128,
+            "Error: no proposal argument but -l not set\n",
+        ),
+        (
+            &["elect", "-l", "a", "b"],
+            128,
+            "Error: proposal given but -l is set\n",
+        ),
     ] {
-        assert_eq!(run_to_end(&mut etcdctl(&endpoints, args)).await, (Some(code), String::new(), stderr_text.into()), "{args:?}");
+        assert_eq!(
+            run_to_end(&mut etcdctl(&endpoints, args)).await,
+            (Some(code), String::new(), stderr_text.into()),
+            "{args:?}"
+        );
     }
-    assert!(keys(&endpoints, "").await.is_empty(), "no lock is left behind");
+    assert!(
+        keys(&endpoints, "").await.is_empty(),
+        "no lock is left behind"
+    );
     let leases = stdout(&mut etcdctl(&endpoints, &["lease", "list"])).await;
     assert_eq!(leases, "found 0 leases\n");
 }
@@ -68,9 +133,17 @@ async fn command_receives_lock_key_and_revision() {
     let cluster = Cluster::single().await;
     let endpoints = cluster.endpoints();
     let script = "echo $ETCD_LOCK_KEY; echo $ETCD_LOCK_REV; echo $QUORATE_LOCK_REVISION";
-    let printed = stdout(etcdctl(&endpoints, &["lock", "a", "--", "sh", "-c", script]).env("ETCD_LOCK_KEY", "outer")).await;
-    let [key, revision, ours] = printed.lines().collect::<Vec<_>>()[..] else { panic!("{printed}") };
-    assert!(key.starts_with("a/") && i64::from_str_radix(&key[2..], 16).is_ok(), "{key}");
+    let printed = stdout(
+        etcdctl(&endpoints, &["lock", "a", "--", "sh", "-c", script]).env("ETCD_LOCK_KEY", "outer"),
+    )
+    .await;
+    let [key, revision, ours] = printed.lines().collect::<Vec<_>>()[..] else {
+        panic!("{printed}")
+    };
+    assert!(
+        key.starts_with("a/") && i64::from_str_radix(&key[2..], 16).is_ok(),
+        "{key}"
+    );
     assert_eq!((revision, ours), ("2", ""));
 }
 
@@ -80,19 +153,38 @@ async fn signal_passes_the_lock_to_the_next_waiter() {
     let endpoints = cluster.endpoints();
     let mut first = Running::start(&mut etcdctl(&endpoints, &["lock", "a"]));
     let [key, value] = first.lines(2).await.try_into().unwrap();
-    assert_eq!((keys(&endpoints, "a/").await, value.as_str()), (vec![key.clone()], ""));
+    assert_eq!(
+        (keys(&endpoints, "a/").await, value.as_str()),
+        (vec![key.clone()], "")
+    );
 
     let impatient = Running::start(&mut etcdctl(&endpoints, &["lock", "a"]));
     wait_for_keys(&endpoints, "a/", 2).await;
-    assert_eq!(finish_with_signal(impatient, Signal::INT).await, (Some(1), "Error: context canceled\n".into()));
-    assert_eq!(keys(&endpoints, "a/").await, [key], "the key of the canceled waiter is deleted");
+    assert_eq!(
+        finish_with_signal(impatient, Signal::INT).await,
+        (Some(1), "Error: context canceled\n".into())
+    );
+    assert_eq!(
+        keys(&endpoints, "a/").await,
+        [key],
+        "the key of the canceled waiter is deleted"
+    );
 
     let mut second = Running::start(&mut etcdctl(&endpoints, &["lock", "a", "-w", "json"]));
     wait_for_keys(&endpoints, "a/", 2).await;
-    assert_eq!(finish_with_signal(first, Signal::TERM).await, (Some(0), String::new()));
+    assert_eq!(
+        finish_with_signal(first, Signal::TERM).await,
+        (Some(0), String::new())
+    );
     let printed: serde_json::Value = serde_json::from_str(&second.lines(1).await[0]).unwrap();
-    assert_eq!((&printed["count"], printed["kvs"].as_array().unwrap().len()), (&1.into(), 1));
-    assert_eq!(finish_with_signal(second, Signal::INT).await, (Some(0), String::new()));
+    assert_eq!(
+        (&printed["count"], printed["kvs"].as_array().unwrap().len()),
+        (&1.into(), 1)
+    );
+    assert_eq!(
+        finish_with_signal(second, Signal::INT).await,
+        (Some(0), String::new())
+    );
     assert!(keys(&endpoints, "").await.is_empty());
 }
 
@@ -100,7 +192,10 @@ async fn signal_passes_the_lock_to_the_next_waiter() {
 async fn lock_of_a_killed_holder_expires() {
     let cluster = Cluster::single().await;
     let endpoints = cluster.endpoints();
-    let mut killed = Running::start(&mut etcdctl(&endpoints, &["lock", "a", &format!("--ttl={SHORT_TTL_SECS}")]));
+    let mut killed = Running::start(&mut etcdctl(
+        &endpoints,
+        &["lock", "a", &format!("--ttl={SHORT_TTL_SECS}")],
+    ));
     killed.lines(2).await;
     let mut next = Running::start(&mut etcdctl(&endpoints, &["lock", "a"]));
     wait_for_keys(&endpoints, "a/", 2).await;
@@ -119,7 +214,12 @@ async fn lost_lease_is_reported_without_waiting_for_the_server() {
     let mut cluster = Cluster::single().await;
     let mut holder = Running::start(&mut etcdctl(
         &cluster.endpoints(),
-        &["lock", "a", &format!("--ttl={SHORT_TTL_SECS}"), "--command-timeout=1h"],
+        &[
+            "lock",
+            "a",
+            &format!("--ttl={SHORT_TTL_SECS}"),
+            "--command-timeout=1h",
+        ],
     ));
     holder.lines(2).await;
     cluster.members[0].kill();
@@ -130,7 +230,10 @@ async fn lost_lease_is_reported_without_waiting_for_the_server() {
 async fn holder_exits_when_its_lease_is_revoked() {
     let cluster = Cluster::single().await;
     let endpoints = cluster.endpoints();
-    let mut holder = Running::start(&mut etcdctl(&endpoints, &["lock", "a", &format!("--ttl={SHORT_TTL_SECS}")]));
+    let mut holder = Running::start(&mut etcdctl(
+        &endpoints,
+        &["lock", "a", &format!("--ttl={SHORT_TTL_SECS}")],
+    ));
     let key = holder.lines(2).await.remove(0);
     stdout(&mut etcdctl(&endpoints, &["lease", "revoke", &key[2..]])).await;
     let mut stderr = holder.child.stderr.take().unwrap();
@@ -147,20 +250,35 @@ async fn election_leaders_take_turns() {
     let mut listener = Running::start(&mut etcdctl(&endpoints, &["elect", "-l", "e"]));
     let mut first = Running::start(&mut etcdctl(&endpoints, &["elect", "e", "one"]));
     let led = first.lines(2).await;
-    assert_eq!((keys(&endpoints, "e/").await, led[1].as_str()), (vec![led[0].clone()], "one"));
+    assert_eq!(
+        (keys(&endpoints, "e/").await, led[1].as_str()),
+        (vec![led[0].clone()], "one")
+    );
     assert_eq!(listener.lines(2).await, led);
     let impatient = Running::start(&mut etcdctl(&endpoints, &["elect", "e", "zero"]));
     wait_for_keys(&endpoints, "e/", 2).await;
-    assert_eq!(finish_with_signal(impatient, Signal::TERM).await, (Some(1), "Error: context canceled\n".into()));
+    assert_eq!(
+        finish_with_signal(impatient, Signal::TERM).await,
+        (Some(1), "Error: context canceled\n".into())
+    );
     wait_for_keys(&endpoints, "e/", 1).await;
     let mut second = Running::start(&mut etcdctl(&endpoints, &["elect", "e", "two"]));
     wait_for_keys(&endpoints, "e/", 2).await;
-    assert_eq!(finish_with_signal(first, Signal::INT).await, (Some(0), String::new()));
+    assert_eq!(
+        finish_with_signal(first, Signal::INT).await,
+        (Some(0), String::new())
+    );
     let led = second.lines(2).await;
     assert_eq!(led[1], "two");
     assert_eq!(listener.lines(2).await, led);
-    assert_eq!(finish_with_signal(listener, Signal::INT).await, (Some(0), String::new()));
-    assert_eq!(finish_with_signal(second, Signal::TERM).await, (Some(0), String::new()));
+    assert_eq!(
+        finish_with_signal(listener, Signal::INT).await,
+        (Some(0), String::new())
+    );
+    assert_eq!(
+        finish_with_signal(second, Signal::TERM).await,
+        (Some(0), String::new())
+    );
     assert!(keys(&endpoints, "").await.is_empty());
 }
 
@@ -178,8 +296,13 @@ async fn waiters_and_listeners_fail_over() {
     wait_for_keys(&endpoints[2..], "e/", 2).await;
     cluster.members[0].kill();
     cluster.leader().await;
-    assert_eq!(finish_with_signal(holder, Signal::INT).await, (Some(0), String::new()));
-    let led = timeout(DEADLINE, waiter.lines(2)).await.expect("the waiter becomes the leader");
+    assert_eq!(
+        finish_with_signal(holder, Signal::INT).await,
+        (Some(0), String::new())
+    );
+    let led = timeout(DEADLINE, waiter.lines(2))
+        .await
+        .expect("the waiter becomes the leader");
     assert_eq!(led[1], "two");
     let mut seen = listener.lines(2).await;
     while seen != led {
@@ -194,14 +317,21 @@ async fn fenced_lock_refuses_writes_after_it_is_lost() {
     let endpoints = cluster.endpoints();
     let dir = tempfile::tempdir().unwrap();
     let (started_file, continue_file) = (dir.path().join("began"), dir.path().join("continue"));
-    let write =
-        format!("printf '%s\\n\\nput state %s\\n\\n\\n' \"$QUORATE_LOCK_GUARD\" $1 | {} txn", env!("CARGO_BIN_EXE_quorate"));
+    let write = format!(
+        "printf '%s\\n\\nput state %s\\n\\n\\n' \"$QUORATE_LOCK_GUARD\" $1 | {} txn",
+        env!("CARGO_BIN_EXE_quorate")
+    );
     let script = format!(
         "set -- before; {write}; echo $QUORATE_LOCK_REVISION; touch {}; while [ ! -e {} ]; do sleep 0.02; done; set -- after; {write}",
         started_file.display(),
         continue_file.display()
     );
-    let mut command = quorate(&endpoints, &["lock", "--fenced", "--ttl", "600", "a", "--", "sh", "-c", &script]);
+    let mut command = quorate(
+        &endpoints,
+        &[
+            "lock", "--fenced", "--ttl", "600", "a", "--", "sh", "-c", &script,
+        ],
+    );
     let mut holder = Running::start(&mut command);
     wait_until("the command writes", async || started_file.exists()).await;
     let key = keys(&endpoints, "a/").await.remove(0);
@@ -210,18 +340,44 @@ async fn fenced_lock_refuses_writes_after_it_is_lost() {
     stdout(&mut etcdctl(&endpoints, &["lease", "revoke", &key[2..]])).await;
     let mut next = Running::start(&mut quorate(&endpoints, &["lock", "--fenced", "a"]));
     let printed = next.lines(3).await;
-    assert_eq!(printed[2], format!("create(\"{}\") = \"5\"", printed[0]), "a later holder has a greater revision");
+    assert_eq!(
+        printed[2],
+        format!("create(\"{}\") = \"5\"", printed[0]),
+        "a later holder has a greater revision"
+    );
     std::fs::write(&continue_file, "").unwrap();
     let mut stderr = holder.child.stderr.take().unwrap();
     let (lines, code) = holder.finish().await;
-    assert_eq!((lines, code), (["SUCCESS", "", "OK", "2", "FAILURE"].map(str::to_owned).into(), Some(1)));
+    assert_eq!(
+        (lines, code),
+        (
+            ["SUCCESS", "", "OK", "2", "FAILURE"]
+                .map(str::to_owned)
+                .into(),
+            Some(1)
+        )
+    );
     let mut stderr_text = String::new();
     stderr.read_to_string(&mut stderr_text).await.unwrap();
-    assert_eq!(stderr_text, "Error: the lock was lost while the command ran\n");
-    assert_eq!(stdout(&mut etcdctl(&endpoints, &["get", "state"])).await, "state\nbefore\n");
-    assert_eq!(finish_with_signal(next, Signal::INT).await, (Some(0), String::new()));
-    let unknown = run_to_end(&mut etcdctl(&endpoints, &["lock", "--help"])).await.1;
-    assert!(!unknown.contains("fenced"), "etcdctl does not show it: {unknown}");
+    assert_eq!(
+        stderr_text,
+        "Error: the lock was lost while the command ran\n"
+    );
+    assert_eq!(
+        stdout(&mut etcdctl(&endpoints, &["get", "state"])).await,
+        "state\nbefore\n"
+    );
+    assert_eq!(
+        finish_with_signal(next, Signal::INT).await,
+        (Some(0), String::new())
+    );
+    let unknown = run_to_end(&mut etcdctl(&endpoints, &["lock", "--help"]))
+        .await
+        .1;
+    assert!(
+        !unknown.contains("fenced"),
+        "etcdctl does not show it: {unknown}"
+    );
 }
 
 /// The server uses the caller's permissions, also when it deletes the key of a client that
@@ -236,7 +392,14 @@ async fn locks_and_elections_need_write_permission() {
         &["user", "grant-role", "root", "root"],
         &["user", "add", "ann:x"],
         &["role", "add", "a"],
-        &["role", "grant-permission", "a", "readwrite", "--prefix", "a/"],
+        &[
+            "role",
+            "grant-permission",
+            "a",
+            "readwrite",
+            "--prefix",
+            "a/",
+        ],
         &["user", "grant-role", "ann", "a"],
         &["auth", "enable"],
     ] {
@@ -244,27 +407,74 @@ async fn locks_and_elections_need_write_permission() {
     }
     let root = async |prefix: &str, count: usize| {
         wait_until(&format!("{count} keys below {prefix}"), async || {
-            let keys = stdout(&mut etcdctl(&endpoints, &["--user=root:x", "get", "--prefix", "--keys-only", prefix])).await;
+            let keys = stdout(&mut etcdctl(
+                &endpoints,
+                &["--user=root:x", "get", "--prefix", "--keys-only", prefix],
+            ))
+            .await;
             keys.lines().filter(|line| !line.is_empty()).count() == count
         })
         .await;
     };
-    let denied = (Some(1), String::new(), "Error: etcdserver: permission denied\n".to_owned());
-    assert_eq!(run_to_end(&mut etcdctl(&endpoints, &["--user=ann:x", "lock", "a", "true"])).await.0, Some(0));
-    assert_eq!(run_to_end(&mut etcdctl(&endpoints, &["--user=ann:x", "lock", "b", "true"])).await, denied);
-    assert_eq!(run_to_end(&mut etcdctl(&endpoints, &["--user=ann:x", "elect", "b", "v"])).await, denied);
-    let lost = (Some(1), String::new(), "Error: elect: observer lost\n".to_owned());
-    assert_eq!(run_to_end(&mut etcdctl(&endpoints, &["--user=ann:x", "elect", "-l", "b"])).await, lost);
+    let denied = (
+        Some(1),
+        String::new(),
+        "Error: etcdserver: permission denied\n".to_owned(),
+    );
+    assert_eq!(
+        run_to_end(&mut etcdctl(
+            &endpoints,
+            &["--user=ann:x", "lock", "a", "true"]
+        ))
+        .await
+        .0,
+        Some(0)
+    );
+    assert_eq!(
+        run_to_end(&mut etcdctl(
+            &endpoints,
+            &["--user=ann:x", "lock", "b", "true"]
+        ))
+        .await,
+        denied
+    );
+    assert_eq!(
+        run_to_end(&mut etcdctl(
+            &endpoints,
+            &["--user=ann:x", "elect", "b", "v"]
+        ))
+        .await,
+        denied
+    );
+    let lost = (
+        Some(1),
+        String::new(),
+        "Error: elect: observer lost\n".to_owned(),
+    );
+    assert_eq!(
+        run_to_end(&mut etcdctl(
+            &endpoints,
+            &["--user=ann:x", "elect", "-l", "b"]
+        ))
+        .await,
+        lost
+    );
 
     let mut holder = Running::start(&mut etcdctl(&endpoints, &["--user=ann:x", "lock", "a"]));
     holder.lines(2).await;
-    let mut waiter = Running::start(&mut etcdctl(&endpoints, &["--user=ann:x", "lock", "a", "--ttl", "600"]));
+    let mut waiter = Running::start(&mut etcdctl(
+        &endpoints,
+        &["--user=ann:x", "lock", "a", "--ttl", "600"],
+    ));
     root("a/", 2).await;
     // The lease has a TTL of ten minutes, so the server must delete the key itself.
     waiter.signal(Signal::KILL);
     waiter.child.wait().await.unwrap();
     root("a/", 1).await;
-    assert_eq!(finish_with_signal(holder, Signal::INT).await, (Some(0), String::new()));
+    assert_eq!(
+        finish_with_signal(holder, Signal::INT).await,
+        (Some(0), String::new())
+    );
     root("", 0).await;
 }
 
@@ -274,11 +484,20 @@ async fn signal_cancels_a_pending_lease_grant() {
     let silent = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let endpoints = [silent.local_addr().unwrap().to_string()];
     for args in [&["lock", "a"][..], &["elect", "e", "v"]] {
-        let running = Running::start(&mut etcdctl(&endpoints, &[&["--command-timeout=1h"], args].concat()));
+        let running = Running::start(&mut etcdctl(
+            &endpoints,
+            &[&["--command-timeout=1h"], args].concat(),
+        ));
         // The command handles signals before it connects.
-        let connection = timeout(DEADLINE, silent.accept()).await.expect("the command connects").unwrap();
+        let connection = timeout(DEADLINE, silent.accept())
+            .await
+            .expect("the command connects")
+            .unwrap();
 
-        assert_eq!(finish_with_signal(running, Signal::INT).await, (Some(1), "Error: context canceled\n".to_owned()));
+        assert_eq!(
+            finish_with_signal(running, Signal::INT).await,
+            (Some(1), "Error: context canceled\n".to_owned())
+        );
 
         drop(connection);
     }
@@ -290,10 +509,19 @@ async fn renewals_and_reads_leave_a_silent_member() {
     let mut cluster = Cluster::start(3, &[]).await;
     let leader = cluster.leader().await;
     cluster.members.swap(1, leader);
-    let granted = stdout(&mut etcdctl(&cluster.endpoints(), &["lease", "grant", "15"])).await;
-    let mut renewals =
-        Running::start(&mut etcdctl(&cluster.endpoints(), &["lease", "keep-alive", granted.split(' ').nth(1).unwrap()]));
-    let mut shell = Running::start(&mut quorate(&cluster.endpoints(), &["shell", "--command-timeout=15s"]));
+    let granted = stdout(&mut etcdctl(
+        &cluster.endpoints(),
+        &["lease", "grant", "15"],
+    ))
+    .await;
+    let mut renewals = Running::start(&mut etcdctl(
+        &cluster.endpoints(),
+        &["lease", "keep-alive", granted.split(' ').nth(1).unwrap()],
+    ));
+    let mut shell = Running::start(&mut quorate(
+        &cluster.endpoints(),
+        &["shell", "--command-timeout=15s"],
+    ));
     shell.write_line("put k v").await;
     let (renewed, _) = tokio::join!(renewals.lines(1), shell.lines(1));
     cluster.members[0].pause();
@@ -305,18 +533,40 @@ async fn renewals_and_reads_leave_a_silent_member() {
 #[tokio::test]
 async fn command_that_loses_its_lock_fails_only_under_our_name() {
     let cluster = Cluster::single().await;
-    let script = format!("ETCDCTL_ENDPOINTS={} \"$0\" lease revoke ${{ETCD_LOCK_KEY#a/}}", cluster.endpoints()[0]);
-    let args = ["lock", "a", "--", "sh", "-c", &script, env!("CARGO_BIN_EXE_quorate")];
-    assert_eq!(run_to_end(&mut etcdctl(&cluster.endpoints(), &args)).await.0, Some(0));
+    let script = format!(
+        "ETCDCTL_ENDPOINTS={} \"$0\" lease revoke ${{ETCD_LOCK_KEY#a/}}",
+        cluster.endpoints()[0]
+    );
+    let args = [
+        "lock",
+        "a",
+        "--",
+        "sh",
+        "-c",
+        &script,
+        env!("CARGO_BIN_EXE_quorate"),
+    ];
+    assert_eq!(
+        run_to_end(&mut etcdctl(&cluster.endpoints(), &args))
+            .await
+            .0,
+        Some(0)
+    );
     let (code, _, errors) = run_to_end(&mut quorate(&cluster.endpoints(), &args)).await;
-    assert!(code == Some(1) && errors.ends_with("the lock was lost while the command ran\n"), "{errors}");
+    assert!(
+        code == Some(1) && errors.ends_with("the lock was lost while the command ran\n"),
+        "{errors}"
+    );
 }
 
 #[tokio::test]
 async fn etcdctl_warns_when_the_lock_is_lost() {
     let cluster = Cluster::single().await;
-    let script =
-        "quorate lease revoke ${ETCD_LOCK_KEY#a/} >/dev/null; until [ -s warning ] || [ ! -e warning ]; do sleep 0.02; done";
-    let line = format!("quorate etcdctl lock --ttl 3 a -- sh -c '{script}' 2>warning && cat warning");
-    assert_eq!(crate::common::shell::run(&cluster, &line).await, "Warning: the lock is lost, and the command still runs\n");
+    let script = "quorate lease revoke ${ETCD_LOCK_KEY#a/} >/dev/null; until [ -s warning ] || [ ! -e warning ]; do sleep 0.02; done";
+    let line =
+        format!("quorate etcdctl lock --ttl 3 a -- sh -c '{script}' 2>warning && cat warning");
+    assert_eq!(
+        crate::common::shell::run(&cluster, &line).await,
+        "Warning: the lock is lost, and the command still runs\n"
+    );
 }

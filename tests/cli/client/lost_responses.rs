@@ -20,21 +20,41 @@ const COMMANDS: [(&str, &str, &str); 22] = [
     ("del k", "", "KV/DeleteRange"),
     ("txn", "\n\n\n", "KV/Txn"),
     ("compaction 5", "", "KV/Compact"),
-    ("member add m --peer-urls=http://a:1", "", "Cluster/MemberAdd"),
+    (
+        "member add m --peer-urls=http://a:1",
+        "",
+        "Cluster/MemberAdd",
+    ),
     ("member remove 1f", "", "Cluster/MemberRemove"),
-    ("member update 1f --peer-urls=http://a:1", "", "Cluster/MemberUpdate"),
+    (
+        "member update 1f --peer-urls=http://a:1",
+        "",
+        "Cluster/MemberUpdate",
+    ),
     ("member promote 1f", "", "Cluster/MemberPromote"),
     ("auth enable", "", "Auth/AuthEnable"),
     ("auth disable", "", "Auth/AuthDisable"),
     ("user add u:p", "", "Auth/UserAdd"),
     ("user delete u", "", "Auth/UserDelete"),
-    ("user passwd u --interactive=false", "p\n", "Auth/UserChangePassword"),
+    (
+        "user passwd u --interactive=false",
+        "p\n",
+        "Auth/UserChangePassword",
+    ),
     ("user grant-role u r", "", "Auth/UserGrantRole"),
     ("user revoke-role u r", "", "Auth/UserRevokeRole"),
     ("role add r", "", "Auth/RoleAdd"),
     ("role delete r", "", "Auth/RoleDelete"),
-    ("role grant-permission r read k", "", "Auth/RoleGrantPermission"),
-    ("role revoke-permission r k", "", "Auth/RoleRevokePermission"),
+    (
+        "role grant-permission r read k",
+        "",
+        "Auth/RoleGrantPermission",
+    ),
+    (
+        "role revoke-permission r k",
+        "",
+        "Auth/RoleRevokePermission",
+    ),
     ("defrag", "", "Maintenance/Defragment"),
     ("discovery new --size=1", "", "KV/Txn"),
     ("discovery delete t", "", "KV/Txn"),
@@ -53,12 +73,37 @@ async fn writes_are_not_sent_again_after_a_lost_response() {
         let words: Vec<&str> = line.split(' ').collect();
         // Extensions, which etcdctl does not have.
         let is_extension = line.starts_with("discovery");
-        let mut command = if is_extension { quorate(&endpoint, &words) } else { etcdctl(&endpoint, &words) };
-        let mut child = command.stdin(Stdio::piped()).stdout(Stdio::null()).stderr(Stdio::piped()).spawn().unwrap();
-        child.stdin.take().unwrap().write_all(input.as_bytes()).await.unwrap();
-        let output = timeout(DEADLINE, child.wait_with_output()).await.expect("the command ends in time").unwrap();
-        assert_eq!(std::mem::take(&mut *writes.lock()), [method], "{line}: {output:?}");
-        assert!(!output.status.success(), "{line} succeeded without a response");
+        let mut command = if is_extension {
+            quorate(&endpoint, &words)
+        } else {
+            etcdctl(&endpoint, &words)
+        };
+        let mut child = command
+            .stdin(Stdio::piped())
+            .stdout(Stdio::null())
+            .stderr(Stdio::piped())
+            .spawn()
+            .unwrap();
+        child
+            .stdin
+            .take()
+            .unwrap()
+            .write_all(input.as_bytes())
+            .await
+            .unwrap();
+        let output = timeout(DEADLINE, child.wait_with_output())
+            .await
+            .expect("the command ends in time")
+            .unwrap();
+        assert_eq!(
+            std::mem::take(&mut *writes.lock()),
+            [method],
+            "{line}: {output:?}"
+        );
+        assert!(
+            !output.status.success(),
+            "{line} succeeded without a response"
+        );
     }
 }
 
@@ -72,14 +117,19 @@ async fn serve(listener: TcpListener, writes: Writes) {
             let service = service_fn(|request: http::Request<Incoming>| {
                 let (writes, written) = (Arc::clone(&writes), Arc::clone(&written));
                 async move {
-                    let method = request.uri().path().trim_start_matches("/etcdserverpb.").to_owned();
+                    let method = request
+                        .uri()
+                        .path()
+                        .trim_start_matches("/etcdserverpb.")
+                        .to_owned();
                     request.into_body().collect().await.unwrap();
                     writes.lock().push(method);
                     written.notify_one();
                     pending::<Result<http::Response<String>, Infallible>>().await
                 }
             });
-            let serving = http2::Builder::new(TokioExecutor::new()).serve_connection(TokioIo::new(socket), service);
+            let serving = http2::Builder::new(TokioExecutor::new())
+                .serve_connection(TokioIo::new(socket), service);
             tokio::select! {
                 _ = serving => {}
                 () = written.notified() => {}

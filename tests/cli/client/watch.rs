@@ -23,7 +23,10 @@ async fn watch_resumes_after_a_restart() {
     cluster.members[0].restart().await;
     put_with_retries(&endpoints, "k", "two").await;
     put_with_retries(&endpoints, "k", "three").await;
-    assert_eq!(watch.lines(6).await, ["PUT", "k", "two", "PUT", "k", "three"]);
+    assert_eq!(
+        watch.lines(6).await,
+        ["PUT", "k", "two", "PUT", "k", "three"]
+    );
 }
 
 #[tokio::test]
@@ -63,13 +66,18 @@ async fn watch_runs_a_command_for_each_event() {
     let endpoints = cluster.endpoints();
     stdout(&mut etcdctl(&endpoints, &["put", "k", "a\nb"])).await;
     stdout(&mut etcdctl(&endpoints, &["del", "k"])).await;
-    let script =
-        r#"printf '%s %s %s %s\n' "$ETCD_WATCH_REVISION" "$ETCD_WATCH_EVENT_TYPE" "$ETCD_WATCH_KEY" "$ETCD_WATCH_VALUE""#;
+    let script = r#"printf '%s %s %s %s\n' "$ETCD_WATCH_REVISION" "$ETCD_WATCH_EVENT_TYPE" "$ETCD_WATCH_KEY" "$ETCD_WATCH_VALUE""#;
     let args = ["watch", "k", "--rev=2", "--", "sh", "-c", script];
     let mut watch = Running::start(&mut etcdctl(&endpoints, &args));
     let lines = watch.lines(9).await;
-    assert!(lines.contains(&r#"3 "PUT" "k" "a\nb""#.to_owned()), "{lines:?}");
-    assert!(lines.contains(&r#"3 "DELETE" "k" """#.to_owned()), "{lines:?}");
+    assert!(
+        lines.contains(&r#"3 "PUT" "k" "a\nb""#.to_owned()),
+        "{lines:?}"
+    );
+    assert!(
+        lines.contains(&r#"3 "DELETE" "k" """#.to_owned()),
+        "{lines:?}"
+    );
 }
 
 #[tokio::test]
@@ -77,9 +85,16 @@ async fn failing_command_ends_the_watch() {
     let cluster = Cluster::single().await;
     let endpoints = cluster.endpoints();
     stdout(&mut etcdctl(&endpoints, &["put", "k", "v"])).await;
-    let output = output(&mut etcdctl(&endpoints, &["watch", "k", "--rev=1", "--", "false"])).await;
+    let output = output(&mut etcdctl(
+        &endpoints,
+        &["watch", "k", "--rev=1", "--", "false"],
+    ))
+    .await;
     assert_eq!(output.status.code(), Some(1));
-    assert!(String::from_utf8_lossy(&output.stderr).starts_with(r#"command ["false"] error"#), "{output:?}");
+    assert!(
+        String::from_utf8_lossy(&output.stderr).starts_with(r#"command ["false"] error"#),
+        "{output:?}"
+    );
 }
 
 #[tokio::test]
@@ -107,7 +122,10 @@ async fn interactive_watches_end_with_their_input() {
     watch.write_line("watch --prefix a/").await;
     watch.write_line("watch 'b' -- echo ran").await;
     watch.write_line("progress").await;
-    assert_eq!(watch.lines(2).await, ["progress notify: 1", "progress notify: 1"]);
+    assert_eq!(
+        watch.lines(2).await,
+        ["progress notify: 1", "progress notify: 1"]
+    );
     stdout(&mut etcdctl(&endpoints, &["put", "a/1", "x"])).await;
     assert_eq!(watch.lines(3).await, ["PUT", "a/1", "x"]);
     stdout(&mut etcdctl(&endpoints, &["put", "b", "y"])).await;
@@ -121,10 +139,17 @@ async fn watch_waits_for_a_server() {
     let mut cluster = Cluster::single().await;
     let endpoints = cluster.endpoints();
     cluster.members[0].kill();
-    let mut watch = Running::start(&mut etcdctl(&endpoints, &["watch", "k", "--rev=1", "--dial-timeout=200ms"]));
-    let mut stderr = BufReader::new(watch.child.stderr.take().expect("standard error is a pipe")).lines();
-    let line =
-        timeout(DEADLINE, stderr.next_line()).await.expect("the command prints a line").expect("it is text").expect("a line");
+    let mut watch = Running::start(&mut etcdctl(
+        &endpoints,
+        &["watch", "k", "--rev=1", "--dial-timeout=200ms"],
+    ));
+    let mut stderr =
+        BufReader::new(watch.child.stderr.take().expect("standard error is a pipe")).lines();
+    let line = timeout(DEADLINE, stderr.next_line())
+        .await
+        .expect("the command prints a line")
+        .expect("it is text")
+        .expect("a line");
     assert!(line.starts_with("Waiting for a connection: "), "{line}");
     cluster.members[0].restart().await;
     put_with_retries(&endpoints, "k", "v").await;
@@ -135,8 +160,10 @@ async fn watch_waits_for_a_server() {
 async fn command_of_a_watch_does_not_read_standard_input() {
     let cluster = Cluster::single().await;
     stdout(&mut etcdctl(&cluster.endpoints(), &["put", "k", "v"])).await;
-    let mut watch =
-        Running::start(&mut etcdctl(&cluster.endpoints(), &["watch", "k", "--rev=1", "--", "sh", "-c", "cat; echo end"]));
+    let mut watch = Running::start(&mut etcdctl(
+        &cluster.endpoints(),
+        &["watch", "k", "--rev=1", "--", "sh", "-c", "cat; echo end"],
+    ));
     watch.write_line("for the loop around the watch").await;
     assert_eq!(watch.lines(4).await, ["PUT", "k", "v", "end"]);
 }
@@ -145,6 +172,9 @@ async fn command_of_a_watch_does_not_read_standard_input() {
 async fn wrong_password_ends_a_watch_with_exit_code_2() {
     let cluster = Cluster::single().await;
     enable_users(&cluster.endpoints()[0]).await;
-    let watch = Running::start(&mut etcdctl(&cluster.endpoints(), &["watch", "k", "--user=root:wrong"]));
+    let watch = Running::start(&mut etcdctl(
+        &cluster.endpoints(),
+        &["watch", "k", "--user=root:wrong"],
+    ));
     assert_eq!(watch.finish().await, (Vec::new(), Some(2)));
 }

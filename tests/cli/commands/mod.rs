@@ -1,8 +1,8 @@
 //! The commands as a user sees them: their output, help and completion.
 //!
-//! Each file in `transcripts/` is run against a new server. A line after `$ ` is a command for bash.
-//! Below it are its standard output, its standard error after `! `, and an exit code other than 0
-//! after `? `. With `QUORATE_TEST_RECORD=1` the files are rewritten; review the difference.
+//! Each file in `transcripts/` is run against a new server. A line after `$ ` is a command for
+//! bash. Below it are its standard output, its standard error after `! `, and an exit code other
+//! than 0 after `? `. With `QUORATE_TEST_RECORD=1` the files are rewritten; review the difference.
 
 mod interrupts;
 
@@ -59,14 +59,27 @@ transcripts!(
 );
 
 async fn replay(name: &str) {
-    let path = Path::new(env!("CARGO_MANIFEST_DIR")).join(format!("tests/cli/commands/transcripts/{name}.txt"));
-    let (cluster, expected, mut actual) = (Cluster::single().await, fs::read_to_string(&path).unwrap(), String::new());
-    let random = regex::Regex::new(r"\b[0-9a-f]{13,16}\b|/\S+/quorate-edit-\w+|127.0.0.1:\d{5}").unwrap();
+    let path = Path::new(env!("CARGO_MANIFEST_DIR"))
+        .join(format!("tests/cli/commands/transcripts/{name}.txt"));
+    let (cluster, expected, mut actual) = (
+        Cluster::single().await,
+        fs::read_to_string(&path).unwrap(),
+        String::new(),
+    );
+    let random =
+        regex::Regex::new(r"\b[0-9a-f]{13,16}\b|/\S+/quorate-edit-\w+|127.0.0.1:\d{5}").unwrap();
     for line in expected.lines().filter_map(|line| line.strip_prefix("$ ")) {
-        actual += &format!("$ {line}\n{}", random.replace_all(&run(&cluster, line).await, "<random>"));
+        actual += &format!(
+            "$ {line}\n{}",
+            random.replace_all(&run(&cluster, line).await, "<random>")
+        );
     }
     if env::var_os("QUORATE_TEST_RECORD").is_some() {
         return fs::write(path, actual).unwrap();
     }
-    assert!(actual == expected, "{name}:\n{}", similar::TextDiff::from_lines(&expected, &actual).unified_diff());
+    assert!(
+        actual == expected,
+        "{name}:\n{}",
+        similar::TextDiff::from_lines(&expected, &actual).unified_diff()
+    );
 }

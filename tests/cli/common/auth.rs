@@ -4,8 +4,8 @@ use bytes::Bytes;
 use quorate_proto::{
     authpb::{Permission, permission::Type},
     etcdserverpb::{
-        AuthEnableRequest, AuthRoleAddRequest, AuthRoleGrantPermissionRequest, AuthUserAddRequest, AuthUserGrantRoleRequest,
-        AuthenticateRequest, PutRequest, RangeRequest, StatusRequest,
+        AuthEnableRequest, AuthRoleAddRequest, AuthRoleGrantPermissionRequest, AuthUserAddRequest,
+        AuthUserGrantRoleRequest, AuthenticateRequest, PutRequest, RangeRequest, StatusRequest,
     },
 };
 use tonic::{Request, Status};
@@ -19,7 +19,9 @@ pub const PASSWORD: &str = "a-password-that-is-nowhere";
 pub fn with_token<Q>(token: &str, request: Q) -> Request<Q> {
     let mut request = Request::new(request);
     if !token.is_empty() {
-        request.metadata_mut().insert("token", token.parse().unwrap());
+        request
+            .metadata_mut()
+            .insert("token", token.parse().unwrap());
     }
     request
 }
@@ -37,28 +39,58 @@ pub async fn cluster(size: usize, flags: &[&str], grants: &[(Type, &str, &str)])
 pub async fn enable(clients: &mut Clients, grants: &[(Type, &str, &str)]) {
     let auth = &mut clients.auth;
     for name in ["root", "alice", "bob"] {
-        let request = AuthUserAddRequest { name: name.into(), password: PASSWORD.into(), ..Default::default() };
+        let request = AuthUserAddRequest {
+            name: name.into(),
+            password: PASSWORD.into(),
+            ..Default::default()
+        };
         auth.user_add(request).await.unwrap();
     }
-    auth.role_add(AuthRoleAddRequest { name: "r".into() }).await.unwrap();
+    auth.role_add(AuthRoleAddRequest { name: "r".into() })
+        .await
+        .unwrap();
     for (user, role) in [("root", "root"), ("alice", "r")] {
-        let request = AuthUserGrantRoleRequest { user: user.into(), role: role.into() };
+        let request = AuthUserGrantRoleRequest {
+            user: user.into(),
+            role: role.into(),
+        };
         auth.user_grant_role(request).await.unwrap();
     }
     for (kind, key, range_end) in grants {
-        auth.role_grant_permission(grant("r", *kind, key, range_end)).await.unwrap();
+        auth.role_grant_permission(grant("r", *kind, key, range_end))
+            .await
+            .unwrap();
     }
     auth.auth_enable(AuthEnableRequest {}).await.unwrap();
 }
 
 pub fn grant(role: &str, kind: Type, key: &str, range_end: &str) -> AuthRoleGrantPermissionRequest {
-    let (key, range_end) = (Bytes::from(key.to_owned()), Bytes::from(range_end.to_owned()));
-    AuthRoleGrantPermissionRequest { name: role.into(), perm: Some(Permission { perm_type: kind.into(), key, range_end }) }
+    let (key, range_end) = (
+        Bytes::from(key.to_owned()),
+        Bytes::from(range_end.to_owned()),
+    );
+    AuthRoleGrantPermissionRequest {
+        name: role.into(),
+        perm: Some(Permission {
+            perm_type: kind.into(),
+            key,
+            range_end,
+        }),
+    }
 }
 
 pub async fn log_in(clients: &mut Clients, name: &str) -> String {
-    let request = AuthenticateRequest { name: name.into(), password: PASSWORD.into() };
-    clients.auth.authenticate(request).await.unwrap_or_else(|status| panic!("{name}: {status}")).into_inner().token
+    let request = AuthenticateRequest {
+        name: name.into(),
+        password: PASSWORD.into(),
+    };
+    clients
+        .auth
+        .authenticate(request)
+        .await
+        .unwrap_or_else(|status| panic!("{name}: {status}"))
+        .into_inner()
+        .token
 }
 
 /// Returns the index of the leader. With authentication enabled, the status call needs a token.
@@ -68,21 +100,37 @@ pub async fn leader(cluster: &Cluster, token: &str) -> usize {
         let mut named = Vec::new();
         for member in &cluster.members {
             let mut clients = Clients::try_to(&member.endpoint()).await?;
-            let status = clients.maintenance.status(with_token(token, StatusRequest {})).await.ok()?.into_inner();
+            let status = clients
+                .maintenance
+                .status(with_token(token, StatusRequest {}))
+                .await
+                .ok()?
+                .into_inner();
             ids.push(status.header?.member_id);
             named.push(status.leader);
         }
-        named.iter().all(|leader| *leader == named[0]).then(|| ids.iter().position(|id| *id == named[0]))?
+        named
+            .iter()
+            .all(|leader| *leader == named[0])
+            .then(|| ids.iter().position(|id| *id == named[0]))?
     })
     .await
 }
 
 pub fn put(key: &str) -> PutRequest {
-    PutRequest { key: key.to_owned().into(), value: "v".into(), ..Default::default() }
+    PutRequest {
+        key: key.to_owned().into(),
+        value: "v".into(),
+        ..Default::default()
+    }
 }
 
 pub fn range(key: &str, range_end: &str) -> RangeRequest {
-    RangeRequest { key: key.to_owned().into(), range_end: range_end.to_owned().into(), ..Default::default() }
+    RangeRequest {
+        key: key.to_owned().into(),
+        range_end: range_end.to_owned().into(),
+        ..Default::default()
+    }
 }
 
 /// Returns the error text of a request that must fail.

@@ -38,7 +38,12 @@ impl Backup {
     /// A backup in a local folder.
     pub fn local() -> Self {
         let dir = cluster_dir();
-        Self { url: text(&dir.path().join("store")).into(), env: BTreeMap::new(), recipient: None, dir }
+        Self {
+            url: text(&dir.path().join("store")).into(),
+            env: BTreeMap::new(),
+            recipient: None,
+            dir,
+        }
     }
 
     /// Makes a new pair of keys, which replaces the old one.
@@ -56,19 +61,38 @@ impl Backup {
 
     /// Builds `quorate backup VERB URL`, with the key that the verb needs.
     pub fn command(&self, endpoints: &[String], verb: &str, args: &[&str]) -> Command {
-        let mut command = command::quorate(endpoints, &["backup", verb, &self.url, "--command-timeout=1m", "--dial-timeout=1m"]);
+        let mut command = command::quorate(
+            endpoints,
+            &[
+                "backup",
+                verb,
+                &self.url,
+                "--command-timeout=1m",
+                "--dial-timeout=1m",
+            ],
+        );
         match (&self.recipient, verb) {
             (Some(key), "run") => command.arg(format!("--recipient={key}")),
             (Some(_), "restore" | "verify") => command.arg("--identity").arg(self.path("key.txt")),
             _ => &mut command,
         };
-        command.args(args).envs(&self.env).current_dir(self.dir.path());
+        command
+            .args(args)
+            .envs(&self.env)
+            .current_dir(self.dir.path());
         command
     }
 
     pub fn start(&self, endpoints: &[String], args: &[&str]) -> Process {
         let log = self.path(&format!("{}.log", rand::random::<u64>()));
-        Process { child: self.command(endpoints, "run", args).stderr(File::create(&log).unwrap()).spawn().unwrap(), log }
+        Process {
+            child: self
+                .command(endpoints, "run", args)
+                .stderr(File::create(&log).unwrap())
+                .spawn()
+                .unwrap(),
+            log,
+        }
     }
 
     /// Starts a process, and waits for its first snapshot.
@@ -78,11 +102,20 @@ impl Backup {
         process
     }
 
-    /// Runs a verb that needs no cluster. Returns all that it printed, as an error if it has failed.
+    /// Runs a verb that needs no cluster. Returns all that it printed, as an error if it has
+    /// failed.
     pub async fn run(&self, verb: &str, args: &[&str]) -> Result<String, String> {
-        let Output { status, stdout, stderr } = command::output(&mut self.command(&["127.0.0.1:1".into()], verb, args)).await;
+        let Output {
+            status,
+            stdout,
+            stderr,
+        } = command::output(&mut self.command(&["127.0.0.1:1".into()], verb, args)).await;
         let printed = String::from_utf8([stdout, stderr].concat()).unwrap();
-        if status.success() { Ok(printed) } else { Err(printed) }
+        if status.success() {
+            Ok(printed)
+        } else {
+            Err(printed)
+        }
     }
 
     /// The rows of `backup list`.
@@ -91,12 +124,21 @@ impl Backup {
     }
 
     pub async fn states(&self) -> Vec<String> {
-        self.list().await.iter().map(|row| row["state"].as_str().unwrap().to_owned()).collect()
+        self.list()
+            .await
+            .iter()
+            .map(|row| row["state"].as_str().unwrap().to_owned())
+            .collect()
     }
 
     /// The ids of the histories that can be restored, oldest first.
     pub async fn histories(&self) -> Vec<String> {
-        let mut ids: Vec<_> = self.list().await.iter().filter_map(|row| Some(row["history"].as_str()?.to_owned())).collect();
+        let mut ids: Vec<_> = self
+            .list()
+            .await
+            .iter()
+            .filter_map(|row| Some(row["history"].as_str()?.to_owned()))
+            .collect();
         ids.dedup();
         ids
     }
@@ -104,7 +146,11 @@ impl Backup {
     /// Waits until the newest row of the list has a revision, and returns its time.
     pub async fn reaches(&self, revision: i64) -> String {
         wait_for(&format!("the backup has revision {revision}"), async || {
-            let newest = self.list().await.into_iter().max_by_key(|row| row["to"].to_string())?;
+            let newest = self
+                .list()
+                .await
+                .into_iter()
+                .max_by_key(|row| row["to"].to_string())?;
             let is_there = newest["state"] == "complete" && newest["last_revision"] == revision;
             is_there.then(|| newest["to"].as_str().unwrap().to_owned())
         })
@@ -117,20 +163,30 @@ impl Backup {
         if path.exists() {
             fs::remove_file(&path).unwrap();
         }
-        let restored = self.run("restore", &[&["--snapshot-file", text(&path)], args].concat()).await;
+        let restored = self
+            .run(
+                "restore",
+                &[&["--snapshot-file", text(&path)], args].concat(),
+            )
+            .await;
         assert_eq!(path.exists(), restored.is_ok(), "{restored:?}");
         restored.map(|_| path)
     }
 
     /// Restores, and returns the hash of the result.
     pub async fn hash(&self, args: &[&str]) -> Result<FileHash, String> {
-        self.snapshot(args).await.map(|path| hash_kv(&path, 0).unwrap())
+        self.snapshot(args)
+            .await
+            .map(|path| hash_kv(&path, 0).unwrap())
     }
 }
 
 /// The files in a folder whose names have `part`, in the order of their runs and numbers.
 pub fn objects(folder: impl AsRef<Path>, part: &str) -> Vec<PathBuf> {
-    let mut files: Vec<_> = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path()).collect();
+    let mut files: Vec<_> = fs::read_dir(folder)
+        .unwrap()
+        .map(|entry| entry.unwrap().path())
+        .collect();
     files.retain(|file| text(file).contains(part) && !text(file).contains('#'));
     files.sort();
     files
@@ -150,7 +206,11 @@ impl Process {
     }
 
     pub fn signal(&self, signal: Signal) {
-        kill_process(Pid::from_raw(self.child.id().unwrap() as i32).unwrap(), signal).unwrap();
+        kill_process(
+            Pid::from_raw(self.child.id().unwrap() as i32).unwrap(),
+            signal,
+        )
+        .unwrap();
     }
 
     /// Stops it with SIGTERM, after it has saved a moment from now on.
@@ -158,7 +218,10 @@ impl Process {
         // After the signal it has only some seconds, which a busy machine may need for other work.
         let now = format!("{:.3}", jiff::Timestamp::now());
         let has_now = |row: &Value| row["state"] == "complete" && row["to"].as_str() > Some(&now);
-        wait_until("the backup has the present", async || backup.list().await.iter().any(has_now)).await;
+        wait_until("the backup has the present", async || {
+            backup.list().await.iter().any(has_now)
+        })
+        .await;
         self.signal(Signal::TERM);
         assert_eq!(self.exit_code().await, Some(0), "{}", self.log());
         self.log()
@@ -166,7 +229,9 @@ impl Process {
 
     /// Waits until it has ended.
     pub async fn exit_code(&mut self) -> Option<i32> {
-        wait_for("the backup stops", async || self.child.try_wait().unwrap()).await.code()
+        wait_for("the backup stops", async || self.child.try_wait().unwrap())
+            .await
+            .code()
     }
 
     pub async fn kill(mut self) {

@@ -10,8 +10,17 @@ use super::Member;
 
 /// Runs a command that must succeed. Returns its output.
 pub fn run(program: &Path, args: &[impl AsRef<OsStr>]) -> String {
-    let output = Command::new(program).args(args).stdin(Stdio::null()).output().unwrap();
-    assert!(output.status.success(), "{}: {}", program.display(), String::from_utf8_lossy(&output.stderr));
+    let output = Command::new(program)
+        .args(args)
+        .stdin(Stdio::null())
+        .output()
+        .unwrap();
+    assert!(
+        output.status.success(),
+        "{}: {}",
+        program.display(),
+        String::from_utf8_lossy(&output.stderr)
+    );
     String::from_utf8(output.stdout).unwrap()
 }
 
@@ -21,5 +30,8 @@ pub fn quorate(args: &[&str]) -> String {
 
 /// Runs a command that makes the directory of a member that has not started yet.
 pub fn make_dir(command: &[&str], member: &Member) {
-    run(Path::new(env!("CARGO_BIN_EXE_quorate")), &member.creation_flags(command));
+    run(
+        Path::new(env!("CARGO_BIN_EXE_quorate")),
+        &member.creation_flags(command),
+    );
 }

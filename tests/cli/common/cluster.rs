@@ -39,14 +39,27 @@ impl Cluster {
 
     /// Like [`Cluster::start`], for tests that rely on the leader to stay. The second member leads.
     ///
-    /// All members get [`LONG_ELECTION_TIMEOUT`]. To save the wait for the first election, the first
-    /// member wins it with the usual timeout, hands over and restarts.
+    /// All members get [`LONG_ELECTION_TIMEOUT`]. To save the wait for the first election, the
+    /// first member wins it with the usual timeout, hands over and restarts.
     pub async fn stable(size: usize, flags: &[&str]) -> Self {
-        let flags = [&[LONG_ELECTION_TIMEOUT, "--initial-election-tick-advance=false"], flags].concat();
+        let flags = [
+            &[
+                LONG_ELECTION_TIMEOUT,
+                "--initial-election-tick-advance=false",
+            ],
+            flags,
+        ]
+        .concat();
         let mut cluster = Self::prepare(&ServerCommand::under_test(), size, &flags);
-        cluster.members[0].add_flags(&["--election-timeout=1000", "--initial-election-tick-advance=true"]);
+        cluster.members[0].add_flags(&[
+            "--election-timeout=1000",
+            "--initial-election-tick-advance=true",
+        ]);
         cluster.members.iter_mut().for_each(Member::start);
-        cluster.all_ready().await.unwrap_or_else(|text| panic!("{text}"));
+        cluster
+            .all_ready()
+            .await
+            .unwrap_or_else(|text| panic!("{text}"));
         cluster.move_leader(1).await;
         cluster.members[0].kill();
         cluster.members[0].add_flags(&flags);
@@ -56,8 +69,14 @@ impl Cluster {
 
     /// Makes the member with this index the leader.
     pub async fn move_leader(&self, target: usize) {
-        let status = Clients::to(&self.members[target].endpoint()).await.status().await.unwrap();
-        let request = MoveLeaderRequest { target_id: status.header.unwrap().member_id };
+        let status = Clients::to(&self.members[target].endpoint())
+            .await
+            .status()
+            .await
+            .unwrap();
+        let request = MoveLeaderRequest {
+            target_id: status.header.unwrap().member_id,
+        };
         // An election can come between the two steps, and Raft gives up a transfer that is slow.
         // etcd then never answers.
         retry("the leadership moves", async || {
@@ -77,11 +96,16 @@ impl Cluster {
             }
             match cluster.all_ready().await {
                 Ok(()) => return cluster,
-                Err(text) if text.contains("address") && text.contains("in use") => failures.push(text),
+                Err(text) if text.contains("address") && text.contains("in use") => {
+                    failures.push(text)
+                }
                 Err(text) => panic!("{text}"),
             }
         }
-        panic!("the cluster did not start in {START_ATTEMPTS} attempts: {}", failures.join("\n"));
+        panic!(
+            "the cluster did not start in {START_ATTEMPTS} attempts: {}",
+            failures.join("\n")
+        );
     }
 
     /// Creates the members with addresses and flags, but does not start them.
@@ -90,49 +114,92 @@ impl Cluster {
     }
 
     /// Like [`Cluster::prepare`], but members reach each other through proxies on `proxy_ports`.
-    pub fn prepare_with_proxies(command: &ServerCommand, size: usize, flags: &[&str], proxy_ports: Option<&[u16]>) -> Self {
+    pub fn prepare_with_proxies(
+        command: &ServerCommand,
+        size: usize,
+        flags: &[&str],
+        proxy_ports: Option<&[u16]>,
+    ) -> Self {
         raise_file_limit();
         let dir = cluster_dir();
         let ports = free_ports(2 * size);
         let name = |i: usize| format!("m{}", i + 1);
-        let advertised_port = |i: usize| proxy_ports.map_or(ports[2 * i + 1], |proxy_ports| proxy_ports[i]);
-        let initial: Vec<String> = (0..size).map(|i| format!("{}=http://127.0.0.1:{}", name(i), advertised_port(i))).collect();
-        let mut more = vec![format!("--initial-cluster={}", initial.join(",")), "--initial-cluster-state=new".into()];
+        let advertised_port =
+            |i: usize| proxy_ports.map_or(ports[2 * i + 1], |proxy_ports| proxy_ports[i]);
+        let initial: Vec<String> = (0..size)
+            .map(|i| format!("{}=http://127.0.0.1:{}", name(i), advertised_port(i)))
+            .collect();
+        let mut more = vec![
+            format!("--initial-cluster={}", initial.join(",")),
+            "--initial-cluster-state=new".into(),
+        ];
         more.extend(flags.iter().map(|&flag| flag.to_owned()));
         let members = (0..size)
             .map(|i| {
-                let ports = Ports { client: ports[2 * i], peer: ports[2 * i + 1], advertised_peer_port: advertised_port(i) };
+                let ports = Ports {
+                    client: ports[2 * i],
+                    peer: ports[2 * i + 1],
+                    advertised_peer_port: advertised_port(i),
+                };
                 Member::new(command.clone(), dir.path(), &name(i), ports, &more)
             })
             .collect();
         Self { members, dir }
     }
 
-    /// Creates `count` members that belong to no cluster yet. Each still needs [`Member::set_initial_cluster`].
+    /// Creates `count` members that belong to no cluster yet. Each still needs
+    /// [`Member::set_initial_cluster`].
     pub fn unjoined(command: &ServerCommand, count: usize, flags: &[&str]) -> Self {
         raise_file_limit();
         let dir = cluster_dir();
         let ports = free_ports(2 * count);
         let more: Vec<String> = flags.iter().map(|&flag| flag.to_owned()).collect();
         let members = (0..count).map(|i| {
-            let ports = Ports { client: ports[2 * i], peer: ports[2 * i + 1], advertised_peer_port: ports[2 * i + 1] };
-            Member::new(command.clone(), dir.path(), &format!("m{}", i + 1), ports, &more)
+            let ports = Ports {
+                client: ports[2 * i],
+                peer: ports[2 * i + 1],
+                advertised_peer_port: ports[2 * i + 1],
+            };
+            Member::new(
+                command.clone(),
+                dir.path(),
+                &format!("m{}", i + 1),
+                ports,
+                &more,
+            )
         });
-        Self { members: members.collect(), dir }
+        Self {
+            members: members.collect(),
+            dir,
+        }
     }
 
-    /// Creates one more member, which is not added to `members`. It still needs [`Member::set_initial_cluster`].
+    /// Creates one more member, which is not added to `members`. It still needs
+    /// [`Member::set_initial_cluster`].
     pub fn extra_member(&self, name: &str) -> Member {
         let ports = free_ports(2);
-        let ports = Ports { client: ports[0], peer: ports[1], advertised_peer_port: ports[1] };
-        Member::new(ServerCommand::under_test(), self.dir.path(), name, ports, &[])
+        let ports = Ports {
+            client: ports[0],
+            peer: ports[1],
+            advertised_peer_port: ports[1],
+        };
+        Member::new(
+            ServerCommand::under_test(),
+            self.dir.path(),
+            name,
+            ports,
+            &[],
+        )
     }
 
-    /// Creates one more member and adds it to `members`. It still needs [`Member::set_initial_cluster`].
+    /// Creates one more member and adds it to `members`. It still needs
+    /// [`Member::set_initial_cluster`].
     pub fn add_extra_member(&mut self, name: &str) -> &mut Member {
         let member = self.extra_member(name);
         self.members.push(member);
-        self.members.last_mut().expect("a member was added just now")
+        self.members
+            .last_mut()
+            .expect("a member was added just now")
     }
 
     /// Waits until every member is ready. Returns the log of a member that exited instead.
@@ -176,8 +243,17 @@ impl Cluster {
         wait_for("the running members agree on a leader", async || {
             let mut ids = vec![None; self.members.len()];
             let mut named = Vec::new();
-            for (i, member) in self.members.iter().enumerate().filter(|(_, member)| member.is_running()) {
-                let status = Clients::try_to(&member.endpoint()).await?.status().await.ok()?;
+            for (i, member) in self
+                .members
+                .iter()
+                .enumerate()
+                .filter(|(_, member)| member.is_running())
+            {
+                let status = Clients::try_to(&member.endpoint())
+                    .await?
+                    .status()
+                    .await
+                    .ok()?;
                 ids[i] = Some(status.header?.member_id);
                 named.push(status.leader);
             }

@@ -16,8 +16,12 @@ pub fn etcdctl(endpoints: &[String], args: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_quorate"));
     // The default timeouts are too short for a busy machine. Flags in `args` replace these.
     command.args(["etcdctl", "--command-timeout=1m", "--dial-timeout=1m"]);
-    command.arg(format!("--endpoints={}", endpoints.join(","))).args(args);
-    for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("ETCD")) {
+    command
+        .arg(format!("--endpoints={}", endpoints.join(",")))
+        .args(args);
+    for (name, _) in
+        std::env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("ETCD"))
+    {
         command.env_remove(name);
     }
     command.kill_on_drop(true);
@@ -27,20 +31,33 @@ pub fn etcdctl(endpoints: &[String], args: &[&str]) -> Command {
 /// Builds a `quorate` command with its own output and flags, not those of etcdctl.
 pub fn quorate(endpoints: &[String], args: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_quorate"));
-    command.args(args).env("ETCDCTL_ENDPOINTS", endpoints.join(",")).kill_on_drop(true);
+    command
+        .args(args)
+        .env("ETCDCTL_ENDPOINTS", endpoints.join(","))
+        .kill_on_drop(true);
     command
 }
 
 /// Runs a command until it exits.
 pub async fn output(command: &mut Command) -> Output {
-    let output = timeout(DEADLINE, command.stdin(Stdio::null()).kill_on_drop(true).output()).await;
-    output.expect("the command ends in time").expect("the command can be run")
+    let output = timeout(
+        DEADLINE,
+        command.stdin(Stdio::null()).kill_on_drop(true).output(),
+    )
+    .await;
+    output
+        .expect("the command ends in time")
+        .expect("the command can be run")
 }
 
 /// Runs a command that must succeed, and returns its output.
 pub async fn stdout(command: &mut Command) -> String {
     let output = output(command).await;
-    assert!(output.status.success(), "{command:?}: {}", String::from_utf8_lossy(&output.stderr));
+    assert!(
+        output.status.success(),
+        "{command:?}: {}",
+        String::from_utf8_lossy(&output.stderr)
+    );
     String::from_utf8(output.stdout).expect("the output is text")
 }
 
@@ -52,8 +69,12 @@ pub struct Running {
 
 impl Running {
     pub fn start(command: &mut Command) -> Self {
-        let mut child =
-            command.stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped()).spawn().expect("the command starts");
+        let mut child = command
+            .stdin(Stdio::piped())
+            .stdout(Stdio::piped())
+            .stderr(Stdio::piped())
+            .spawn()
+            .expect("the command starts");
         let lines = BufReader::new(child.stdout.take().expect("its output is a pipe")).lines();
         Self { child, lines }
     }
@@ -63,7 +84,9 @@ impl Running {
         let mut lines = Vec::new();
         while lines.len() < count {
             let line = timeout(DEADLINE, self.lines.next_line()).await;
-            let line = line.unwrap_or_else(|_| panic!("only {lines:?}")).expect("its output is text");
+            let line = line
+                .unwrap_or_else(|_| panic!("only {lines:?}"))
+                .expect("its output is text");
             lines.push(line.unwrap_or_else(|| panic!("the output ended after {lines:?}")));
         }
         lines
@@ -72,22 +95,36 @@ impl Running {
     /// Writes a line to standard input.
     pub async fn write_line(&mut self, line: &str) {
         let input = self.child.stdin.as_mut().expect("its input is a pipe");
-        input.write_all(format!("{line}\n").as_bytes()).await.expect("the command reads its input");
+        input
+            .write_all(format!("{line}\n").as_bytes())
+            .await
+            .expect("the command reads its input");
     }
 
     /// Sends a signal.
     pub fn signal(&self, signal: Signal) {
-        let id = self.child.id().and_then(|id| i32::try_from(id).ok()).and_then(Pid::from_raw);
+        let id = self
+            .child
+            .id()
+            .and_then(|id| i32::try_from(id).ok())
+            .and_then(Pid::from_raw);
         kill_process(id.expect("it still runs"), signal).expect("it can be signalled");
     }
 
     /// Waits until the command exits. Returns its remaining lines and its exit code.
     pub async fn finish(mut self) -> (Vec<String>, Option<i32>) {
         let mut rest = Vec::new();
-        while let Some(line) = timeout(DEADLINE, self.lines.next_line()).await.expect("it ends").expect("its output is text") {
+        while let Some(line) = timeout(DEADLINE, self.lines.next_line())
+            .await
+            .expect("it ends")
+            .expect("its output is text")
+        {
             rest.push(line);
         }
-        let status = timeout(DEADLINE, self.child.wait()).await.expect("it ends").expect("it can be waited for");
+        let status = timeout(DEADLINE, self.child.wait())
+            .await
+            .expect("it ends")
+            .expect("it can be waited for");
         (rest, status.code())
     }
 }
@@ -95,7 +132,11 @@ impl Running {
 /// Puts a key, and retries until a leader accepts it.
 pub async fn put_with_retries(endpoints: &[String], key: &str, value: &str) {
     wait_for("a put succeeds", async || {
-        output(&mut etcdctl(endpoints, &["put", key, value])).await.status.success().then_some(())
+        output(&mut etcdctl(endpoints, &["put", key, value]))
+            .await
+            .status
+            .success()
+            .then_some(())
     })
     .await;
 }

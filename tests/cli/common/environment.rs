@@ -13,7 +13,10 @@ const MEMORY_DISK_BYTES_MIN: u64 = 4 << 30;
 
 /// Reads a number from an environment variable.
 pub fn env_number(variable: &str) -> Option<u64> {
-    env::var(variable).ok().map(|text| text.parse().unwrap_or_else(|_| panic!("{variable} is a number")))
+    env::var(variable).ok().map(|text| {
+        text.parse()
+            .unwrap_or_else(|_| panic!("{variable} is a number"))
+    })
 }
 
 /// Returns `QUORATE_TEST_FACTOR`, which multiplies the size of random searches and of heavy loads.
@@ -28,15 +31,30 @@ pub fn factor() -> usize {
 /// the syncs.
 pub fn cluster_dir() -> TempDir {
     let memory = statvfs("/dev/shm").is_ok_and(|found| {
-        found.f_bavail * found.f_frsize >= MEMORY_DISK_BYTES_MIN && !found.f_flag.contains(StatVfsMountFlags::NOEXEC)
+        found.f_bavail * found.f_frsize >= MEMORY_DISK_BYTES_MIN
+            && !found.f_flag.contains(StatVfsMountFlags::NOEXEC)
     });
-    let default = if memory { "/dev/shm".into() } else { env::temp_dir() };
+    let default = if memory {
+        "/dev/shm".into()
+    } else {
+        env::temp_dir()
+    };
     let parent = env::var_os("QUORATE_TEST_DIR").map_or(default, PathBuf::from);
-    tempfile::Builder::new().prefix("quorate-test-").tempdir_in(parent).expect("a temporary directory can be made")
+    tempfile::Builder::new()
+        .prefix("quorate-test-")
+        .tempdir_in(parent)
+        .expect("a temporary directory can be made")
 }
 
 /// Raises the limit of open files. It is often 1024, and some tests open more connections.
 pub fn raise_file_limit() {
     let limit = getrlimit(Resource::Nofile);
-    setrlimit(Resource::Nofile, Rlimit { current: limit.maximum, ..limit }).expect("the soft limit may reach the hard limit");
+    setrlimit(
+        Resource::Nofile,
+        Rlimit {
+            current: limit.maximum,
+            ..limit
+        },
+    )
+    .expect("the soft limit may reach the hard limit");
 }

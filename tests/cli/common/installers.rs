@@ -17,13 +17,20 @@ const OTHER_CLUSTER: &str = r#""error":"cluster ID mismatch""#;
 const FATAL: &str = r#""level":"fatal""#;
 
 pub async fn wait_for_log(member: &Member, text: &str) {
-    wait_until(&format!("{} logs {text}", member.name), async || member.log_text().contains(text)).await;
+    wait_until(&format!("{} logs {text}", member.name), async || {
+        member.log_text().contains(text)
+    })
+    .await;
 }
 
 /// Checks that the log has none of the lines after which Bitnami's container deletes the data.
 pub fn assert_data_is_kept(member: &Member) {
     for line in [REMOVED, OTHER_MEMBER, OTHER_CLUSTER, FATAL] {
-        assert!(!member.log_text().contains(line), "{} has logged {line}", member.name);
+        assert!(
+            !member.log_text().contains(line),
+            "{} has logged {line}",
+            member.name
+        );
     }
 }
 
@@ -35,8 +42,18 @@ pub async fn check_log_lines(server: &ServerCommand) {
         assert_data_is_kept(member);
     }
     let (first, dir) = (cluster.members[0].endpoint(), cluster.dir().to_owned());
-    let (_, status) = call(&cluster.members[2].endpoint(), "/v3/maintenance/status", &[], &json!({})).await;
-    let id: u64 = status["header"]["member_id"].as_str().unwrap().parse().unwrap();
+    let (_, status) = call(
+        &cluster.members[2].endpoint(),
+        "/v3/maintenance/status",
+        &[],
+        &json!({}),
+    )
+    .await;
+    let id: u64 = status["header"]["member_id"]
+        .as_str()
+        .unwrap()
+        .parse()
+        .unwrap();
     cluster.move_leader(0).await;
 
     // A member has lost its data.
@@ -57,14 +74,20 @@ pub async fn check_log_lines(server: &ServerCommand) {
 
     // It belongs to another cluster.
     assert!(!third.log_text().contains(OTHER_CLUSTER));
-    third.add_flags(&[&format!("--data-dir={}", dir.join("stranger").display()), "--initial-cluster-token=other"]);
+    third.add_flags(&[
+        &format!("--data-dir={}", dir.join("stranger").display()),
+        "--initial-cluster-token=other",
+    ]);
     third.start();
     wait_for_log(third, OTHER_CLUSTER).await;
     third.kill();
     cluster.members[..2].iter().for_each(assert_data_is_kept);
 
     // The cluster expects a new member where the second one listens.
-    let url = format!("--peer-urls=http://localhost:{}", cluster.members[1].peer_port);
+    let url = format!(
+        "--peer-urls=http://localhost:{}",
+        cluster.members[1].peer_port
+    );
     change_members(&first, &["member", "add", "m4", "--learner", &url]).await;
     wait_for_log(&cluster.members[1], OTHER_MEMBER).await;
     assert_data_is_kept(&cluster.members[0]);
@@ -94,7 +117,10 @@ pub async fn check_learner_and_peer_pages(server: &ServerCommand) {
     assert_eq!(get(&peer_port, "/nothing").await.0, 404);
     assert_eq!(call(&peer_port, "/members", &[], &json!({})).await.0, 405);
 
-    learner.set_initial_cluster(&format!("m1={},m2={}", first.peer_url(), learner.peer_url()), "existing");
+    learner.set_initial_cluster(
+        &format!("m1={},m2={}", first.peer_url(), learner.peer_url()),
+        "existing",
+    );
     // An empty list of URLs means the default.
     learner.add_flags(&["--name=m2", "--initial-advertise-peer-urls="]);
     learner.restart().await;
@@ -108,5 +134,11 @@ pub async fn check_learner_and_peer_pages(server: &ServerCommand) {
 
 async fn change_members(endpoint: &str, args: &[&str]) {
     // A change is refused while a leader is new, or members have not been connected long enough.
-    wait_until("the members change", async || output(&mut etcdctl(&[endpoint.to_owned()], args)).await.status.success()).await;
+    wait_until("the members change", async || {
+        output(&mut etcdctl(&[endpoint.to_owned()], args))
+            .await
+            .status
+            .success()
+    })
+    .await;
 }

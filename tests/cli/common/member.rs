@@ -25,12 +25,17 @@ pub struct ServerCommand(Vec<String>);
 impl ServerCommand {
     /// The program under test: the built binary, or the command line in `QUORATE_TEST_SERVER`.
     pub fn under_test() -> Self {
-        Self::from_env("QUORATE_TEST_SERVER").unwrap_or_else(|| Self(vec![env!("CARGO_BIN_EXE_quorate").into(), "serve".into()]))
+        Self::from_env("QUORATE_TEST_SERVER")
+            .unwrap_or_else(|| Self(vec![env!("CARGO_BIN_EXE_quorate").into(), "serve".into()]))
     }
 
     /// Reads a command line from an environment variable. Words are separated by white space.
     pub fn from_env(variable: &str) -> Option<Self> {
-        Some(Self::from_line(&env::var(variable).ok().filter(|line| !line.trim().is_empty())?))
+        Some(Self::from_line(
+            &env::var(variable)
+                .ok()
+                .filter(|line| !line.trim().is_empty())?,
+        ))
     }
 
     /// Parses a command line. Words are separated by white space.
@@ -51,7 +56,13 @@ impl ServerCommand {
 
     /// Appends flags that only this program gets.
     pub fn and(&self, flags: &[&str]) -> Self {
-        Self(self.0.iter().cloned().chain(flags.iter().map(|&flag| flag.to_owned())).collect())
+        Self(
+            self.0
+                .iter()
+                .cloned()
+                .chain(flags.iter().map(|&flag| flag.to_owned()))
+                .collect(),
+        )
     }
 
     /// Builds the process command with `flags` added.
@@ -87,10 +98,23 @@ pub struct Member {
 }
 
 impl Member {
-    pub(super) fn new(command: ServerCommand, dir: &Path, name: &str, ports: Ports, more: &[String]) -> Self {
+    pub(super) fn new(
+        command: ServerCommand,
+        dir: &Path,
+        name: &str,
+        ports: Ports,
+        more: &[String],
+    ) -> Self {
         let data_dir = dir.join(name);
-        let Ports { client: client_port, peer: peer_port, advertised_peer_port } = ports;
-        let (client, peer) = (format!("http://127.0.0.1:{client_port}"), format!("http://127.0.0.1:{peer_port}"));
+        let Ports {
+            client: client_port,
+            peer: peer_port,
+            advertised_peer_port,
+        } = ports;
+        let (client, peer) = (
+            format!("http://127.0.0.1:{client_port}"),
+            format!("http://127.0.0.1:{peer_port}"),
+        );
         let mut flags = vec![
             format!("--name={name}"),
             format!("--data-dir={}", data_dir.display()),
@@ -102,16 +126,41 @@ impl Member {
         flags.extend_from_slice(more);
         let log = dir.join(format!("{name}.log"));
         let name = name.to_owned();
-        Self { name, client_port, peer_port, data_dir, command, flags, log, log_start: 0, child: None, paused: false }
+        Self {
+            name,
+            client_port,
+            peer_port,
+            data_dir,
+            command,
+            flags,
+            log,
+            log_start: 0,
+            child: None,
+            paused: false,
+        }
     }
 
-    /// Appends the flags that name the member, its cluster and its directory, for a command that makes
-    /// the directory.
+    /// Appends the flags that name the member, its cluster and its directory, for a command that
+    /// makes the directory.
     pub fn creation_flags(&self, command: &[&str]) -> Vec<String> {
-        let names = ["name", "data-dir", "initial-cluster", "initial-cluster-token", "initial-advertise-peer-urls"];
-        let is_for_creation = |flag: &&String| names.iter().any(|name| flag.starts_with(&format!("--{name}=")));
+        let names = [
+            "name",
+            "data-dir",
+            "initial-cluster",
+            "initial-cluster-token",
+            "initial-advertise-peer-urls",
+        ];
+        let is_for_creation = |flag: &&String| {
+            names
+                .iter()
+                .any(|name| flag.starts_with(&format!("--{name}=")))
+        };
         let flags = self.flags.iter().filter(is_for_creation).cloned();
-        command.iter().map(|&word| word.to_owned()).chain(flags).collect()
+        command
+            .iter()
+            .map(|&word| word.to_owned())
+            .chain(flags)
+            .collect()
     }
 
     /// Adds flags for the next start. If a flag is given twice, the last one counts.
@@ -121,7 +170,10 @@ impl Member {
 
     /// Sets the cluster for the next start: `name=url,…`, and `new` or `existing`.
     pub fn set_initial_cluster(&mut self, initial_cluster: &str, state: &str) {
-        self.flags.extend([format!("--initial-cluster={initial_cluster}"), format!("--initial-cluster-state={state}")]);
+        self.flags.extend([
+            format!("--initial-cluster={initial_cluster}"),
+            format!("--initial-cluster-state={state}"),
+        ]);
     }
 
     /// The peer URL, `http://127.0.0.1:PORT`.
@@ -136,15 +188,27 @@ impl Member {
 
     /// Whether the program is the one that this package builds.
     pub fn runs_quorate(&self) -> bool {
-        self.command.0.iter().any(|word| word == env!("CARGO_BIN_EXE_quorate"))
+        self.command
+            .0
+            .iter()
+            .any(|word| word == env!("CARGO_BIN_EXE_quorate"))
     }
 
     /// Makes a stopped member run `etcd` instead of `quorate` at its next start, or the reverse.
     pub fn swap(&mut self, etcd: &ServerCommand, quorate: &ServerCommand) {
         if self.runs_quorate() {
             let data = self.data_dir.display().to_string();
-            let wal = self.flags.iter().filter(|flag| flag.starts_with("--wal-dir")).map(String::as_str);
-            blocking::quorate(&["migrate", "export", "--in-place", &data].into_iter().chain(wal).collect::<Vec<_>>());
+            let wal = self
+                .flags
+                .iter()
+                .filter(|flag| flag.starts_with("--wal-dir"))
+                .map(String::as_str);
+            blocking::quorate(
+                &["migrate", "export", "--in-place", &data]
+                    .into_iter()
+                    .chain(wal)
+                    .collect::<Vec<_>>(),
+            );
         }
         self.command = if self.runs_quorate() { etcd } else { quorate }.clone();
     }
@@ -158,7 +222,11 @@ impl Member {
     pub fn start(&mut self) {
         assert!(self.child.is_none(), "{} is already running", self.name);
         self.log_start = self.log_text().len();
-        let log = File::options().create(true).append(true).open(&self.log).expect("the log file opens");
+        let log = File::options()
+            .create(true)
+            .append(true)
+            .open(&self.log)
+            .expect("the log file opens");
         let child = self
             .command
             .with(&self.flags)
@@ -181,7 +249,11 @@ impl Member {
                 return Some(Ok(()));
             }
             if let Some(status) = self.exited() {
-                return Some(Err(format!("{} ended with {status}:\n{}", self.name, self.log_of_this_run())));
+                return Some(Err(format!(
+                    "{} ended with {status}:\n{}",
+                    self.name,
+                    self.log_of_this_run()
+                )));
             }
             None
         })
@@ -203,7 +275,11 @@ impl Member {
 
     /// Returns the exit status if the process has ended.
     pub fn exited(&mut self) -> Option<ExitStatus> {
-        let status = self.child.as_mut()?.try_wait().expect("a child can be waited for")?;
+        let status = self
+            .child
+            .as_mut()?
+            .try_wait()
+            .expect("a child can be waited for")?;
         self.child = None;
         Some(status)
     }
@@ -213,7 +289,12 @@ impl Member {
         if let Some(mut child) = self.child.take() {
             child.kill().expect("a child can be killed");
             let status = child.wait().expect("a child can be waited for");
-            assert_eq!(status.signal(), Some(Signal::KILL.as_raw()), "{} had exited before it was killed: {status}", self.name);
+            assert_eq!(
+                status.signal(),
+                Some(Signal::KILL.as_raw()),
+                "{} had exited before it was killed: {status}",
+                self.name
+            );
         }
         self.paused = false;
     }
@@ -230,8 +311,11 @@ impl Member {
         self.signal(Signal::STOP);
         // Threads of the process keep running until one of them has taken the signal.
         let pid = Pid::from_child(self.child.as_ref().expect("the member runs"));
-        waitid(WaitId::Pid(pid), WaitIdOptions::STOPPED | WaitIdOptions::EXITED | WaitIdOptions::NOWAIT)
-            .expect("a child can be waited for");
+        waitid(
+            WaitId::Pid(pid),
+            WaitIdOptions::STOPPED | WaitIdOptions::EXITED | WaitIdOptions::NOWAIT,
+        )
+        .expect("a child can be waited for");
         self.paused = true;
     }
 
@@ -245,7 +329,10 @@ impl Member {
     }
 
     pub fn pid(&self) -> u32 {
-        self.child.as_ref().unwrap_or_else(|| panic!("{} is not running", self.name)).id()
+        self.child
+            .as_ref()
+            .unwrap_or_else(|| panic!("{} is not running", self.name))
+            .id()
     }
 
     /// The client address, `127.0.0.1:PORT`.
@@ -258,34 +345,58 @@ impl Member {
         &self.flags
     }
 
-    /// The processor time that the process has used, in clock ticks. Other processes do not affect it.
+    /// The processor time that the process has used, in clock ticks. Other processes do not affect
+    /// it.
     pub fn cpu_ticks(&self) -> u64 {
-        let stat = fs::read_to_string(format!("/proc/{}/stat", self.pid())).expect("the process has a status");
+        let stat = fs::read_to_string(format!("/proc/{}/stat", self.pid()))
+            .expect("the process has a status");
         let (_, after_name) = stat.rsplit_once(") ").expect("the name is in brackets");
         // The fields `utime` and `stime`.
-        after_name.split(' ').skip(11).take(2).map(|ticks| ticks.parse::<u64>().expect("a number")).sum()
+        after_name
+            .split(' ')
+            .skip(11)
+            .take(2)
+            .map(|ticks| ticks.parse::<u64>().expect("a number"))
+            .sum()
     }
 
     /// The log of all runs of this member.
     pub fn log_text(&self) -> String {
-        fs::read(&self.log).map(|bytes| String::from_utf8_lossy(&bytes).into_owned()).unwrap_or_default()
+        fs::read(&self.log)
+            .map(|bytes| String::from_utf8_lossy(&bytes).into_owned())
+            .unwrap_or_default()
     }
 
     /// Resident anonymous memory in bytes (`RssAnon` in `/proc`), without file pages.
     pub fn anonymous_bytes(&self) -> u64 {
-        let status = fs::read_to_string(format!("/proc/{}/status", self.pid())).expect("the process has a status");
-        let line = status.lines().find(|line| line.starts_with("RssAnon:")).expect("a running process has memory");
-        let kib: u64 = line.split_whitespace().nth(1).and_then(|word| word.parse().ok()).expect("a number of kilobytes");
+        let status = fs::read_to_string(format!("/proc/{}/status", self.pid()))
+            .expect("the process has a status");
+        let line = status
+            .lines()
+            .find(|line| line.starts_with("RssAnon:"))
+            .expect("a running process has memory");
+        let kib: u64 = line
+            .split_whitespace()
+            .nth(1)
+            .and_then(|word| word.parse().ok())
+            .expect("a number of kilobytes");
         kib * 1024
     }
 
     fn log_of_this_run(&self) -> String {
-        self.log_text().get(self.log_start..).unwrap_or_default().to_owned()
+        self.log_text()
+            .get(self.log_start..)
+            .unwrap_or_default()
+            .to_owned()
     }
 
     fn signal(&self, signal: Signal) {
-        let pid = i32::try_from(self.pid()).ok().and_then(Pid::from_raw).expect("a process id is positive");
-        kill_process(pid, signal).unwrap_or_else(|error| panic!("cannot signal {}: {error}", self.name));
+        let pid = i32::try_from(self.pid())
+            .ok()
+            .and_then(Pid::from_raw)
+            .expect("a process id is positive");
+        kill_process(pid, signal)
+            .unwrap_or_else(|error| panic!("cannot signal {}: {error}", self.name));
     }
 }
 
@@ -299,7 +410,11 @@ impl Drop for Member {
         if thread::panicking() {
             let text = self.log_text();
             let lines: Vec<&str> = text.lines().collect();
-            eprintln!("--- last lines in the log of {} ({} lines in total)", self.name, lines.len());
+            eprintln!(
+                "--- last lines in the log of {} ({} lines in total)",
+                self.name,
+                lines.len()
+            );
             for line in &lines[lines.len().saturating_sub(LOG_LINES_SHOWN)..] {
                 eprintln!("{}", line.chars().take(600).collect::<String>());
             }

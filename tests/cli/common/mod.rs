@@ -49,7 +49,9 @@ pub mod tls;
 mod wait;
 
 pub use cluster::{Cluster, LONG_ELECTION_TIMEOUT};
-pub use connect::{Clients, connect, header_revision, put, put_all, range_all, use_tls, wait_until_writable};
+pub use connect::{
+    Clients, connect, header_revision, put, put_all, range_all, use_tls, wait_until_writable,
+};
 pub use environment::{env_number, factor};
 pub use member::{Member, ServerCommand};
 pub use ports::free_ports;

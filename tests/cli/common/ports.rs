@@ -22,8 +22,13 @@ use std::{
 /// The range `[low, high)`.
 static RANGE: LazyLock<(u32, u32)> = LazyLock::new(|| match env::var("QUORATE_TEST_PORTS") {
     Ok(text) => {
-        let (low, high) = text.split_once('-').expect("QUORATE_TEST_PORTS is LOW-HIGH");
-        (low.parse().expect("a port"), high.parse::<u32>().expect("a port") + 1)
+        let (low, high) = text
+            .split_once('-')
+            .expect("QUORATE_TEST_PORTS is LOW-HIGH");
+        (
+            low.parse().expect("a port"),
+            high.parse::<u32>().expect("a port") + 1,
+        )
     }
     Err(_) => (23_000, 32_000),
 });

@@ -19,27 +19,67 @@ pub struct Proxy {
 }
 
 pub fn command(kind: &str, endpoints: &[String], flags: &[&str]) -> Command {
-    quorate(&[], &[&["etcd", kind, "start", &format!("--endpoints={}", endpoints.join(","))], flags].concat())
+    quorate(
+        &[],
+        &[
+            &[
+                "etcd",
+                kind,
+                "start",
+                &format!("--endpoints={}", endpoints.join(",")),
+            ],
+            flags,
+        ]
+        .concat(),
+    )
 }
 
 /// Returns the error of a proxy that must not start.
 pub async fn refusal(kind: &str, flags: &[&str]) -> String {
-    let output = output(command(kind, &["127.0.0.1:1".to_owned()], &["--listen-addr=127.0.0.1:0"]).args(flags)).await;
-    assert_eq!((output.status.code(), output.stdout.len()), (Some(1), 0), "{output:?}");
+    let output = output(
+        command(
+            kind,
+            &["127.0.0.1:1".to_owned()],
+            &["--listen-addr=127.0.0.1:0"],
+        )
+        .args(flags),
+    )
+    .await;
+    assert_eq!(
+        (output.status.code(), output.stdout.len()),
+        (Some(1), 0),
+        "{output:?}"
+    );
     String::from_utf8(output.stderr).unwrap()
 }
 
 impl Proxy {
     pub async fn start(command: &mut Command) -> Self {
-        let (address, log) = (format!("127.0.0.1:{}", free_ports(1)[0]), NamedTempFile::new().unwrap());
-        let child = command.arg(format!("--listen-addr={address}")).stderr(log.reopen().unwrap()).spawn().unwrap();
-        let proxy = Self { address, log, _child: child };
-        proxy.wait_for_log(&format!("\"address\":\"{}\"", proxy.address)).await;
+        let (address, log) = (
+            format!("127.0.0.1:{}", free_ports(1)[0]),
+            NamedTempFile::new().unwrap(),
+        );
+        let child = command
+            .arg(format!("--listen-addr={address}"))
+            .stderr(log.reopen().unwrap())
+            .spawn()
+            .unwrap();
+        let proxy = Self {
+            address,
+            log,
+            _child: child,
+        };
+        proxy
+            .wait_for_log(&format!("\"address\":\"{}\"", proxy.address))
+            .await;
         proxy
     }
 
     pub async fn wait_for_log(&self, text: &str) {
-        wait_until(text, async || fs::read_to_string(&self.log).unwrap().contains(text)).await;
+        wait_until(text, async || {
+            fs::read_to_string(&self.log).unwrap().contains(text)
+        })
+        .await;
     }
 
     pub async fn clients(&self) -> Clients {

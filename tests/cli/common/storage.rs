@@ -3,7 +3,8 @@
 use std::env;
 
 use quorate_proto::etcdserverpb::{
-    AlarmRequest, AlarmType, CompactionRequest, DeleteRangeRequest, PutRequest, RequestOp, TxnRequest, request_op::Request,
+    AlarmRequest, AlarmType, CompactionRequest, DeleteRangeRequest, PutRequest, RequestOp,
+    TxnRequest, request_op::Request,
 };
 use tokio::{process::Command, time::timeout};
 use tonic::Status;
@@ -29,32 +30,81 @@ pub async fn run(cluster: &Cluster, line: &str) -> Result<String, String> {
 }
 
 pub fn put_op(key: impl Into<String>, value: impl Into<Vec<u8>>) -> Request {
-    Request::RequestPut(PutRequest { key: key.into().into(), value: value.into().into(), ..Default::default() })
+    Request::RequestPut(PutRequest {
+        key: key.into().into(),
+        value: value.into().into(),
+        ..Default::default()
+    })
 }
 
 pub fn delete_op(key: impl Into<String>) -> Request {
-    Request::RequestDeleteRange(DeleteRangeRequest { key: key.into().into(), ..Default::default() })
+    Request::RequestDeleteRange(DeleteRangeRequest {
+        key: key.into().into(),
+        ..Default::default()
+    })
 }
 
 /// Runs a transaction and returns its revision.
-pub async fn txn(clients: &mut Clients, ops: impl IntoIterator<Item = Request>) -> Result<i64, Status> {
-    let success = ops.into_iter().map(|request| RequestOp { request: Some(request) }).collect();
-    Ok(header_revision(&clients.kv.txn(TxnRequest { success, ..Default::default() }).await?.into_inner().header))
+pub async fn txn(
+    clients: &mut Clients,
+    ops: impl IntoIterator<Item = Request>,
+) -> Result<i64, Status> {
+    let success = ops
+        .into_iter()
+        .map(|request| RequestOp {
+            request: Some(request),
+        })
+        .collect();
+    Ok(header_revision(
+        &clients
+            .kv
+            .txn(TxnRequest {
+                success,
+                ..Default::default()
+            })
+            .await?
+            .into_inner()
+            .header,
+    ))
 }
 
 pub async fn compact_all(clients: &mut Clients) {
     let revision = txn(clients, []).await.unwrap();
-    clients.kv.compact(CompactionRequest { revision, physical: true }).await.unwrap();
+    clients
+        .kv
+        .compact(CompactionRequest {
+            revision,
+            physical: true,
+        })
+        .await
+        .unwrap();
 }
 
 pub async fn alarms(clients: &mut Clients) -> Option<Vec<(AlarmType, u64)>> {
-    let raised = clients.maintenance.alarm(AlarmRequest::default()).await.ok()?.into_inner().alarms;
-    Some(raised.iter().map(|alarm| (alarm.alarm(), alarm.member_id)).collect())
+    let raised = clients
+        .maintenance
+        .alarm(AlarmRequest::default())
+        .await
+        .ok()?
+        .into_inner()
+        .alarms;
+    Some(
+        raised
+            .iter()
+            .map(|alarm| (alarm.alarm(), alarm.member_id))
+            .collect(),
+    )
 }
 
 pub async fn put_batch(clients: &mut Clients, batch: usize) -> bool {
-    let written = txn(clients, (0..100).map(|at| put_op(format!("{batch:04}/{at:02}"), [0; 700]))).await;
-    written.inspect_err(|status| assert_eq!(status.message(), NO_SPACE)).is_ok()
+    let written = txn(
+        clients,
+        (0..100).map(|at| put_op(format!("{batch:04}/{at:02}"), [0; 700])),
+    )
+    .await;
+    written
+        .inspect_err(|status| assert_eq!(status.message(), NO_SPACE))
+        .is_ok()
 }
 
 /// Returns the number of batches that fit.

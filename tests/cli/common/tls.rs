@@ -1,7 +1,11 @@
 //! Certificates, and members and clients that use them.
 
 #[path = "../../../src/core/security/tls/testing.rs"]
-#[allow(dead_code, clippy::allow_attributes, clippy::allow_attributes_without_reason)]
+#[allow(
+    dead_code,
+    clippy::allow_attributes,
+    clippy::allow_attributes_without_reason
+)]
 pub(crate) mod authority;
 
 use std::{path::PathBuf, sync::Arc};
@@ -11,7 +15,9 @@ use tokio::process::Command;
 use tonic::transport::{Channel, Endpoint};
 
 use super::{Cluster, ServerCommand};
-use quorate_core::security::tls::{ClientTls, ClientTlsSettings, IdentityFiles, connect::Connector};
+use quorate_core::security::tls::{
+    ClientTls, ClientTlsSettings, IdentityFiles, connect::Connector,
+};
 
 pub(crate) use authority::{Authority, Files, Leaf};
 
@@ -27,13 +33,34 @@ pub struct Kit {
 
 impl Kit {
     pub fn new() -> Self {
-        let dir = tempfile::Builder::new().prefix("quorate-test-").tempdir().unwrap();
-        let kit = Self { dir, authority: Authority::new("authority") };
+        let dir = tempfile::Builder::new()
+            .prefix("quorate-test-")
+            .tempdir()
+            .unwrap();
+        let kit = Self {
+            dir,
+            authority: Authority::new("authority"),
+        };
         kit.files().write("ca.pem", &kit.authority.pem);
         kit.files().write("crl.pem", &kit.authority.revoke(&[]));
         kit.put("server", &Leaf::default());
-        kit.put("member", &Leaf { common_name: "member", serial: 3, ..Leaf::default() });
-        kit.put("client", &Leaf { common_name: "alice", names: &["alice.example"], serial: CLIENT_SERIAL, ..Leaf::default() });
+        kit.put(
+            "member",
+            &Leaf {
+                common_name: "member",
+                serial: 3,
+                ..Leaf::default()
+            },
+        );
+        kit.put(
+            "client",
+            &Leaf {
+                common_name: "alice",
+                names: &["alice.example"],
+                serial: CLIENT_SERIAL,
+                ..Leaf::default()
+            },
+        );
         kit
     }
 
@@ -68,12 +95,23 @@ impl Kit {
     /// Returns the flags of a client command for such a server.
     pub fn client_flags(&self) -> [String; 3] {
         let file = |flag: &str, name: &str| format!("--{flag}={}", self.text(name));
-        [file("cacert", "ca.pem"), file("cert", "client.pem"), file("key", "client.key")]
+        [
+            file("cacert", "ca.pem"),
+            file("cert", "client.pem"),
+            file("key", "client.key"),
+        ]
     }
 
     pub fn client(&self) -> Arc<ClientTls> {
-        let identity = IdentityFiles { cert: self.path("client.pem"), key: self.path("client.key") };
-        let settings = ClientTlsSettings { identity: Some(identity), ca: Some(self.path("ca.pem")), ..Default::default() };
+        let identity = IdentityFiles {
+            cert: self.path("client.pem"),
+            key: self.path("client.key"),
+        };
+        let settings = ClientTlsSettings {
+            identity: Some(identity),
+            ca: Some(self.path("ca.pem")),
+            ..Default::default()
+        };
         Arc::new(ClientTls::new(&settings).unwrap())
     }
 
@@ -81,27 +119,43 @@ impl Kit {
     pub async fn serve(&self, more: &[String]) -> Cluster {
         let mut cluster = Cluster::prepare(&ServerCommand::under_test(), 1, &[]);
         let url = format!("https://{}", cluster.members[0].endpoint());
-        let mut flags = vec![format!("--listen-client-urls={url}"), format!("--advertise-client-urls={url}")];
+        let mut flags = vec![
+            format!("--listen-client-urls={url}"),
+            format!("--advertise-client-urls={url}"),
+        ];
         flags.extend(self.server_flags());
         flags.extend_from_slice(more);
         cluster.members[0].add_flags(&flags.iter().map(String::as_str).collect::<Vec<_>>());
         cluster.members[0].start();
-        cluster.all_ready().await.unwrap_or_else(|text| panic!("{text}"));
+        cluster
+            .all_ready()
+            .await
+            .unwrap_or_else(|text| panic!("{text}"));
         cluster
     }
 }
 
 /// Opens a new connection.
 pub async fn dial(endpoint: &str, tls: &Arc<ClientTls>) -> Result<Channel, String> {
-    let connector = Connector::new(&format!("https://{endpoint}"), Some(tls)).map_err(|error| error.to_string())?;
-    let channel = Endpoint::from(connector.uri()).connect_with_connector(connector).await;
-    channel.map_err(|error| format!("{error}: {:?}", std::error::Error::source(&error).map(ToString::to_string)))
+    let connector = Connector::new(&format!("https://{endpoint}"), Some(tls))
+        .map_err(|error| error.to_string())?;
+    let channel = Endpoint::from(connector.uri())
+        .connect_with_connector(connector)
+        .await;
+    channel.map_err(|error| {
+        format!(
+            "{error}: {:?}",
+            std::error::Error::source(&error).map(ToString::to_string)
+        )
+    })
 }
 
 pub fn quorate(args: &[&str]) -> Command {
     let mut command = Command::new(env!("CARGO_BIN_EXE_quorate"));
     command.args(args);
-    for (name, _) in std::env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("ETCD")) {
+    for (name, _) in
+        std::env::vars_os().filter(|(name, _)| name.to_string_lossy().starts_with("ETCD"))
+    {
         command.env_remove(name);
     }
     command

@@ -41,5 +41,11 @@ pub async fn wait_for<T>(what: &str, mut attempt: impl AsyncFnMut() -> Option<T>
 /// An attempt without a response is given up, and the next one gets twice as much time.
 pub async fn retry<T>(what: &str, mut attempt: impl AsyncFnMut() -> Option<T>) -> T {
     let mut limit = FIRST_ATTEMPT;
-    wait_for(what, async || timeout(limit, attempt()).await.inspect_err(|_| limit *= 2).ok()?).await
+    wait_for(what, async || {
+        timeout(limit, attempt())
+            .await
+            .inspect_err(|_| limit *= 2)
+            .ok()?
+    })
+    .await
 }

@@ -6,10 +6,12 @@ use std::time::Duration;
 use quorate_proto::{
     authpb::{Permission, UserAddOptions},
     etcdserverpb::{
-        AuthDisableRequest, AuthEnableRequest, AuthRoleAddRequest, AuthRoleDeleteRequest, AuthRoleGetRequest,
-        AuthRoleGrantPermissionRequest, AuthRoleListRequest, AuthRoleRevokePermissionRequest, AuthStatusRequest,
-        AuthUserAddRequest, AuthUserChangePasswordRequest, AuthUserDeleteRequest, AuthUserGetRequest, AuthUserGrantRoleRequest,
-        AuthUserListRequest, AuthUserRevokeRoleRequest, AuthenticateRequest, LeaseTimeToLiveRequest,
+        AuthDisableRequest, AuthEnableRequest, AuthRoleAddRequest, AuthRoleDeleteRequest,
+        AuthRoleGetRequest, AuthRoleGrantPermissionRequest, AuthRoleListRequest,
+        AuthRoleRevokePermissionRequest, AuthStatusRequest, AuthUserAddRequest,
+        AuthUserChangePasswordRequest, AuthUserDeleteRequest, AuthUserGetRequest,
+        AuthUserGrantRoleRequest, AuthUserListRequest, AuthUserRevokeRoleRequest,
+        AuthenticateRequest, LeaseTimeToLiveRequest,
     },
 };
 use tonic::Response;
@@ -25,8 +27,18 @@ macro_rules! send {
         let request = $request;
         let signed = $driver.with_token(request.clone());
         let mut client = $driver.clients.auth.clone();
-        let names = [concat!($messages, "Request"), concat!($messages, "Response")];
-        $driver.unary($op, names, request, async move { client.$method(signed).await }).await;
+        let names = [
+            concat!($messages, "Request"),
+            concat!($messages, "Response"),
+        ];
+        $driver
+            .unary(
+                $op,
+                names,
+                request,
+                async move { client.$method(signed).await },
+            )
+            .await;
     }};
 }
 
@@ -48,9 +60,27 @@ impl Driver {
             match self.draw.random.int(100) {
                 n @ 0..32 => self.user_step(n).await,
                 n @ 32..61 => self.role_step(n).await,
-                61..65 => send!(self, "AuthEnable", "AuthEnable", auth_enable, AuthEnableRequest {}),
-                65 => send!(self, "AuthDisable", "AuthDisable", auth_disable, AuthDisableRequest {}),
-                66..68 => send!(self, "AuthStatus", "AuthStatus", auth_status, AuthStatusRequest {}),
+                61..65 => send!(
+                    self,
+                    "AuthEnable",
+                    "AuthEnable",
+                    auth_enable,
+                    AuthEnableRequest {}
+                ),
+                65 => send!(
+                    self,
+                    "AuthDisable",
+                    "AuthDisable",
+                    auth_disable,
+                    AuthDisableRequest {}
+                ),
+                66..68 => send!(
+                    self,
+                    "AuthStatus",
+                    "AuthStatus",
+                    auth_status,
+                    AuthStatusRequest {}
+                ),
                 68..76 => {
                     let name = self.user();
                     let password = ["p", "p", "p", "wrong"][self.draw.random.int(4) as usize];
@@ -69,7 +99,8 @@ impl Driver {
                 82 => {
                     let id = 100 + self.draw.random.int(5);
                     let keys = self.draw.percent(60);
-                    self.lease_time_to_live(LeaseTimeToLiveRequest { id, keys }).await;
+                    self.lease_time_to_live(LeaseTimeToLiveRequest { id, keys })
+                        .await;
                 }
                 83 => self.compact_step(Duration::ZERO).await,
                 _ => self.kv_step(Duration::ZERO).await,
@@ -80,11 +111,25 @@ impl Driver {
 
     async fn log_in(&mut self, name: String, password: &str) {
         self.token = None;
-        let request = AuthenticateRequest { name, password: password.to_owned() };
-        let answer = self.clients.auth.authenticate(request.clone()).await.map(Response::into_inner);
+        let request = AuthenticateRequest {
+            name,
+            password: password.to_owned(),
+        };
+        let answer = self
+            .clients
+            .auth
+            .authenticate(request.clone())
+            .await
+            .map(Response::into_inner);
         let token = answer.as_ref().ok().map(|answer| answer.token.clone());
         let names = ["AuthenticateRequest", "AuthenticateResponse"];
-        if self.unary("Authenticate", names, request, async { answer.map(Response::new) }).await.is_some() {
+        if self
+            .unary("Authenticate", names, request, async {
+                answer.map(Response::new)
+            })
+            .await
+            .is_some()
+        {
             self.token = token;
         }
     }
@@ -93,27 +138,68 @@ impl Driver {
         match n {
             0..12 => {
                 let name = self.user();
-                let options = Some(UserAddOptions { no_password: self.draw.percent(15) });
-                let request = AuthUserAddRequest { name, password: "p".into(), options, ..Default::default() };
+                let options = Some(UserAddOptions {
+                    no_password: self.draw.percent(15),
+                });
+                let request = AuthUserAddRequest {
+                    name,
+                    password: "p".into(),
+                    options,
+                    ..Default::default()
+                };
                 send!(self, "UserAdd", "AuthUserAdd", user_add, request);
             }
             12..15 => {
                 let name = self.user();
-                send!(self, "UserDelete", "AuthUserDelete", user_delete, AuthUserDeleteRequest { name });
+                send!(
+                    self,
+                    "UserDelete",
+                    "AuthUserDelete",
+                    user_delete,
+                    AuthUserDeleteRequest { name }
+                );
             }
             15..18 => {
                 let name = self.user();
-                send!(self, "UserGet", "AuthUserGet", user_get, AuthUserGetRequest { name });
+                send!(
+                    self,
+                    "UserGet",
+                    "AuthUserGet",
+                    user_get,
+                    AuthUserGetRequest { name }
+                );
             }
-            18..20 => send!(self, "UserList", "AuthUserList", user_list, AuthUserListRequest {}),
+            18..20 => send!(
+                self,
+                "UserList",
+                "AuthUserList",
+                user_list,
+                AuthUserListRequest {}
+            ),
             20..22 => {
                 let name = self.user();
-                let request = AuthUserChangePasswordRequest { name, password: "p".into(), ..Default::default() };
-                send!(self, "UserChangePassword", "AuthUserChangePassword", user_change_password, request);
+                let request = AuthUserChangePasswordRequest {
+                    name,
+                    password: "p".into(),
+                    ..Default::default()
+                };
+                send!(
+                    self,
+                    "UserChangePassword",
+                    "AuthUserChangePassword",
+                    user_change_password,
+                    request
+                );
             }
             _ => {
                 let (user, role) = (self.user(), self.role());
-                send!(self, "UserGrantRole", "AuthUserGrantRole", user_grant_role, AuthUserGrantRoleRequest { user, role });
+                send!(
+                    self,
+                    "UserGrantRole",
+                    "AuthUserGrantRole",
+                    user_grant_role,
+                    AuthUserGrantRoleRequest { user, role }
+                );
             }
         }
     }
@@ -123,37 +209,87 @@ impl Driver {
             32..35 => {
                 let (name, role) = (self.user(), self.role());
                 let request = AuthUserRevokeRoleRequest { name, role };
-                send!(self, "UserRevokeRole", "AuthUserRevokeRole", user_revoke_role, request);
+                send!(
+                    self,
+                    "UserRevokeRole",
+                    "AuthUserRevokeRole",
+                    user_revoke_role,
+                    request
+                );
             }
             35..43 => {
                 let name = self.role();
-                send!(self, "RoleAdd", "AuthRoleAdd", role_add, AuthRoleAddRequest { name });
+                send!(
+                    self,
+                    "RoleAdd",
+                    "AuthRoleAdd",
+                    role_add,
+                    AuthRoleAddRequest { name }
+                );
             }
             43..45 => {
                 let role = self.role();
-                send!(self, "RoleDelete", "AuthRoleDelete", role_delete, AuthRoleDeleteRequest { role });
+                send!(
+                    self,
+                    "RoleDelete",
+                    "AuthRoleDelete",
+                    role_delete,
+                    AuthRoleDeleteRequest { role }
+                );
             }
             45..48 => {
                 let role = self.role();
-                send!(self, "RoleGet", "AuthRoleGet", role_get, AuthRoleGetRequest { role });
+                send!(
+                    self,
+                    "RoleGet",
+                    "AuthRoleGet",
+                    role_get,
+                    AuthRoleGetRequest { role }
+                );
             }
-            48..50 => send!(self, "RoleList", "AuthRoleList", role_list, AuthRoleListRequest {}),
+            48..50 => send!(
+                self,
+                "RoleList",
+                "AuthRoleList",
+                role_list,
+                AuthRoleListRequest {}
+            ),
             50..58 => {
                 let key = self.draw.key();
                 let name = self.role();
                 let perm_type = self.draw.random.int(3) as i32;
                 let range_end = self.draw.end(&key);
-                let perm = Some(Permission { perm_type, key, range_end });
+                let perm = Some(Permission {
+                    perm_type,
+                    key,
+                    range_end,
+                });
                 let perm = if self.draw.percent(3) { None } else { perm };
                 let request = AuthRoleGrantPermissionRequest { name, perm };
-                send!(self, "RoleGrantPermission", "AuthRoleGrantPermission", role_grant_permission, request);
+                send!(
+                    self,
+                    "RoleGrantPermission",
+                    "AuthRoleGrantPermission",
+                    role_grant_permission,
+                    request
+                );
             }
             _ => {
                 let key = self.draw.key();
                 let role = self.role();
                 let range_end = self.draw.end(&key);
-                let request = AuthRoleRevokePermissionRequest { role, key, range_end };
-                send!(self, "RoleRevokePermission", "AuthRoleRevokePermission", role_revoke_permission, request);
+                let request = AuthRoleRevokePermissionRequest {
+                    role,
+                    key,
+                    range_end,
+                };
+                send!(
+                    self,
+                    "RoleRevokePermission",
+                    "AuthRoleRevokePermission",
+                    role_revoke_permission,
+                    request
+                );
             }
         }
     }

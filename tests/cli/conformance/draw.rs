@@ -2,8 +2,8 @@
 
 use bytes::Bytes;
 use quorate_proto::etcdserverpb::{
-    Compare, DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest, WatchCreateRequest, compare::TargetUnion,
-    request_op::Request,
+    Compare, DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest,
+    WatchCreateRequest, compare::TargetUnion, request_op::Request,
 };
 
 use super::go_rand::GoRand;
@@ -43,8 +43,19 @@ impl Draw {
         ];
         let mut keys: Vec<Vec<u8>> = short.iter().map(|key| key.to_vec()).collect();
         let (long, longer) = (vec![b'L'; 600], vec![b'M'; 3000]);
-        keys.extend([long.clone(), [&long[..], b"x"].concat(), longer.clone(), [&longer[..], b"\x00"].concat()]);
-        Self { random: GoRand::new(seed), revision: 1, compact: 0, has_unknown_sorts: true, keys }
+        keys.extend([
+            long.clone(),
+            [&long[..], b"x"].concat(),
+            longer.clone(),
+            [&longer[..], b"\x00"].concat(),
+        ]);
+        Self {
+            random: GoRand::new(seed),
+            revision: 1,
+            compact: 0,
+            has_unknown_sorts: true,
+            keys,
+        }
     }
 
     /// Returns true with a probability of `percent`.
@@ -107,7 +118,11 @@ impl Draw {
 
     pub fn range(&mut self) -> RangeRequest {
         let key = self.key();
-        let mut request = RangeRequest { range_end: self.end(&key), key, ..Default::default() };
+        let mut request = RangeRequest {
+            range_end: self.end(&key),
+            key,
+            ..Default::default()
+        };
         if self.percent(35) {
             request.revision = self.revision();
         }
@@ -145,7 +160,13 @@ impl Draw {
 
     pub fn put(&mut self) -> PutRequest {
         let (key, value, lease) = (self.key(), self.value(), self.lease_id());
-        let mut request = PutRequest { key, value, lease, prev_kv: self.percent(30), ..Default::default() };
+        let mut request = PutRequest {
+            key,
+            value,
+            lease,
+            prev_kv: self.percent(30),
+            ..Default::default()
+        };
         if self.percent(7) {
             request.ignore_value = true;
             if self.percent(80) {
@@ -164,14 +185,26 @@ impl Draw {
     pub fn delete(&mut self) -> DeleteRangeRequest {
         let key = self.key();
         let prev_kv = self.percent(40);
-        let range_end = if self.percent(40) { self.end(&key) } else { Bytes::new() };
-        DeleteRangeRequest { key, range_end, prev_kv }
+        let range_end = if self.percent(40) {
+            self.end(&key)
+        } else {
+            Bytes::new()
+        };
+        DeleteRangeRequest {
+            key,
+            range_end,
+            prev_kv,
+        }
     }
 
     fn compare(&mut self) -> Compare {
         let key = self.key();
         let result = self.random.int(4) as i32;
-        let range_end = if self.percent(20) { self.end(&key) } else { Bytes::new() };
+        let range_end = if self.percent(20) {
+            self.end(&key)
+        } else {
+            Bytes::new()
+        };
         let target = self.random.int(5) as i32;
         let mut union = Some(match target {
             0 => TargetUnion::Version(self.random.int(4)),
@@ -183,7 +216,13 @@ impl Draw {
         if self.percent(3) {
             union = None;
         }
-        Compare { result, target, key, range_end, target_union: union }
+        Compare {
+            result,
+            target,
+            key,
+            range_end,
+            target_union: union,
+        }
     }
 
     /// Returns a transaction with at most `depth` levels of nested transactions.
@@ -192,10 +231,19 @@ impl Draw {
         let compare = (0..compares).map(|_| self.compare()).collect();
         let (mut success, failure) = (self.operations(depth), self.operations(depth));
         if self.percent(1) {
-            let get = RangeRequest { key: Bytes::from_static(b"a"), ..Default::default() };
-            success.extend((0..130).map(|_| RequestOp { request: Some(Request::RequestRange(get.clone())) }));
+            let get = RangeRequest {
+                key: Bytes::from_static(b"a"),
+                ..Default::default()
+            };
+            success.extend((0..130).map(|_| RequestOp {
+                request: Some(Request::RequestRange(get.clone())),
+            }));
         }
-        TxnRequest { compare, success, failure }
+        TxnRequest {
+            compare,
+            success,
+            failure,
+        }
     }
 
     fn operations(&mut self, depth: u32) -> Vec<RequestOp> {
@@ -208,7 +256,9 @@ impl Draw {
                 n if n < 9 || depth == 0 => Request::RequestDeleteRange(self.delete()),
                 _ => Request::RequestTxn(self.txn(depth - 1)),
             };
-            all.push(RequestOp { request: Some(request) });
+            all.push(RequestOp {
+                request: Some(request),
+            });
         }
         if self.percent(1) {
             all.push(RequestOp { request: None });
@@ -219,7 +269,12 @@ impl Draw {
     pub fn watch(&mut self) -> WatchCreateRequest {
         let key = self.key();
         let range_end = self.end(&key);
-        let mut request = WatchCreateRequest { key, range_end, prev_kv: self.percent(40), ..Default::default() };
+        let mut request = WatchCreateRequest {
+            key,
+            range_end,
+            prev_kv: self.percent(40),
+            ..Default::default()
+        };
         if self.percent(60) {
             request.start_revision = self.revision().min(self.revision + 1);
         }

@@ -10,9 +10,9 @@ use std::{future::Future, io::Read};
 use flate2::read::GzDecoder;
 use prost::Message;
 use quorate_proto::etcdserverpb::{
-    CompactionRequest, DeleteRangeRequest, HashKvRequest, LeaseGrantRequest, LeaseKeepAliveRequest, LeaseLeasesRequest,
-    LeaseRevokeRequest, LeaseTimeToLiveRequest, PutRequest, RangeRequest, RangeResponse, RangeStreamResponse, TxnRequest,
-    WatchCreateRequest, range_request::SortTarget,
+    CompactionRequest, DeleteRangeRequest, HashKvRequest, LeaseGrantRequest, LeaseKeepAliveRequest,
+    LeaseLeasesRequest, LeaseRevokeRequest, LeaseTimeToLiveRequest, PutRequest, RangeRequest,
+    RangeResponse, RangeStreamResponse, TxnRequest, WatchCreateRequest, range_request::SortTarget,
 };
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -35,8 +35,12 @@ pub struct Step {
 /// Reads a compressed recording.
 pub fn read_recording(bytes: &[u8]) -> Vec<Step> {
     let mut text = String::new();
-    GzDecoder::new(bytes).read_to_string(&mut text).expect("a recording is compressed text");
-    text.lines().map(|line| serde_json::from_str(line).expect("each line of a recording is a step")).collect()
+    GzDecoder::new(bytes)
+        .read_to_string(&mut text)
+        .expect("a recording is compressed text");
+    text.lines()
+        .map(|line| serde_json::from_str(line).expect("each line of a recording is a step"))
+        .collect()
 }
 
 /// A run against one new server.
@@ -64,7 +68,17 @@ impl Driver {
         let (clients, endpoint) = (Clients::to(&member.endpoint()).await, member.endpoint());
         let (assigned_leases, steps, differences) = (AssignedLeases::new(), Vec::new(), Vec::new());
         let (token, sorts_leases) = (None, false);
-        Self { draw: Draw::new(seed), clients, endpoint, assigned_leases, token, sorts_leases, steps, recorded, differences }
+        Self {
+            draw: Draw::new(seed),
+            clients,
+            endpoint,
+            assigned_leases,
+            token,
+            sorts_leases,
+            steps,
+            recorded,
+            differences,
+        }
     }
 
     /// Returns the recorded response to step `n`, if there is a recording.
@@ -75,11 +89,17 @@ impl Driver {
     /// Adds a step and compares it with the recording. Returns the response that influences the
     /// next requests.
     pub fn compare_step(&mut self, op: &str, req: Value, ans: Value) -> Value {
-        let step = Step { op: op.to_owned(), req, ans };
+        let step = Step {
+            op: op.to_owned(),
+            req,
+            ans,
+        };
         let n = self.steps.len();
         let mut steering = step.ans.clone();
         if let Some(recorded) = &self.recorded {
-            let expected = recorded.get(n).unwrap_or_else(|| panic!("step {n} ({op}) is not in the recording"));
+            let expected = recorded
+                .get(n)
+                .unwrap_or_else(|| panic!("step {n} ({op}) is not in the recording"));
             assert_eq!(
                 (op, &step.req),
                 (expected.op.as_str(), &expected.req),
@@ -121,53 +141,102 @@ impl Driver {
     pub fn with_token<Q>(&self, request: Q) -> Request<Q> {
         let mut request = Request::new(request);
         if let Some(token) = &self.token {
-            request.metadata_mut().insert("token", token.parse().expect("a token is plain text"));
+            request
+                .metadata_mut()
+                .insert("token", token.parse().expect("a token is plain text"));
         }
         request
     }
 
     /// Updates the newest revision from a header.
     fn update_revision(&mut self, answer: &Value) {
-        let revision = answer["header"]["revision"].as_str().and_then(|text| text.parse().ok()).unwrap_or(0);
+        let revision = answer["header"]["revision"]
+            .as_str()
+            .and_then(|text| text.parse().ok())
+            .unwrap_or(0);
         self.draw.revision = self.draw.revision.max(revision);
     }
 
     /// Ends the run. Panics if there are differences.
     pub fn finish(self, what: &str) -> Vec<Step> {
         if let Some(recorded) = &self.recorded {
-            assert_eq!(self.steps.len(), recorded.len(), "{what}: the recording has other steps");
+            assert_eq!(
+                self.steps.len(),
+                recorded.len(),
+                "{what}: the recording has other steps"
+            );
         }
         let count = self.differences.len();
-        let shown = self.differences.iter().take(SHOWN_DIFFERENCES).cloned().collect::<Vec<_>>().join("\n");
-        assert_eq!(count, 0, "{what}: {count} of {} steps differ\n{shown}", self.steps.len());
+        let shown = self
+            .differences
+            .iter()
+            .take(SHOWN_DIFFERENCES)
+            .cloned()
+            .collect::<Vec<_>>()
+            .join("\n");
+        assert_eq!(
+            count,
+            0,
+            "{what}: {count} of {} steps differ\n{shown}",
+            self.steps.len()
+        );
         self.steps
     }
 
     pub async fn range(&mut self, request: RangeRequest) {
         let mut kv = self.clients.kv.clone();
-        self.unary("Range", ["RangeRequest", "RangeResponse"], request.clone(), kv.range(self.with_token(request))).await;
+        self.unary(
+            "Range",
+            ["RangeRequest", "RangeResponse"],
+            request.clone(),
+            kv.range(self.with_token(request)),
+        )
+        .await;
     }
 
     pub async fn put(&mut self, request: PutRequest) {
         let mut kv = self.clients.kv.clone();
-        self.unary("Put", ["PutRequest", "PutResponse"], request.clone(), kv.put(self.with_token(request))).await;
+        self.unary(
+            "Put",
+            ["PutRequest", "PutResponse"],
+            request.clone(),
+            kv.put(self.with_token(request)),
+        )
+        .await;
     }
 
     pub async fn delete(&mut self, request: DeleteRangeRequest) {
         let mut kv = self.clients.kv.clone();
         let names = ["DeleteRangeRequest", "DeleteRangeResponse"];
-        self.unary("DeleteRange", names, request.clone(), kv.delete_range(self.with_token(request))).await;
+        self.unary(
+            "DeleteRange",
+            names,
+            request.clone(),
+            kv.delete_range(self.with_token(request)),
+        )
+        .await;
     }
 
     pub async fn txn(&mut self, request: TxnRequest) {
         let mut kv = self.clients.kv.clone();
-        self.unary("Txn", ["TxnRequest", "TxnResponse"], request.clone(), kv.txn(self.with_token(request))).await;
+        self.unary(
+            "Txn",
+            ["TxnRequest", "TxnResponse"],
+            request.clone(),
+            kv.txn(self.with_token(request)),
+        )
+        .await;
     }
 
     pub async fn compact(&mut self, request: CompactionRequest) {
         let mut kv = self.clients.kv.clone();
         if self
-            .unary("Compact", ["CompactionRequest", "CompactionResponse"], request, kv.compact(self.with_token(request)))
+            .unary(
+                "Compact",
+                ["CompactionRequest", "CompactionResponse"],
+                request,
+                kv.compact(self.with_token(request)),
+            )
             .await
             .is_some()
         {
@@ -178,7 +247,13 @@ impl Driver {
     pub async fn hash_kv(&mut self, revision: i64) {
         let mut maintenance = self.clients.maintenance.clone();
         let request = HashKvRequest { revision };
-        self.unary("HashKV", ["HashKVRequest", "HashKVResponse"], request, maintenance.hash_kv(self.with_token(request))).await;
+        self.unary(
+            "HashKV",
+            ["HashKVRequest", "HashKVResponse"],
+            request,
+            maintenance.hash_kv(self.with_token(request)),
+        )
+        .await;
     }
 
     pub async fn lease_grant(&mut self, id: i64, ttl: i64) {
@@ -197,15 +272,32 @@ impl Driver {
     /// an error.
     pub async fn lease_grant_assigned(&mut self, ttl: i64) -> Option<i64> {
         let request = LeaseGrantRequest { id: 0, ttl };
-        let actual = self.clients.lease.clone().lease_grant(self.with_token(request)).await.map(Response::into_inner);
+        let actual = self
+            .clients
+            .lease
+            .clone()
+            .lease_grant(self.with_token(request))
+            .await
+            .map(Response::into_inner);
         // If only the recording has a lease, an id that no server assigns is used instead.
-        let id = actual.as_ref().map_or(-1 - self.assigned_leases.len() as i64, |answer| answer.id);
+        let id = actual
+            .as_ref()
+            .map_or(-1 - self.assigned_leases.len() as i64, |answer| answer.id);
         let name = format!("lease{}", self.assigned_leases.len());
-        if actual.is_ok() || self.expected_at(self.steps.len()).is_some_and(|answer| answer.get("code").is_none()) {
+        if actual.is_ok()
+            || self
+                .expected_at(self.steps.len())
+                .is_some_and(|answer| answer.get("code").is_none())
+        {
             self.assigned_leases.insert(id, name);
         }
         let granted = self
-            .unary("LeaseGrant", ["LeaseGrantRequest", "LeaseGrantResponse"], request, async { actual.map(Response::new) })
+            .unary(
+                "LeaseGrant",
+                ["LeaseGrantRequest", "LeaseGrantResponse"],
+                request,
+                async { actual.map(Response::new) },
+            )
             .await;
         granted.map(|_| id)
     }
@@ -225,17 +317,28 @@ impl Driver {
     pub async fn lease_time_to_live(&mut self, request: LeaseTimeToLiveRequest) {
         let mut lease = self.clients.lease.clone();
         let names = ["LeaseTimeToLiveRequest", "LeaseTimeToLiveResponse"];
-        self.unary("LeaseTimeToLive", names, request, lease.lease_time_to_live(self.with_token(request))).await;
+        self.unary(
+            "LeaseTimeToLive",
+            names,
+            request,
+            lease.lease_time_to_live(self.with_token(request)),
+        )
+        .await;
     }
 
     pub async fn lease_leases(&mut self) {
         let mut lease = self.clients.lease.clone();
         let names = ["LeaseLeasesRequest", "LeaseLeasesResponse"];
-        let mut listed = lease.lease_leases(self.with_token(LeaseLeasesRequest {})).await;
+        let mut listed = lease
+            .lease_leases(self.with_token(LeaseLeasesRequest {}))
+            .await;
         if let (true, Ok(response)) = (self.sorts_leases, &mut listed) {
             response.get_mut().leases.sort_by_key(|lease| lease.id);
         }
-        self.unary("LeaseLeases", names, LeaseLeasesRequest {}, async { listed }).await;
+        self.unary("LeaseLeases", names, LeaseLeasesRequest {}, async {
+            listed
+        })
+        .await;
     }
 
     /// Sends one renewal. The recorder ignored the revision of the response.
@@ -243,8 +346,16 @@ impl Driver {
         let request = LeaseKeepAliveRequest { id };
         let signed = self.with_token(tokio_stream::iter([request]));
         let actual = async {
-            let mut stream = self.clients.lease.lease_keep_alive(signed).await?.into_inner();
-            stream.message().await?.ok_or_else(|| Status::internal("the stream ended without an answer"))
+            let mut stream = self
+                .clients
+                .lease
+                .lease_keep_alive(signed)
+                .await?
+                .into_inner();
+            stream
+                .message()
+                .await?
+                .ok_or_else(|| Status::internal("the stream ended without an answer"))
         }
         .await;
         let ans = match &actual {
@@ -267,7 +378,9 @@ impl Driver {
             let mut stream = kv.range_stream(signed).await?.into_inner();
             let mut all = RangeResponse::default();
             while let Some(RangeStreamResponse { range_response }) = stream.message().await? {
-                let Some(chunk) = range_response else { continue };
+                let Some(chunk) = range_response else {
+                    continue;
+                };
                 all.kvs.extend(chunk.kvs);
                 if chunk.header.is_some() {
                     (all.header, all.more, all.count) = (chunk.header, chunk.more, chunk.count);
@@ -275,14 +388,29 @@ impl Driver {
             }
             Ok(Response::new(all))
         };
-        self.unary("RangeStream", ["RangeRequest", "RangeResponse"], request.clone(), joined).await;
+        self.unary(
+            "RangeStream",
+            ["RangeRequest", "RangeResponse"],
+            request.clone(),
+            joined,
+        )
+        .await;
     }
 }
 
 fn difference(n: usize, step: &Step, expected: &Value) -> String {
-    let clip = |value: &Value| value.to_string().chars().take(SHOWN_CHARS).collect::<String>();
+    let clip = |value: &Value| {
+        value
+            .to_string()
+            .chars()
+            .take(SHOWN_CHARS)
+            .collect::<String>()
+    };
     let (request, actual, expected) = (clip(&step.req), clip(&step.ans), clip(expected));
-    format!("step {n} {}\n  request  {request}\n  got      {actual}\n  expected {expected}", step.op)
+    format!(
+        "step {n} {}\n  request  {request}\n  got      {actual}\n  expected {expected}",
+        step.op
+    )
 }
 
 /// Converts watch requests to the recorder's JSON format.
@@ -293,11 +421,29 @@ pub fn watchers_json(asked: &[WatchCreateRequest]) -> Value {
     }
     let one = |request: &WatchCreateRequest| {
         let mut fields = serde_json::Map::new();
-        let mut set = |name: &str, is_set: bool, value: Value| is_set.then(|| fields.insert(name.to_owned(), value));
-        set("key", !request.key.is_empty(), json!(BASE64_STANDARD.encode(&request.key)));
-        set("range_end", !request.range_end.is_empty(), json!(BASE64_STANDARD.encode(&request.range_end)));
-        set("start_revision", request.start_revision != 0, json!(request.start_revision));
-        set("filters", !request.filters.is_empty(), json!(request.filters));
+        let mut set = |name: &str, is_set: bool, value: Value| {
+            is_set.then(|| fields.insert(name.to_owned(), value))
+        };
+        set(
+            "key",
+            !request.key.is_empty(),
+            json!(BASE64_STANDARD.encode(&request.key)),
+        );
+        set(
+            "range_end",
+            !request.range_end.is_empty(),
+            json!(BASE64_STANDARD.encode(&request.range_end)),
+        );
+        set(
+            "start_revision",
+            request.start_revision != 0,
+            json!(request.start_revision),
+        );
+        set(
+            "filters",
+            !request.filters.is_empty(),
+            json!(request.filters),
+        );
         set("prev_kv", request.prev_kv, json!(true));
         set("watch_id", request.watch_id != 0, json!(request.watch_id));
         Value::Object(fields)

@@ -30,8 +30,16 @@ pub struct GoRand {
 
 impl GoRand {
     pub fn new(seed: i64) -> Self {
-        let words = seeded(seed, [40, 20]).iter().zip(CONSTANTS.iter()).map(|(word, constant)| word ^ constant).collect();
-        Self { words, tap: 0, feed: LENGTH - TAP }
+        let words = seeded(seed, [40, 20])
+            .iter()
+            .zip(CONSTANTS.iter())
+            .map(|(word, constant)| word ^ constant)
+            .collect();
+        Self {
+            words,
+            tap: 0,
+            feed: LENGTH - TAP,
+        }
     }
 
     fn next(&mut self) -> u64 {
@@ -86,7 +94,9 @@ fn seeded(seed: i64, shifts: [u32; 2]) -> Vec<u64> {
         x as u64
     };
     (0..20).for_each(|_| _ = next());
-    (0..LENGTH).map(|_| next() << shifts[0] ^ next() << shifts[1] ^ next()).collect()
+    (0..LENGTH)
+        .map(|_| next() << shifts[0] ^ next() << shifts[1] ^ next())
+        .collect()
 }
 
 /// The state after [`WARM_UP_STEPS`] from seed 1.
@@ -103,7 +113,9 @@ fn constants() -> Vec<u64> {
     }
     let mut late = vec![0; LENGTH];
     for k in 0..LENGTH {
-        let word = (0..LENGTH).fold(0u64, |sum, i| sum.wrapping_add(jump[i].wrapping_mul(sequence[k + i])));
+        let word = (0..LENGTH).fold(0u64, |sum, i| {
+            sum.wrapping_add(jump[i].wrapping_mul(sequence[k + i]))
+        });
         late[index(WARM_UP_STEPS + k as u64)] = word;
     }
     late

@@ -3,7 +3,9 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use quorate_proto::etcdserverpb::{CompactionRequest, LeaseTimeToLiveRequest, PutRequest, RangeRequest};
+use quorate_proto::etcdserverpb::{
+    CompactionRequest, LeaseTimeToLiveRequest, PutRequest, RangeRequest,
+};
 
 use super::{
     driver::Driver,
@@ -66,7 +68,12 @@ impl Driver {
 
     async fn read_all(&mut self) {
         let zero = Bytes::from_static(&[0]);
-        self.range(RangeRequest { key: zero.clone(), range_end: zero, ..Default::default() }).await;
+        self.range(RangeRequest {
+            key: zero.clone(),
+            range_end: zero,
+            ..Default::default()
+        })
+        .await;
     }
 
     pub async fn kv_step(&mut self, around_compaction: Duration) {
@@ -110,7 +117,12 @@ impl Driver {
     /// Waits until all watchers have read their old events, so that none is cancelled at random.
     async fn wait_for_watchers(&self) {
         wait_until("no watcher is behind", async || {
-            get(&self.endpoint, "/metrics").await.1.as_str().unwrap().contains("\netcd_debugging_mvcc_slow_watcher_total 0\n")
+            get(&self.endpoint, "/metrics")
+                .await
+                .1
+                .as_str()
+                .unwrap()
+                .contains("\netcd_debugging_mvcc_slow_watcher_total 0\n")
         })
         .await;
     }
@@ -123,7 +135,8 @@ impl Driver {
                 20..30 => self.lease_revoke(id).await,
                 30..45 => {
                     let keys = self.draw.percent(70);
-                    self.lease_time_to_live(LeaseTimeToLiveRequest { id, keys }).await;
+                    self.lease_time_to_live(LeaseTimeToLiveRequest { id, keys })
+                        .await;
                 }
                 45..50 => self.lease_leases().await,
                 50..60 => self.lease_keep_alive(id).await,
@@ -177,7 +190,12 @@ impl Driver {
                 open.push(WatchStream::open(&self.clients, asked).await);
             }
         }
-        self.put(PutRequest { key: "marker".into(), value: "x".into(), ..Default::default() }).await;
+        self.put(PutRequest {
+            key: "marker".into(),
+            value: "x".into(),
+            ..Default::default()
+        })
+        .await;
         assert!(open.len() < MARKER_WATCH_ID as usize);
         self.wait_for_watchers().await;
         // All streams are read at the same time, because each ends with a pause.

@@ -9,8 +9,9 @@ use quorate_proto::mvccpb::{Event, KeyValue, event::EventType};
 use serde_json::{Value, json};
 use tonic::{Code, Status};
 
-static MESSAGES: LazyLock<DescriptorPool> =
-    LazyLock::new(|| DescriptorPool::decode(quorate_proto::PUBLIC_DESCRIPTORS).expect("the descriptors are valid"));
+static MESSAGES: LazyLock<DescriptorPool> = LazyLock::new(|| {
+    DescriptorPool::decode(quorate_proto::PUBLIC_DESCRIPTORS).expect("the descriptors are valid")
+});
 
 /// Beginning of the members' URLs. Ports differ.
 const LOOPBACK: &str = "http://127.0.0.1:";
@@ -20,11 +21,17 @@ pub type AssignedLeases = BTreeMap<i64, String>;
 
 /// Converts a message of type `etcdserverpb.NAME` to normalized JSON.
 pub fn message(name: &str, message: &impl Message, assigned_leases: &AssignedLeases) -> Value {
-    let descriptor = MESSAGES.get_message_by_name(&format!("etcdserverpb.{name}")).unwrap_or_else(|| panic!("no message {name}"));
-    let dynamic =
-        DynamicMessage::decode(descriptor, message.encode_to_vec().as_slice()).expect("an encoded message can be decoded");
-    let options = SerializeOptions::new().use_proto_field_name(true).skip_default_fields(true);
-    let mut value = dynamic.serialize_with_options(serde_json::value::Serializer, &options).expect("a message has a JSON form");
+    let descriptor = MESSAGES
+        .get_message_by_name(&format!("etcdserverpb.{name}"))
+        .unwrap_or_else(|| panic!("no message {name}"));
+    let dynamic = DynamicMessage::decode(descriptor, message.encode_to_vec().as_slice())
+        .expect("an encoded message can be decoded");
+    let options = SerializeOptions::new()
+        .use_proto_field_name(true)
+        .skip_default_fields(true);
+    let mut value = dynamic
+        .serialize_with_options(serde_json::value::Serializer, &options)
+        .expect("a message has a JSON form");
     remove_varying_fields(&mut value, assigned_leases);
     if let Some(token) = value.get_mut("token") {
         *token = json!("some");
@@ -48,11 +55,19 @@ fn remove_varying_fields(value: &mut Value, assigned_leases: &AssignedLeases) {
             for id in ["cluster_id", "member_id", "raft_term"] {
                 fields.remove(id);
             }
-            fields.values_mut().for_each(|field| remove_varying_fields(field, assigned_leases));
+            fields
+                .values_mut()
+                .for_each(|field| remove_varying_fields(field, assigned_leases));
         }
-        Value::Array(items) => items.iter_mut().for_each(|item| remove_varying_fields(item, assigned_leases)),
+        Value::Array(items) => items
+            .iter_mut()
+            .for_each(|item| remove_varying_fields(item, assigned_leases)),
         Value::String(text) => {
-            if let Some(name) = text.parse().ok().and_then(|id: i64| assigned_leases.get(&id)) {
+            if let Some(name) = text
+                .parse()
+                .ok()
+                .and_then(|id: i64| assigned_leases.get(&id))
+            {
                 name.clone_into(text);
             } else if text.starts_with(LOOPBACK) {
                 *text = format!("{LOOPBACK}port");
@@ -89,7 +104,12 @@ fn remove_ids_and_sizes(value: &mut Value) {
 
 /// Keys are returned in no fixed order, and the remaining TTL changes.
 fn normalize_time_to_live(value: &mut Value) {
-    let number = |field: &str| value[field].as_str().and_then(|text| text.parse::<i64>().ok()).unwrap_or(0);
+    let number = |field: &str| {
+        value[field]
+            .as_str()
+            .and_then(|text| text.parse::<i64>().ok())
+            .unwrap_or(0)
+    };
     let (left, granted) = (number("TTL"), number("grantedTTL"));
     // The grant may be some time ago on a slow machine.
     if left > 1 && (granted - left < 30 || left > granted / 10 * 9) {
@@ -121,7 +141,11 @@ pub fn event(event: &Event) -> String {
         Ok(EventType::Delete) => "DELETE".to_owned(),
         Err(_) => event.r#type.to_string(),
     };
-    format!("{kind} {} prev {}", key_value(event.kv.as_ref()), key_value(event.prev_kv.as_ref()))
+    format!(
+        "{kind} {} prev {}",
+        key_value(event.kv.as_ref()),
+        key_value(event.prev_kv.as_ref())
+    )
 }
 
 fn key_value(kv: Option<&KeyValue>) -> String {
@@ -134,7 +158,10 @@ fn key_value(kv: Option<&KeyValue>) -> String {
         quote(&kv.key, usize::MAX)
     };
     let value = quote(&kv.value, 40);
-    format!("{key}={value} c{} m{} v{} l{}", kv.create_revision, kv.mod_revision, kv.version, kv.lease)
+    format!(
+        "{key}={value} c{} m{} v{} l{}",
+        kv.create_revision, kv.mod_revision, kv.version, kv.lease
+    )
 }
 
 /// Quotes at most `limit` characters of `bytes` like Go. An invalid byte counts as one character.

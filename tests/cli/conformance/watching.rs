@@ -6,7 +6,9 @@
 
 use std::{collections::BTreeMap, time::Duration};
 
-use quorate_proto::etcdserverpb::{WatchCreateRequest, WatchRequest, WatchResponse, watch_request::RequestUnion};
+use quorate_proto::etcdserverpb::{
+    WatchCreateRequest, WatchRequest, WatchResponse, watch_request::RequestUnion,
+};
 use serde_json::{Value, json};
 use tokio::{sync::mpsc, task::JoinHandle, time::timeout};
 use tokio_stream::wrappers::ReceiverStream;
@@ -47,7 +49,9 @@ impl WatchStream {
         let (incoming, answers) = mpsc::channel(ANSWERS_MAX);
         let mut client = clients.watch.clone();
         let reader = tokio::spawn(async move {
-            let Ok(stream) = client.watch(ReceiverStream::new(outgoing)).await else { return };
+            let Ok(stream) = client.watch(ReceiverStream::new(outgoing)).await else {
+                return;
+            };
             let mut stream = stream.into_inner();
             while let Ok(Some(answer)) = stream.message().await {
                 if incoming.send(answer).await.is_err() {
@@ -55,14 +59,22 @@ impl WatchStream {
                 }
             }
         });
-        let mut stream = Self { requests, answers, reader, creates: Vec::new(), received_by_watch: BTreeMap::new() };
+        let mut stream = Self {
+            requests,
+            answers,
+            reader,
+            creates: Vec::new(),
+            received_by_watch: BTreeMap::new(),
+        };
         for request in &creates {
             stream.create(request.clone()).await;
         }
         let mut open = creates.len();
         while open > 0 {
             // A missing response is reported as a difference later.
-            let Ok(Some(answer)) = timeout(DEADLINE, stream.answers.recv()).await else { break };
+            let Ok(Some(answer)) = timeout(DEADLINE, stream.answers.recv()).await else {
+                break;
+            };
             open -= usize::from(answer.created);
             stream.add_response(&answer);
         }
@@ -71,7 +83,9 @@ impl WatchStream {
     }
 
     async fn create(&self, request: WatchCreateRequest) {
-        let request = WatchRequest { request_union: Some(RequestUnion::CreateRequest(request)) };
+        let request = WatchRequest {
+            request_union: Some(RequestUnion::CreateRequest(request)),
+        };
         // If the stream has ended, the missing response is reported as a difference later.
         _ = self.requests.send(request).await;
     }
@@ -80,8 +94,11 @@ impl WatchStream {
         let received = self.received_by_watch.entry(answer.watch_id).or_default();
         if answer.created || answer.canceled || answer.compact_revision != 0 {
             let reason = normal::quote(answer.cancel_reason.as_bytes(), usize::MAX);
-            let (created, canceled, compact) = (answer.created, answer.canceled, answer.compact_revision);
-            received.control.push(format!("created={created} canceled={canceled} compact={compact} reason={reason}"));
+            let (created, canceled, compact) =
+                (answer.created, answer.canceled, answer.compact_revision);
+            received.control.push(format!(
+                "created={created} canceled={canceled} compact={compact} reason={reason}"
+            ));
         }
         let header = answer.header.as_ref().map_or(0, |header| header.revision);
         let mut last = 0;
@@ -102,12 +119,26 @@ impl WatchStream {
     /// responses are missing. Returns the request and the response of the step.
     pub async fn collect(mut self, revision: i64, expected: Option<&Value>) -> (Value, Value) {
         let key = "marker".into();
-        let marker = WatchCreateRequest { key, start_revision: revision, watch_id: MARKER_WATCH_ID, ..Default::default() };
+        let marker = WatchCreateRequest {
+            key,
+            start_revision: revision,
+            watch_id: MARKER_WATCH_ID,
+            ..Default::default()
+        };
         self.create(marker).await;
         loop {
-            let seen_marker = self.received_by_watch.get(&MARKER_WATCH_ID).is_some_and(|received| !received.events.is_empty());
-            let complete = seen_marker && expected.is_none_or(|expected| *expected == self.answer());
-            match timeout(if complete { IDLE_TIME } else { DEADLINE }, self.answers.recv()).await {
+            let seen_marker = self
+                .received_by_watch
+                .get(&MARKER_WATCH_ID)
+                .is_some_and(|received| !received.events.is_empty());
+            let complete =
+                seen_marker && expected.is_none_or(|expected| *expected == self.answer());
+            match timeout(
+                if complete { IDLE_TIME } else { DEADLINE },
+                self.answers.recv(),
+            )
+            .await
+            {
                 Ok(Some(answer)) => self.add_response(&answer),
                 Ok(None) | Err(_) => break,
             }

@@ -13,8 +13,8 @@ use std::{
 };
 
 use quorate_proto::etcdserverpb::{
-    CompactionRequest, Compare, DeleteRangeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest, compare,
-    request_op::Request as Op,
+    CompactionRequest, Compare, DeleteRangeRequest, PutRequest, RangeRequest, RequestOp,
+    TxnRequest, compare, request_op::Request as Op,
 };
 use rand::{Rng, SeedableRng, rngs::StdRng};
 use tokio::{
@@ -47,25 +47,39 @@ pub struct Ledger {
 impl Ledger {
     pub fn acknowledge(&mut self, revision: i64, effects: Effects) {
         let before = self.acknowledged.insert(revision, effects);
-        assert!(before.is_none(), "two writes were acknowledged at revision {revision}");
+        assert!(
+            before.is_none(),
+            "two writes were acknowledged at revision {revision}"
+        );
     }
 
     /// Compares the ledger with the history.
     pub fn check(self, history: &[Change]) {
         let mut by_revision: BTreeMap<i64, Effects> = BTreeMap::new();
         for change in history {
-            by_revision.entry(change.revision).or_default().push((change.key.clone(), change.value.clone()));
+            by_revision
+                .entry(change.revision)
+                .or_default()
+                .push((change.key.clone(), change.value.clone()));
         }
         for (revision, effects) in &self.acknowledged {
             let found = by_revision.remove(revision);
-            assert_eq!(found.as_ref(), Some(effects), "the history differs from the write acknowledged at revision {revision}");
+            assert_eq!(
+                found.as_ref(),
+                Some(effects),
+                "the history differs from the write acknowledged at revision {revision}"
+            );
         }
         // The remaining changes must come from writes without a response, each at most once. Values
         // are unique, but deletes are not.
         let mut unknown_requests = self.unknown;
         for (revision, effects) in by_revision {
-            let at = unknown_requests.iter().position(|request| *request == effects);
-            let at = at.unwrap_or_else(|| panic!("{effects:?} at revision {revision} was not requested, or was applied twice"));
+            let at = unknown_requests
+                .iter()
+                .position(|request| *request == effects);
+            let at = at.unwrap_or_else(|| {
+                panic!("{effects:?} at revision {revision} was not requested, or was applied twice")
+            });
             unknown_requests.swap_remove(at);
         }
     }
@@ -107,7 +121,14 @@ pub struct Workload {
 }
 
 impl Workload {
-    pub fn start(endpoints: &[String], writers: usize, readers: usize, watchers: usize, is_compacting: bool, seed: u64) -> Self {
+    pub fn start(
+        endpoints: &[String],
+        writers: usize,
+        readers: usize,
+        watchers: usize,
+        is_compacting: bool,
+        seed: u64,
+    ) -> Self {
         let shared = Arc::new(Shared {
             endpoints: endpoints.to_vec(),
             stop: AtomicBool::new(false),
@@ -127,9 +148,15 @@ impl Workload {
             random: StdRng::seed_from_u64(seed ^ number as u64),
         };
         Self {
-            writers: (0..writers).map(|i| tokio::spawn(write(client(i)))).collect(),
-            readers: (0..readers).map(|i| tokio::spawn(read(client(100 + i)))).collect(),
-            watchers: (0..watchers).map(|i| tokio::spawn(watch_all(client(200 + i), i))).collect(),
+            writers: (0..writers)
+                .map(|i| tokio::spawn(write(client(i))))
+                .collect(),
+            readers: (0..readers)
+                .map(|i| tokio::spawn(read(client(100 + i))))
+                .collect(),
+            watchers: (0..watchers)
+                .map(|i| tokio::spawn(watch_all(client(200 + i), i)))
+                .collect(),
             compactor: is_compacting.then(|| tokio::spawn(compact(client(300)))),
             shared,
         }
@@ -137,7 +164,12 @@ impl Workload {
 
     /// Whether enough requests of each kind have succeeded for the checks to prove something.
     pub fn has_done_enough(&self) -> bool {
-        let Shared { writes, reads, compactions, .. } = &*self.shared;
+        let Shared {
+            writes,
+            reads,
+            compactions,
+            ..
+        } = &*self.shared;
         let is_compacted = self.compactor.is_none() || compactions.load(Ordering::SeqCst) > 1;
         writes.load(Ordering::SeqCst) > 100 && reads.load(Ordering::SeqCst) > 20 && is_compacted
     }
@@ -161,17 +193,31 @@ impl Workload {
             reader.await.expect("a reader does not fail");
         }
 
-        let last = all.acknowledged.keys().last().copied().unwrap_or(0).max(revision);
+        let last = all
+            .acknowledged
+            .keys()
+            .last()
+            .copied()
+            .unwrap_or(0)
+            .max(revision);
         self.shared.last_revision.store(last, Ordering::SeqCst);
         let mut watched_history: Option<Vec<Change>> = None;
         for watcher in self.watchers {
-            let seen =
-                timeout(DEADLINE, watcher).await.expect("a watcher receives the last revision").expect("a watcher does not fail");
-            let seen: Vec<Change> = seen.into_iter().filter(|change| change.revision <= last).collect();
+            let seen = timeout(DEADLINE, watcher)
+                .await
+                .expect("a watcher receives the last revision")
+                .expect("a watcher does not fail");
+            let seen: Vec<Change> = seen
+                .into_iter()
+                .filter(|change| change.revision <= last)
+                .collect();
             let first = watched_history.get_or_insert_with(|| seen.clone());
             assert_eq!(*first, seen, "two watchers received different histories");
         }
-        Observed { ledger: all, watched_history: watched_history.expect("there are watchers") }
+        Observed {
+            ledger: all,
+            watched_history: watched_history.expect("there are watchers"),
+        }
     }
 }
 
@@ -214,7 +260,12 @@ impl Client {
 fn is_unknown(status: &Status) -> bool {
     matches!(
         status.code(),
-        Code::Unavailable | Code::Unknown | Code::Cancelled | Code::DeadlineExceeded | Code::Internal | Code::Aborted
+        Code::Unavailable
+            | Code::Unknown
+            | Code::Cancelled
+            | Code::DeadlineExceeded
+            | Code::Internal
+            | Code::Aborted
     )
 }
 
@@ -223,7 +274,9 @@ async fn write(mut client: Client) -> Ledger {
     let mut turn = 0u64;
     while !client.stopped() {
         sleep(BETWEEN_WRITES).await;
-        let Some(mut clients) = client.connected().await else { continue };
+        let Some(mut clients) = client.connected().await else {
+            continue;
+        };
         turn += 1;
         let value = format!("{}.{turn}", client.number);
         let key = format!("writer/{}/{}", client.number, turn % 5);
@@ -235,7 +288,10 @@ async fn write(mut client: Client) -> Ledger {
         };
         match answer {
             Ok(Some(revision)) => {
-                client.shared.acknowledged.fetch_max(revision, Ordering::SeqCst);
+                client
+                    .shared
+                    .acknowledged
+                    .fetch_max(revision, Ordering::SeqCst);
                 client.shared.writes.fetch_add(1, Ordering::SeqCst);
                 ledger.acknowledge(revision, effects);
             }
@@ -252,43 +308,75 @@ async fn write(mut client: Client) -> Ledger {
 
 type Outcome = (Effects, Result<Option<i64>, Status>);
 
-async fn bounded<T>(call: impl Future<Output = Result<tonic::Response<T>, Status>>) -> Result<T, Status> {
-    let answer = timeout(CALL_WITHIN, call).await.map_err(|_| Status::deadline_exceeded("no answer in time"))?;
+async fn bounded<T>(
+    call: impl Future<Output = Result<tonic::Response<T>, Status>>,
+) -> Result<T, Status> {
+    let answer = timeout(CALL_WITHIN, call)
+        .await
+        .map_err(|_| Status::deadline_exceeded("no answer in time"))?;
     answer.map(tonic::Response::into_inner)
 }
 
 async fn put(clients: &mut Clients, key: String, value: String) -> Outcome {
-    let request = PutRequest { key: key.clone().into(), value: value.clone().into(), ..Default::default() };
+    let request = PutRequest {
+        key: key.clone().into(),
+        value: value.clone().into(),
+        ..Default::default()
+    };
     let answer = bounded(clients.kv.put(request)).await;
-    (vec![(key, Some(value))], answer.map(|answer| Some(header_revision(&answer.header))))
+    (
+        vec![(key, Some(value))],
+        answer.map(|answer| Some(header_revision(&answer.header))),
+    )
 }
 
 /// Puts two keys in one transaction.
 async fn put_two_keys(clients: &mut Clients, key: String, value: String) -> Outcome {
     let twin = format!("{key}/twin");
     let one = |key: &str| {
-        let put = PutRequest { key: key.to_owned().into(), value: value.clone().into(), ..Default::default() };
-        RequestOp { request: Some(Op::RequestPut(put)) }
+        let put = PutRequest {
+            key: key.to_owned().into(),
+            value: value.clone().into(),
+            ..Default::default()
+        };
+        RequestOp {
+            request: Some(Op::RequestPut(put)),
+        }
     };
-    let request = TxnRequest { success: vec![one(&key), one(&twin)], ..Default::default() };
+    let request = TxnRequest {
+        success: vec![one(&key), one(&twin)],
+        ..Default::default()
+    };
     let answer = bounded(clients.kv.txn(request)).await;
     let effects = vec![(key, Some(value.clone())), (twin, Some(value))];
-    (effects, answer.map(|answer| Some(header_revision(&answer.header))))
+    (
+        effects,
+        answer.map(|answer| Some(header_revision(&answer.header))),
+    )
 }
 
 async fn delete(clients: &mut Clients, key: String) -> Outcome {
-    let request = DeleteRangeRequest { key: key.clone().into(), ..Default::default() };
+    let request = DeleteRangeRequest {
+        key: key.clone().into(),
+        ..Default::default()
+    };
     let answer = bounded(clients.kv.delete_range(request)).await;
-    let revision = answer.map(|answer| (answer.deleted > 0).then(|| header_revision(&answer.header)));
+    let revision =
+        answer.map(|answer| (answer.deleted > 0).then(|| header_revision(&answer.header)));
     (vec![(key, None)], revision)
 }
 
 /// Reads a shared key and replaces it if it has not changed since.
 async fn replace_counter(clients: &mut Clients, value: String) -> Outcome {
     let effects = vec![(COUNTER.to_owned(), Some(value.clone()))];
-    let get = RangeRequest { key: COUNTER.into(), ..Default::default() };
+    let get = RangeRequest {
+        key: COUNTER.into(),
+        ..Default::default()
+    };
     // No write was sent yet, so the outcome is known.
-    let Ok(current) = bounded(clients.kv.range(get)).await else { return (effects, Ok(None)) };
+    let Ok(current) = bounded(clients.kv.range(get)).await else {
+        return (effects, Ok(None));
+    };
     let expected = current.kvs.first().map_or(0, |kv| kv.mod_revision);
     let compare = Compare {
         target: compare::CompareTarget::Mod as i32,
@@ -296,23 +384,45 @@ async fn replace_counter(clients: &mut Clients, value: String) -> Outcome {
         target_union: Some(compare::TargetUnion::ModRevision(expected)),
         ..Default::default()
     };
-    let put = PutRequest { key: COUNTER.into(), value: value.into(), ..Default::default() };
-    let success = vec![RequestOp { request: Some(Op::RequestPut(put)) }];
-    let answer = bounded(clients.kv.txn(TxnRequest { compare: vec![compare], success, failure: vec![] })).await;
-    (effects, answer.map(|answer| answer.succeeded.then(|| header_revision(&answer.header))))
+    let put = PutRequest {
+        key: COUNTER.into(),
+        value: value.into(),
+        ..Default::default()
+    };
+    let success = vec![RequestOp {
+        request: Some(Op::RequestPut(put)),
+    }];
+    let answer = bounded(clients.kv.txn(TxnRequest {
+        compare: vec![compare],
+        success,
+        failure: vec![],
+    }))
+    .await;
+    (
+        effects,
+        answer.map(|answer| answer.succeeded.then(|| header_revision(&answer.header))),
+    )
 }
 
 /// Reads linearizably. No response may be older than a write acknowledged before the read began.
 async fn read(mut client: Client) {
     while !client.stopped() {
         sleep(BETWEEN_WRITES).await;
-        let Some(mut clients) = client.connected().await else { continue };
+        let Some(mut clients) = client.connected().await else {
+            continue;
+        };
         let before = client.shared.acknowledged.load(Ordering::SeqCst);
-        let request = RangeRequest { key: COUNTER.into(), ..Default::default() };
+        let request = RangeRequest {
+            key: COUNTER.into(),
+            ..Default::default()
+        };
         match bounded(clients.kv.range(request)).await {
             Ok(answer) => {
                 let revision = header_revision(&answer.header);
-                assert!(revision >= before, "a read at revision {revision} after a write acknowledged at {before}");
+                assert!(
+                    revision >= before,
+                    "a read at revision {revision} after a write acknowledged at {before}"
+                );
                 client.shared.reads.fetch_add(1, Ordering::SeqCst);
             }
             Err(_) => client.next_member().await,
@@ -324,19 +434,32 @@ async fn read(mut client: Client) {
 async fn compact(mut client: Client) {
     while !client.stopped() {
         sleep(Duration::from_millis(client.random.random_range(50..500))).await;
-        let watched = client.shared.watched.iter().map(|watched| watched.load(Ordering::SeqCst)).min().unwrap_or(0);
+        let watched = client
+            .shared
+            .watched
+            .iter()
+            .map(|watched| watched.load(Ordering::SeqCst))
+            .min()
+            .unwrap_or(0);
         if watched <= client.shared.compacted.load(Ordering::SeqCst) {
             continue;
         }
-        let Some(mut clients) = client.connected().await else { continue };
-        let request = CompactionRequest { revision: watched, physical: client.random.random() };
+        let Some(mut clients) = client.connected().await else {
+            continue;
+        };
+        let request = CompactionRequest {
+            revision: watched,
+            physical: client.random.random(),
+        };
         match bounded(clients.kv.compact(request)).await {
             Ok(_) => {
                 client.shared.compacted.store(watched, Ordering::SeqCst);
                 client.shared.compactions.fetch_add(1, Ordering::SeqCst);
             }
             // An earlier compaction was applied, but its response was lost.
-            Err(status) if status.code() == Code::OutOfRange => client.shared.compacted.store(watched, Ordering::SeqCst),
+            Err(status) if status.code() == Code::OutOfRange => {
+                client.shared.compacted.store(watched, Ordering::SeqCst)
+            }
             Err(_) => client.next_member().await,
         }
     }
@@ -347,9 +470,12 @@ async fn watch_all(mut client: Client, number: usize) -> Vec<Change> {
     let mut seen: Vec<Change> = Vec::new();
     let mut last_of: BTreeSet<(i64, String)> = BTreeSet::new();
     loop {
-        let Some(clients) = client.connected().await else { continue };
+        let Some(clients) = client.connected().await else {
+            continue;
+        };
         let from = seen.last().map_or(1, |change| change.revision + 1);
-        let Ok(Ok(mut stream)) = timeout(CALL_WITHIN, StoreWatch::from(&clients, from)).await else {
+        let Ok(Ok(mut stream)) = timeout(CALL_WITHIN, StoreWatch::from(&clients, from)).await
+        else {
             client.next_member().await;
             continue;
         };
@@ -363,8 +489,14 @@ async fn watch_all(mut client: Client, number: usize) -> Vec<Change> {
                     for change in changes {
                         let newest = seen.last().map_or(1, |change| change.revision);
                         let next = change.revision == newest || change.revision == newest + 1;
-                        assert!(next && change.revision >= from, "{change:?} follows revision {newest}");
-                        assert!(last_of.insert((change.revision, change.key.clone())), "{change:?} was received twice");
+                        assert!(
+                            next && change.revision >= from,
+                            "{change:?} follows revision {newest}"
+                        );
+                        assert!(
+                            last_of.insert((change.revision, change.key.clone())),
+                            "{change:?} was received twice"
+                        );
                         seen.push(change);
                     }
                     // All events of a revision arrive together, so this revision is complete.

@@ -48,9 +48,14 @@ struct MeasuredServer {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn killed_leader_is_replaced() {
-    let kills = env::var("QUORATE_TEST_FAILOVER_KILLS").map_or(KILLS, |text| text.parse().expect("a number of kills"));
+    let kills = env::var("QUORATE_TEST_FAILOVER_KILLS")
+        .map_or(KILLS, |text| text.parse().expect("a number of kills"));
     let mut servers = vec![server("under test".into(), ServerCommand::under_test()).await];
-    for line in env::var("QUORATE_TEST_FAILOVER_SERVERS").unwrap_or_default().split(';').filter(|line| !line.trim().is_empty()) {
+    for line in env::var("QUORATE_TEST_FAILOVER_SERVERS")
+        .unwrap_or_default()
+        .split(';')
+        .filter(|line| !line.trim().is_empty())
+    {
         servers.push(server(line.trim().to_owned(), ServerCommand::from_line(line)).await);
     }
     for _ in 0..kills {
@@ -65,7 +70,13 @@ async fn killed_leader_is_replaced() {
 
 async fn server(name: String, command: ServerCommand) -> MeasuredServer {
     let cluster = Cluster::start_with(&command, 3, &[]).await;
-    MeasuredServer { name, cluster, puts: Vec::new(), leaders: Vec::new(), errors: BTreeMap::new() }
+    MeasuredServer {
+        name,
+        cluster,
+        puts: Vec::new(),
+        leaders: Vec::new(),
+        errors: BTreeMap::new(),
+    }
 }
 
 impl MeasuredServer {
@@ -76,30 +87,49 @@ impl MeasuredServer {
         for i in (0..3).filter(|&i| i != old) {
             survivors.push(Clients::to(&self.cluster.members[i].endpoint()).await);
         }
-        let killed_id = survivors[0].status().await.expect("a survivor answers").leader;
+        let killed_id = survivors[0]
+            .status()
+            .await
+            .expect("a survivor answers")
+            .leader;
         for clients in &mut survivors {
             range_all(clients).await.expect("a survivor serves");
         }
         let killed_at = Instant::now();
         self.cluster.members[old].kill();
-        let (put, leader) = tokio::join!(first_put(&survivors, killed_at), first_leader(&survivors, killed_id, killed_at));
-        let (put, errors) = put.unwrap_or_else(|| panic!("{}: no put within {DEADLINE:?}", self.name));
+        let (put, leader) = tokio::join!(
+            first_put(&survivors, killed_at),
+            first_leader(&survivors, killed_id, killed_at)
+        );
+        let (put, errors) =
+            put.unwrap_or_else(|| panic!("{}: no put within {DEADLINE:?}", self.name));
         self.puts.push(put);
-        self.leaders.push(leader.unwrap_or_else(|| panic!("{}: no leader within {DEADLINE:?}", self.name)));
+        self.leaders
+            .push(leader.unwrap_or_else(|| panic!("{}: no leader within {DEADLINE:?}", self.name)));
         for error in errors {
             *self.errors.entry(error).or_default() += 1;
         }
         self.cluster.members[old].restart().await;
         let endpoint = self.cluster.members[old].endpoint();
-        wait_for("the killed member serves again", async || range_all(&mut Clients::try_to(&endpoint).await?).await.ok()).await;
+        wait_for("the killed member serves again", async || {
+            range_all(&mut Clients::try_to(&endpoint).await?).await.ok()
+        })
+        .await;
     }
 
     fn report(&mut self) {
-        let Self { name, puts, leaders, errors, .. } = self;
+        let Self {
+            name,
+            puts,
+            leaders,
+            errors,
+            ..
+        } = self;
         for (what, times) in [("put", puts), ("leader", leaders)] {
             times.sort_unstable();
             let (min, median, max) = (times[0], times[times.len() / 2], times[times.len() - 1]);
-            let mean = times.iter().sum::<Duration>() / u32::try_from(times.len()).expect("few kills");
+            let mean =
+                times.iter().sum::<Duration>() / u32::try_from(times.len()).expect("few kills");
             println!(
                 "{name}: {what} after {} kills: min {:.0} ms, median {:.0} ms, mean {:.0} ms, max {:.0} ms",
                 times.len(),
@@ -124,13 +154,23 @@ async fn first_put(survivors: &[Clients], killed_at: Instant) -> Option<(Duratio
         loop {
             ticks.tick().await;
             for clients in survivors {
-                let (mut kv, answered, done, errors) = (clients.kv.clone(), answered.clone(), done.clone(), errors.clone());
+                let (mut kv, answered, done, errors) = (
+                    clients.kv.clone(),
+                    answered.clone(),
+                    done.clone(),
+                    errors.clone(),
+                );
                 sends.spawn(async move {
-                    let request = PutRequest { key: "failover".into(), ..Default::default() };
+                    let request = PutRequest {
+                        key: "failover".into(),
+                        ..Default::default()
+                    };
                     match kv.put(request).await {
                         // The channel has a capacity of one, so only the first is kept.
                         Ok(_) => drop(answered.try_send(killed_at.elapsed())),
-                        Err(status) if !done.load(Ordering::Relaxed) => errors.lock().push(status.message().to_owned()),
+                        Err(status) if !done.load(Ordering::Relaxed) => {
+                            errors.lock().push(status.message().to_owned())
+                        }
                         Err(_) => {}
                     }
                 });
@@ -154,7 +194,11 @@ async fn first_leader(survivors: &[Clients], killed: u64, killed_at: Instant) ->
         loop {
             ticks.tick().await;
             for clients in &mut survivors {
-                if clients.status().await.is_ok_and(|status| status.leader != 0 && status.leader != killed) {
+                if clients
+                    .status()
+                    .await
+                    .is_ok_and(|status| status.leader != 0 && status.leader != killed)
+                {
                     return killed_at.elapsed();
                 }
             }

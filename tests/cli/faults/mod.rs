@@ -14,7 +14,11 @@ use crate::common::{
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn checkers_accept_a_run_with_kills_and_detect_mutations() {
-    run(RunConfig { proves_checkers: true, ..RunConfig::new(3, &[Class::Kill, Class::Stop]) }).await;
+    run(RunConfig {
+        proves_checkers: true,
+        ..RunConfig::new(3, &[Class::Kill, Class::Stop])
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -34,7 +38,17 @@ async fn links_are_slow_or_reset() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn processes_and_network_fail_together() {
-    run(RunConfig::new(3, &[Class::Kill, Class::Stop, Class::Pause, Class::Partition, Class::Links])).await;
+    run(RunConfig::new(
+        3,
+        &[
+            Class::Kill,
+            Class::Stop,
+            Class::Pause,
+            Class::Partition,
+            Class::Links,
+        ],
+    ))
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

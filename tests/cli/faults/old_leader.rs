@@ -25,25 +25,52 @@ async fn paused_leader_revokes_no_renewed_lease() {
     for round in 0..ROUNDS {
         let old = cluster.leader().await;
         let mut clients = Clients::to(&cluster.members[(old + 1) % 3].endpoint()).await;
-        let ids: Vec<i64> = (1..=LEASES).map(|i| i64::try_from(round).unwrap() * 1000 + i).collect();
+        let ids: Vec<i64> = (1..=LEASES)
+            .map(|i| i64::try_from(round).unwrap() * 1000 + i)
+            .collect();
         for &id in &ids {
-            clients.lease.lease_grant(LeaseGrantRequest { ttl: SHORT_TTL_SECS, id }).await.expect("a lease is granted");
-            let request = PutRequest { key: format!("lease/{id}").into(), lease: id, ..Default::default() };
-            clients.kv.put(request).await.expect("a key is attached to the lease");
+            clients
+                .lease
+                .lease_grant(LeaseGrantRequest {
+                    ttl: SHORT_TTL_SECS,
+                    id,
+                })
+                .await
+                .expect("a lease is granted");
+            let request = PutRequest {
+                key: format!("lease/{id}").into(),
+                lease: id,
+                ..Default::default()
+            };
+            clients
+                .kv
+                .put(request)
+                .await
+                .expect("a key is attached to the lease");
         }
         let paused_at = Instant::now();
         cluster.members[old].pause();
         // A new leader renews each lease for its full TTL. Requests forwarded to the old leader are
         // lost.
         retry("a new leader accepts writes", async || {
-            clients.kv.put(PutRequest { key: "awake".into(), ..Default::default() }).await.ok()
+            clients
+                .kv
+                .put(PutRequest {
+                    key: "awake".into(),
+                    ..Default::default()
+                })
+                .await
+                .ok()
         })
         .await;
         renew_until(&clients, &ids, paused_at + PAUSE).await;
         cluster.members[old].resume();
         cluster.leader().await;
         renew_until(&clients, &ids, Instant::now() + OBSERVED_FOR).await;
-        let left = range_all(&mut clients).await.expect("all keys can be read").kvs;
+        let left = range_all(&mut clients)
+            .await
+            .expect("all keys can be read")
+            .kvs;
         let left = left.iter().filter(|kv| ids.contains(&kv.lease)).count();
         assert_eq!(left, ids.len(), "keys of renewed leases were deleted");
     }
@@ -55,9 +82,21 @@ async fn renew_until(clients: &Clients, ids: &[i64], end: Instant) {
         for &id in ids {
             let answer = retry("a renewal is answered", async || {
                 let request = tokio_stream::once(LeaseKeepAliveRequest { id });
-                clients.lease.clone().lease_keep_alive(request).await.ok()?.into_inner().message().await.ok()?
+                clients
+                    .lease
+                    .clone()
+                    .lease_keep_alive(request)
+                    .await
+                    .ok()?
+                    .into_inner()
+                    .message()
+                    .await
+                    .ok()?
             });
-            assert!(answer.await.ttl > 0, "lease {id} expired although it was renewed");
+            assert!(
+                answer.await.ttl > 0,
+                "lease {id} expired although it was renewed"
+            );
         }
         if Instant::now() > end {
             return;

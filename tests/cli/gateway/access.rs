@@ -17,14 +17,32 @@ async fn token_is_accepted_with_and_without_bearer() {
     let cluster = Cluster::single().await;
     let endpoint = cluster.members[0].endpoint();
     let token = enable_users(&endpoint).await;
-    let status = async |headers: &[(&str, &str)]| call(&endpoint, "/v3/kv/range", headers, &json!({"key": "YQ=="})).await.0;
+    let status = async |headers: &[(&str, &str)]| {
+        call(&endpoint, "/v3/kv/range", headers, &json!({"key": "YQ=="}))
+            .await
+            .0
+    };
     assert_eq!(status(&[("authorization", &token)]).await, 200);
-    assert_eq!(status(&[("authorization", &format!("Bearer {token}"))]).await, 200);
+    assert_eq!(
+        status(&[("authorization", &format!("Bearer {token}"))]).await,
+        200
+    );
     assert_eq!(status(&[("grpc-metadata-token", &token)]).await, 200);
     assert_eq!(status(&[]).await, 400);
-    let response = send(&endpoint, post("/v3/kv/range", &[("authorization", "x")], r#"{"key":"YQ=="}"#)).await;
+    let response = send(
+        &endpoint,
+        post(
+            "/v3/kv/range",
+            &[("authorization", "x")],
+            r#"{"key":"YQ=="}"#,
+        ),
+    )
+    .await;
     assert_eq!(
-        (response.status().as_u16(), &response.headers()["www-authenticate"]),
+        (
+            response.status().as_u16(),
+            &response.headers()["www-authenticate"]
+        ),
         (401, &"etcdserver: invalid auth token".parse().unwrap())
     );
 }
@@ -41,34 +59,70 @@ async fn common_name_of_a_certificate_is_no_user() {
     };
     assert_eq!(ask("/v3/kv/put", json!({"key": "YQ=="})).await.0, 200);
     for (path, body) in [
-        ("/v3/auth/user/add", json!({"name": "root", "password": "pw"})),
-        ("/v3/auth/user/add", json!({"name": "alice", "password": "pw"})),
-        ("/v3/auth/user/grant", json!({"user": "root", "role": "root"})),
-        ("/v3/auth/user/grant", json!({"user": "alice", "role": "root"})),
+        (
+            "/v3/auth/user/add",
+            json!({"name": "root", "password": "pw"}),
+        ),
+        (
+            "/v3/auth/user/add",
+            json!({"name": "alice", "password": "pw"}),
+        ),
+        (
+            "/v3/auth/user/grant",
+            json!({"user": "root", "role": "root"}),
+        ),
+        (
+            "/v3/auth/user/grant",
+            json!({"user": "alice", "role": "root"}),
+        ),
         ("/v3/auth/enable", json!({})),
     ] {
         assert_eq!(ask(path, body).await.0, 200, "{path}");
     }
     let (status, text) = ask("/v3/kv/put", json!({"key": "YQ=="})).await;
     assert_eq!(status, 400);
-    assert!(text.as_str().unwrap().starts_with("CommonName of client"), "{text}");
+    assert!(
+        text.as_str().unwrap().starts_with("CommonName of client"),
+        "{text}"
+    );
 }
 
 #[tokio::test]
 async fn only_listed_origins_and_hosts_are_allowed() {
-    let cluster = Cluster::start(1, &["--cors=https://a.example", "--host-whitelist=localhost"]).await;
+    let cluster = Cluster::start(
+        1,
+        &["--cors=https://a.example", "--host-whitelist=localhost"],
+    )
+    .await;
     let endpoint = cluster.members[0].endpoint();
     let ask = async |method: &str, host: &str, origin: &str, upgrade: &str| {
-        let request = Request::builder().method(method).uri("/v3/kv/range").header("host", host).header("origin", origin);
-        let request = if upgrade.is_empty() { request } else { request.header("upgrade", upgrade) };
+        let request = Request::builder()
+            .method(method)
+            .uri("/v3/kv/range")
+            .header("host", host)
+            .header("origin", origin);
+        let request = if upgrade.is_empty() {
+            request
+        } else {
+            request.header("upgrade", upgrade)
+        };
         let response = send(&endpoint, request.body(Empty::new()).unwrap()).await;
-        let allowed = response.headers().get("access-control-allow-origin").map(|origin| origin.to_str().unwrap().to_owned());
+        let allowed = response
+            .headers()
+            .get("access-control-allow-origin")
+            .map(|origin| origin.to_str().unwrap().to_owned());
         (response.status().as_u16(), allowed)
     };
     let (good, bad) = ("https://a.example", "https://b.example");
-    assert_eq!(ask("OPTIONS", "localhost", good, "").await, (200, Some(good.to_owned())));
+    assert_eq!(
+        ask("OPTIONS", "localhost", good, "").await,
+        (200, Some(good.to_owned()))
+    );
     assert_eq!(ask("OPTIONS", "localhost", bad, "").await, (200, None));
-    assert_eq!(ask("POST", "localhost", good, "").await, (400, Some(good.to_owned())));
+    assert_eq!(
+        ask("POST", "localhost", good, "").await,
+        (400, Some(good.to_owned()))
+    );
     assert_eq!(ask("GET", "localhost", bad, "websocket").await, (403, None));
     assert_eq!(ask("POST", "evil.example", good, "").await.0, 421);
 }
@@ -76,6 +130,12 @@ async fn only_listed_origins_and_hosts_are_allowed() {
 #[tokio::test]
 async fn gateway_can_be_turned_off() {
     let cluster = Cluster::start(1, &["--enable-grpc-gateway=false"]).await;
-    let answer = call(&cluster.members[0].endpoint(), "/v3/kv/range", &[], &json!({})).await;
+    let answer = call(
+        &cluster.members[0].endpoint(),
+        "/v3/kv/range",
+        &[],
+        &json!({}),
+    )
+    .await;
     assert_eq!(answer, (404, json!("404 page not found\n")));
 }

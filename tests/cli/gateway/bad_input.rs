@@ -1,4 +1,5 @@
-//! Malformed requests get an error that says what is wrong. Endless and unfinished ones cost little.
+//! Malformed requests get an error that says what is wrong. Endless and unfinished ones cost
+//! little.
 
 use std::convert::Infallible;
 
@@ -23,19 +24,53 @@ async fn errors_say_what_is_wrong_and_where() {
     let cluster = Cluster::single().await;
     let endpoint = cluster.members[0].endpoint();
     for (body, text) in [
-        (r#"{"key":"#, "malformed request: EOF while parsing a value at line 1 column 7"),
-        ("{\"key\":\n5}", "malformed request: invalid type: integer `5`, expected a base64-encoded string at line 2 column 1"),
-        (r#"{"lease":"x"}"#, "malformed request: invalid digit found in string at line 1 column 12"),
-        ("hello", "malformed request: it must be a JSON object, but begins with `h`"),
-        ("\u{7f}", "malformed request: it must be a JSON object, but begins with `\\u{7f}`"),
+        (
+            r#"{"key":"#,
+            "malformed request: EOF while parsing a value at line 1 column 7",
+        ),
+        (
+            "{\"key\":\n5}",
+            "malformed request: invalid type: integer `5`, expected a base64-encoded string at line 2 column 1",
+        ),
+        (
+            r#"{"lease":"x"}"#,
+            "malformed request: invalid digit found in string at line 1 column 12",
+        ),
+        (
+            "hello",
+            "malformed request: it must be a JSON object, but begins with `h`",
+        ),
+        (
+            "\u{7f}",
+            "malformed request: it must be a JSON object, but begins with `\\u{7f}`",
+        ),
     ] {
         let answer = read(send(&endpoint, post("/v3/kv/put", &[], body)).await).await;
         assert_eq!(answer, (400, json!({"code": 3, "message": text})), "{body}");
     }
-    let (status, renewal) = read(send(&endpoint, post("/v3/lease/keepalive", &[], r#"{"ID":"x"}"#)).await).await;
-    assert!(renewal.to_string().contains("malformed request: invalid digit"), "{status} {renewal}");
-    let timeout = read(send(&endpoint, post("/v3/kv/range", &[("grpc-timeout", "soon")], "{}")).await).await;
-    assert_eq!(timeout, (400, json!({"code": 3, "message": "invalid grpc-timeout: soon"})));
+    let (status, renewal) =
+        read(send(&endpoint, post("/v3/lease/keepalive", &[], r#"{"ID":"x"}"#)).await).await;
+    assert!(
+        renewal
+            .to_string()
+            .contains("malformed request: invalid digit"),
+        "{status} {renewal}"
+    );
+    let timeout = read(
+        send(
+            &endpoint,
+            post("/v3/kv/range", &[("grpc-timeout", "soon")], "{}"),
+        )
+        .await,
+    )
+    .await;
+    assert_eq!(
+        timeout,
+        (
+            400,
+            json!({"code": 3, "message": "invalid grpc-timeout: soon"})
+        )
+    );
 }
 
 #[tokio::test]
@@ -50,12 +85,23 @@ async fn endless_and_unfinished_requests_do_not_disturb_others() {
         unfinished.push(stream);
     }
     let block = Bytes::from(vec![b'a'; 64 * 1024]);
-    let blocks = std::iter::once(Bytes::from_static(b"{\"key\":\"")).chain(std::iter::repeat_n(block, 1000));
-    let body = StreamBody::new(tokio_stream::iter(blocks.map(|block| Ok::<_, Infallible>(Frame::data(block)))));
-    let endless = Request::post("/v3/kv/put").header("host", "a").body(body).unwrap();
+    let blocks =
+        std::iter::once(Bytes::from_static(b"{\"key\":\"")).chain(std::iter::repeat_n(block, 1000));
+    let body = StreamBody::new(tokio_stream::iter(
+        blocks.map(|block| Ok::<_, Infallible>(Frame::data(block))),
+    ));
+    let endless = Request::post("/v3/kv/put")
+        .header("host", "a")
+        .body(body)
+        .unwrap();
     let (status, answer) = read(send(&endpoint, endless).await).await;
     assert_eq!((status, &answer["code"]), (429, &json!(8)), "{answer}");
-    assert_eq!(call(&endpoint, "/v3/kv/put", &[], &json!({"key": "YQ=="})).await.0, 200);
+    assert_eq!(
+        call(&endpoint, "/v3/kv/put", &[], &json!({"key": "YQ=="}))
+            .await
+            .0,
+        200
+    );
     let grown = cluster.members[0].anonymous_bytes().saturating_sub(before);
     assert!(grown < 100 << 20, "{grown} bytes");
 }
@@ -66,12 +112,24 @@ async fn chunked_request_is_applied_only_after_its_last_chunk() {
     let endpoint = cluster.members[0].endpoint();
     let mut stream = TcpStream::connect(&endpoint).await.unwrap();
     let head = "POST /v3/kv/put HTTP/1.1\r\nhost: a\r\ntransfer-encoding: chunked\r\n\r\n";
-    stream.write_all(format!("{head}e\r\n{{\"key\":\"YQ==\"}}\r\n").as_bytes()).await.unwrap();
+    stream
+        .write_all(format!("{head}e\r\n{{\"key\":\"YQ==\"}}\r\n").as_bytes())
+        .await
+        .unwrap();
     let (_, other) = call(&endpoint, "/v3/kv/put", &[], &json!({"key": "Yg=="})).await;
     assert_eq!(other["header"]["revision"], "2");
     // The connection serves another request, whose chunk is malformed.
-    stream.write_all(format!("0\r\n\r\n{head}x\r\n").as_bytes()).await.unwrap();
+    stream
+        .write_all(format!("0\r\n\r\n{head}x\r\n").as_bytes())
+        .await
+        .unwrap();
     let mut answers = String::new();
-    timeout(DEADLINE, stream.read_to_string(&mut answers)).await.unwrap().unwrap();
-    assert!(answers.starts_with("HTTP/1.1 200") && answers.contains("HTTP/1.1 400"), "{answers}");
+    timeout(DEADLINE, stream.read_to_string(&mut answers))
+        .await
+        .unwrap()
+        .unwrap();
+    assert!(
+        answers.starts_with("HTTP/1.1 200") && answers.contains("HTTP/1.1 400"),
+        "{answers}"
+    );
 }

@@ -29,8 +29,13 @@ impl NameServer {
         let task = tokio::spawn(async move {
             let mut buffer = vec![0; 4096];
             while let Ok((len, from)) = socket.recv_from(&mut buffer).await {
-                let Ok(question) = Message::from_vec(&buffer[..len]) else { continue };
-                socket.send_to(&answer(question, &records).to_vec().unwrap(), from).await.unwrap();
+                let Ok(question) = Message::from_vec(&buffer[..len]) else {
+                    continue;
+                };
+                socket
+                    .send_to(&answer(question, &records).to_vec().unwrap(), from)
+                    .await
+                    .unwrap();
             }
         });
         Self { address, task }
@@ -54,7 +59,11 @@ fn answer(question: Message, records: &Records) -> Message {
     let name = query.name().to_ascii().trim_end_matches('.').to_lowercase();
     match records.get(name.as_str()) {
         Some(found) if query.query_type() == RecordType::SRV => {
-            answer.add_answers(found.iter().map(|srv| Record::from_rdata(query.name().clone(), 60, RData::SRV(srv.clone()))));
+            answer.add_answers(
+                found.iter().map(|srv| {
+                    Record::from_rdata(query.name().clone(), 60, RData::SRV(srv.clone()))
+                }),
+            );
         }
         Some(_) => {}
         None => answer.metadata.response_code = ResponseCode::NXDomain,

@@ -18,12 +18,19 @@ pub fn corrupt_value(data_dir: &Path, value: &[u8]) {
     let state = dir.open_state().unwrap();
     let (key, mut record) = {
         let snapshot = state.read().unwrap();
-        let mut rows = snapshot.scan(Table::Record, &[]).unwrap().map(|row| row.unwrap());
-        let found = rows.find(|(_, record)| record.ends_with(value)).expect("the value is on the disk");
+        let mut rows = snapshot
+            .scan(Table::Record, &[])
+            .unwrap()
+            .map(|row| row.unwrap());
+        let found = rows
+            .find(|(_, record)| record.ends_with(value))
+            .expect("the value is on the disk");
         (found.0.to_vec(), found.1.to_vec())
     };
     *record.last_mut().unwrap() ^= 1;
-    state.commit(&mut |batch| batch.put(Table::Record, &key, &record)).unwrap();
+    state
+        .commit(&mut |batch| batch.put(Table::Record, &key, &record))
+        .unwrap();
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -50,7 +57,10 @@ async fn member_with_different_data_does_not_serve() {
     let log = cluster.members[2].log_text();
     assert_eq!(status.code(), Some(1), "{log}");
     let last = log.lines().last().unwrap();
-    assert!(last.contains("found data inconsistency with peers: at revision 2 the hash is"), "{last}");
+    assert!(
+        last.contains("found data inconsistency with peers: at revision 2 the hash is"),
+        "{last}"
+    );
     // The other members still serve.
     put(&mut clients, "key", "another").await;
 }

@@ -1,11 +1,12 @@
-//! What a member finds in its data directory: etcd's files, those of an earlier build, or a part of them.
+//! What a member finds in its data directory: etcd's files, those of an earlier build, or a part of
+//! them.
 
 use std::{fs, io::Read, path::Path};
 
 use flate2::read::GzDecoder;
 use quorate_proto::etcdserverpb::{
-    AuthUserChangePasswordRequest, LeaseGrantRequest, LeaseLeasesRequest, MemberAddRequest, PutRequest, RangeRequest, RequestOp,
-    TxnRequest, request_op::Request, response_op::Response,
+    AuthUserChangePasswordRequest, LeaseGrantRequest, LeaseLeasesRequest, MemberAddRequest,
+    PutRequest, RangeRequest, RequestOp, TxnRequest, request_op::Request, response_op::Response,
 };
 use quorate_raft::{LogEntry, LogKind, LogStore, LogWrite};
 use quorate_state::{
@@ -32,7 +33,10 @@ const WAL: &str = "member/wal/0000000000000000-0000000000000000.wal";
 pub(super) fn on_etcds_files(flags: &[&str]) -> Cluster {
     let cluster = Cluster::prepare(&ServerCommand::under_test(), 1, flags);
     let files = [
-        (&include_bytes!("../data/etcd/plain-killed-db.gz")[..], "member/snap/db"),
+        (
+            &include_bytes!("../data/etcd/plain-killed-db.gz")[..],
+            "member/snap/db",
+        ),
         (include_bytes!("../data/etcd/plain-killed-wal.gz"), WAL),
     ];
     for (packed, name) in files {
@@ -57,35 +61,62 @@ async fn run(cluster: &Cluster, args: &[&str]) -> String {
 #[tokio::test]
 async fn etcd_mode_refuses_what_etcd_lacks_until_it_is_finished() {
     let mut cluster = on_etcds_files(&[]);
-    let (data, endpoint) = (cluster.members[0].data_dir.clone(), cluster.members[0].endpoint());
+    let (data, endpoint) = (
+        cluster.members[0].data_dir.clone(),
+        cluster.members[0].endpoint(),
+    );
     fs::write(data.join("member/snap/backup.db"), "a file of the operator").unwrap();
     cluster.members[0].restart().await;
     let kept = data.join("member/etcd-backup");
     assert!(kept.join("snap/db").exists() && !data.join(WAL).exists());
-    assert!(run(&cluster, &["status"]).await.contains("In etcd mode with cluster version 3.7.0"));
-    assert!(run(&cluster, &["doctor"]).await.contains("etcd mode with cluster version 3.7.0"));
+    assert!(
+        run(&cluster, &["status"])
+            .await
+            .contains("In etcd mode with cluster version 3.7.0")
+    );
+    assert!(
+        run(&cluster, &["doctor"])
+            .await
+            .contains("etcd mode with cluster version 3.7.0")
+    );
     let quota = ["quota", "set", "app/", "--keys=1000"];
     assert!(run(&cluster, &quota).await.contains("migrate finish"));
     let v2_put = async || {
-        let request = ::http::Request::put("/v2/keys/a?value=1").header("host", "localhost").body(String::new()).unwrap();
+        let request = ::http::Request::put("/v2/keys/a?value=1")
+            .header("host", "localhost")
+            .body(String::new())
+            .unwrap();
         http::read(http::send(&endpoint, request).await).await
     };
     assert!(v2_put().await.1.to_string().contains("migrate finish"));
     // The name of a record of the v2 API is a plain key for etcd.
     put(&mut cluster.clients().await, "!v2/d/x", "v").await;
 
-    assert_eq!(run(&cluster, &["migrate", "finish"]).await, "The cluster has left etcd mode\n");
-    assert_eq!(run(&cluster, &["migrate", "finish"]).await, "The cluster is not in etcd mode\n");
+    assert_eq!(
+        run(&cluster, &["migrate", "finish"]).await,
+        "The cluster has left etcd mode\n"
+    );
+    assert_eq!(
+        run(&cluster, &["migrate", "finish"]).await,
+        "The cluster is not in etcd mode\n"
+    );
     // The entry is only in the log, or in the state too.
     for _ in 0..2 {
         cluster.members[0].kill();
-        assert!(run(&cluster, &["migrate", "export", "--in-place", text(&data)]).await.contains("is not in etcd mode"));
+        assert!(
+            run(&cluster, &["migrate", "export", "--in-place", text(&data)])
+                .await
+                .contains("is not in etcd mode")
+        );
         cluster.members[0].restart().await;
         wait_until("etcd's files are removed", async || !kept.exists()).await;
         assert!(data.join("member/snap/backup.db").exists());
         assert!(!run(&cluster, &quota).await.contains("Error"));
         assert!(v2_put().await.0 < 300);
-        assert_eq!(run(&cluster, &["get", "!v2/d/x", "--print-value-only"]).await, "v\n");
+        assert_eq!(
+            run(&cluster, &["get", "!v2/d/x", "--print-value-only"]).await,
+            "v\n"
+        );
     }
 }
 
@@ -97,20 +128,49 @@ async fn logins_and_expiries_in_etcd_mode_leave_the_way_back_open() {
     let mut clients = cluster.clients().await;
     auth::enable(&mut clients, &[]).await;
     let token = auth::log_in(&mut clients, "root").await;
-    clients.lease.lease_grant(auth::with_token(&token, LeaseGrantRequest { id: 77, ttl: 1 })).await.unwrap();
+    clients
+        .lease
+        .lease_grant(auth::with_token(
+            &token,
+            LeaseGrantRequest { id: 77, ttl: 1 },
+        ))
+        .await
+        .unwrap();
     wait_until("the lease expires", async || {
-        let leases = clients.lease.lease_leases(auth::with_token(&token, LeaseLeasesRequest {})).await.unwrap();
-        leases.into_inner().leases.iter().all(|lease| lease.id != 77)
+        let leases = clients
+            .lease
+            .lease_leases(auth::with_token(&token, LeaseLeasesRequest {}))
+            .await
+            .unwrap();
+        leases
+            .into_inner()
+            .leases
+            .iter()
+            .all(|lease| lease.id != 77)
     })
     .await;
     cluster.members[0].terminate().await;
     cluster.members[0].restart().await;
     let mut clients = cluster.clients().await;
-    assert_eq!(auth::refused(clients.kv.put(auth::with_token(&token, auth::put("k"))).await), auth::BAD_TOKEN, "as in etcd");
+    assert_eq!(
+        auth::refused(
+            clients
+                .kv
+                .put(auth::with_token(&token, auth::put("k")))
+                .await
+        ),
+        auth::BAD_TOKEN,
+        "as in etcd"
+    );
     auth::log_in(&mut clients, "root").await;
     cluster.members[0].kill();
     for _ in 0..2 {
-        quorate(&["migrate", "export", "--in-place", text(&cluster.members[0].data_dir)]);
+        quorate(&[
+            "migrate",
+            "export",
+            "--in-place",
+            text(&cluster.members[0].data_dir),
+        ]);
     }
     assert!(cluster.members[0].data_dir.join(WAL).exists());
 }
@@ -120,7 +180,10 @@ async fn flat_index_of_an_earlier_build_is_converted() {
     let mut cluster = on_etcds_files(&[]);
     cluster.members[0].restart().await;
     let read = async |cluster: &Cluster| {
-        let (all, old) = (["get", "", "--prefix", "--hex"], ["get", "", "--prefix", "--hex", "--rev", "97"]);
+        let (all, old) = (
+            ["get", "", "--prefix", "--hex"],
+            ["get", "", "--prefix", "--hex", "--rev", "97"],
+        );
         [
             run(cluster, &all).await,
             run(cluster, &old).await,
@@ -131,12 +194,32 @@ async fn flat_index_of_an_earlier_build_is_converted() {
     let before = read(&cluster).await;
     cluster.members[0].terminate().await;
     let data = cluster.members[0].data_dir.clone();
-    let is_flat = || index::is_flat(&*DataDir::open(&data, None).unwrap().open_state().unwrap().read().unwrap()).unwrap();
+    let is_flat = || {
+        index::is_flat(
+            &*DataDir::open(&data, None)
+                .unwrap()
+                .open_state()
+                .unwrap()
+                .read()
+                .unwrap(),
+        )
+        .unwrap()
+    };
     let state = DataDir::open(&data, None).unwrap().open_state().unwrap();
-    state.commit(&mut |batch| index::flatten_leaves(&*state.read()?, batch)).unwrap();
+    state
+        .commit(&mut |batch| index::flatten_leaves(&*state.read()?, batch))
+        .unwrap();
     drop(state);
-    let plan = command::output(&mut command::quorate(&cluster.endpoints(), &["recover", "plan", text(&data)])).await;
-    assert_eq!(plan.status.code(), Some(3), "the directory is usable, and is a quorum: {plan:?}");
+    let plan = command::output(&mut command::quorate(
+        &cluster.endpoints(),
+        &["recover", "plan", text(&data)],
+    ))
+    .await;
+    assert_eq!(
+        plan.status.code(),
+        Some(3),
+        "the directory is usable, and is a quorum: {plan:?}"
+    );
     assert!(is_flat(), "a plan changes nothing");
     cluster.members[0].restart().await;
     assert_eq!(read(&cluster).await, before);
@@ -148,29 +231,70 @@ async fn flat_index_of_an_earlier_build_is_converted() {
 #[tokio::test]
 async fn export_leaves_no_entry_to_an_etcd_that_misreads_it() {
     let attributes = Command::MemberAttributes(Default::default());
-    let password = AuthUserChangePasswordRequest { hashed_password: "aGFzaA==".into(), ..Default::default() };
+    let password = AuthUserChangePasswordRequest {
+        hashed_password: "aGFzaA==".into(),
+        ..Default::default()
+    };
     for (version, command) in [
         ("3.4.0", attributes),
-        ("3.4.0", Command::Auth(AuthCommand::UserChangePassword(password))),
+        (
+            "3.4.0",
+            Command::Auth(AuthCommand::UserChangePassword(password)),
+        ),
         ("3.7.0", Command::Downgrade(Default::default())),
     ] {
         let mut cluster = on_etcds_files(&[]);
         cluster.members[0].restart().await;
         cluster.members[0].terminate().await;
         let dir = DataDir::open(&cluster.members[0].data_dir, None).unwrap();
-        dir.open_state().unwrap().commit(&mut |batch| batch.put(Table::Meta, meta::CLUSTER_VERSION, version.as_bytes())).unwrap();
+        dir.open_state()
+            .unwrap()
+            .commit(&mut |batch| batch.put(Table::Meta, meta::CLUSTER_VERSION, version.as_bytes()))
+            .unwrap();
         let log = EngineLog::open(dir.log()).unwrap();
-        let (last, data) = (log.state().unwrap().last, Proposal { id: 1, author: Default::default(), command }.encode());
-        let entry =
-            LogEntry { index: last.index + 1, term: last.term, kind: LogKind::Proposal, data, context: Default::default() };
-        log.write(&[LogWrite { entries: vec![entry], ..LogWrite::default() }]).unwrap();
+        let (last, data) = (
+            log.state().unwrap().last,
+            Proposal {
+                id: 1,
+                author: Default::default(),
+                command,
+            }
+            .encode(),
+        );
+        let entry = LogEntry {
+            index: last.index + 1,
+            term: last.term,
+            kind: LogKind::Proposal,
+            data,
+            context: Default::default(),
+        };
+        log.write(&[LogWrite {
+            entries: vec![entry],
+            ..LogWrite::default()
+        }])
+        .unwrap();
         drop((log, dir));
         assert!(
-            run(&cluster, &["migrate", "export", "--in-place", text(&cluster.members[0].data_dir)]).await.contains("SIGTERM")
+            run(
+                &cluster,
+                &[
+                    "migrate",
+                    "export",
+                    "--in-place",
+                    text(&cluster.members[0].data_dir)
+                ]
+            )
+            .await
+            .contains("SIGTERM")
         );
         cluster.members[0].restart().await;
         cluster.members[0].terminate().await;
-        quorate(&["migrate", "export", "--in-place", text(&cluster.members[0].data_dir)]);
+        quorate(&[
+            "migrate",
+            "export",
+            "--in-place",
+            text(&cluster.members[0].data_dir),
+        ]);
     }
 }
 
@@ -179,27 +303,62 @@ async fn export_leaves_no_entry_to_an_etcd_that_misreads_it() {
 async fn refused_transaction_changes_nothing_below_cluster_version_3_7() {
     let mut cluster = on_etcds_files(&[]);
     cluster.members[0].restart().await;
-    assert!(!run(&cluster, &["downgrade", "enable", "3.6"]).await.contains("Error"));
+    assert!(
+        !run(&cluster, &["downgrade", "enable", "3.6"])
+            .await
+            .contains("Error")
+    );
     let mut clients = cluster.clients().await;
     let txn = |revision| {
-        let range = Request::RequestRange(RangeRequest { revision, ..auth::range("app/", "app0") });
-        let put = Request::RequestPut(PutRequest { value: revision.to_string().into(), ..auth::put("written") });
-        TxnRequest { success: [range, put].map(|op| RequestOp { request: Some(op) }).into(), ..TxnRequest::default() }
+        let range = Request::RequestRange(RangeRequest {
+            revision,
+            ..auth::range("app/", "app0")
+        });
+        let put = Request::RequestPut(PutRequest {
+            value: revision.to_string().into(),
+            ..auth::put("written")
+        });
+        TxnRequest {
+            success: [range, put]
+                .map(|op| RequestOp { request: Some(op) })
+                .into(),
+            ..TxnRequest::default()
+        }
     };
     let reply = clients.kv.txn(txn(90)).await.unwrap().into_inner();
-    assert!(matches!(&reply.responses[0].response, Some(Response::ResponseRange(range)) if range.count > 0), "{reply:?}");
-    assert!(clients.kv.txn(txn(2)).await.unwrap_err().message().contains("compacted"));
-    assert_eq!(run(&cluster, &["get", "written", "--print-value-only"]).await, "90\n");
+    assert!(
+        matches!(&reply.responses[0].response, Some(Response::ResponseRange(range)) if range.count > 0),
+        "{reply:?}"
+    );
+    assert!(
+        clients
+            .kv
+            .txn(txn(2))
+            .await
+            .unwrap_err()
+            .message()
+            .contains("compacted")
+    );
+    assert_eq!(
+        run(&cluster, &["get", "written", "--print-value-only"]).await,
+        "90\n"
+    );
 }
 
 #[tokio::test]
 async fn part_of_etcds_files_is_never_taken_for_a_new_member() {
-    for (lost, error) in [(WAL, "has no write-ahead log of etcd"), ("member/snap/db", "it has no member/snap/db")] {
+    for (lost, error) in [
+        (WAL, "has no write-ahead log of etcd"),
+        ("member/snap/db", "it has no member/snap/db"),
+    ] {
         let mut cluster = on_etcds_files(&[]);
         fs::remove_file(cluster.members[0].data_dir.join(lost)).unwrap();
         let log = failure(&mut cluster.members[0]).await;
         assert!(log.contains(error), "{log}");
-        assert!(!cluster.members[0].data_dir.join("member/LOCK").exists(), "nothing was changed");
+        assert!(
+            !cluster.members[0].data_dir.join("member/LOCK").exists(),
+            "nothing was changed"
+        );
     }
 }
 
@@ -209,19 +368,37 @@ async fn raft_snapshot_of_etcd_is_never_taken_for_a_new_member() {
     let snap = cluster.members[0].data_dir.join("member/snap");
     fs::create_dir_all(&snap).unwrap();
     fs::write(snap.join("0000000000000002-0000000000000009.snap"), "").unwrap();
-    assert!(failure(&mut cluster.members[0]).await.contains("it has no member/snap/db"));
+    assert!(
+        failure(&mut cluster.members[0])
+            .await
+            .contains("it has no member/snap/db")
+    );
 }
 
 #[tokio::test]
 async fn part_of_own_files_is_never_taken_for_a_new_member() {
-    for lost in [&["identity", "snap"][..], &["identity", "wal"], &["identity", "snap", "wal"], &["snap"], &["wal"]] {
+    for lost in [
+        &["identity", "snap"][..],
+        &["identity", "wal"],
+        &["identity", "snap", "wal"],
+        &["snap"],
+        &["wal"],
+    ] {
         let mut cluster = Cluster::single().await;
         cluster.members[0].terminate().await;
-        for path in lost.iter().map(|name| cluster.members[0].data_dir.join("member").join(name)) {
-            fs::remove_dir_all(&path).or_else(|_| fs::remove_file(&path)).unwrap();
+        for path in lost
+            .iter()
+            .map(|name| cluster.members[0].data_dir.join("member").join(name))
+        {
+            fs::remove_dir_all(&path)
+                .or_else(|_| fs::remove_file(&path))
+                .unwrap();
         }
         let log = failure(&mut cluster.members[0]).await;
-        assert!(log.contains("is missing or empty") || log.contains("was moved or lost"), "{lost:?}: {log}");
+        assert!(
+            log.contains("is missing or empty") || log.contains("was moved or lost"),
+            "{lost:?}: {log}"
+        );
     }
 }
 
@@ -232,7 +409,11 @@ async fn snapshot_in_the_place_of_the_state_is_refused() {
     run(&cluster, &["snapshot", "save", text(&file)]).await;
     cluster.members[0].kill();
     fs::copy(file, cluster.members[0].data_dir.join("member/snap/db")).unwrap();
-    assert!(failure(&mut cluster.members[0]).await.contains("quorate snapshot restore"));
+    assert!(
+        failure(&mut cluster.members[0])
+            .await
+            .contains("quorate snapshot restore")
+    );
 }
 
 #[tokio::test]
@@ -254,7 +435,11 @@ async fn interrupted_first_start_begins_anew_with_other_flags() {
     let mut cluster = Cluster::prepare(&ServerCommand::under_test(), 1, &[]);
     let dir = DataDir::open(&cluster.members[0].data_dir, None).unwrap();
     drop(dir.open_state().unwrap());
-    quorate_raft::bootstrap(&EngineLog::open(dir.log()).unwrap(), vec![(7, "other".into())]).unwrap();
+    quorate_raft::bootstrap(
+        &EngineLog::open(dir.log()).unwrap(),
+        vec![(7, "other".into())],
+    )
+    .unwrap();
     drop(dir);
     cluster.members[0].restart().await;
 }
@@ -263,16 +448,31 @@ async fn interrupted_first_start_begins_anew_with_other_flags() {
 #[tokio::test]
 async fn emptied_first_member_does_not_begin_a_second_cluster() {
     let mut cluster = Cluster::single().await;
-    let (first, second) = (cluster.members[0].peer_url(), cluster.add_extra_member("m2").peer_url());
-    let add = MemberAddRequest { peer_ur_ls: vec![second.clone()], is_learner: true };
-    Clients::to(&cluster.members[0].endpoint()).await.cluster.member_add(add).await.unwrap();
+    let (first, second) = (
+        cluster.members[0].peer_url(),
+        cluster.add_extra_member("m2").peer_url(),
+    );
+    let add = MemberAddRequest {
+        peer_ur_ls: vec![second.clone()],
+        is_learner: true,
+    };
+    Clients::to(&cluster.members[0].endpoint())
+        .await
+        .cluster
+        .member_add(add)
+        .await
+        .unwrap();
     cluster.members[1].set_initial_cluster(&format!("m1={first},m2={second}"), "existing");
     cluster.members[1].restart().await;
     cluster.members[0].kill();
     fs::remove_dir_all(cluster.members[0].data_dir.join("member")).unwrap();
     // The member waits for a number of heartbeats.
     cluster.members[0].add_flags(&["--heartbeat-interval=10000", "--election-timeout=50000"]);
-    assert!(failure(&mut cluster.members[0]).await.contains("other members of its cluster"));
+    assert!(
+        failure(&mut cluster.members[0])
+            .await
+            .contains("other members of its cluster")
+    );
     assert!(!cluster.members[0].data_dir.join("member").exists());
 }
 
@@ -281,7 +481,10 @@ fn to_old_layout(root: &Path) {
     fs::create_dir(root.join("state")).unwrap();
     fs::write(root.join("state/CURRENT"), "000003.mdb").unwrap();
     let small = ["identity", "directories", "last-run", "LOCK"].map(|name| (name, name));
-    for (from, to) in [("snap/db", "state/000003.mdb"), ("wal", "log")].into_iter().chain(small) {
+    for (from, to) in [("snap/db", "state/000003.mdb"), ("wal", "log")]
+        .into_iter()
+        .chain(small)
+    {
         fs::rename(root.join("member").join(from), root.join(to)).unwrap();
     }
     fs::remove_dir_all(root.join("member")).unwrap();
@@ -294,27 +497,52 @@ async fn directory_of_an_earlier_build_is_read_as_it_is_and_moved_at_the_start()
     cluster.members[0].kill();
     let data = cluster.members[0].data_dir.clone();
     to_old_layout(&data);
-    quorate(&["recover", "salvage", "--data-dir", text(&data), text(&cluster.dir().join("saved"))]);
+    quorate(&[
+        "recover",
+        "salvage",
+        "--data-dir",
+        text(&data),
+        text(&cluster.dir().join("saved")),
+    ]);
     assert!(!data.join("member").exists());
 
     // An etcd has started beside these files.
     fs::create_dir_all(data.join("member/snap")).unwrap();
     fs::write(data.join("member/snap/db"), "other").unwrap();
-    assert!(failure(&mut cluster.members[0]).await.contains("holds two members"));
+    assert!(
+        failure(&mut cluster.members[0])
+            .await
+            .contains("holds two members")
+    );
     fs::remove_dir_all(data.join("member")).unwrap();
 
     let wal = format!("--wal-dir={}", cluster.dir().join("wal").display());
     cluster.members[0].add_flags(&[&wal]);
     cluster.members[0].restart().await;
-    assert_eq!(run(&cluster, &["get", "k", "--print-value-only"]).await, "v\n");
-    assert_eq!(fs::read_dir(&data).unwrap().map(|entry| entry.unwrap().file_name()).collect::<Vec<_>>(), ["member"]);
+    assert_eq!(
+        run(&cluster, &["get", "k", "--print-value-only"]).await,
+        "v\n"
+    );
+    assert_eq!(
+        fs::read_dir(&data)
+            .unwrap()
+            .map(|entry| entry.unwrap().file_name())
+            .collect::<Vec<_>>(),
+        ["member"]
+    );
 }
 
-/// Regression: its first entry looked like the start of the restored logs, and it served an empty store.
+/// Regression: its first entry looked like the start of the restored logs, and it served an empty
+/// store.
 #[tokio::test]
 async fn empty_founder_gets_the_data_of_restored_ones() {
     let cluster = start_partly_restored(2).await;
-    let found = Clients::to(&cluster.members[0].endpoint()).await.kv.range(auth::range("k", "")).await.unwrap();
+    let found = Clients::to(&cluster.members[0].endpoint())
+        .await
+        .kv
+        .range(auth::range("k", ""))
+        .await
+        .unwrap();
     assert_eq!(found.into_inner().count, 1);
 }
 
@@ -322,7 +550,10 @@ async fn empty_founder_gets_the_data_of_restored_ones() {
 async fn restored_member_stops_beside_a_quorum_of_empty_founders() {
     let mut cluster = start_partly_restored(1).await;
     let log = cluster.members[2].ready().await.unwrap_err();
-    assert!(log.contains("restore every member from the same file"), "{log}");
+    assert!(
+        log.contains("restore every member from the same file"),
+        "{log}"
+    );
     let snapshot = cluster.dir().join("snapshot");
     for member in &mut cluster.members {
         member.kill();
@@ -331,24 +562,43 @@ async fn restored_member_stops_beside_a_quorum_of_empty_founders() {
     }
     cluster.members.iter_mut().for_each(Member::start);
     cluster.all_ready().await.unwrap();
-    assert_eq!(run(&cluster, &["get", "k", "--print-value-only"]).await, "v\n");
+    assert_eq!(
+        run(&cluster, &["get", "k", "--print-value-only"]).await,
+        "v\n"
+    );
 }
 
-/// Starts empty founders and then `restored` members with the key `k`, three in all. Waits for the first.
+/// Starts empty founders and then `restored` members with the key `k`, three in all. Waits for the
+/// first.
 async fn start_partly_restored(restored: usize) -> Cluster {
     let source = Cluster::single().await;
     let mut cluster = Cluster::prepare(&ServerCommand::under_test(), 3, &[]);
     let snapshot = cluster.dir().join("snapshot");
     put(&mut source.clients().await, "k", "v").await;
-    quorate(&["snapshot", "save", text(&snapshot), "--endpoints", &source.members[0].endpoint()]);
+    quorate(&[
+        "snapshot",
+        "save",
+        text(&snapshot),
+        "--endpoints",
+        &source.members[0].endpoint(),
+    ]);
     let members = &mut cluster.members;
     members[..3 - restored].iter_mut().for_each(Member::start);
-    wait_until("the founder has begun", async || members[0].data_dir.join("member/identity").exists()).await;
+    wait_until("the founder has begun", async || {
+        members[0].data_dir.join("member/identity").exists()
+    })
+    .await;
     if restored == 1 {
         members[0].ready().await.unwrap();
     }
     for member in &mut members[3 - restored..] {
-        let args = member.creation_flags(&["snapshot", "restore", text(&snapshot), "--data-dir", text(&member.data_dir)]);
+        let args = member.creation_flags(&[
+            "snapshot",
+            "restore",
+            text(&snapshot),
+            "--data-dir",
+            text(&member.data_dir),
+        ]);
         quorate(&args.iter().map(String::as_str).collect::<Vec<_>>());
         member.start();
     }

@@ -15,7 +15,10 @@ use crate::common::{
 
 pub fn try_get(address: &str, path: &str) -> io::Result<String> {
     let mut stream = TcpStream::connect(address)?;
-    write!(stream, "GET {path} HTTP/1.1\r\nhost: a\r\nconnection: close\r\n\r\n")?;
+    write!(
+        stream,
+        "GET {path} HTTP/1.1\r\nhost: a\r\nconnection: close\r\n\r\n"
+    )?;
     let mut answer = String::new();
     stream.read_to_string(&mut answer)?;
     Ok(answer)
@@ -27,8 +30,22 @@ pub fn try_get(address: &str, path: &str) -> io::Result<String> {
 async fn kubeadm_flags_start_a_member() {
     let kit = Kit::new();
     let names = &["localhost", "127.0.0.1", "127.0.0.2"];
-    kit.put("server", &Leaf { names, ..Leaf::default() });
-    kit.put("member", &Leaf { common_name: "member", names, serial: 3, ..Leaf::default() });
+    kit.put(
+        "server",
+        &Leaf {
+            names,
+            ..Leaf::default()
+        },
+    );
+    kit.put(
+        "member",
+        &Leaf {
+            common_name: "member",
+            names,
+            serial: 3,
+            ..Leaf::default()
+        },
+    );
     let mut cluster = Cluster::prepare(&ServerCommand::under_test(), 1, &[]);
     let (client, peer) = (cluster.members[0].client_port, cluster.members[0].peer_port);
     let metrics = format!("127.0.0.1:{}", free_ports(1)[0]);
@@ -60,11 +77,22 @@ async fn kubeadm_flags_start_a_member() {
         member.restart().await;
         for path in ["/readyz", "/livez"] {
             let answer = try_get(&metrics, path).unwrap();
-            assert!(answer.starts_with("HTTP/1.1 200 OK\r\n"), "{path}: {answer}");
+            assert!(
+                answer.starts_with("HTTP/1.1 200 OK\r\n"),
+                "{path}: {answer}"
+            );
         }
         for address in ["127.0.0.1", "127.0.0.2"] {
-            let channel = dial(&format!("{address}:{client}"), &kit.client()).await.unwrap();
-            KvClient::new(channel).put(PutRequest { key: "k".into(), ..Default::default() }).await.unwrap();
+            let channel = dial(&format!("{address}:{client}"), &kit.client())
+                .await
+                .unwrap();
+            KvClient::new(channel)
+                .put(PutRequest {
+                    key: "k".into(),
+                    ..Default::default()
+                })
+                .await
+                .unwrap();
         }
         assert!(member.terminate().await.success());
     }

@@ -16,11 +16,19 @@ async fn finished_copy_opens_and_an_unfinished_one_is_refused() {
     for (row, opens) in [(UNFINISHED, false), (FINISHED, true)] {
         let member = &mut cluster.members[0];
         let state = Lmdb::open(&member.data_dir.join("member/snap/db")).unwrap();
-        state.commit(&mut |batch| batch.put(Table::Meta, meta::MIGRATION, row)).unwrap();
+        state
+            .commit(&mut |batch| batch.put(Table::Meta, meta::MIGRATION, row))
+            .unwrap();
         drop(state);
         member.start();
-        let started = member.ready().await.map_err(|log| log.contains("`quorate migrate live` has not finished"));
+        let started = member
+            .ready()
+            .await
+            .map_err(|log| log.contains("`quorate migrate live` has not finished"));
         assert_eq!(started, if opens { Ok(()) } else { Err(true) });
     }
-    assert_eq!(range_all(&mut cluster.clients().await).await.unwrap().count, 1);
+    assert_eq!(
+        range_all(&mut cluster.clients().await).await.unwrap().count,
+        1
+    );
 }

@@ -21,7 +21,8 @@ use std::{
 };
 
 use quorate_proto::etcdserverpb::{
-    DeleteRangeRequest, LeaseGrantRequest, LeaseRevokeRequest, MemberAddRequest, PutRequest, RangeRequest,
+    DeleteRangeRequest, LeaseGrantRequest, LeaseRevokeRequest, MemberAddRequest, PutRequest,
+    RangeRequest,
 };
 use tokio::{task::JoinSet, time::sleep};
 use tonic::Status;
@@ -45,14 +46,26 @@ impl Load {
         let stop = Arc::<AtomicBool>::default();
         let mut writers = JoinSet::new();
         for (number, endpoint) in endpoints.iter().enumerate() {
-            let (endpoint, stop, acknowledged) = (endpoint.clone(), Arc::clone(&stop), Arc::clone(acknowledged));
+            let (endpoint, stop, acknowledged) = (
+                endpoint.clone(),
+                Arc::clone(&stop),
+                Arc::clone(acknowledged),
+            );
             writers.spawn(async move {
                 let mut clients = Clients::try_to(&endpoint).await.expect("the member serves");
                 while !stop.load(Ordering::SeqCst) {
-                    let request = PutRequest { key: format!("load/{number}").into(), value: "x".into(), ..Default::default() };
-                    // A member that has just lost leadership refuses writes until the new leader is known.
+                    let request = PutRequest {
+                        key: format!("load/{number}").into(),
+                        value: "x".into(),
+                        ..Default::default()
+                    };
+                    // A member that has just lost leadership refuses writes until the new leader is
+                    // known.
                     if let Ok(answer) = clients.kv.put(request).await {
-                        acknowledged.fetch_max(header_revision(&answer.into_inner().header), Ordering::SeqCst);
+                        acknowledged.fetch_max(
+                            header_revision(&answer.into_inner().header),
+                            Ordering::SeqCst,
+                        );
                     }
                 }
             });
@@ -115,18 +128,40 @@ async fn responses_are_correct_during_start_and_stop() {
 async fn joining_member_answers_only_with_all_keys() {
     let cluster = Cluster::start(1, &["--snapshot-catchup-entries=10"]).await;
     let mut clients = cluster.clients().await;
-    let revision = put_all(&clients, (0..KEYS).map(|number| (format!("key/{number:05}"), "x".repeat(1000)))).await;
+    let revision = put_all(
+        &clients,
+        (0..KEYS).map(|number| (format!("key/{number:05}"), "x".repeat(1000))),
+    )
+    .await;
     let acknowledged = Arc::new(AtomicI64::new(revision));
     let mut joiner = cluster.extra_member("m2");
-    let request = MemberAddRequest { peer_ur_ls: vec![joiner.peer_url()], is_learner: false };
+    let request = MemberAddRequest {
+        peer_ur_ls: vec![joiner.peer_url()],
+        is_learner: false,
+    };
     clients.cluster.member_add(request).await.unwrap();
-    let initial = format!("m1={},m2={}", cluster.members[0].peer_url(), joiner.peer_url());
+    let initial = format!(
+        "m1={},m2={}",
+        cluster.members[0].peer_url(),
+        joiner.peer_url()
+    );
     joiner.set_initial_cluster(&initial, "existing");
     let probes = Probes::start(&joiner.endpoint(), &acknowledged);
     start(&mut joiner, &probes).await;
-    let all =
-        RangeRequest { key: "key/".into(), range_end: "key0".into(), serializable: true, count_only: true, ..Default::default() };
-    let found = Clients::to(&joiner.endpoint()).await.kv.range(all).await.unwrap().into_inner();
+    let all = RangeRequest {
+        key: "key/".into(),
+        range_end: "key0".into(),
+        serializable: true,
+        count_only: true,
+        ..Default::default()
+    };
+    let found = Clients::to(&joiner.endpoint())
+        .await
+        .kv
+        .range(all)
+        .await
+        .unwrap()
+        .into_inner();
     assert_eq!(found.count, KEYS as i64);
     probes.end().await;
 }
@@ -154,18 +189,47 @@ async fn lease_revoke_returns_the_revision_of_its_deletes() {
     let load = Load::start(&vec![cluster.members[0].endpoint(); 8], &Arc::default());
     let mut clients = cluster.clients().await;
     for number in 0..100 {
-        let id = clients.lease.lease_grant(LeaseGrantRequest { ttl: 60, id: 0 }).await.unwrap().into_inner().id;
+        let id = clients
+            .lease
+            .lease_grant(LeaseGrantRequest { ttl: 60, id: 0 })
+            .await
+            .unwrap()
+            .into_inner()
+            .id;
         let key = format!("leased/{number}");
-        clients.kv.put(PutRequest { key: key.clone().into(), lease: id, ..Default::default() }).await.unwrap();
-        let revoked = clients.lease.lease_revoke(LeaseRevokeRequest { id }).await.unwrap().into_inner();
+        clients
+            .kv
+            .put(PutRequest {
+                key: key.clone().into(),
+                lease: id,
+                ..Default::default()
+            })
+            .await
+            .unwrap();
+        let revoked = clients
+            .lease
+            .lease_revoke(LeaseRevokeRequest { id })
+            .await
+            .unwrap()
+            .into_inner();
         let revision = header_revision(&revoked.header);
-        assert_eq!((count_at(&mut clients, &key, revision - 1).await, count_at(&mut clients, &key, revision).await), (1, 0));
+        assert_eq!(
+            (
+                count_at(&mut clients, &key, revision - 1).await,
+                count_at(&mut clients, &key, revision).await
+            ),
+            (1, 0)
+        );
     }
     load.end().await;
 }
 
 async fn count_at(clients: &mut Clients, key: &str, revision: i64) -> i64 {
-    let request = RangeRequest { key: key.to_owned().into(), revision, ..Default::default() };
+    let request = RangeRequest {
+        key: key.to_owned().into(),
+        revision,
+        ..Default::default()
+    };
     clients.kv.range(request).await.unwrap().into_inner().count
 }
 
@@ -187,14 +251,21 @@ async fn stop_leaders_under_writes(mut cluster: Cluster) {
             writers.spawn(async move { write_until_error(&endpoint, number).await });
         }
         let mut direct = Clients::to(&cluster.members[leader].endpoint()).await;
-        wait_until("every writer has written a key", async || count(&mut direct, "writer/").await == Some(32)).await;
+        wait_until("every writer has written a key", async || {
+            count(&mut direct, "writer/").await == Some(32)
+        })
+        .await;
         let status = cluster.members[leader].terminate().await;
         assert!(status.success(), "{status}");
         while let Some(error) = writers.join_next().await {
             probes::assert_retryable(&error.unwrap());
         }
         cluster.members[leader].restart().await;
-        let all = DeleteRangeRequest { key: "writer/".into(), range_end: "writer0".into(), prev_kv: false };
+        let all = DeleteRangeRequest {
+            key: "writer/".into(),
+            range_end: "writer0".into(),
+            prev_kv: false,
+        };
         cluster.clients().await.kv.delete_range(all).await.unwrap();
     }
 }
@@ -202,7 +273,10 @@ async fn stop_leaders_under_writes(mut cluster: Cluster) {
 async fn write_until_error(endpoint: &str, number: usize) -> Status {
     let mut clients = Clients::try_to(endpoint).await.expect("the member serves");
     loop {
-        let request = PutRequest { key: format!("writer/{number}").into(), ..Default::default() };
+        let request = PutRequest {
+            key: format!("writer/{number}").into(),
+            ..Default::default()
+        };
         if let Err(status) = clients.kv.put(request).await {
             return status;
         }
@@ -211,6 +285,11 @@ async fn write_until_error(endpoint: &str, number: usize) -> Status {
 
 async fn count(clients: &mut Clients, prefix: &str) -> Option<i64> {
     let end = format!("{}0", prefix.strip_suffix('/')?);
-    let request = RangeRequest { key: prefix.to_owned().into(), range_end: end.into(), count_only: true, ..Default::default() };
+    let request = RangeRequest {
+        key: prefix.to_owned().into(),
+        range_end: end.into(),
+        count_only: true,
+        ..Default::default()
+    };
     Some(clients.kv.range(request).await.ok()?.into_inner().count)
 }

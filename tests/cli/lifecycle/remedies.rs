@@ -1,4 +1,5 @@
-//! Each test provokes an error about a member's files, and follows its remedy until the data is served again.
+//! Each test provokes an error about a member's files, and follows its remedy until the data is
+//! served again.
 
 use std::fs;
 
@@ -8,7 +9,9 @@ use crate::common::{
     blocking::make_dir,
     migration::text,
     put, range_all,
-    remedies::{advised, attempt, falsify, fault, refusal, refused_step, replace, replacement, step},
+    remedies::{
+        advised, attempt, falsify, fault, refusal, refused_step, replace, replacement, step,
+    },
     storage::{alarms, compact_all, fill, put_batch},
     wait_until, wait_until_writable,
 };
@@ -24,19 +27,37 @@ async fn write_value(cluster: &Cluster) -> Vec<u64> {
     put(&mut cluster.clients().await, "k", VALUE).await;
     let mut ids = Vec::new();
     for member in &cluster.members {
-        ids.push(range_all(&mut Clients::to(&member.endpoint()).await).await.unwrap().header.unwrap().member_id);
+        ids.push(
+            range_all(&mut Clients::to(&member.endpoint()).await)
+                .await
+                .unwrap()
+                .header
+                .unwrap()
+                .member_id,
+        );
     }
     ids
 }
 
 async fn assert_serves_value(member: &Member) {
     wait_until_writable(&member.endpoint()).await;
-    let found = Clients::to(&member.endpoint()).await.kv.range(auth::range("k", "")).await.unwrap().into_inner();
+    let found = Clients::to(&member.endpoint())
+        .await
+        .kv
+        .range(auth::range("k", ""))
+        .await
+        .unwrap()
+        .into_inner();
     assert_eq!(found.kvs[0].value, VALUE);
 }
 
 async fn revision(member: &Member) -> i64 {
-    range_all(&mut Clients::to(&member.endpoint()).await).await.unwrap().header.unwrap().revision
+    range_all(&mut Clients::to(&member.endpoint()).await)
+        .await
+        .unwrap()
+        .header
+        .unwrap()
+        .revision
 }
 
 async fn damage(member: &mut Member) {
@@ -50,7 +71,12 @@ async fn in_etcd_mode(size: usize) -> Cluster {
     let backup = source.dir().join("backup");
     let mut cluster = Cluster::prepare(&ServerCommand::under_test(), size, &[]);
     if size > 1 {
-        refused_step(&source, &cluster.members[0].creation_flags(&["migrate", "export"]), "save a snapshot").await;
+        refused_step(
+            &source,
+            &cluster.members[0].creation_flags(&["migrate", "export"]),
+            "save a snapshot",
+        )
+        .await;
     }
     step(&source, &["snapshot", "save", text(&backup)]).await;
     for member in &mut cluster.members {
@@ -68,21 +94,49 @@ async fn damaged_member_in_etcd_mode_is_replaced_and_the_mode_stays() {
     write_value(&cluster).await;
     damage(&mut cluster.members[0]).await;
     // An established member does not use this flag, so it may be stale.
-    let real_url = format!("--initial-advertise-peer-urls={}", cluster.members[0].peer_url());
+    let real_url = format!(
+        "--initial-advertise-peer-urls={}",
+        cluster.members[0].peer_url()
+    );
     cluster.members[0].add_flags(&["--initial-advertise-peer-urls=http://127.0.0.1:1"]);
     let log = refusal(&mut cluster.members[0]).await;
     cluster.members[0].add_flags(&[&real_url]);
     let command = advised(&log, "member replace");
-    assert!(!log.contains("migrate finish") && !log.contains("member repair"), "{log}");
+    assert!(
+        !log.contains("migrate finish") && !log.contains("member repair"),
+        "{log}"
+    );
     // A supervisor starts it again.
-    assert_eq!(advised(&refusal(&mut cluster.members[0]).await, "member replace"), command);
-    assert_eq!(advised(&attempt(&cluster, &["member", "repair", "m1"]).await.1, "member replace"), command);
+    assert_eq!(
+        advised(&refusal(&mut cluster.members[0]).await, "member replace"),
+        command
+    );
+    assert_eq!(
+        advised(
+            &attempt(&cluster, &["member", "repair", "m1"]).await.1,
+            "member replace"
+        ),
+        command
+    );
 
     replace(&mut cluster, 0, &command).await;
     assert_serves_value(&cluster.members[0]).await;
-    assert!(step(&cluster, &["migrate", "status"]).await.contains("run `quorate migrate finish`"));
+    assert!(
+        step(&cluster, &["migrate", "status"])
+            .await
+            .contains("run `quorate migrate finish`")
+    );
     cluster.members[0].terminate().await;
-    step(&cluster, &["migrate", "export", "--in-place", text(&cluster.members[0].data_dir)]).await;
+    step(
+        &cluster,
+        &[
+            "migrate",
+            "export",
+            "--in-place",
+            text(&cluster.members[0].data_dir),
+        ],
+    )
+    .await;
 }
 
 #[tokio::test]
@@ -90,7 +144,12 @@ async fn finish_succeeds_when_the_lost_member_is_removed_and_allows_repairs() {
     let mut cluster = in_etcd_mode(4).await;
     write_value(&cluster).await;
     cluster.members[3].terminate().await;
-    refused_step(&cluster, &["migrate", "finish", "--timeout=0s"], "remove those that are lost").await;
+    refused_step(
+        &cluster,
+        &["migrate", "finish", "--timeout=0s"],
+        "remove those that are lost",
+    )
+    .await;
     step(&cluster, &["member", "remove", "m4"]).await;
     step(&cluster, &["migrate", "finish"]).await;
     step(&cluster, &["member", "repair", "m1"]).await;
@@ -104,24 +163,35 @@ async fn damaged_member_of_two_returns_after_a_recovery() {
         damage(&mut cluster.members[1]).await;
         cluster.members[1].start();
         let log = fault(&mut cluster.members[1]).await;
-        assert!(log.contains("too few for a quorum") && log.contains("`quorate recover`"), "{log}");
+        assert!(
+            log.contains("too few for a quorum") && log.contains("`quorate recover`"),
+            "{log}"
+        );
 
         cluster.members[0].terminate().await;
         let old = cluster.dir().join("old");
         fs::rename(&cluster.members[0].data_dir, &old).unwrap();
         let first = format!("m1={}", cluster.members[0].peer_url());
-        let mut recover = cluster.members[0].creation_flags(&["recover", "apply", "--from", text(&old)]);
+        let mut recover =
+            cluster.members[0].creation_flags(&["recover", "apply", "--from", text(&old)]);
         recover.retain(|flag| !flag.starts_with("--initial-cluster"));
         step(&cluster, &recover).await;
         cluster.members[0].restart().await;
         let second = cluster.members[1].peer_url();
-        step(&cluster, &["etcdctl", "member", "add", "m2", "--peer-urls", &second]).await;
+        step(
+            &cluster,
+            &["etcdctl", "member", "add", "m2", "--peer-urls", &second],
+        )
+        .await;
         fs::remove_dir_all(&cluster.members[1].data_dir).unwrap();
         cluster.members[1].set_initial_cluster(&format!("{first},m2={second}"), "existing");
         cluster.members[1].restart().await;
         assert_serves_value(&cluster.members[1]).await;
     };
-    tokio::join!(follow(Cluster::start(2, &[]).await), follow(in_etcd_mode(2).await));
+    tokio::join!(
+        follow(Cluster::start(2, &[]).await),
+        follow(in_etcd_mode(2).await)
+    );
 }
 
 #[tokio::test]
@@ -135,16 +205,47 @@ async fn only_member_in_etcd_mode_is_salvaged_and_clients_notice_the_loss() {
     member.terminate().await;
     falsify(&data_dir.join(DATABASE), "a-right-value", "a-wrong-value");
     assert!(refusal(member).await.contains("`quorate recover salvage`"));
-    refused_step(&cluster, &["migrate", "export", "--in-place", text(&data_dir)], "`quorate recover salvage`").await;
+    refused_step(
+        &cluster,
+        &["migrate", "export", "--in-place", text(&data_dir)],
+        "`quorate recover salvage`",
+    )
+    .await;
 
     let file = cluster.dir().join("salvaged");
-    let salvage = ["recover", "salvage", "--data-dir", text(&data_dir), text(&file)];
-    refused_step(&cluster, &salvage, "restore it with --bump-revision 1000000000 --mark-compacted").await;
+    let salvage = [
+        "recover",
+        "salvage",
+        "--data-dir",
+        text(&data_dir),
+        text(&file),
+    ];
+    refused_step(
+        &cluster,
+        &salvage,
+        "restore it with --bump-revision 1000000000 --mark-compacted",
+    )
+    .await;
     fs::remove_dir_all(&data_dir).unwrap();
-    make_dir(&["snapshot", "restore", text(&file), "--bump-revision", "1000000000", "--mark-compacted"], &cluster.members[0]);
+    make_dir(
+        &[
+            "snapshot",
+            "restore",
+            text(&file),
+            "--bump-revision",
+            "1000000000",
+            "--mark-compacted",
+        ],
+        &cluster.members[0],
+    );
     cluster.members[0].restart().await;
     assert_serves_value(&cluster.members[0]).await;
-    refused_step(&cluster, &["get", "k", "--rev", &before.to_string()], "compacted").await;
+    refused_step(
+        &cluster,
+        &["get", "k", "--rev", &before.to_string()],
+        "compacted",
+    )
+    .await;
 }
 
 #[tokio::test]
@@ -153,7 +254,11 @@ async fn damaged_member_is_repaired_when_the_others_run_again() {
     write_value(&cluster).await;
     cluster.members[1..].iter_mut().for_each(Member::kill);
     damage(&mut cluster.members[0]).await;
-    assert!(refusal(&mut cluster.members[0]).await.contains("start it again when they run"));
+    assert!(
+        refusal(&mut cluster.members[0])
+            .await
+            .contains("start it again when they run")
+    );
     cluster.members.iter_mut().for_each(Member::start);
     cluster.all_ready().await.unwrap();
     assert_serves_value(&cluster.members[0]).await;
@@ -166,8 +271,17 @@ async fn member_that_waits_for_its_repair_can_be_replaced_instead() {
     damage(&mut cluster.members[2]).await;
     cluster.members[2].start();
     let mut clients = cluster.clients().await;
-    wait_until("its alarm is raised", async || alarms(&mut clients).await.is_some_and(|raised| !raised.is_empty())).await;
-    assert!(cluster.members[2].log_text().contains("replace this member (`quorate member replace`)"));
+    wait_until("its alarm is raised", async || {
+        alarms(&mut clients)
+            .await
+            .is_some_and(|raised| !raised.is_empty())
+    })
+    .await;
+    assert!(
+        cluster.members[2]
+            .log_text()
+            .contains("replace this member (`quorate member replace`)")
+    );
     cluster.members[2].kill();
     let command = replacement(&cluster.members[2], ids[2]);
     replace(&mut cluster, 2, &command).await;
@@ -189,7 +303,10 @@ async fn member_is_replaced_in_a_cluster_with_users() {
     // The new member is needed for the quorum.
     cluster.members[0].terminate().await;
     let read = ["get", "k", "--print-value-only", &user];
-    wait_until("it serves", async || attempt(&cluster, &read).await == (0, format!("{VALUE}\n"))).await;
+    wait_until("it serves", async || {
+        attempt(&cluster, &read).await == (0, format!("{VALUE}\n"))
+    })
+    .await;
 }
 
 #[tokio::test]
@@ -200,13 +317,30 @@ async fn alarm_without_a_majority_ends_when_the_differing_member_is_replaced() {
     corrupt_value(&cluster.members[1].data_dir, VALUE.as_bytes());
     cluster.members[1].restart().await;
     let mut clients = cluster.clients().await;
-    wait_until("the alarm is raised", async || alarms(&mut clients).await.is_some_and(|raised| !raised.is_empty())).await;
-    refused_step(&cluster, &["doctor"], "Otherwise replace the member that differs").await;
+    wait_until("the alarm is raised", async || {
+        alarms(&mut clients)
+            .await
+            .is_some_and(|raised| !raised.is_empty())
+    })
+    .await;
+    refused_step(
+        &cluster,
+        &["doctor"],
+        "Otherwise replace the member that differs",
+    )
+    .await;
 
     // Of two members, the old one must run until it is removed.
     step(&cluster, &["member", "remove", "m2"]).await;
-    wait_until("the removed member stops", async || cluster.members[1].exited().is_some()).await;
-    assert!(refusal(&mut cluster.members[1]).await.contains("must be added as a new member with an empty data directory"));
+    wait_until("the removed member stops", async || {
+        cluster.members[1].exited().is_some()
+    })
+    .await;
+    assert!(
+        refusal(&mut cluster.members[1])
+            .await
+            .contains("must be added as a new member with an empty data directory")
+    );
     let command = replacement(&cluster.members[1], ids[1]);
     replace(&mut cluster, 1, &command).await;
     step(&cluster, &["alarm", "disarm"]).await;
@@ -224,7 +358,10 @@ async fn member_that_lacks_a_file_gets_it_back_or_is_replaced() {
         member.kill();
         fs::rename(member.data_dir.join(name), &moved).unwrap();
         let log = refusal(member).await;
-        assert!(log.contains("put it back. Otherwise replace this member (`quorate member replace`)"), "{log}");
+        assert!(
+            log.contains("put it back. Otherwise replace this member (`quorate member replace`)"),
+            "{log}"
+        );
         fs::rename(&moved, member.data_dir.join(name)).unwrap();
         member.restart().await;
     }
@@ -235,15 +372,20 @@ async fn member_that_lacks_a_file_gets_it_back_or_is_replaced() {
     assert_serves_value(&cluster.members[2]).await;
 }
 
-/// Regression: the advice named `--wal-dir`, which is the log of the new directory in these commands.
+/// Regression: the advice named `--wal-dir`, which is the log of the new directory in these
+/// commands.
 #[tokio::test]
 async fn import_and_recovery_name_their_flag_for_a_separate_log() {
     let source = on_etcds_files(&[]);
     let mut target = Cluster::prepare(&ServerCommand::under_test(), 1, &[]);
     let mut from = source.members[0].data_dir.clone();
-    for (name, command) in
-        [("first", &["migrate", "import"][..]), ("second", &["recover", "apply", "--bump-revision=5", "--from"])]
-    {
+    for (name, command) in [
+        ("first", &["migrate", "import"][..]),
+        (
+            "second",
+            &["recover", "apply", "--bump-revision=5", "--from"],
+        ),
+    ] {
         let log = target.dir().join(format!("{name}-wal"));
         fs::rename(from.join("member/wal"), &log).unwrap();
         let mut args = target.members[0].creation_flags(&[command, &[text(&from)]].concat());
@@ -277,10 +419,17 @@ async fn log_of_etcd_is_named_or_its_database_is_restored() {
     command.extend(restored.members[0].creation_flags(&[text(&copy)]));
     step(&restored, &command).await;
     restored.members[0].restart().await;
-    assert!(range_all(&mut restored.clients().await).await.unwrap().count > 0);
+    assert!(
+        range_all(&mut restored.clients().await)
+            .await
+            .unwrap()
+            .count
+            > 0
+    );
 }
 
-/// Regression: the advice was to remove the log too, after which the same error came for the Raft snapshot.
+/// Regression: the advice was to remove the log too, after which the same error came for the Raft
+/// snapshot.
 #[tokio::test]
 async fn member_whose_database_of_etcd_is_lost_is_replaced() {
     let mut cluster = in_etcd_mode(3).await;
@@ -289,13 +438,27 @@ async fn member_whose_database_of_etcd_is_lost_is_replaced() {
     let export = ["migrate", "export", "--in-place", text(&data_dir)];
     refused_step(&cluster, &export, "stop it").await;
     cluster.members[2].terminate().await;
-    fs::write(data_dir.join("member/wal/0000000000000000-0000000000000009.wal"), "").unwrap();
+    fs::write(
+        data_dir.join("member/wal/0000000000000000-0000000000000009.wal"),
+        "",
+    )
+    .unwrap();
     let refused = refused_step(&cluster, &export, "move it and its like away").await;
-    fs::remove_file(refused.split(' ').find(|word| word.ends_with("9.wal")).unwrap()).unwrap();
+    fs::remove_file(
+        refused
+            .split(' ')
+            .find(|word| word.ends_with("9.wal"))
+            .unwrap(),
+    )
+    .unwrap();
     step(&cluster, &export).await;
 
     fs::remove_file(data_dir.join(DATABASE)).unwrap();
-    assert!(refusal(&mut cluster.members[2]).await.contains("replace the member (`quorate member replace`)"));
+    assert!(
+        refusal(&mut cluster.members[2])
+            .await
+            .contains("replace the member (`quorate member replace`)")
+    );
     let command = replacement(&cluster.members[2], ids[2]);
     replace(&mut cluster, 2, &command).await;
     assert_serves_value(&cluster.members[2]).await;
@@ -312,7 +475,11 @@ async fn files_of_both_programs_are_accepted_when_those_of_one_are_moved_away() 
     member.kill();
     fs::rename(member.data_dir.join(DATABASE), &own).unwrap();
     fs::copy(&backup, member.data_dir.join(DATABASE)).unwrap();
-    assert!(refusal(member).await.contains("move the files of one of them away"));
+    assert!(
+        refusal(member)
+            .await
+            .contains("move the files of one of them away")
+    );
     fs::rename(&own, member.data_dir.join(DATABASE)).unwrap();
     member.restart().await;
     assert_serves_value(member).await;
@@ -330,11 +497,23 @@ async fn restored_state_is_accepted_with_its_whole_folder() {
     let old_identity = fs::read(&identity).unwrap();
     let restore = |member: &Member| {
         fs::remove_dir_all(member.data_dir.join("member")).unwrap();
-        make_dir(&["snapshot", "restore", text(&backup), "--initial-cluster-token=other"], member);
+        make_dir(
+            &[
+                "snapshot",
+                "restore",
+                text(&backup),
+                "--initial-cluster-token=other",
+            ],
+            member,
+        );
     };
     restore(member);
     fs::write(&identity, old_identity).unwrap();
-    assert!(refusal(member).await.contains("replace the whole folder `member`"));
+    assert!(
+        refusal(member)
+            .await
+            .contains("replace the whole folder `member`")
+    );
     restore(member);
     member.restart().await;
     assert_serves_value(member).await;
@@ -349,7 +528,11 @@ async fn member_starts_when_the_second_log_is_moved_away() {
     let member = &mut cluster.members[0];
     member.kill();
     member.add_flags(&[&format!("--wal-dir={}", log.display())]);
-    assert!(refusal(member).await.contains("move away the one that does not belong to this member's data"));
+    assert!(
+        refusal(member)
+            .await
+            .contains("move away the one that does not belong to this member's data")
+    );
     fs::remove_dir_all(log).unwrap();
     member.restart().await;
     assert_serves_value(member).await;
@@ -360,7 +543,16 @@ async fn members_meet_again_when_all_have_deleted_the_ids_of_their_directories()
     let mut cluster = in_etcd_mode(3).await;
     write_value(&cluster).await;
     cluster.members[0].terminate().await;
-    step(&cluster, &["migrate", "export", "--in-place", text(&cluster.members[0].data_dir)]).await;
+    step(
+        &cluster,
+        &[
+            "migrate",
+            "export",
+            "--in-place",
+            text(&cluster.members[0].data_dir),
+        ],
+    )
+    .await;
     for member in &mut cluster.members {
         member.kill();
         fs::remove_file(member.data_dir.join("member/directories")).unwrap();
@@ -372,15 +564,23 @@ async fn members_meet_again_when_all_have_deleted_the_ids_of_their_directories()
 
 #[tokio::test]
 async fn larger_quota_ends_the_alarm_and_a_smaller_one_works_after_deletes() {
-    let mut cluster = Cluster::start(1, &["--quota-backend-bytes=1000000", "--compression=false"]).await;
+    let mut cluster =
+        Cluster::start(1, &["--quota-backend-bytes=1000000", "--compression=false"]).await;
     let batches = fill(&mut cluster.clients().await).await;
     cluster.members[0].terminate().await;
     cluster.members[0].add_flags(&["--quota-backend-bytes=500000"]);
-    assert!(refusal(&mut cluster.members[0]).await.contains("keep the earlier quota, then delete keys and compact"));
+    assert!(
+        refusal(&mut cluster.members[0])
+            .await
+            .contains("keep the earlier quota, then delete keys and compact")
+    );
     cluster.members[0].add_flags(&["--quota-backend-bytes=2000000"]);
     cluster.members[0].restart().await;
     let mut clients = cluster.clients().await;
-    wait_until("the alarm ends", async || alarms(&mut clients).await == Some(vec![])).await;
+    wait_until("the alarm ends", async || {
+        alarms(&mut clients).await == Some(vec![])
+    })
+    .await;
     assert!(put_batch(&mut clients, batches).await);
 
     step(&cluster, &["del", "0", "--prefix"]).await;

@@ -1,4 +1,5 @@
-//! In etcd mode, the space quota counts the file that etcd gets back. `tests/external/etcd/way_back.rs` starts etcd on it.
+//! In etcd mode, the space quota counts the file that etcd gets back.
+//! `tests/external/etcd/way_back.rs` starts etcd on it.
 
 use quorate_proto::etcdserverpb::DeleteRangeRequest;
 
@@ -14,15 +15,23 @@ use crate::common::{
 const QUOTA_BYTES: usize = 3_000_000;
 
 async fn start() -> Cluster {
-    let mut cluster = on_etcds_files(&[&format!("--quota-backend-bytes={QUOTA_BYTES}"), LONG_ELECTION_TIMEOUT]);
+    let mut cluster = on_etcds_files(&[
+        &format!("--quota-backend-bytes={QUOTA_BYTES}"),
+        LONG_ELECTION_TIMEOUT,
+    ]);
     cluster.members[0].restart().await;
     cluster
 }
 
-/// Writes values of these sizes in turn, until the space quota is full. A request has about 1 % of it.
+/// Writes values of these sizes in turn, until the space quota is full. A request has about 1 % of
+/// it.
 async fn fill(clients: &mut Clients, sizes: &[usize]) {
     let per_request = (QUOTA_BYTES / 100 / (sizes[0] + 100)).clamp(1, 128);
-    let mut puts = sizes.iter().cycle().zip(0..).map(|(size, key)| put_op(format!("k{key:07}"), vec![b'v'; *size]));
+    let mut puts = sizes
+        .iter()
+        .cycle()
+        .zip(0..)
+        .map(|(size, key)| put_op(format!("k{key:07}"), vec![b'v'; *size]));
     for _ in 0..1000 {
         if let Err(refusal) = txn(clients, puts.by_ref().take(per_request)).await {
             return assert_eq!(refusal.message(), NO_SPACE);
@@ -35,7 +44,11 @@ async fn fill(clients: &mut Clients, sizes: &[usize]) {
 async fn exported_percent(mut cluster: Cluster) -> usize {
     cluster.members[0].terminate().await;
     let data_dir = &cluster.members[0].data_dir;
-    step(&cluster, &["migrate", "export", "--in-place", text(data_dir)]).await;
+    step(
+        &cluster,
+        &["migrate", "export", "--in-place", text(data_dir)],
+    )
+    .await;
     data_dir.join("member/snap/db").metadata().unwrap().len() as usize * 100 / QUOTA_BYTES
 }
 
@@ -46,7 +59,10 @@ async fn full_quota_is_the_size_of_the_exported_database() {
         let cluster = start().await;
         fill(&mut cluster.clients().await, &sizes).await;
         let percent = exported_percent(cluster).await;
-        assert!((94..=100).contains(&percent), "{percent} % with values of {sizes:?} bytes");
+        assert!(
+            (94..=100).contains(&percent),
+            "{percent} % with values of {sizes:?} bytes"
+        );
     }
 }
 
@@ -56,10 +72,17 @@ async fn deletes_and_a_compaction_free_what_they_free_in_etcd() {
     let cluster = start().await;
     let mut clients = cluster.clients().await;
     fill(&mut clients, &[50]).await;
-    let all = DeleteRangeRequest { key: "k".into(), range_end: "l".into(), prev_kv: false };
+    let all = DeleteRangeRequest {
+        key: "k".into(),
+        range_end: "l".into(),
+        prev_kv: false,
+    };
     clients.kv.delete_range(all).await.unwrap();
     compact_all(&mut clients).await;
-    wait_until("the alarm ends", async || alarms(&mut clients).await == Some(vec![])).await;
+    wait_until("the alarm ends", async || {
+        alarms(&mut clients).await == Some(vec![])
+    })
+    .await;
     fill(&mut clients, &[2100]).await;
     let percent = exported_percent(cluster).await;
     assert!((94..=100).contains(&percent), "{percent} %");

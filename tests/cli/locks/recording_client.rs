@@ -6,8 +6,8 @@ use quorate_proto::{
     etcdserverpb::{LeaseGrantRequest, LeaseRevokeRequest, RangeResponse, ResponseHeader},
     mvccpb::KeyValue,
     v3electionpb::{
-        CampaignRequest, CampaignResponse, LeaderKey, LeaderRequest, LeaderResponse, ProclaimRequest, ResignRequest,
-        election_client::ElectionClient,
+        CampaignRequest, CampaignResponse, LeaderKey, LeaderRequest, LeaderResponse,
+        ProclaimRequest, ResignRequest, election_client::ElectionClient,
     },
     v3lockpb::{LockRequest, LockResponse, UnlockRequest, lock_client::LockClient},
 };
@@ -33,7 +33,9 @@ pub struct PendingRequest {
 
 impl PendingRequest {
     pub async fn answer(mut self) -> Result<String, Status> {
-        (&mut self.task).await.expect("the call is neither aborted nor panics")
+        (&mut self.task)
+            .await
+            .expect("the call is neither aborted nor panics")
     }
 }
 
@@ -62,8 +64,16 @@ impl Drop for Observer {
 impl RecordingClient {
     pub async fn new(endpoint: &str) -> Self {
         let channel = connect(endpoint).await;
-        let (lock, election) = (LockClient::new(channel.clone()), ElectionClient::new(channel.clone()));
-        Self { clients: Clients::over(channel), lock, election, transcript: String::new() }
+        let (lock, election) = (
+            LockClient::new(channel.clone()),
+            ElectionClient::new(channel.clone()),
+        );
+        Self {
+            clients: Clients::over(channel),
+            lock,
+            election,
+            transcript: String::new(),
+        }
     }
 
     /// Returns all lines recorded so far.
@@ -72,19 +82,28 @@ impl RecordingClient {
     }
 
     fn record(&mut self, what: &str, case: &str, answer: Result<String, Status>) {
-        let answer = answer.unwrap_or_else(|status| format!("{:?} {:?}", status.code(), status.message()));
+        let answer =
+            answer.unwrap_or_else(|status| format!("{:?} {:?}", status.code(), status.message()));
         writeln!(self.transcript, "{what} {case}: {answer}").unwrap();
     }
 
     /// Grants leases with these ids.
     pub async fn grant(&mut self, ids: &[i64]) {
         for &id in ids {
-            self.clients.lease.lease_grant(LeaseGrantRequest { ttl: 600, id }).await.unwrap();
+            self.clients
+                .lease
+                .lease_grant(LeaseGrantRequest { ttl: 600, id })
+                .await
+                .unwrap();
         }
     }
 
     pub async fn revoke(&mut self, case: &str, id: i64) {
-        let answer = self.clients.lease.lease_revoke(LeaseRevokeRequest { id }).await;
+        let answer = self
+            .clients
+            .lease
+            .lease_revoke(LeaseRevokeRequest { id })
+            .await;
         self.record("revoke", case, answer.map(|_| "done".to_owned()));
     }
 
@@ -100,7 +119,11 @@ impl RecordingClient {
     pub async fn keys(&mut self, case: &str) {
         let RangeResponse { header, kvs, .. } = self.all().await;
         let keys: Vec<_> = kvs.iter().map(key_value).collect();
-        self.record("keys", case, Ok(format!("{} {}", keys.join(" "), at(&header))));
+        self.record(
+            "keys",
+            case,
+            Ok(format!("{} {}", keys.join(" "), at(&header))),
+        );
     }
 
     async fn has(&mut self, key: &str) -> bool {
@@ -116,13 +139,21 @@ impl RecordingClient {
 
     pub async fn lock(&mut self, case: &str, name: &str, lease: i64) {
         let answer = self.lock.lock(lock_request(name, lease)).await;
-        self.record("lock", case, answer.map(|answer| locked(&answer.into_inner())));
+        self.record(
+            "lock",
+            case,
+            answer.map(|answer| locked(&answer.into_inner())),
+        );
     }
 
     /// Requests a lock that is held. Returns when the request is in the queue.
     pub async fn waiting_lock(&mut self, name: &str, lease: i64) -> PendingRequest {
         let (mut lock, request) = (self.lock.clone(), lock_request(name, lease));
-        let task = tokio::spawn(async move { lock.lock(request).await.map(|answer| locked(&answer.into_inner())) });
+        let task = tokio::spawn(async move {
+            lock.lock(request)
+                .await
+                .map(|answer| locked(&answer.into_inner()))
+        });
         self.wait_in_queue("lock", name, lease, task).await
     }
 
@@ -142,44 +173,92 @@ impl RecordingClient {
     /// Waits for the response to a queued request and records it.
     pub async fn answer(&mut self, case: &str, waiting: PendingRequest) {
         let what = waiting.what;
-        let answer =
-            tokio::time::timeout(DEADLINE, waiting.answer()).await.unwrap_or_else(|_| panic!("{what} {case} is not answered"));
+        let answer = tokio::time::timeout(DEADLINE, waiting.answer())
+            .await
+            .unwrap_or_else(|_| panic!("{what} {case} is not answered"));
         self.record(what, case, answer);
     }
 
     pub async fn unlock(&mut self, case: &str, key: &str) {
-        let answer = self.lock.unlock(UnlockRequest { key: key.as_bytes().to_vec().into() }).await;
-        self.record("unlock", case, answer.map(|answer| at(&answer.into_inner().header)));
+        let answer = self
+            .lock
+            .unlock(UnlockRequest {
+                key: key.as_bytes().to_vec().into(),
+            })
+            .await;
+        self.record(
+            "unlock",
+            case,
+            answer.map(|answer| at(&answer.into_inner().header)),
+        );
     }
 
-    pub async fn campaign(&mut self, case: &str, name: &str, lease: i64, value: &str) -> Option<LeaderKey> {
-        let answer = self.election.campaign(campaign_request(name, lease, value)).await.map(tonic::Response::into_inner);
-        let leader = answer.as_ref().ok().and_then(|answer| answer.leader.clone());
+    pub async fn campaign(
+        &mut self,
+        case: &str,
+        name: &str,
+        lease: i64,
+        value: &str,
+    ) -> Option<LeaderKey> {
+        let answer = self
+            .election
+            .campaign(campaign_request(name, lease, value))
+            .await
+            .map(tonic::Response::into_inner);
+        let leader = answer
+            .as_ref()
+            .ok()
+            .and_then(|answer| answer.leader.clone());
         self.record("campaign", case, answer.map(|answer| won(&answer)));
         leader
     }
 
     /// Campaigns while another candidate leads. Returns when the request is in the queue.
-    pub async fn waiting_campaign(&mut self, name: &str, lease: i64, value: &str) -> PendingRequest {
+    pub async fn waiting_campaign(
+        &mut self,
+        name: &str,
+        lease: i64,
+        value: &str,
+    ) -> PendingRequest {
         let (mut election, request) = (self.election.clone(), campaign_request(name, lease, value));
-        let task = tokio::spawn(async move { election.campaign(request).await.map(|answer| won(&answer.into_inner())) });
+        let task = tokio::spawn(async move {
+            election
+                .campaign(request)
+                .await
+                .map(|answer| won(&answer.into_inner()))
+        });
         self.wait_in_queue("campaign", name, lease, task).await
     }
 
     pub async fn proclaim(&mut self, case: &str, leader: Option<LeaderKey>, value: &str) {
-        let request = ProclaimRequest { leader, value: value.as_bytes().to_vec().into() };
+        let request = ProclaimRequest {
+            leader,
+            value: value.as_bytes().to_vec().into(),
+        };
         let answer = self.election.proclaim(request).await;
-        self.record("proclaim", case, answer.map(|answer| at(&answer.into_inner().header)));
+        self.record(
+            "proclaim",
+            case,
+            answer.map(|answer| at(&answer.into_inner().header)),
+        );
     }
 
     pub async fn resign(&mut self, case: &str, leader: Option<LeaderKey>) {
         let answer = self.election.resign(ResignRequest { leader }).await;
-        self.record("resign", case, answer.map(|answer| at(&answer.into_inner().header)));
+        self.record(
+            "resign",
+            case,
+            answer.map(|answer| at(&answer.into_inner().header)),
+        );
     }
 
     pub async fn leader(&mut self, case: &str, name: &str) {
         let answer = self.election.leader(leader_request(name)).await;
-        self.record("leader", case, answer.map(|answer| led(&answer.into_inner())));
+        self.record(
+            "leader",
+            case,
+            answer.map(|answer| led(&answer.into_inner())),
+        );
     }
 
     /// Observes the leaders of an election.
@@ -192,7 +271,11 @@ impl RecordingClient {
                 Err(status) => return drop(sender.send(Err(status)).await),
             };
             while let Some(leader) = leaders.message().await.transpose() {
-                if sender.send(leader.map(|leader| led(&leader))).await.is_err() {
+                if sender
+                    .send(leader.map(|leader| led(&leader)))
+                    .await
+                    .is_err()
+                {
                     return;
                 }
             }
@@ -202,22 +285,33 @@ impl RecordingClient {
 
     /// Records the next response of an observer.
     pub async fn observed(&mut self, observer: &mut Observer) {
-        let leader = tokio::time::timeout(DEADLINE, observer.next()).await.expect("the observer receives a response");
+        let leader = tokio::time::timeout(DEADLINE, observer.next())
+            .await
+            .expect("the observer receives a response");
         let line = leader.unwrap_or_else(|status| format!("{status}"));
         writeln!(self.transcript, "observe: {line}").unwrap();
     }
 }
 
 fn lock_request(name: &str, lease: i64) -> LockRequest {
-    LockRequest { name: name.as_bytes().to_vec().into(), lease }
+    LockRequest {
+        name: name.as_bytes().to_vec().into(),
+        lease,
+    }
 }
 
 fn campaign_request(name: &str, lease: i64, value: &str) -> CampaignRequest {
-    CampaignRequest { name: name.as_bytes().to_vec().into(), lease, value: value.as_bytes().to_vec().into() }
+    CampaignRequest {
+        name: name.as_bytes().to_vec().into(),
+        lease,
+        value: value.as_bytes().to_vec().into(),
+    }
 }
 
 fn leader_request(name: &str) -> LeaderRequest {
-    LeaderRequest { name: name.as_bytes().to_vec().into() }
+    LeaderRequest {
+        name: name.as_bytes().to_vec().into(),
+    }
 }
 
 fn at(header: &Option<ResponseHeader>) -> String {
@@ -225,19 +319,45 @@ fn at(header: &Option<ResponseHeader>) -> String {
 }
 
 fn key_value(kv: &KeyValue) -> String {
-    format!("{}={:?}", String::from_utf8_lossy(&kv.key), String::from_utf8_lossy(&kv.value))
+    format!(
+        "{}={:?}",
+        String::from_utf8_lossy(&kv.key),
+        String::from_utf8_lossy(&kv.value)
+    )
 }
 
 fn locked(answer: &LockResponse) -> String {
-    format!("{} {}", String::from_utf8_lossy(&answer.key), at(&answer.header))
+    format!(
+        "{} {}",
+        String::from_utf8_lossy(&answer.key),
+        at(&answer.header)
+    )
 }
 
 fn won(answer: &CampaignResponse) -> String {
-    let LeaderKey { name, key, rev, lease } = answer.leader.clone().expect("an answer has the leader's key");
-    let (name, key) = (String::from_utf8_lossy(&name), String::from_utf8_lossy(&key));
-    format!("{name} {key} created at {rev}, lease {lease:x}, {}", at(&answer.header))
+    let LeaderKey {
+        name,
+        key,
+        rev,
+        lease,
+    } = answer
+        .leader
+        .clone()
+        .expect("an answer has the leader's key");
+    let (name, key) = (
+        String::from_utf8_lossy(&name),
+        String::from_utf8_lossy(&key),
+    );
+    format!(
+        "{name} {key} created at {rev}, lease {lease:x}, {}",
+        at(&answer.header)
+    )
 }
 
 fn led(answer: &LeaderResponse) -> String {
-    format!("{} {}", key_value(answer.kv.as_ref().expect("an answer has the leader's key")), at(&answer.header))
+    format!(
+        "{} {}",
+        key_value(answer.kv.as_ref().expect("an answer has the leader's key")),
+        at(&answer.header)
+    )
 }

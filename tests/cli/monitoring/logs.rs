@@ -15,7 +15,12 @@ use crate::common::{
 };
 
 async fn wait_for_line(member: &Member, parts: &[&str]) {
-    let is_logged = async || member.log_text().lines().any(|line| parts.iter().all(|part| line.contains(part)));
+    let is_logged = async || {
+        member
+            .log_text()
+            .lines()
+            .any(|line| parts.iter().all(|part| line.contains(part)))
+    };
     wait_until(&format!("a line with {parts:?}"), is_logged).await;
 }
 
@@ -24,19 +29,32 @@ async fn slow_request_is_logged_with_its_stage_when_the_client_gives_up() {
     let mut cluster = Cluster::stable(2, &["--warning-apply-duration=1us"]).await;
     let mut clients = cluster.clients().await;
     put(&mut clients, "key", "value").await;
-    wait_for_line(&cluster.members[0], &["apply request took too long", r#""operation":"Put""#]).await;
+    wait_for_line(
+        &cluster.members[0],
+        &["apply request took too long", r#""operation":"Put""#],
+    )
+    .await;
     cluster.members[1].pause();
     let began = Instant::now();
     let give_up = async {
         wait_until_positive(&cluster.members[0], "etcd_server_proposals_pending").await;
-        // The replication then takes longer than all stages before it, and than the limit for warnings.
+        // The replication then takes longer than all stages before it, and than the limit for
+        // warnings.
         sleep(began.elapsed() + Duration::from_secs(1)).await;
     };
     tokio::select! {
         answer = clients.kv.put(PutRequest { key: "key".into(), ..Default::default() }) => panic!("{answer:?}"),
         () = give_up => {}
     }
-    wait_for_line(&cluster.members[0], &["KV/Put", "Cancelled", r#""slowest-stage":"replicate and sync""#]).await;
+    wait_for_line(
+        &cluster.members[0],
+        &[
+            "KV/Put",
+            "Cancelled",
+            r#""slowest-stage":"replicate and sync""#,
+        ],
+    )
+    .await;
 }
 
 #[tokio::test]
@@ -44,8 +62,12 @@ async fn root_can_change_the_log_level() {
     let cluster = Cluster::single().await;
     let (member, endpoint) = (&cluster.members[0], cluster.members[0].endpoint());
     let set = async |token: &str, body: &'static str| {
-        let request = Request::put("/config/local/log").header("host", "localhost").header("authorization", token);
-        send(&endpoint, request.body(Full::new(body.into())).unwrap()).await.status()
+        let request = Request::put("/config/local/log")
+            .header("host", "localhost")
+            .header("authorization", token);
+        send(&endpoint, request.body(Full::new(body.into())).unwrap())
+            .await
+            .status()
     };
     assert_eq!(set("", r#"{"Level":"LOUD"}"#).await, 400);
     assert!(!member.log_text().contains(r#""level":"debug""#));

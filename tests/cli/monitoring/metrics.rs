@@ -11,24 +11,46 @@ use crate::common::{
 };
 
 /// Parts of the names of metrics that may be 0 in a healthy and idle cluster.
-const MAY_BE_ZERO: &[&str] =
-    &["fail", "slow", "refused", "waiting", "pending", "inflight", "in_progress", "open_read", "learner", "etcd_snap_"];
+const MAY_BE_ZERO: &[&str] = &[
+    "fail",
+    "slow",
+    "refused",
+    "waiting",
+    "pending",
+    "inflight",
+    "in_progress",
+    "open_read",
+    "learner",
+    "etcd_snap_",
+];
 
 fn run(member: &Member, line: &str) {
-    quorate(&format!("--endpoints={} {line}", member.endpoint()).split(' ').collect::<Vec<_>>());
+    quorate(
+        &format!("--endpoints={} {line}", member.endpoint())
+            .split(' ')
+            .collect::<Vec<_>>(),
+    );
 }
 
 #[tokio::test]
 async fn no_metric_stays_at_zero() {
     let cluster = Cluster::start(
         3,
-        &["--metrics=extensive", "--election-timeout=3000", "--quota-backend-bytes=1000000", "--compact-hash-check-time=1s"],
+        &[
+            "--metrics=extensive",
+            "--election-timeout=3000",
+            "--quota-backend-bytes=1000000",
+            "--compact-hash-check-time=1s",
+        ],
     )
     .await;
     let leader = &cluster.members[cluster.leader().await];
     let mut clients = Clients::to(&leader.endpoint()).await;
     let _watch = StoreWatch::from(&clients, 1).await.unwrap();
-    let save = format!("snapshot save {}", cluster.dir().join("snapshot.db").display());
+    let save = format!(
+        "snapshot save {}",
+        cluster.dir().join("snapshot.db").display()
+    );
     let lines = [
         "lease grant 1",
         "put a 1",
@@ -44,22 +66,34 @@ async fn no_metric_stays_at_zero() {
     ];
     lines.iter().for_each(|line| run(leader, line));
     clients.maintenance.hash(HashRequest {}).await.unwrap();
-    clients.lease.lease_grant(quorate_proto::etcdserverpb::LeaseGrantRequest { id: 7, ttl: 600 }).await.unwrap();
+    clients
+        .lease
+        .lease_grant(quorate_proto::etcdserverpb::LeaseGrantRequest { id: 7, ttl: 600 })
+        .await
+        .unwrap();
     run(leader, "lease keep-alive --once 7");
     for path in ["/health", "/readyz"] {
         assert_eq!(get(&leader.endpoint(), path).await.0, 200);
     }
     let v2 = async |method: &str, query: &str| {
-        let request = http::Request::builder().method(method).uri(format!("/v2/keys/{query}")).header("host", "localhost");
+        let request = http::Request::builder()
+            .method(method)
+            .uri(format!("/v2/keys/{query}"))
+            .header("host", "localhost");
         send(&leader.endpoint(), request.body(String::new()).unwrap()).await
     };
     assert_eq!(v2("PUT", "short?value=v&ttl=1").await.status(), 201);
-    assert_eq!(v2("PUT", "missing?value=v&prevExist=true").await.status(), 404);
+    assert_eq!(
+        v2("PUT", "missing?value=v&prevExist=true").await.status(),
+        404
+    );
     assert_eq!(v2("GET", "missing").await.status(), 404);
     let _wait = v2("GET", "missing?wait=true").await;
 
     let text = scrape(leader).await;
-    let listed = text.lines().filter_map(|line| line.strip_prefix("# TYPE ")?.split(' ').next());
+    let listed = text
+        .lines()
+        .filter_map(|line| line.strip_prefix("# TYPE ")?.split(' ').next());
     // Metrics with labels are listed only after their first event.
     let with_labels = [
         "etcd_debugging_store_reads_total",
@@ -74,10 +108,14 @@ async fn no_metric_stays_at_zero() {
         "etcd_server_range_duration_seconds",
         "etcd_server_request_duration_seconds",
     ];
-    for name in listed.chain(with_labels).filter(|name| !MAY_BE_ZERO.iter().any(|part| name.contains(part))) {
+    for name in listed
+        .chain(with_labels)
+        .filter(|name| !MAY_BE_ZERO.iter().any(|part| name.contains(part)))
+    {
         wait_until_positive(leader, name).await;
     }
-    let failed = ["reads", "writes"].map(|kind| total(&text, &format!("etcd_debugging_store_{kind}_failed_total")) as u64);
+    let failed = ["reads", "writes"]
+        .map(|kind| total(&text, &format!("etcd_debugging_store_{kind}_failed_total")) as u64);
     assert_eq!(failed, [1, 1]);
 }
 
@@ -87,17 +125,32 @@ async fn failures_of_members_are_counted() {
     let mut cluster = Cluster::start(3, &["--election-timeout=3000"]).await;
     let at = cluster.leader().await;
     cluster.members.swap(0, at);
-    let [leader, second, third] = &mut cluster.members[..] else { unreachable!() };
+    let [leader, second, third] = &mut cluster.members[..] else {
+        unreachable!()
+    };
     let mut clients = Clients::to(&second.endpoint()).await;
     leader.pause();
     // The read waits for the leader until there is a new one.
-    clients.kv.range(RangeRequest { key: "a".into(), ..Default::default() }).await.unwrap_err();
+    clients
+        .kv
+        .range(RangeRequest {
+            key: "a".into(),
+            ..Default::default()
+        })
+        .await
+        .unwrap_err();
     leader.kill();
-    for name in ["etcd_server_read_indexes_failed_total", "etcd_network_disconnected_peers_total"] {
+    for name in [
+        "etcd_server_read_indexes_failed_total",
+        "etcd_network_disconnected_peers_total",
+    ] {
         wait_until_positive(second, name).await;
     }
     wait_until("the new leader cannot reach the old one", async || {
-        total(&(scrape(second).await + &scrape(third).await), "etcd_network_peer_sent_failures_total") > 0.0
+        total(
+            &(scrape(second).await + &scrape(third).await),
+            "etcd_network_peer_sent_failures_total",
+        ) > 0.0
     })
     .await;
 }
@@ -106,17 +159,32 @@ async fn failures_of_members_are_counted() {
 #[tokio::test]
 async fn leader_that_returns_counts_as_a_change() {
     let mut cluster = Cluster::stable(3, &[]).await;
-    let [follower, leader, _] = &mut cluster.members[..] else { unreachable!() };
+    let [follower, leader, _] = &mut cluster.members[..] else {
+        unreachable!()
+    };
     // Only this member notices the pause, so no other one is elected.
     follower.kill();
     follower.add_flags(&["--election-timeout=1000"]);
     follower.restart().await;
-    let changes = async || total(&scrape(follower).await, "etcd_server_leader_changes_seen_total");
+    let changes = async || {
+        total(
+            &scrape(follower).await,
+            "etcd_server_leader_changes_seen_total",
+        )
+    };
     let before = changes().await;
     leader.pause();
-    wait_until("the leader is lost", async || scrape(follower).await.contains("\netcd_server_has_leader 0\n")).await;
+    wait_until("the leader is lost", async || {
+        scrape(follower)
+            .await
+            .contains("\netcd_server_has_leader 0\n")
+    })
+    .await;
     leader.resume();
-    wait_until("the leader is counted again", async || changes().await > before).await;
+    wait_until("the leader is counted again", async || {
+        changes().await > before
+    })
+    .await;
 }
 
 #[tokio::test]
@@ -132,7 +200,9 @@ async fn number_of_keys_follows_writes_and_survives_a_restart() {
         put(&mut clients, key, "v").await;
     }
     has_keys(member, 3).await;
-    ["del --prefix a", "put a1 again", "put b again"].iter().for_each(|line| run(member, line));
+    ["del --prefix a", "put a1 again", "put b again"]
+        .iter()
+        .for_each(|line| run(member, line));
     has_keys(member, 2).await;
     member.kill();
     member.restart().await;

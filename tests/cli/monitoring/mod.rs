@@ -15,16 +15,26 @@ mod traces;
 use crate::common::{Member, http::get, wait_until};
 
 async fn scrape(member: &Member) -> String {
-    get(&member.endpoint(), "/metrics").await.1.as_str().unwrap().to_owned()
+    get(&member.endpoint(), "/metrics")
+        .await
+        .1
+        .as_str()
+        .unwrap()
+        .to_owned()
 }
 
 /// The sum of all series of a metric. For a histogram, the number of observations.
 fn total(scrape: &str, name: &str) -> f64 {
     let rests = scrape.lines().filter_map(|line| line.strip_prefix(name));
     let series = rests.filter(|rest| rest.trim_start_matches("_count").starts_with([' ', '{']));
-    series.map(|rest| rest.rsplit(' ').next().unwrap().parse::<f64>().unwrap()).sum()
+    series
+        .map(|rest| rest.rsplit(' ').next().unwrap().parse::<f64>().unwrap())
+        .sum()
 }
 
 async fn wait_until_positive(member: &Member, name: &str) {
-    wait_until(&format!("{name} is above 0"), async || total(&scrape(member).await, name) > 0.0).await;
+    wait_until(&format!("{name} is above 0"), async || {
+        total(&scrape(member).await, name) > 0.0
+    })
+    .await;
 }

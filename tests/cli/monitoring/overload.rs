@@ -1,7 +1,9 @@
-//! An overloaded member refuses writes without applying them, and still serves commands with priority.
+//! An overloaded member refuses writes without applying them, and still serves commands with
+//! priority.
 
 use quorate_proto::etcdserverpb::{
-    AlarmRequest, CompactionRequest, LeaseGrantRequest, LeaseRevokeRequest, PutRequest, RangeRequest,
+    AlarmRequest, CompactionRequest, LeaseGrantRequest, LeaseRevokeRequest, PutRequest,
+    RangeRequest,
 };
 use tokio::task::JoinSet;
 
@@ -14,30 +16,70 @@ async fn full_member_refuses_writes_but_accepts_commands_with_priority() {
     let mut cluster = Cluster::stable(2, &[]).await;
     let at = cluster.leader().await;
     cluster.members.swap(0, at);
-    let [leader, follower] = &mut cluster.members[..] else { unreachable!() };
+    let [leader, follower] = &mut cluster.members[..] else {
+        unreachable!()
+    };
     let mut clients = Clients::to(&leader.endpoint()).await;
-    clients.lease.lease_grant(LeaseGrantRequest { id: 7, ttl: 600 }).await.unwrap();
+    clients
+        .lease
+        .lease_grant(LeaseGrantRequest { id: 7, ttl: 600 })
+        .await
+        .unwrap();
     follower.pause();
     let mut writes = JoinSet::new();
     for number in 0..1000 {
         let (mut kv, key) = (clients.kv.clone(), format!("k{number}").into());
-        writes.spawn(async move { kv.put(PutRequest { key, value: vec![0; 64 << 10].into(), ..Default::default() }).await });
+        writes.spawn(async move {
+            kv.put(PutRequest {
+                key,
+                value: vec![0; 64 << 10].into(),
+                ..Default::default()
+            })
+            .await
+        });
     }
     wait_until_positive(leader, "quorate_writes_refused_total").await;
 
     let pending = async || total(&scrape(leader).await, "etcd_server_proposals_pending");
     let before = pending().await;
     let resume = async {
-        wait_until("the commands are proposed", async || pending().await >= before + 3.0).await;
+        wait_until("the commands are proposed", async || {
+            pending().await >= before + 3.0
+        })
+        .await;
         follower.resume();
         Ok(())
     };
     let revoke = clients.lease.lease_revoke(LeaseRevokeRequest { id: 7 });
-    let compact = clients.kv.compact(CompactionRequest { revision: 1, physical: false });
-    tokio::try_join!(revoke, compact, clients.maintenance.alarm(AlarmRequest::default()), resume).unwrap();
+    let compact = clients.kv.compact(CompactionRequest {
+        revision: 1,
+        physical: false,
+    });
+    tokio::try_join!(
+        revoke,
+        compact,
+        clients.maintenance.alarm(AlarmRequest::default()),
+        resume
+    )
+    .unwrap();
 
-    let refused: Vec<_> = writes.join_all().await.into_iter().filter_map(Result::err).collect();
-    refused.iter().for_each(|status| assert_eq!(status.message(), "etcdserver: too many requests"));
-    let count = RangeRequest { key: "k".into(), range_end: "l".into(), count_only: true, ..Default::default() };
-    assert_eq!(clients.kv.range(count).await.unwrap().into_inner().count as usize, 1000 - refused.len());
+    let refused: Vec<_> = writes
+        .join_all()
+        .await
+        .into_iter()
+        .filter_map(Result::err)
+        .collect();
+    refused
+        .iter()
+        .for_each(|status| assert_eq!(status.message(), "etcdserver: too many requests"));
+    let count = RangeRequest {
+        key: "k".into(),
+        range_end: "l".into(),
+        count_only: true,
+        ..Default::default()
+    };
+    assert_eq!(
+        clients.kv.range(count).await.unwrap().into_inner().count as usize,
+        1000 - refused.len()
+    );
 }

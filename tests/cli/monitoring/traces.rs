@@ -18,8 +18,15 @@ struct Collector(mpsc::UnboundedSender<ResourceSpans>);
 
 #[tonic::async_trait]
 impl TraceService for Collector {
-    async fn export(&self, request: Request<ExportTraceServiceRequest>) -> Result<Response<ExportTraceServiceResponse>, Status> {
-        request.into_inner().resource_spans.into_iter().for_each(|spans| self.0.send(spans).unwrap());
+    async fn export(
+        &self,
+        request: Request<ExportTraceServiceRequest>,
+    ) -> Result<Response<ExportTraceServiceResponse>, Status> {
+        request
+            .into_inner()
+            .resource_spans
+            .into_iter()
+            .for_each(|spans| self.0.send(spans).unwrap());
         Ok(Response::new(ExportTraceServiceResponse::default()))
     }
 }
@@ -27,7 +34,16 @@ impl TraceService for Collector {
 async fn traced_member(port: u16, rate: u32) -> Cluster {
     let address = format!("--distributed-tracing-address=127.0.0.1:{port}");
     let rate = format!("--distributed-tracing-sampling-rate={rate}");
-    Cluster::start(1, &["--enable-distributed-tracing", "--distributed-tracing-instance-id=first", &address, &rate]).await
+    Cluster::start(
+        1,
+        &[
+            "--enable-distributed-tracing",
+            "--distributed-tracing-instance-id=first",
+            &address,
+            &rate,
+        ],
+    )
+    .await
 }
 
 /// Sends a range without a trace and a put within one. Returns the spans up to that of the put.
@@ -35,14 +51,31 @@ async fn spans_at_rate(rate: u32) -> Vec<Span> {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let cluster = traced_member(listener.local_addr().unwrap().port(), rate).await;
     let (sender, mut received) = mpsc::unbounded_channel();
-    tokio::spawn(
-        Server::builder().serve_with_incoming(TraceServiceServer::new(Collector(sender)), TcpListenerStream::new(listener)),
-    );
+    tokio::spawn(Server::builder().serve_with_incoming(
+        TraceServiceServer::new(Collector(sender)),
+        TcpListenerStream::new(listener),
+    ));
     range_all(&mut cluster.clients().await).await.unwrap();
-    let parent = [("traceparent", "00-11111111111111111111111111111111-2222222222222222-01")];
-    assert_eq!(call(&cluster.endpoints()[0], "/v3/kv/put", &parent, &json!({"key": "YQ=="})).await.0, 200);
+    let parent = [(
+        "traceparent",
+        "00-11111111111111111111111111111111-2222222222222222-01",
+    )];
+    assert_eq!(
+        call(
+            &cluster.endpoints()[0],
+            "/v3/kv/put",
+            &parent,
+            &json!({"key": "YQ=="})
+        )
+        .await
+        .0,
+        200
+    );
     let mut spans: Vec<Span> = Vec::new();
-    while spans.last().is_none_or(|span| span.name != "etcdserverpb.KV/Put") {
+    while spans
+        .last()
+        .is_none_or(|span| span.name != "etcdserverpb.KV/Put")
+    {
         let batch = timeout(DEADLINE, received.recv()).await.unwrap().unwrap();
         assert!(format!("{:?}", batch.resource).contains("first"));
         spans.extend(batch.scope_spans.into_iter().flat_map(|scope| scope.spans));
@@ -54,8 +87,15 @@ async fn spans_at_rate(rate: u32) -> Vec<Span> {
 async fn calls_are_traced_by_their_parent_or_the_sampling_rate() {
     let (by_parent, all) = tokio::join!(spans_at_rate(0), spans_at_rate(1_000_000));
     let (put, stages) = by_parent.split_last().unwrap();
-    assert_eq!((&put.trace_id, &put.parent_span_id), (&vec![0x11; 16], &vec![0x22; 8]));
-    assert!(stages.iter().all(|stage| stage.parent_span_id == put.span_id));
+    assert_eq!(
+        (&put.trace_id, &put.parent_span_id),
+        (&vec![0x11; 16], &vec![0x22; 8])
+    );
+    assert!(
+        stages
+            .iter()
+            .all(|stage| stage.parent_span_id == put.span_id)
+    );
     let names: Vec<_> = stages.iter().map(|stage| &stage.name).collect();
     assert_eq!(
         names,

@@ -53,30 +53,45 @@ async fn member_with_data_of_an_earlier_cluster_stops() {
     let before = old.log_text().len();
     old.start();
     let log = expect_exit(old, before).await;
-    assert!(log.contains("this data directory belongs to an earlier cluster"), "{log}");
+    assert!(
+        log.contains("this data directory belongs to an earlier cluster"),
+        "{log}"
+    );
     assert!(!log.contains("ready to serve"), "{log}");
 
     // Follow the advice in the log.
     fs::rename(&old.data_dir, old.data_dir.with_extension("earlier")).unwrap();
     old.start();
-    cluster.all_ready().await.unwrap_or_else(|text| panic!("{text}"));
+    cluster
+        .all_ready()
+        .await
+        .unwrap_or_else(|text| panic!("{text}"));
     wait_for("all members have the same history", async || {
         let mut hashes = Vec::new();
         for member in &cluster.members {
-            let answer = Clients::to(&member.endpoint()).await.hash_kv(0).await.ok()?;
+            let answer = Clients::to(&member.endpoint())
+                .await
+                .hash_kv(0)
+                .await
+                .ok()?;
             hashes.push((answer.hash, answer.hash_revision));
         }
-        hashes.windows(2).all(|pair| pair[0] == pair[1]).then_some(())
+        hashes
+            .windows(2)
+            .all(|pair| pair[0] == pair[1])
+            .then_some(())
     })
     .await;
 }
 
-/// Regression: two members that had never been connected accepted each other, though their data was of two
-/// different clusters with equal ids. They diverged without an error.
+/// Regression: two members that had never been connected accepted each other, though their data was
+/// of two different clusters with equal ids. They diverged without an error.
 #[tokio::test]
 async fn members_of_two_clusters_with_equal_flags_never_join() {
     let mut cluster = Cluster::prepare(&ServerCommand::under_test(), 3, &[]);
-    let [first, second, third] = &mut cluster.members[..] else { unreachable!("there are three") };
+    let [first, second, third] = &mut cluster.members[..] else {
+        unreachable!("there are three")
+    };
     for member in [&mut *first, &mut *second] {
         member.start();
     }
@@ -99,12 +114,17 @@ async fn members_of_two_clusters_with_equal_flags_never_join() {
     let before = third.log_text().len();
     second.start();
     wait_for("the third member connects to the second", async || {
-        third.log_text()[before..].contains("another cluster that was created with the same flags").then_some(())
+        third.log_text()[before..]
+            .contains("another cluster that was created with the same flags")
+            .then_some(())
     })
     .await;
     first.restart().await;
     let log = expect_exit(second, 0).await;
-    assert!(log.contains("this data directory belongs to an earlier cluster"), "{log}");
+    assert!(
+        log.contains("this data directory belongs to an earlier cluster"),
+        "{log}"
+    );
 }
 
 /// A new cluster may use the URLs of an old cluster that still runs.
@@ -119,7 +139,10 @@ async fn cluster_with_new_token_replaces_old_cluster() {
         member.add_flags(&["--initial-cluster-token=another"]);
         member.start();
     }
-    cluster.all_ready().await.unwrap_or_else(|text| panic!("{text}"));
+    cluster
+        .all_ready()
+        .await
+        .unwrap_or_else(|text| panic!("{text}"));
     wait_until_writable(&cluster.members[2].endpoint()).await;
 }
 
@@ -138,18 +161,37 @@ async fn member_without_its_data_is_refused_by_later_members() {
     let mut cluster = Cluster::start(3, &[]).await;
     let mut ids = Vec::new();
     for endpoint in cluster.endpoints() {
-        ids.push(Clients::to(&endpoint).await.status().await.unwrap().header.unwrap().member_id);
+        ids.push(
+            Clients::to(&endpoint)
+                .await
+                .status()
+                .await
+                .unwrap()
+                .header
+                .unwrap()
+                .member_id,
+        );
     }
     let context = RunContext::new(cluster.endpoints(), cluster.endpoints(), ids, seed);
     let event_log = EventLog::new(context.clone());
     let run_clients = RunClients::start(&context);
     let mut findings = Vec::new();
     let mut random = context.random(1004);
-    let mut orders = [[0, 1, 2], [0, 2, 1], [1, 0, 2], [1, 2, 0], [2, 0, 1], [2, 1, 0]];
+    let mut orders = [
+        [0, 1, 2],
+        [0, 2, 1],
+        [1, 0, 2],
+        [1, 2, 0],
+        [2, 0, 1],
+        [2, 1, 0],
+    ];
     orders.shuffle(&mut random);
     for (_, order) in (0..rounds).zip(orders.into_iter().cycle()) {
         progress(&context, &order, &mut cluster, &event_log, &mut findings).await;
-        event_log.note(&format!("m{} loses its data and starts before the others", order[0] + 1));
+        event_log.note(&format!(
+            "m{} loses its data and starts before the others",
+            order[0] + 1
+        ));
         cluster.members.iter_mut().for_each(Member::kill);
         let lost = &mut cluster.members[order[0]];
         let aside = lost.data_dir.with_extension("aside");
@@ -157,22 +199,51 @@ async fn member_without_its_data_is_refused_by_later_members() {
         let before = lost.log_text().len();
         lost.start();
         wait_for("the member opens its data directory", async || {
-            lost.log_text()[before..].contains("opened data directory").then_some(())
+            lost.log_text()[before..]
+                .contains("opened data directory")
+                .then_some(())
         })
         .await;
         cluster.members[order[1]].start();
         cluster.members[order[2]].start();
         let lost = &mut cluster.members[order[0]];
         let log = expect_exit(lost, before).await;
-        assert!(log.contains("other members know this member") && log.contains("quorate member replace"), "{log}");
-        progress(&context, &order[1..], &mut cluster, &event_log, &mut findings).await;
+        assert!(
+            log.contains("other members know this member")
+                && log.contains("quorate member replace"),
+            "{log}"
+        );
+        progress(
+            &context,
+            &order[1..],
+            &mut cluster,
+            &event_log,
+            &mut findings,
+        )
+        .await;
 
         let lost = &mut cluster.members[order[0]];
         fs::remove_dir_all(&lost.data_dir).unwrap();
         fs::rename(&aside, &lost.data_dir).unwrap();
         lost.restart().await;
     }
-    progress(&context, &[0, 1, 2], &mut cluster, &event_log, &mut findings).await;
-    let history = run_clients.finish_run(&context, &[0, 1, 2], &mut cluster, &event_log, None, &mut findings).await;
+    progress(
+        &context,
+        &[0, 1, 2],
+        &mut cluster,
+        &event_log,
+        &mut findings,
+    )
+    .await;
+    let history = run_clients
+        .finish_run(
+            &context,
+            &[0, 1, 2],
+            &mut cluster,
+            &event_log,
+            None,
+            &mut findings,
+        )
+        .await;
     assert_no_findings(&mut cluster, &event_log, &history, &findings, seed);
 }

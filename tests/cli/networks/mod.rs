@@ -20,10 +20,24 @@ async fn distant_members(delay: Duration, with_tls: bool) -> (Network, Cluster) 
     const SIZE: usize = 3;
     let mut network = Network::new(SIZE).await;
     let flags = ["--heartbeat-interval=300", "--election-timeout=3000"];
-    let mut cluster = Cluster::prepare_with_proxies(&ServerCommand::under_test(), SIZE, &flags, Some(network.peer_proxy_ports()));
+    let mut cluster = Cluster::prepare_with_proxies(
+        &ServerCommand::under_test(),
+        SIZE,
+        &flags,
+        Some(network.peer_proxy_ports()),
+    );
     if with_tls {
-        let urls: Vec<_> = network.peer_proxy_ports().iter().map(|port| format!("https://127.0.0.1:{port}")).collect();
-        let initial: Vec<_> = cluster.members.iter().zip(&urls).map(|(member, url)| format!("{}={url}", member.name)).collect();
+        let urls: Vec<_> = network
+            .peer_proxy_ports()
+            .iter()
+            .map(|port| format!("https://127.0.0.1:{port}"))
+            .collect();
+        let initial: Vec<_> = cluster
+            .members
+            .iter()
+            .zip(&urls)
+            .map(|(member, url)| format!("{}={url}", member.name))
+            .collect();
         for (member, url) in cluster.members.iter_mut().zip(&urls) {
             let listen = format!("--listen-peer-urls=https://127.0.0.1:{}", member.peer_port);
             let advertise = format!("--initial-advertise-peer-urls={url}");
@@ -31,8 +45,17 @@ async fn distant_members(delay: Duration, with_tls: bool) -> (Network, Cluster) 
             member.add_flags(&["--peer-auto-tls", &listen, &advertise]);
         }
     }
-    network.open(&cluster.members.iter().map(|member| (member.peer_port, member.client_port)).collect::<Vec<_>>());
-    let far = Rule { delay, ..Rule::default() };
+    network.open(
+        &cluster
+            .members
+            .iter()
+            .map(|member| (member.peer_port, member.client_port))
+            .collect::<Vec<_>>(),
+    );
+    let far = Rule {
+        delay,
+        ..Rule::default()
+    };
     for (from, to) in (0..SIZE).flat_map(|from| (0..SIZE).map(move |to| (from, to))) {
         network.set(From::Member(from), to, far);
     }
@@ -40,7 +63,10 @@ async fn distant_members(delay: Duration, with_tls: bool) -> (Network, Cluster) 
     for (i, member) in cluster.members.iter().enumerate() {
         network.set_pid(i, Some(member.pid()));
     }
-    cluster.all_ready().await.unwrap_or_else(|text| panic!("{text}"));
+    cluster
+        .all_ready()
+        .await
+        .unwrap_or_else(|text| panic!("{text}"));
     wait_until_writable(&cluster.members[0].endpoint()).await;
     (network, cluster)
 }
@@ -63,8 +89,17 @@ async fn distant_followers_answer_linearizable_reads() {
     for member in &cluster.members {
         let endpoint = member.endpoint();
         // One request: of many retries, one could succeed by chance.
-        let request = RangeRequest { key: "served".into(), ..Default::default() };
-        let answer = Clients::to(&endpoint).await.kv.range(request).await.unwrap().into_inner();
+        let request = RangeRequest {
+            key: "served".into(),
+            ..Default::default()
+        };
+        let answer = Clients::to(&endpoint)
+            .await
+            .kv
+            .range(request)
+            .await
+            .unwrap()
+            .into_inner();
         assert_eq!(answer.kvs[0].value, "by it", "{}", member.name);
     }
 }
@@ -74,9 +109,32 @@ async fn distant_followers_answer_linearizable_reads() {
 async fn doctor_finds_a_link_that_is_silent_in_both_directions() {
     let (network, cluster) = distant_members(Duration::ZERO, false).await;
     cluster.move_leader(0).await;
-    network.set(From::Member(1), 2, Rule { refuses: true, ..Rule::default() });
+    network.set(
+        From::Member(1),
+        2,
+        Rule {
+            refuses: true,
+            ..Rule::default()
+        },
+    );
     network.reset(From::Member(1), 2);
-    assert_has(&examine(&cluster, &[]).await, &["ok quorum", "ok links 3 of 3"]);
-    network.set(From::Member(2), 1, Rule { holds: true, ..Rule::default() });
-    assert_has(&examine(&cluster, &[]).await, &["warning quorum", "warning links no working link between m2 and m3\n"]);
+    assert_has(
+        &examine(&cluster, &[]).await,
+        &["ok quorum", "ok links 3 of 3"],
+    );
+    network.set(
+        From::Member(2),
+        1,
+        Rule {
+            holds: true,
+            ..Rule::default()
+        },
+    );
+    assert_has(
+        &examine(&cluster, &[]).await,
+        &[
+            "warning quorum",
+            "warning links no working link between m2 and m3\n",
+        ],
+    );
 }

@@ -1,7 +1,9 @@
 //! Memory returns after a burst, although no further request arrives.
 
 use futures_util::{StreamExt, stream};
-use quorate_proto::etcdserverpb::{RangeRequest, WatchCreateRequest, WatchRequest, watch_request::RequestUnion};
+use quorate_proto::etcdserverpb::{
+    RangeRequest, WatchCreateRequest, WatchRequest, watch_request::RequestUnion,
+};
 
 use super::stalled_clients::{call, connection, framed};
 use crate::common::{Cluster, wait_until};
@@ -25,8 +27,14 @@ async fn closed_watchers_free_their_memory() {
         for folder in 0..100 {
             let creates = stream::iter(0..1000).map(move |n| {
                 let range_end = if n % 8 == 0 { "z" } else { "" }.into();
-                let create = WatchCreateRequest { key: format!("{folder}/{n}").into(), range_end, ..Default::default() };
-                WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) }
+                let create = WatchCreateRequest {
+                    key: format!("{folder}/{n}").into(),
+                    range_end,
+                    ..Default::default()
+                };
+                WatchRequest {
+                    request_union: Some(RequestUnion::CreateRequest(create)),
+                }
             });
             let mut responses = clients.watch.watch(creates).await.unwrap().into_inner();
             for _ in 0..1000 {
@@ -48,7 +56,14 @@ async fn closed_connections_free_their_memory() {
         }
         futures_util::future::join_all(connections.iter().map(async |connection| {
             let (response, mut body) = call(connection, "Range").await;
-            body.send_data(framed(&RangeRequest { key: "k".into(), ..Default::default() }), true).unwrap();
+            body.send_data(
+                framed(&RangeRequest {
+                    key: "k".into(),
+                    ..Default::default()
+                }),
+                true,
+            )
+            .unwrap();
             response.await.unwrap();
         }))
         .await;

@@ -37,13 +37,26 @@ async fn member_and_proxy() -> (Cluster, Proxy, [String; 2]) {
 }
 
 fn frame(kind: u8, flags: u8, stream: u32, payload: &[u8]) -> Vec<u8> {
-    [&(payload.len() as u32).to_be_bytes()[1..], &[kind, flags], &stream.to_be_bytes(), payload].concat()
+    [
+        &(payload.len() as u32).to_be_bytes()[1..],
+        &[kind, flags],
+        &stream.to_be_bytes(),
+        payload,
+    ]
+    .concat()
 }
 
 /// Returns the frame that begins a put.
 fn headers(stream: u32, authority: &str) -> Vec<u8> {
-    let field =
-        |(name, value): (&str, &str)| [&[0, name.len() as u8], name.as_bytes(), &[value.len() as u8], value.as_bytes()].concat();
+    let field = |(name, value): (&str, &str)| {
+        [
+            &[0, name.len() as u8],
+            name.as_bytes(),
+            &[value.len() as u8],
+            value.as_bytes(),
+        ]
+        .concat()
+    };
     let fields = [
         (":method", "POST"),
         (":scheme", "http"),
@@ -57,50 +70,102 @@ fn headers(stream: u32, authority: &str) -> Vec<u8> {
 /// Sends `before` and then a put on a new connection, in one write. Waits until the key exists.
 async fn put_after(endpoint: &str, before: &[u8], authority: &str) {
     let (key, stream) = (Bytes::from(format!("{endpoint} {authority}")), 100_001);
-    let message = PutRequest { key: key.clone(), ..PutRequest::default() }.encode_to_vec();
-    let body = frame(0, 1, stream, &[&[0, 0, 0, 0, message.len() as u8], &message[..]].concat());
+    let message = PutRequest {
+        key: key.clone(),
+        ..PutRequest::default()
+    }
+    .encode_to_vec();
+    let body = frame(
+        0,
+        1,
+        stream,
+        &[&[0, 0, 0, 0, message.len() as u8], &message[..]].concat(),
+    );
     let mut connection = TcpStream::connect(endpoint).await.unwrap();
-    let bytes = [PREFACE, &frame(4, 0, 0, &[])[..], before, &headers(stream, authority), &body].concat();
+    let bytes = [
+        PREFACE,
+        &frame(4, 0, 0, &[])[..],
+        before,
+        &headers(stream, authority),
+        &body,
+    ]
+    .concat();
     connection.write_all(&bytes).await.unwrap();
     let mut clients = Clients::to(endpoint).await;
-    wait_until(authority, async || range_all(&mut clients).await.unwrap().kvs.iter().any(|kv| kv.key == key)).await;
+    wait_until(authority, async || {
+        range_all(&mut clients)
+            .await
+            .unwrap()
+            .kvs
+            .iter()
+            .any(|kv| kv.key == key)
+    })
+    .await;
 }
 
 #[tokio::test]
 async fn any_authority_is_served() {
     let (_cluster, _proxy, endpoints) = member_and_proxy().await;
-    // These are sent by etcd's Go client 3.5.0, and by gRPC's C library for several addresses and for a socket.
-    for authority in ["#initially=[127.0.0.1:2379]", "127.0.0.1:2379,127.0.0.2:2379", "run%2Fetcd.sock"] {
-        join_all(endpoints.iter().map(|endpoint| put_after(endpoint, &[], authority))).await;
+    // These are sent by etcd's Go client 3.5.0, and by gRPC's C library for several addresses and
+    // for a socket.
+    for authority in [
+        "#initially=[127.0.0.1:2379]",
+        "127.0.0.1:2379,127.0.0.2:2379",
+        "run%2Fetcd.sock",
+    ] {
+        join_all(
+            endpoints
+                .iter()
+                .map(|endpoint| put_after(endpoint, &[], authority)),
+        )
+        .await;
     }
 }
 
 #[tokio::test]
 async fn cancelled_calls_do_not_close_the_connection() {
     let (_cluster, _proxy, endpoints) = member_and_proxy().await;
-    let cancelled = (1..400).step_by(2).flat_map(|stream| [headers(stream, "localhost"), frame(3, 0, stream, &CANCEL)].concat());
+    let cancelled = (1..400)
+        .step_by(2)
+        .flat_map(|stream| [headers(stream, "localhost"), frame(3, 0, stream, &CANCEL)].concat());
     let cancelled: Vec<_> = cancelled.collect();
-    join_all(endpoints.iter().map(|endpoint| put_after(endpoint, &cancelled, "localhost"))).await;
+    join_all(
+        endpoints
+            .iter()
+            .map(|endpoint| put_after(endpoint, &cancelled, "localhost")),
+    )
+    .await;
 }
 
 /// Returns a call with a high number, and data for `count` streams below it, which are closed.
 fn late_data(count: u32) -> Vec<u8> {
     let data = (0..count).flat_map(|at| frame(0, 1, 2 * at + 1, b"late"));
-    headers(2 * count + 1, "localhost").into_iter().chain(data).collect()
+    headers(2 * count + 1, "localhost")
+        .into_iter()
+        .chain(data)
+        .collect()
 }
 
 #[tokio::test]
 async fn late_data_of_ended_calls_does_not_close_the_connection() {
     let ((_cluster, _proxy, endpoints), late) = (member_and_proxy().await, late_data(3000));
-    join_all(endpoints.iter().map(|endpoint| put_after(endpoint, &late, "localhost"))).await;
+    join_all(
+        endpoints
+            .iter()
+            .map(|endpoint| put_after(endpoint, &late, "localhost")),
+    )
+    .await;
 }
 
-/// Sends bytes, closes the sending side if that is asked for, and returns all that the server sends.
+/// Sends bytes, closes the sending side if that is asked for, and returns all that the server
+/// sends.
 async fn exchange(endpoint: &str, bytes: &[u8], half_close: bool) -> String {
     let (mut connection, mut received) = (TcpStream::connect(endpoint).await.unwrap(), Vec::new());
     let (mut reader, mut writer) = connection.split();
     // The server may reset the connection.
-    let write = async { writer.write_all(bytes).await.is_ok() && half_close && writer.shutdown().await.is_ok() };
+    let write = async {
+        writer.write_all(bytes).await.is_ok() && half_close && writer.shutdown().await.is_ok()
+    };
     let (_, closed) = tokio::join!(write, timeout(DEADLINE, reader.read_to_end(&mut received)));
     assert!(closed.is_ok(), "the connection is still open");
     String::from_utf8_lossy(&received).into_owned()
@@ -119,23 +184,53 @@ async fn violations_of_the_protocol_are_counted_and_logged() {
     for (endpoint, page) in endpoints.iter().zip(["/metrics", "/proxy/metrics"]) {
         for (before, violation) in violations.iter().enumerate() {
             exchange(endpoint, violation, false).await;
-            let line = format!("quorate_client_connections_closed_total{{reason=\"protocol\"}} {}\n", before + 1);
-            wait_until(&line, async || get(endpoint, page).await.1.as_str().unwrap().contains(&line)).await;
+            let line = format!(
+                "quorate_client_connections_closed_total{{reason=\"protocol\"}} {}\n",
+                before + 1
+            );
+            wait_until(&line, async || {
+                get(endpoint, page)
+                    .await
+                    .1
+                    .as_str()
+                    .unwrap()
+                    .contains(&line)
+            })
+            .await;
         }
     }
     proxy.wait_for_log("excessive load").await;
-    wait_until("the log has the reason", async || cluster.members[0].log_text().contains("excessive load")).await;
+    wait_until("the log has the reason", async || {
+        cluster.members[0].log_text().contains("excessive load")
+    })
+    .await;
 }
 
 #[tokio::test]
 async fn client_that_has_closed_its_sending_side_gets_its_response() {
     let (_cluster, _proxy, [member, proxy]) = member_and_proxy().await;
-    let post =
-        |path: &str, body: &str| format!("POST {path} HTTP/1.1\r\nhost: a\r\ncontent-length: {}\r\n\r\n{body}", body.len());
+    let post = |path: &str, body: &str| {
+        format!(
+            "POST {path} HTTP/1.1\r\nhost: a\r\ncontent-length: {}\r\n\r\n{body}",
+            body.len()
+        )
+    };
     for (endpoint, request, expected) in [
-        (&member, "GET /health HTTP/1.0\r\n\r\n".to_owned(), r#""health":"true""#),
-        (&proxy, "GET /health HTTP/1.0\r\n\r\n".to_owned(), r#""health":"true""#),
-        (&member, post("/v3/kv/put", r#"{"key":"YQ=="}"#), r#""revision":"2""#),
+        (
+            &member,
+            "GET /health HTTP/1.0\r\n\r\n".to_owned(),
+            r#""health":"true""#,
+        ),
+        (
+            &proxy,
+            "GET /health HTTP/1.0\r\n\r\n".to_owned(),
+            r#""health":"true""#,
+        ),
+        (
+            &member,
+            post("/v3/kv/put", r#"{"key":"YQ=="}"#),
+            r#""revision":"2""#,
+        ),
     ] {
         let response = exchange(endpoint, request.as_bytes(), true).await;
         assert!(response.contains(expected), "{request}: {response}");
@@ -143,7 +238,15 @@ async fn client_that_has_closed_its_sending_side_gets_its_response() {
     // A call that waits ends instead, so that a client that is gone does not get the lock.
     let lock = json!({"name": "bA=="});
     assert_eq!(call(&member, "/v3/lock/lock", &[], &lock).await.0, 200);
-    assert_eq!(exchange(&member, post("/v3/lock/lock", &lock.to_string()).as_bytes(), true).await, "");
+    assert_eq!(
+        exchange(
+            &member,
+            post("/v3/lock/lock", &lock.to_string()).as_bytes(),
+            true
+        )
+        .await,
+        ""
+    );
 }
 
 #[tokio::test]
@@ -167,16 +270,31 @@ async fn requests_in_gzip_are_served_up_to_the_size_limit() {
     let (cluster, _proxy, endpoints) = member_and_proxy().await;
     for endpoint in endpoints {
         let mut channel = connect(&endpoint).await;
-        for (bytes, cut, expected) in [(9000, 0, Code::Ok), (9000, 5, Code::Internal), (9 << 20, 0, Code::ResourceExhausted)] {
-            let request = PutRequest { key: endpoint.clone().into(), value: vec![7; bytes].into(), ..PutRequest::default() };
+        for (bytes, cut, expected) in [
+            (9000, 0, Code::Ok),
+            (9000, 5, Code::Internal),
+            (9 << 20, 0, Code::ResourceExhausted),
+        ] {
+            let request = PutRequest {
+                key: endpoint.clone().into(),
+                value: vec![7; bytes].into(),
+                ..PutRequest::default()
+            };
             let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
             encoder.write_all(&request.encode_to_vec()).unwrap();
             let mut message = encoder.finish().unwrap();
             message.truncate(message.len() - cut);
-            let body = Bytes::from([&[1], &(message.len() as u32).to_be_bytes()[..], &message].concat());
-            let request = Request::post("/etcdserverpb.KV/Put").header("content-type", "application/grpc");
-            let request = request.header("grpc-encoding", "gzip").body(Body::new(Full::new(body))).unwrap();
-            std::future::poll_fn(|cx| channel.poll_ready(cx)).await.unwrap();
+            let body =
+                Bytes::from([&[1], &(message.len() as u32).to_be_bytes()[..], &message].concat());
+            let request =
+                Request::post("/etcdserverpb.KV/Put").header("content-type", "application/grpc");
+            let request = request
+                .header("grpc-encoding", "gzip")
+                .body(Body::new(Full::new(body)))
+                .unwrap();
+            std::future::poll_fn(|cx| channel.poll_ready(cx))
+                .await
+                .unwrap();
             let (head, body) = channel.call(request).await.unwrap().into_parts();
             let body = body.collect().await.unwrap();
             let status = Status::from_header_map(body.trailers().unwrap_or(&head.headers)).unwrap();
@@ -184,7 +302,10 @@ async fn requests_in_gzip_are_served_up_to_the_size_limit() {
         }
     }
     let stored = range_all(&mut cluster.clients().await).await.unwrap().kvs;
-    assert_eq!(stored.iter().map(|kv| &kv.value[..]).collect::<Vec<_>>(), [[7; 9000]; 2]);
+    assert_eq!(
+        stored.iter().map(|kv| &kv.value[..]).collect::<Vec<_>>(),
+        [[7; 9000]; 2]
+    );
 }
 
 #[tokio::test]
@@ -195,7 +316,14 @@ async fn backups_wait_for_each_other() {
         put(&mut clients, key.to_string(), vec![1; 1 << 20]).await;
     }
     let backups = (0..8).map(async |_| {
-        let mut stream = cluster.clients().await.maintenance.snapshot(SnapshotRequest {}).await.unwrap().into_inner();
+        let mut stream = cluster
+            .clients()
+            .await
+            .maintenance
+            .snapshot(SnapshotRequest {})
+            .await
+            .unwrap()
+            .into_inner();
         let mut bytes = 0;
         while let Some(message) = stream.message().await.unwrap() {
             bytes += message.blob.len();
@@ -209,13 +337,35 @@ async fn backups_wait_for_each_other() {
 async fn idle_connections_make_room_at_the_proxy() {
     let cluster = Cluster::single().await;
     let mut limited = tokio::process::Command::new("sh");
-    limited.args(["-c", r#"ulimit -n 64 && exec "$@""#, "sh", env!("CARGO_BIN_EXE_quorate"), "etcd", "grpc-proxy", "start"]);
-    let proxy = Proxy::start(limited.arg(format!("--endpoints={}", cluster.members[0].endpoint())).kill_on_drop(true)).await;
+    limited.args([
+        "-c",
+        r#"ulimit -n 64 && exec "$@""#,
+        "sh",
+        env!("CARGO_BIN_EXE_quorate"),
+        "etcd",
+        "grpc-proxy",
+        "start",
+    ]);
+    let proxy = Proxy::start(
+        limited
+            .arg(format!("--endpoints={}", cluster.members[0].endpoint()))
+            .kill_on_drop(true),
+    )
+    .await;
     let mut kept = Vec::new();
     for _ in 0..64 {
         let mut connection = TcpStream::connect(&proxy.address).await.unwrap();
-        connection.write_all(b"GET /metrics HTTP/1.1\r\nHost: a\r\n\r\n").await.unwrap();
-        assert_eq!(timeout(DEADLINE, connection.read_u8()).await.expect("the proxy answers").unwrap(), b'H');
+        connection
+            .write_all(b"GET /metrics HTTP/1.1\r\nHost: a\r\n\r\n")
+            .await
+            .unwrap();
+        assert_eq!(
+            timeout(DEADLINE, connection.read_u8())
+                .await
+                .expect("the proxy answers")
+                .unwrap(),
+            b'H'
+        );
         kept.push(connection);
     }
 }

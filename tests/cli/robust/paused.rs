@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use quorate_proto::etcdserverpb::{LeaseGrantRequest, LeaseKeepAliveRequest, PutRequest, RangeRequest};
+use quorate_proto::etcdserverpb::{
+    LeaseGrantRequest, LeaseKeepAliveRequest, PutRequest, RangeRequest,
+};
 use tokio::time::{sleep, timeout};
 
 use crate::common::{Clients, Cluster, DEADLINE, SHORT_TTL_SECS, header_revision, put, retry};
@@ -21,7 +23,11 @@ async fn paused_leader_returns_no_stale_reads() {
         let mut other = Clients::to(&cluster.members[(leader + 1) % 3].endpoint()).await;
         let value = format!("round {round}");
         let acknowledged = retry("the other members accept writes", async || {
-            let request = PutRequest { key: "a".into(), value: value.clone().into(), ..Default::default() };
+            let request = PutRequest {
+                key: "a".into(),
+                value: value.clone().into(),
+                ..Default::default()
+            };
             let answer = other.kv.put(request).await.ok()?;
             Some(header_revision(&answer.into_inner().header))
         })
@@ -32,7 +38,10 @@ async fn paused_leader_returns_no_stale_reads() {
         let read = || {
             let mut old = old.clone();
             tokio::spawn(async move {
-                let get = RangeRequest { key: "a".into(), ..Default::default() };
+                let get = RangeRequest {
+                    key: "a".into(),
+                    ..Default::default()
+                };
                 timeout(DEADLINE, old.kv.range(get)).await
             })
         };
@@ -44,13 +53,19 @@ async fn paused_leader_returns_no_stale_reads() {
             // Errors are allowed, stale data is not.
             if let Ok(Ok(answer)) = read.await.expect("a reader does not fail") {
                 let answer = answer.into_inner();
-                assert!(header_revision(&answer.header) >= acknowledged, "a stale header");
+                assert!(
+                    header_revision(&answer.header) >= acknowledged,
+                    "a stale header"
+                );
                 assert_eq!(answer.kvs[0].value, value, "a stale value");
             }
         }
         // The member rejoins and returns current data.
         let current = retry("the paused member answers again", async || {
-            let get = RangeRequest { key: "a".into(), ..Default::default() };
+            let get = RangeRequest {
+                key: "a".into(),
+                ..Default::default()
+            };
             Some(old.kv.range(get).await.ok()?.into_inner())
         })
         .await;
@@ -63,14 +78,34 @@ async fn paused_leader_does_not_expire_renewed_leases() {
     let mut cluster = Cluster::start(3, &[]).await;
     let leader = cluster.leader().await;
     let mut c = Clients::to(&cluster.members[(leader + 1) % 3].endpoint()).await;
-    let id = c.lease.lease_grant(LeaseGrantRequest { ttl: SHORT_TTL_SECS, id: 0 }).await.unwrap().into_inner().id;
-    c.kv.put(PutRequest { key: "kept".into(), lease: id, ..Default::default() }).await.unwrap();
+    let id = c
+        .lease
+        .lease_grant(LeaseGrantRequest {
+            ttl: SHORT_TTL_SECS,
+            id: 0,
+        })
+        .await
+        .unwrap()
+        .into_inner()
+        .id;
+    c.kv.put(PutRequest {
+        key: "kept".into(),
+        lease: id,
+        ..Default::default()
+    })
+    .await
+    .unwrap();
     let mut renew = {
         let mut c = c.clone();
         async move || {
             let call = async {
                 let request = tokio_stream::iter([LeaseKeepAliveRequest { id }]);
-                c.lease.lease_keep_alive(request).await?.into_inner().message().await
+                c.lease
+                    .lease_keep_alive(request)
+                    .await?
+                    .into_inner()
+                    .message()
+                    .await
             };
             // Renewals fail while there is no leader.
             if let Ok(Ok(Some(answer))) = timeout(Duration::from_secs(2), call).await {
@@ -92,6 +127,13 @@ async fn paused_leader_does_not_expire_renewed_leases() {
         renew().await;
         sleep(Duration::from_millis(200)).await;
     }
-    let kept = c.kv.range(RangeRequest { key: "kept".into(), ..Default::default() }).await.unwrap().into_inner();
+    let kept =
+        c.kv.range(RangeRequest {
+            key: "kept".into(),
+            ..Default::default()
+        })
+        .await
+        .unwrap()
+        .into_inner();
     assert_eq!(kept.count, 1, "the renewed lease has expired");
 }

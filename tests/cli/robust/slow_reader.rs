@@ -2,7 +2,9 @@
 
 use std::time::Duration;
 
-use quorate_proto::etcdserverpb::{WatchCreateRequest, WatchRequest, WatchResponse, watch_request::RequestUnion};
+use quorate_proto::etcdserverpb::{
+    WatchCreateRequest, WatchRequest, WatchResponse, watch_request::RequestUnion,
+};
 use tokio::{sync::mpsc, time::timeout};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Streaming;
@@ -26,9 +28,25 @@ async fn write_large_values(clients: &mut Clients) -> i64 {
 async fn watch(cluster: &Cluster) -> (Streaming<WatchResponse>, mpsc::Sender<WatchRequest>) {
     let clients = cluster.clients().await;
     let (requests, outgoing) = mpsc::channel(1);
-    let create = WatchCreateRequest { key: "big/".into(), range_end: "big0".into(), prev_kv: true, ..Default::default() };
-    requests.send(WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) }).await.unwrap();
-    let mut stream = clients.watch.clone().watch(ReceiverStream::new(outgoing)).await.unwrap().into_inner();
+    let create = WatchCreateRequest {
+        key: "big/".into(),
+        range_end: "big0".into(),
+        prev_kv: true,
+        ..Default::default()
+    };
+    requests
+        .send(WatchRequest {
+            request_union: Some(RequestUnion::CreateRequest(create)),
+        })
+        .await
+        .unwrap();
+    let mut stream = clients
+        .watch
+        .clone()
+        .watch(ReceiverStream::new(outgoing))
+        .await
+        .unwrap()
+        .into_inner();
     assert!(stream.message().await.unwrap().unwrap().created);
     (stream, requests)
 }
@@ -55,11 +73,18 @@ async fn stalled_watchers_use_bounded_memory_and_miss_nothing() {
 
     let mut least = u64::MAX;
     // A garbage-collected heap is several times larger than the memory in use.
-    let growth_max = if ServerCommand::is_reference_server() { 4 * GROWTH_BYTES_MAX } else { GROWTH_BYTES_MAX };
-    wait_until("memory is below its limit while no watcher reads", async || {
-        least = least.min(member.anonymous_bytes());
-        least < baseline + growth_max
-    })
+    let growth_max = if ServerCommand::is_reference_server() {
+        4 * GROWTH_BYTES_MAX
+    } else {
+        GROWTH_BYTES_MAX
+    };
+    wait_until(
+        "memory is below its limit while no watcher reads",
+        async || {
+            least = least.min(member.anonymous_bytes());
+            least < baseline + growth_max
+        },
+    )
     .await;
     println!("{baseline} bytes without, {least} bytes with stalled watchers");
 
@@ -67,7 +92,11 @@ async fn stalled_watchers_use_bounded_memory_and_miss_nothing() {
     let (mut stream, _requests) = stalled.pop().expect("there are stalled watchers");
     let mut next = first + 1;
     while next <= last {
-        let answer = timeout(DEADLINE, stream.message()).await.expect("the events arrive").unwrap().unwrap();
+        let answer = timeout(DEADLINE, stream.message())
+            .await
+            .expect("the events arrive")
+            .unwrap()
+            .unwrap();
         for event in answer.events {
             let kv = event.kv.expect("an event has a key");
             assert_eq!((kv.mod_revision, kv.value.len()), (next, VALUE_BYTES));

@@ -15,7 +15,9 @@ use h2::{
 };
 use http::Request;
 use prost::Message;
-use quorate_proto::etcdserverpb::{LeaseGrantRequest, LeaseKeepAliveRequest, PutRequest, RangeRequest};
+use quorate_proto::etcdserverpb::{
+    LeaseGrantRequest, LeaseKeepAliveRequest, PutRequest, RangeRequest,
+};
 use tokio::{net::TcpStream, time::timeout};
 
 use crate::common::{Cluster, DEADLINE, http::get, put, range_all, wait_until};
@@ -27,24 +29,41 @@ const SLACK_BYTES: u64 = 100 * MIB;
 /// Opens an HTTP/2 connection whose streams accept `window` bytes and never more.
 pub async fn connection(endpoint: &str, window: u32) -> SendRequest<Bytes> {
     let socket = TcpStream::connect(endpoint).await.unwrap();
-    let (requests, connection) = h2::client::Builder::new().initial_window_size(window).handshake(socket).await.unwrap();
+    let (requests, connection) = h2::client::Builder::new()
+        .initial_window_size(window)
+        .handshake(socket)
+        .await
+        .unwrap();
     // The task ends when the server closes the connection, or with the test.
     tokio::spawn(connection);
     requests
 }
 
 /// Starts a request without sending a body.
-pub async fn call(connection: &SendRequest<Bytes>, method: &str) -> (ResponseFuture, SendStream<Bytes>) {
+pub async fn call(
+    connection: &SendRequest<Bytes>,
+    method: &str,
+) -> (ResponseFuture, SendStream<Bytes>) {
     call_service(connection, "KV", method).await
 }
 
-async fn call_service(connection: &SendRequest<Bytes>, service: &str, method: &str) -> (ResponseFuture, SendStream<Bytes>) {
+async fn call_service(
+    connection: &SendRequest<Bytes>,
+    service: &str,
+    method: &str,
+) -> (ResponseFuture, SendStream<Bytes>) {
     let request = Request::post(format!("http://server/etcdserverpb.{service}/{method}"))
         .header("content-type", "application/grpc")
         .header("te", "trailers")
         .body(())
         .unwrap();
-    connection.clone().ready().await.unwrap().send_request(request, false).unwrap()
+    connection
+        .clone()
+        .ready()
+        .await
+        .unwrap()
+        .send_request(request, false)
+        .unwrap()
 }
 
 pub fn framed(message: &impl Message) -> Bytes {
@@ -64,7 +83,12 @@ async fn unread_responses_use_bounded_memory() {
     let member = &cluster.members[0];
     let mut c = cluster.clients().await;
     for i in 0..KEYS {
-        put(&mut c, format!("{i:02}"), vec![b'x'; (ANSWER_BYTES as usize) / KEYS]).await;
+        put(
+            &mut c,
+            format!("{i:02}"),
+            vec![b'x'; (ANSWER_BYTES as usize) / KEYS],
+        )
+        .await;
     }
     // This waits for the flush of these keys, which needs memory too.
     crate::common::storage::compact_all(&mut c).await;
@@ -77,7 +101,11 @@ async fn unread_responses_use_bounded_memory() {
         let connection = connection(&member.endpoint(), 0).await;
         for _ in 0..40 {
             let (response, mut body) = call(&connection, "Range").await;
-            let all = RangeRequest { key: vec![0].into(), range_end: vec![0].into(), ..Default::default() };
+            let all = RangeRequest {
+                key: vec![0].into(),
+                range_end: vec![0].into(),
+                ..Default::default()
+            };
             body.send_data(framed(&all), true).unwrap();
             unread.push(response);
         }
@@ -94,15 +122,28 @@ async fn unread_responses_use_bounded_memory() {
         peak = peak.max(member.anonymous_bytes());
         tokio::time::sleep(Duration::from_millis(10)).await;
     }
-    println!("at most {} MiB more, slowest write {slowest:?}, after {:?}", peak.saturating_sub(baseline) / MIB, began.elapsed());
-    assert!(peak < baseline + CAPACITY_BYTES + SLACK_BYTES, "{peak} bytes instead of {baseline}");
+    println!(
+        "at most {} MiB more, slowest write {slowest:?}, after {:?}",
+        peak.saturating_sub(baseline) / MIB,
+        began.elapsed()
+    );
+    assert!(
+        peak < baseline + CAPACITY_BYTES + SLACK_BYTES,
+        "{peak} bytes instead of {baseline}"
+    );
 
     // A client that reads still gets all keys.
-    let all = timeout(DEADLINE, range_all(&mut c)).await.expect("the read succeeds").unwrap();
+    let all = timeout(DEADLINE, range_all(&mut c))
+        .await
+        .expect("the read succeeds")
+        .unwrap();
     assert_eq!(all.kvs.len(), KEYS + 1);
     assert!(began.elapsed() < DEADLINE);
     drop(unread);
-    wait_until("memory is released", async || member.anonymous_bytes() < baseline + SLACK_BYTES).await;
+    wait_until("memory is released", async || {
+        member.anonymous_bytes() < baseline + SLACK_BYTES
+    })
+    .await;
 }
 
 /// Regression: 200 unread ranges of 300 MB took 4.7 GB. These are the numbers with
@@ -112,7 +153,11 @@ async fn unread_ranges_leave_memory_and_turns_for_others() {
     const CONNECTIONS: usize = 10;
     const MEMORY_BYTES_MAX: u64 = 1 << 30;
     const PODS: usize = 1_000;
-    let (reads, answer_mib) = if env::var_os("QUORATE_TEST_EXPENSIVE").is_some() { (200, 300) } else { (40, 64) };
+    let (reads, answer_mib) = if env::var_os("QUORATE_TEST_EXPENSIVE").is_some() {
+        (200, 300)
+    } else {
+        (40, 64)
+    };
     let cluster = Cluster::start(1, &["--max-unread-bytes=536870912"]).await;
     let member = &cluster.members[0];
     let mut c = cluster.clients().await;
@@ -127,7 +172,11 @@ async fn unread_ranges_leave_memory_and_turns_for_others() {
         let connection = connection(&member.endpoint(), 0).await;
         for _ in 0..reads / CONNECTIONS {
             let (answer, mut body) = call(&connection, "Range").await;
-            let all = RangeRequest { key: "big/".into(), range_end: "big0".into(), ..Default::default() };
+            let all = RangeRequest {
+                key: "big/".into(),
+                range_end: "big0".into(),
+                ..Default::default()
+            };
             body.send_data(framed(&all), true).unwrap();
             answers.push(answer);
         }
@@ -137,7 +186,11 @@ async fn unread_ranges_leave_memory_and_turns_for_others() {
     let (mut slowest, mut slowest_list) = (Duration::ZERO, Duration::ZERO);
     let began = Instant::now();
     while !answers.is_empty() {
-        assert!(began.elapsed() < DEADLINE, "{} reads have no answer", answers.len());
+        assert!(
+            began.elapsed() < DEADLINE,
+            "{} reads have no answer",
+            answers.len()
+        );
         while let Some(Some(answer)) = answers.next().now_or_never() {
             // An error means that the server has closed the connection.
             if let Ok(answer) = answer {
@@ -149,8 +202,21 @@ async fn unread_ranges_leave_memory_and_turns_for_others() {
         put(&mut c, "small", "write").await;
         slowest = slowest.max(asked.elapsed());
         let asked = Instant::now();
-        let list = RangeRequest { key: "pods/".into(), range_end: "pods0".into(), ..Default::default() };
-        assert_eq!(timeout(DEADLINE, c.kv.range(list)).await.expect("a list is answered").unwrap().into_inner().kvs.len(), PODS);
+        let list = RangeRequest {
+            key: "pods/".into(),
+            range_end: "pods0".into(),
+            ..Default::default()
+        };
+        assert_eq!(
+            timeout(DEADLINE, c.kv.range(list))
+                .await
+                .expect("a list is answered")
+                .unwrap()
+                .into_inner()
+                .kvs
+                .len(),
+            PODS
+        );
         slowest_list = slowest_list.max(asked.elapsed());
         peak = peak.max(member.anonymous_bytes());
         tokio::time::sleep(Duration::from_millis(10)).await;
@@ -161,8 +227,16 @@ async fn unread_ranges_leave_memory_and_turns_for_others() {
         began.elapsed()
     );
     assert!(peak < MEMORY_BYTES_MAX, "{peak} bytes of memory");
-    let all = RangeRequest { key: "big/".into(), range_end: "big0".into(), ..Default::default() };
-    let all = timeout(DEADLINE, c.kv.range(all)).await.expect("a large range is answered").unwrap().into_inner();
+    let all = RangeRequest {
+        key: "big/".into(),
+        range_end: "big0".into(),
+        ..Default::default()
+    };
+    let all = timeout(DEADLINE, c.kv.range(all))
+        .await
+        .expect("a large range is answered")
+        .unwrap()
+        .into_inner();
     assert_eq!(all.kvs.len(), answer_mib);
 }
 
@@ -179,10 +253,15 @@ async fn idle_member_releases_memory_of_large_responses() {
     }
     let baseline = member.anonymous_bytes();
     let readers: Vec<_> = (0..READERS).map(|_| cluster.clients()).collect();
-    let reads = readers.into_iter().map(|clients| async { range_all(&mut clients.await).await.unwrap().kvs.len() });
+    let reads = readers
+        .into_iter()
+        .map(|clients| async { range_all(&mut clients.await).await.unwrap().kvs.len() });
     let read: Vec<usize> = reads.collect::<FuturesUnordered<_>>().collect().await;
     assert_eq!(read, [KEYS; READERS]);
-    wait_until("memory is released", async || member.anonymous_bytes() < baseline + KEYS as u64 * MIB).await;
+    wait_until("memory is released", async || {
+        member.anonymous_bytes() < baseline + KEYS as u64 * MIB
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -200,7 +279,11 @@ async fn unfinished_requests_use_bounded_memory() {
     let baseline = member.anonymous_bytes();
 
     let connection = connection(&member.endpoint(), 65_535).await;
-    let whole = framed(&PutRequest { key: "k".into(), value: vec![b'x'; PART_BYTES].into(), ..Default::default() });
+    let whole = framed(&PutRequest {
+        key: "k".into(),
+        value: vec![b'x'; PART_BYTES].into(),
+        ..Default::default()
+    });
     let part = whole.slice(..whole.len() - 1);
     let (mut answers, mut bodies) = (FuturesUnordered::new(), BTreeMap::new());
     for at in 0..REQUESTS {
@@ -212,7 +295,10 @@ async fn unfinished_requests_use_bounded_memory() {
     }
     let mut peak = 0;
     for _ in 0..REQUESTS - FIT {
-        let (at, answer) = timeout(DEADLINE, answers.next()).await.expect("the oldest requests are refused").unwrap();
+        let (at, answer) = timeout(DEADLINE, answers.next())
+            .await
+            .expect("the oldest requests are refused")
+            .unwrap();
         let answer = answer.unwrap();
         assert_eq!(answer.headers()["grpc-status"], "8");
         let text = answer.headers()["grpc-message"].to_str().unwrap();
@@ -223,14 +309,25 @@ async fn unfinished_requests_use_bounded_memory() {
     put(&mut c, "meanwhile", "v").await;
     println!("at most {} MiB more", peak.saturating_sub(baseline) / MIB);
     // A buffer grows by half its size, and exists twice while it is copied.
-    assert!(peak < baseline + 2 * CAPACITY_BYTES + SLACK_BYTES, "{peak} bytes instead of {baseline}");
+    assert!(
+        peak < baseline + 2 * CAPACITY_BYTES + SLACK_BYTES,
+        "{peak} bytes instead of {baseline}"
+    );
     // The remaining requests succeed once they are finished.
     for body in bodies.values_mut() {
-        body.send_data(whole.slice(whole.len() - 1..), true).unwrap();
+        body.send_data(whole.slice(whole.len() - 1..), true)
+            .unwrap();
     }
-    while let Some((_, answer)) = timeout(DEADLINE, answers.next()).await.expect("the remaining requests are answered") {
+    while let Some((_, answer)) = timeout(DEADLINE, answers.next())
+        .await
+        .expect("the remaining requests are answered")
+    {
         let answer = answer.unwrap();
-        assert!(!answer.headers().contains_key("grpc-status"), "{:?}", answer.headers());
+        assert!(
+            !answer.headers().contains_key("grpc-status"),
+            "{:?}",
+            answer.headers()
+        );
     }
 }
 
@@ -254,17 +351,23 @@ async fn burst_of_lease_renewals_is_answered_completely() {
         let mut answers = response.await.unwrap().into_body();
         let (mut bytes, mut one) = (0, 0);
         while let Some(data) = answers.data().await {
-            let data = data.unwrap_or_else(|error| panic!("after {bytes} bytes of answers: {error}"));
+            let data =
+                data.unwrap_or_else(|error| panic!("after {bytes} bytes of answers: {error}"));
             if one == 0 {
                 one = 5 + u32::from_be_bytes(data[1..5].try_into().unwrap()) as usize;
             }
             bytes += data.len();
             answers.flow_control().release_capacity(data.len()).unwrap();
         }
-        assert_eq!(answers.trailers().await.unwrap().unwrap()["grpc-status"], "0");
+        assert_eq!(
+            answers.trailers().await.unwrap().unwrap()["grpc-status"],
+            "0"
+        );
         (bytes, one)
     };
-    let (bytes, one) = timeout(DEADLINE, answered).await.expect("all responses arrive in time");
+    let (bytes, one) = timeout(DEADLINE, answered)
+        .await
+        .expect("all responses arrive in time");
     assert_eq!(bytes, RENEWALS * one);
 }
 
@@ -272,12 +375,27 @@ async fn burst_of_lease_renewals_is_answered_completely() {
 async fn leases_are_renewed_while_their_responses_cannot_be_sent() {
     let cluster = Cluster::start(1, &[]).await;
     let member = &cluster.members[0];
-    cluster.clients().await.lease.lease_grant(LeaseGrantRequest { ttl: 600, id: 7 }).await.unwrap();
+    cluster
+        .clients()
+        .await
+        .lease
+        .lease_grant(LeaseGrantRequest { ttl: 600, id: 7 })
+        .await
+        .unwrap();
     let connection = connection(&member.endpoint(), 0).await;
     let (_response, mut requests) = call_service(&connection, "Lease", "LeaseKeepAlive").await;
     for sent in 1..=5 {
-        requests.send_data(framed(&LeaseKeepAliveRequest { id: 7 }), false).unwrap();
+        requests
+            .send_data(framed(&LeaseKeepAliveRequest { id: 7 }), false)
+            .unwrap();
         let renewed = format!("etcd_debugging_lease_renewed_total {sent}");
-        wait_until(&renewed, async || get(&member.endpoint(), "/metrics").await.1.to_string().contains(&renewed)).await;
+        wait_until(&renewed, async || {
+            get(&member.endpoint(), "/metrics")
+                .await
+                .1
+                .to_string()
+                .contains(&renewed)
+        })
+        .await;
     }
 }

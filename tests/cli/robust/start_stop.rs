@@ -7,7 +7,8 @@ use std::{
 };
 
 use quorate_proto::etcdserverpb::{
-    LeaseGrantRequest, LeaseKeepAliveRequest, WatchCreateRequest, WatchRequest, watch_request::RequestUnion,
+    LeaseGrantRequest, LeaseKeepAliveRequest, WatchCreateRequest, WatchRequest,
+    watch_request::RequestUnion,
 };
 use rustix::process::Signal;
 use tokio::sync::mpsc;
@@ -18,18 +19,27 @@ use crate::common::{Clients, Cluster, DEADLINE, ServerCommand, put, range_all, w
 
 /// Runs the server until it exits. Returns its exit status and stderr.
 async fn run(flags: &[String]) -> (ExitStatus, String) {
-    let command = tokio::process::Command::from(ServerCommand::under_test().with(flags)).kill_on_drop(true).output();
+    let command = tokio::process::Command::from(ServerCommand::under_test().with(flags))
+        .kill_on_drop(true)
+        .output();
     let output = tokio::time::timeout(DEADLINE, command).await;
     let output = output.unwrap_or_else(|_| panic!("still running after {DEADLINE:?}: {flags:?}"));
     let output = output.expect("the server can be started");
-    (output.status, String::from_utf8_lossy(&output.stderr).into_owned())
+    (
+        output.status,
+        String::from_utf8_lossy(&output.stderr).into_owned(),
+    )
 }
 
 /// Returns the flags of a member with some of them replaced.
 fn with_flags(flags: &[String], changes: &[(&str, String)]) -> Vec<String> {
     let mut all = flags.to_vec();
     // The last of repeated flags wins.
-    all.extend(changes.iter().map(|(name, value)| format!("--{name}={value}")));
+    all.extend(
+        changes
+            .iter()
+            .map(|(name, value)| format!("--{name}={value}")),
+    );
     all
 }
 
@@ -44,7 +54,11 @@ async fn second_process_on_a_directory_is_refused() {
     let [client, peer] = [0, 1].map(|i| format!("http://127.0.0.1:{}", spare[i]));
     let flags = with_flags(
         member.flags(),
-        &[("listen-client-urls", client.clone()), ("advertise-client-urls", client), ("listen-peer-urls", peer)],
+        &[
+            ("listen-client-urls", client.clone()),
+            ("advertise-client-urls", client),
+            ("listen-peer-urls", peer),
+        ],
     );
     let (status, stderr) = run(&flags).await;
     assert!(!status.success(), "{status}");
@@ -64,13 +78,26 @@ async fn port_in_use_is_reported() {
     let spare = crate::common::free_ports(1)[0];
     let free = format!("http://127.0.0.1:{spare}");
     let other = cluster.dir().join("other").display().to_string();
-    for (flag, port) in [("listen-client-urls", member.client_port), ("listen-peer-urls", member.peer_port)] {
-        let opposite = if flag == "listen-client-urls" { "listen-peer-urls" } else { "listen-client-urls" };
-        let flags = with_flags(member.flags(), &[("data-dir", other.clone()), (opposite, free.clone())]);
+    for (flag, port) in [
+        ("listen-client-urls", member.client_port),
+        ("listen-peer-urls", member.peer_port),
+    ] {
+        let opposite = if flag == "listen-client-urls" {
+            "listen-peer-urls"
+        } else {
+            "listen-client-urls"
+        };
+        let flags = with_flags(
+            member.flags(),
+            &[("data-dir", other.clone()), (opposite, free.clone())],
+        );
         let (status, stderr) = run(&flags).await;
         assert!(!status.success(), "{flag}: {status}");
         let named = stderr.contains(&port.to_string()) && stderr.contains("in use");
-        assert!(named, "the message names the address and the reason: {stderr}");
+        assert!(
+            named,
+            "the message names the address and the reason: {stderr}"
+        );
     }
     let mut c = cluster.clients().await;
     put(&mut c, "a", "the first member still serves").await;
@@ -80,21 +107,55 @@ async fn port_in_use_is_reported() {
 struct OpenStreams {
     _watch: tonic::Streaming<quorate_proto::etcdserverpb::WatchResponse>,
     _lease: tonic::Streaming<quorate_proto::etcdserverpb::LeaseKeepAliveResponse>,
-    _senders: (mpsc::Sender<WatchRequest>, mpsc::Sender<LeaseKeepAliveRequest>),
+    _senders: (
+        mpsc::Sender<WatchRequest>,
+        mpsc::Sender<LeaseKeepAliveRequest>,
+    ),
 }
 
 async fn open_streams(c: &mut Clients) -> OpenStreams {
     let (watch_sender, outgoing) = mpsc::channel(1);
-    let create = WatchCreateRequest { key: "a".into(), ..Default::default() };
-    watch_sender.send(WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) }).await.unwrap();
-    let mut watch = c.watch.watch(ReceiverStream::new(outgoing)).await.unwrap().into_inner();
+    let create = WatchCreateRequest {
+        key: "a".into(),
+        ..Default::default()
+    };
+    watch_sender
+        .send(WatchRequest {
+            request_union: Some(RequestUnion::CreateRequest(create)),
+        })
+        .await
+        .unwrap();
+    let mut watch = c
+        .watch
+        .watch(ReceiverStream::new(outgoing))
+        .await
+        .unwrap()
+        .into_inner();
     assert!(watch.message().await.unwrap().unwrap().created);
-    let id = c.lease.lease_grant(LeaseGrantRequest { ttl: 600, id: 0 }).await.unwrap().into_inner().id;
+    let id = c
+        .lease
+        .lease_grant(LeaseGrantRequest { ttl: 600, id: 0 })
+        .await
+        .unwrap()
+        .into_inner()
+        .id;
     let (lease_sender, outgoing) = mpsc::channel(1);
-    lease_sender.send(LeaseKeepAliveRequest { id }).await.unwrap();
-    let mut lease = c.lease.lease_keep_alive(ReceiverStream::new(outgoing)).await.unwrap().into_inner();
+    lease_sender
+        .send(LeaseKeepAliveRequest { id })
+        .await
+        .unwrap();
+    let mut lease = c
+        .lease
+        .lease_keep_alive(ReceiverStream::new(outgoing))
+        .await
+        .unwrap()
+        .into_inner();
     assert_eq!(lease.message().await.unwrap().unwrap().ttl, 600);
-    OpenStreams { _watch: watch, _lease: lease, _senders: (watch_sender, lease_sender) }
+    OpenStreams {
+        _watch: watch,
+        _lease: lease,
+        _senders: (watch_sender, lease_sender),
+    }
 }
 
 fn stopped_by_signal(status: ExitStatus) -> bool {
@@ -134,7 +195,10 @@ async fn stopping_leader_transfers_leadership() {
         (status.leader != 0 && status.raft_term > term).then_some(status)
     })
     .await;
-    assert!(stopped_at.elapsed() < Duration::from_secs(19), "the followers waited for their election timeout of 20 s");
+    assert!(
+        stopped_at.elapsed() < Duration::from_secs(19),
+        "the followers waited for their election timeout of 20 s"
+    );
     assert_eq!(next.raft_term, term + 1, "there was more than one election");
     put(&mut other, "b", "2").await;
     cluster.members[leader].restart().await;
@@ -151,9 +215,21 @@ async fn member_without_quorum_stops_on_signal() {
     let pending = tokio::spawn(async move { range_all(&mut c).await });
     let status = cluster.members[2].terminate().await;
     assert!(stopped_by_signal(status), "{status}");
-    let refused = pending.await.expect("the reader does not fail").expect_err("there is no quorum");
-    assert!(matches!(refused.code(), Code::Unavailable | Code::Unknown | Code::Cancelled | Code::Internal), "{refused}");
-    assert!(!refused.message().contains("timed out"), "the member waited for the request: {refused}");
+    let refused = pending
+        .await
+        .expect("the reader does not fail")
+        .expect_err("there is no quorum");
+    assert!(
+        matches!(
+            refused.code(),
+            Code::Unavailable | Code::Unknown | Code::Cancelled | Code::Internal
+        ),
+        "{refused}"
+    );
+    assert!(
+        !refused.message().contains("timed out"),
+        "the member waited for the request: {refused}"
+    );
 }
 
 /// Go raises the soft limit to the hard limit at start, so etcd has the hard limit.
@@ -161,11 +237,26 @@ async fn member_without_quorum_stops_on_signal() {
 async fn file_descriptor_limit_is_raised() {
     let command = ServerCommand::under_test();
     let mut cluster = Cluster::prepare(&command, 1, &[]);
-    cluster.members[0]
-        .wrap_command(["sh", "-c", r#"ulimit -Sn 300 && ulimit -Hn 1000 && exec "$@""#, "sh"].map(str::to_owned).into());
+    cluster.members[0].wrap_command(
+        [
+            "sh",
+            "-c",
+            r#"ulimit -Sn 300 && ulimit -Hn 1000 && exec "$@""#,
+            "sh",
+        ]
+        .map(str::to_owned)
+        .into(),
+    );
     cluster.members[0].start();
     cluster.all_ready().await.unwrap();
-    let limits = std::fs::read_to_string(format!("/proc/{}/limits", cluster.members[0].pid())).unwrap();
-    let line = limits.lines().find(|line| line.starts_with("Max open files")).unwrap();
-    assert_eq!(line.split_whitespace().collect::<Vec<_>>()[3..5], ["1000", "1000"]);
+    let limits =
+        std::fs::read_to_string(format!("/proc/{}/limits", cluster.members[0].pid())).unwrap();
+    let line = limits
+        .lines()
+        .find(|line| line.starts_with("Max open files"))
+        .unwrap();
+    assert_eq!(
+        line.split_whitespace().collect::<Vec<_>>()[3..5],
+        ["1000", "1000"]
+    );
 }

@@ -14,7 +14,11 @@ const TRANSPORT_MARGIN_BYTES: usize = 512 * 1024;
 const REQUEST_BYTES_MAX: usize = 1536 * 1024;
 
 fn put_of(bytes: usize) -> PutRequest {
-    PutRequest { key: "big".into(), value: vec![b'x'; bytes].into(), ..Default::default() }
+    PutRequest {
+        key: "big".into(),
+        value: vec![b'x'; bytes].into(),
+        ..Default::default()
+    }
 }
 
 fn code_and_message(status: Status) -> (Code, String) {
@@ -26,23 +30,44 @@ async fn check_size_limits(cluster: &Cluster, limit: usize) {
     let mut c = cluster.clients().await;
     let before = put(&mut c, "small", "1").await;
     // The replicated request is some bytes larger than the client's request.
-    let fits = c.kv.put(put_of(limit - 200)).await.expect("just below the limit").into_inner();
+    let fits =
+        c.kv.put(put_of(limit - 200))
+            .await
+            .expect("just below the limit")
+            .into_inner();
     assert_eq!(header_revision(&fits.header), before + 1);
     let refused = c.kv.put(put_of(limit)).await.unwrap_err();
-    assert_eq!(code_and_message(refused), (Code::InvalidArgument, TOO_LARGE.into()));
+    assert_eq!(
+        code_and_message(refused),
+        (Code::InvalidArgument, TOO_LARGE.into())
+    );
     let twice = TxnRequest {
         success: ["a", "b"]
-            .map(|key| RequestOp { request: Some(Op::RequestPut(PutRequest { key: key.into(), ..put_of(limit / 2) })) })
+            .map(|key| RequestOp {
+                request: Some(Op::RequestPut(PutRequest {
+                    key: key.into(),
+                    ..put_of(limit / 2)
+                })),
+            })
             .into(),
         ..Default::default()
     };
     let refused = c.kv.txn(twice).await.unwrap_err();
-    assert_eq!(code_and_message(refused), (Code::InvalidArgument, TOO_LARGE.into()));
+    assert_eq!(
+        code_and_message(refused),
+        (Code::InvalidArgument, TOO_LARGE.into())
+    );
 
     let transport = limit + TRANSPORT_MARGIN_BYTES;
     let huge = put_of(transport);
-    let text = format!("grpc: received message larger than max ({} vs. {transport})", huge.encoded_len());
-    assert_eq!(code_and_message(c.kv.put(huge).await.unwrap_err()), (Code::ResourceExhausted, text));
+    let text = format!(
+        "grpc: received message larger than max ({} vs. {transport})",
+        huge.encoded_len()
+    );
+    assert_eq!(
+        code_and_message(c.kv.put(huge).await.unwrap_err()),
+        (Code::ResourceExhausted, text)
+    );
     // The connection still works, and nothing has changed.
     let all = range_all(&mut c).await.unwrap();
     assert_eq!((all.count, header_revision(&all.header)), (2, before + 1));
@@ -59,12 +84,26 @@ async fn request_limits_follow_the_flags() {
     check_size_limits(&cluster, 10_000).await;
     let mut c = cluster.clients().await;
     let gets = |count| {
-        let get = RangeRequest { key: "a".into(), ..Default::default() };
-        TxnRequest { success: vec![RequestOp { request: Some(Op::RequestRange(get)) }; count], ..Default::default() }
+        let get = RangeRequest {
+            key: "a".into(),
+            ..Default::default()
+        };
+        TxnRequest {
+            success: vec![
+                RequestOp {
+                    request: Some(Op::RequestRange(get))
+                };
+                count
+            ],
+            ..Default::default()
+        }
     };
     assert!(c.kv.txn(gets(5)).await.is_ok());
     let text = "etcdserver: too many operations in txn request";
-    assert_eq!(code_and_message(c.kv.txn(gets(6)).await.unwrap_err()), (Code::InvalidArgument, text.into()));
+    assert_eq!(
+        code_and_message(c.kv.txn(gets(6)).await.unwrap_err()),
+        (Code::InvalidArgument, text.into())
+    );
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -74,7 +113,13 @@ async fn value_of_1_4_megabytes_is_stored() {
     c.kv.put(put_of(1_400_000)).await.unwrap();
     let all = range_all(&mut c).await.unwrap();
     assert_eq!(all.kvs[0].value.len(), 1_400_000);
-    let far = LeaseGrantRequest { ttl: 9_000_000_001, id: 1 };
+    let far = LeaseGrantRequest {
+        ttl: 9_000_000_001,
+        id: 1,
+    };
     let refused = c.lease.lease_grant(far).await.unwrap_err();
-    assert_eq!(code_and_message(refused), (Code::OutOfRange, "etcdserver: too large lease TTL".into()));
+    assert_eq!(
+        code_and_message(refused),
+        (Code::OutOfRange, "etcdserver: too large lease TTL".into())
+    );
 }

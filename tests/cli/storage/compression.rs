@@ -8,11 +8,17 @@ use crate::common::{
 };
 
 async fn write_objects(clients: &mut Clients, batches: std::ops::Range<usize>) {
-    let template: Vec<_> = (0..80).map(|field| format!("field{}: {}", field * 7919, field * field)).collect();
+    let template: Vec<_> = (0..80)
+        .map(|field| format!("field{}: {}", field * 7919, field * field))
+        .collect();
     for batch in batches {
         let object = |at| {
             put_op(
-                format!("{}/{at}{}", batch % 30, "k".repeat(if at == 7 { 600 } else { 0 })),
+                format!(
+                    "{}/{at}{}",
+                    batch % 30,
+                    "k".repeat(if at == 7 { 600 } else { 0 })
+                ),
                 format!("{batch}{}{at}", template.join("\n")),
             )
         };
@@ -28,12 +34,22 @@ async fn compressed_member_answers_like_a_plain_one() {
         let mut clients = cluster.clients().await;
         write_objects(&mut clients, 0..30).await;
         compact_all(&mut clients).await;
-        tokio::join!(write_objects(&mut clients, 30..50), run(&cluster, "defrag")).1.unwrap();
+        tokio::join!(write_objects(&mut clients, 30..50), run(&cluster, "defrag"))
+            .1
+            .unwrap();
         compact_all(&mut clients).await;
         let before = clients.status().await.unwrap().db_size;
 
-        let offline = format!("defrag --data-dir={}", cluster.members[0].data_dir.display());
-        assert!(run(&cluster, &offline).await.unwrap_err().contains("used by another process"));
+        let offline = format!(
+            "defrag --data-dir={}",
+            cluster.members[0].data_dir.display()
+        );
+        assert!(
+            run(&cluster, &offline)
+                .await
+                .unwrap_err()
+                .contains("used by another process")
+        );
         cluster.members[0].terminate().await;
         run(&cluster, &offline).await.unwrap();
         cluster.members[0].restart().await;
@@ -41,13 +57,28 @@ async fn compressed_member_answers_like_a_plain_one() {
         let size = clients.status().await.unwrap().db_size;
         assert!(size < before, "{before} bytes before, {size} after");
 
-        let (file, hash) = (cluster.dir().join("backup.db"), clients.hash_kv(0).await.unwrap().hash);
-        run(&cluster, &format!("snapshot save {}", file.display())).await.unwrap();
-        assert!(run(&cluster, &format!("snapshot hashkv {}", file.display())).await.unwrap().contains(&hash.to_string()));
+        let (file, hash) = (
+            cluster.dir().join("backup.db"),
+            clients.hash_kv(0).await.unwrap().hash,
+        );
+        run(&cluster, &format!("snapshot save {}", file.display()))
+            .await
+            .unwrap();
+        assert!(
+            run(&cluster, &format!("snapshot hashkv {}", file.display()))
+                .await
+                .unwrap()
+                .contains(&hash.to_string())
+        );
         results.push((size, (hash, range_all(&mut clients).await.unwrap().kvs)));
     }
     assert!(results[0].1 == results[1].1, "the answers differ");
-    assert!(results[1].0 < results[0].0 / 3, "{} bytes plain, {} compressed", results[0].0, results[1].0);
+    assert!(
+        results[1].0 < results[0].0 / 3,
+        "{} bytes plain, {} compressed",
+        results[0].0,
+        results[1].0
+    );
 }
 
 /// Regression test: the dictionary kept pieces of deleted values for ever.
@@ -58,17 +89,29 @@ async fn deleted_values_are_gone_after_compaction_and_defragmentation() {
     let has_secret = || {
         let files = fs::read_dir(cluster.members[0].data_dir.join("member/snap")).unwrap();
         // The replaced file may vanish meanwhile.
-        files.filter_map(|file| fs::read(file.unwrap().path()).ok()).any(|bytes| bytes.windows(7).any(|text| text == b"hunter2"))
+        files
+            .filter_map(|file| fs::read(file.unwrap().path()).ok())
+            .any(|bytes| bytes.windows(7).any(|text| text == b"hunter2"))
     };
     // The first values fill a dictionary. The last ones stay behind as samples for the next one.
     for batch in 0..18 {
-        let secret = |at| put_op(format!("secret/{batch}/{at}"), format!("password {at} is hunter2, ").repeat(40));
+        let secret = |at| {
+            put_op(
+                format!("secret/{batch}/{at}"),
+                format!("password {at} is hunter2, ").repeat(40),
+            )
+        };
         txn(&mut clients, (0..100).map(secret)).await.unwrap();
     }
     compact_all(&mut clients).await;
     assert!(has_secret());
     for batch in 0..18 {
-        txn(&mut clients, (0..100).map(|at| delete_op(format!("secret/{batch}/{at}")))).await.unwrap();
+        txn(
+            &mut clients,
+            (0..100).map(|at| delete_op(format!("secret/{batch}/{at}"))),
+        )
+        .await
+        .unwrap();
     }
     put(&mut clients, "kept", "value").await;
     compact_all(&mut clients).await;

@@ -1,4 +1,5 @@
-//! Storage that needs no operator: quotas, compression, defragmentation, corruption checks and repair.
+//! Storage that needs no operator: quotas, compression, defragmentation, corruption checks and
+//! repair.
 
 mod compression;
 mod downgrade;

@@ -12,16 +12,39 @@ use crate::common::{
 async fn du_counts_keys_and_versions_by_path() {
     let cluster = Cluster::single().await;
     let mut clients = cluster.clients().await;
-    for (key, value) in
-        [("/a/x/1", "old"), ("/a/x/1", "v"), ("/a/y", "vv"), ("/b/1", ""), (&format!("/c/{}", "k".repeat(597)), "v")]
-    {
+    for (key, value) in [
+        ("/a/x/1", "old"),
+        ("/a/x/1", "v"),
+        ("/a/y", "vv"),
+        ("/b/1", ""),
+        (&format!("/c/{}", "k".repeat(597)), "v"),
+    ] {
         put(&mut clients, key, value).await;
     }
     txn(&mut clients, [delete_op("/b/1")]).await.unwrap();
-    let rows = async |line| run(&cluster, line).await.unwrap().lines().skip(1).map(str::to_owned).collect::<Vec<_>>();
-    assert_eq!(rows("du -o csv").await, ["/c/,1,601,1,601", "/a/,2,13,3,22", "/b/,0,0,2,8", "(total),3,614,6,631"]);
+    let rows = async |line| {
+        run(&cluster, line)
+            .await
+            .unwrap()
+            .lines()
+            .skip(1)
+            .map(str::to_owned)
+            .collect::<Vec<_>>()
+    };
+    assert_eq!(
+        rows("du -o csv").await,
+        [
+            "/c/,1,601,1,601",
+            "/a/,2,13,3,22",
+            "/b/,0,0,2,8",
+            "(total),3,614,6,631"
+        ]
+    );
     compact_all(&mut clients).await;
-    assert_eq!(rows("du /a/ -o csv").await, ["/a/x/,1,7,1,7", "/a/,1,6,1,6", "(total),2,13,2,13"]);
+    assert_eq!(
+        rows("du /a/ -o csv").await,
+        ["/a/x/,1,7,1,7", "/a/,1,6,1,6", "(total),2,13,2,13"]
+    );
 }
 
 #[tokio::test]
@@ -34,7 +57,10 @@ async fn top_shows_the_busy_prefix_and_client() {
         }
     };
     let shown = tokio::select! { shown = run(&cluster, "top --count=2 -o csv") => shown.unwrap(), never = load => never };
-    assert!(shown.contains("prefix,/busy/a/,0,") && shown.contains("client,127.0.0.1:"), "{shown}");
+    assert!(
+        shown.contains("prefix,/busy/a/,0,") && shown.contains("client,127.0.0.1:"),
+        "{shown}"
+    );
 }
 
 #[tokio::test]
@@ -46,12 +72,25 @@ async fn quota_refuses_growth_and_impossible_settings() {
     };
     let mut clients = cluster.clients().await;
     refused("quota set /a/ --keys=2", "no key has this prefix").await;
-    txn(&mut clients, [put_op("/a/1", "v"), put_op("/a/2", "v")]).await.unwrap();
+    txn(&mut clients, [put_op("/a/1", "v"), put_op("/a/2", "v")])
+        .await
+        .unwrap();
     refused("quota set /a/ --keys=1", "uses more than this quota").await;
-    run(&cluster, "quota set /a/ --keys=2 --bytes=12B").await.unwrap();
+    run(&cluster, "quota set /a/ --keys=2 --bytes=12B")
+        .await
+        .unwrap();
     refused("put /a/3 v", "too many keys").await;
     refused("put /a/1 vvvv", "too many bytes").await;
-    txn(&mut clients, [put_op("/a/3", "vvv"), delete_op("/a/1"), put_op("/b", "other")]).await.unwrap();
+    txn(
+        &mut clients,
+        [
+            put_op("/a/3", "vvv"),
+            delete_op("/a/1"),
+            put_op("/b", "other"),
+        ],
+    )
+    .await
+    .unwrap();
     run(&cluster, "quota remove /a/").await.unwrap();
     refused("quota remove /a/", "has no quota").await;
     run(&cluster, "put /a/4 v").await.unwrap();
@@ -65,9 +104,15 @@ async fn usage_of_a_quota_is_exact_after_concurrent_writes_and_a_crash() {
     let mut rounds = 0..;
     let mut write = async || {
         let round = rounds.next().unwrap();
-        txn(&mut clients, [put_op(format!("k{}", round % 23), vec![0; round % 41]), delete_op(format!("k{}", (round + 5) % 23))])
-            .await
-            .unwrap();
+        txn(
+            &mut clients,
+            [
+                put_op(format!("k{}", round % 23), vec![0; round % 41]),
+                delete_op(format!("k{}", (round + 5) % 23)),
+            ],
+        )
+        .await
+        .unwrap();
     };
     tokio::select! { set = run(&cluster, "quota set k --bytes=1MB") => set.unwrap(), never = async { loop { write().await; } } => never };
     write().await;
@@ -76,9 +121,15 @@ async fn usage_of_a_quota_is_exact_after_concurrent_writes_and_a_crash() {
     cluster.members[0].terminate().await;
     cluster.members[0].restart().await;
     let kvs = range_all(&mut cluster.clients().await).await.unwrap().kvs;
-    let quota: Value = serde_json::from_str(&run(&cluster, "quota list -o ndjson").await.unwrap()).unwrap();
+    let quota: Value =
+        serde_json::from_str(&run(&cluster, "quota list -o ndjson").await.unwrap()).unwrap();
     assert_eq!(quota["keys"], kvs.len());
-    assert_eq!(quota["bytes"], kvs.iter().map(|kv| kv.key.len() + kv.value.len()).sum::<usize>());
+    assert_eq!(
+        quota["bytes"],
+        kvs.iter()
+            .map(|kv| kv.key.len() + kv.value.len())
+            .sum::<usize>()
+    );
 }
 
 /// Regression: long keys were counted last, after their path was dropped as too small.
@@ -86,17 +137,42 @@ async fn usage_of_a_quota_is_exact_after_concurrent_writes_and_a_crash() {
 async fn du_counts_long_and_short_keys_of_one_among_many_paths() {
     let cluster = Cluster::single().await;
     let mut clients = cluster.clients().await;
-    txn(&mut clients, [put_op("/0/k", ""), put_op(format!("/0/{}", "k".repeat(597)), "")]).await.unwrap();
+    txn(
+        &mut clients,
+        [
+            put_op("/0/k", ""),
+            put_op(format!("/0/{}", "k".repeat(597)), ""),
+        ],
+    )
+    .await
+    .unwrap();
     for batch in 1..=100 {
-        txn(&mut clients, (0..100).map(|at| put_op(format!("/{batch}-{at}/k"), "v"))).await.unwrap();
+        txn(
+            &mut clients,
+            (0..100).map(|at| put_op(format!("/{batch}-{at}/k"), "v")),
+        )
+        .await
+        .unwrap();
     }
-    assert_eq!(run(&cluster, "du -o csv").await.unwrap().lines().nth(1), Some("/0/,2,604,2,604"));
+    assert_eq!(
+        run(&cluster, "du -o csv").await.unwrap().lines().nth(1),
+        Some("/0/,2,604,2,604")
+    );
 }
 
 #[tokio::test]
 async fn activity_is_not_counted_for_a_shorter_time_than_requested() {
     let cluster = Cluster::single().await;
     let mut storage = StorageClient::new(connect(&cluster.endpoints()[0]).await);
-    let status = storage.activity(ActivityRequest { millis: 60_001, depth: 1 }).await.unwrap_err();
-    assert_eq!(status.message(), "quorate: millis is 60001, and the limit is 60000");
+    let status = storage
+        .activity(ActivityRequest {
+            millis: 60_001,
+            depth: 1,
+        })
+        .await
+        .unwrap_err();
+    assert_eq!(
+        status.message(),
+        "quorate: millis is 60001, and the limit is 60000"
+    );
 }

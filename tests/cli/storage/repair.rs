@@ -19,9 +19,22 @@ const OFTEN: &str = "--compact-hash-check-time=400ms";
 /// Changes one bit wherever the files in `dir` have these bytes. Returns whether any has them.
 fn flip_bit(dir: &Path, bytes: &[u8]) -> bool {
     let mut is_found = false;
-    for path in fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().path()) {
-        for (at, _) in fs::read(&path).unwrap().windows(bytes.len()).enumerate().filter(|(_, window)| *window == bytes) {
-            fs::File::options().write(true).open(&path).unwrap().write_all_at(&[bytes[0] ^ 1], at as u64).unwrap();
+    for path in fs::read_dir(dir)
+        .unwrap()
+        .map(|entry| entry.unwrap().path())
+    {
+        for (at, _) in fs::read(&path)
+            .unwrap()
+            .windows(bytes.len())
+            .enumerate()
+            .filter(|(_, window)| *window == bytes)
+        {
+            fs::File::options()
+                .write(true)
+                .open(&path)
+                .unwrap()
+                .write_all_at(&[bytes[0] ^ 1], at as u64)
+                .unwrap();
             is_found = true;
         }
     }
@@ -29,25 +42,57 @@ fn flip_bit(dir: &Path, bytes: &[u8]) -> bool {
 }
 
 async fn member_id(cluster: &Cluster, at: usize) -> u64 {
-    Clients::to(&cluster.members[at].endpoint()).await.status().await.unwrap().header.unwrap().member_id
+    Clients::to(&cluster.members[at].endpoint())
+        .await
+        .status()
+        .await
+        .unwrap()
+        .header
+        .unwrap()
+        .member_id
 }
 
 /// Waits until a member serves again. Its first answer must be right.
 async fn assert_healed(cluster: &Cluster, at: usize) {
-    let read = async || range_all(&mut Clients::try_to(&cluster.members[at].endpoint()).await?).await.ok();
-    assert_eq!(wait_for("the member serves again", read).await.kvs[0].value, VALUE);
+    let read = async || {
+        range_all(&mut Clients::try_to(&cluster.members[at].endpoint()).await?)
+            .await
+            .ok()
+    };
+    assert_eq!(
+        wait_for("the member serves again", read).await.kvs[0].value,
+        VALUE
+    );
 }
 
 async fn repair_after_alarm(cluster: &Cluster, at: usize, id: u64) {
     let mut other = Clients::to(&cluster.members[(at + 1) % 3].endpoint()).await;
-    let raised = wait_for("an alarm", async || alarms(&mut other).await.filter(|raised| !raised.is_empty())).await;
+    let raised = wait_for("an alarm", async || {
+        alarms(&mut other).await.filter(|raised| !raised.is_empty())
+    })
+    .await;
     assert_eq!(raised, [(AlarmType::Corrupt, id)]);
-    wait_until("the member is excluded", async || cluster.members[at].log_text().contains("serves nothing until it is repaired"))
-        .await;
-    wait_until("the others have a leader", async || txn(&mut other, [put_op("later", "")]).await.is_ok()).await;
+    wait_until("the member is excluded", async || {
+        cluster.members[at]
+            .log_text()
+            .contains("serves nothing until it is repaired")
+    })
+    .await;
+    wait_until("the others have a leader", async || {
+        txn(&mut other, [put_op("later", "")]).await.is_ok()
+    })
+    .await;
     let second = format!("member repair {}", cluster.members[(at + 1) % 3].name);
-    assert!(run(cluster, &second).await.unwrap_err().contains("needs a quorum"));
-    assert_eq!(run(cluster, &format!("member repair {id:x}")).await, Ok(format!("Member {id:x} is repaired\n")));
+    assert!(
+        run(cluster, &second)
+            .await
+            .unwrap_err()
+            .contains("needs a quorum")
+    );
+    assert_eq!(
+        run(cluster, &format!("member repair {id:x}")).await,
+        Ok(format!("Member {id:x} is repaired\n"))
+    );
     assert_healed(cluster, at).await;
 }
 
@@ -55,10 +100,16 @@ async fn repair_after_alarm(cluster: &Cluster, at: usize, id: u64) {
 async fn flipped_bit_in_the_leaders_state_is_found_without_a_read() {
     let cluster = Cluster::start(3, &[OFTEN]).await;
     let at = cluster.leader().await;
-    let (id, mut clients) = (member_id(&cluster, at).await, Clients::to(&cluster.members[at].endpoint()).await);
+    let (id, mut clients) = (
+        member_id(&cluster, at).await,
+        Clients::to(&cluster.members[at].endpoint()).await,
+    );
     put(&mut clients, "key", VALUE).await;
     compact_all(&mut clients).await;
-    assert!(flip_bit(&cluster.members[at].data_dir.join("member/snap"), VALUE.as_bytes()));
+    assert!(flip_bit(
+        &cluster.members[at].data_dir.join("member/snap"),
+        VALUE.as_bytes()
+    ));
     repair_after_alarm(&cluster, at, id).await;
 }
 
@@ -66,9 +117,19 @@ async fn flipped_bit_in_the_leaders_state_is_found_without_a_read() {
 async fn flipped_bit_in_the_log_is_repaired_automatically() {
     let mut cluster = Cluster::start(3, &[OFTEN, "--auto-repair"]).await;
     put(&mut cluster.clients().await, "key", VALUE).await;
-    wait_until("the log has the value", async || flip_bit(&cluster.members[1].data_dir.join("member/wal"), VALUE.as_bytes()))
-        .await;
-    wait_until("a repair", async || cluster.members[1].log_text().contains("this member is repaired")).await;
+    wait_until("the log has the value", async || {
+        flip_bit(
+            &cluster.members[1].data_dir.join("member/wal"),
+            VALUE.as_bytes(),
+        )
+    })
+    .await;
+    wait_until("a repair", async || {
+        cluster.members[1]
+            .log_text()
+            .contains("this member is repaired")
+    })
+    .await;
     assert_healed(&cluster, 1).await;
     // It counts for the quorum again.
     cluster.members[0].kill();
@@ -98,13 +159,28 @@ async fn damaged_key_in_the_index_is_an_error() {
     put(&mut clients, "key", VALUE).await;
     compact_all(&mut clients).await;
     // In a leaf, three lengths come before the key.
-    assert!(flip_bit(&cluster.members[0].data_dir.join("member/snap"), b"\0\x03\x03key"));
-    // The read that finds the damage also stops the member, which may close the connection first. So
-    // only the log is sure to have the reason.
-    clients.kv.range(RangeRequest { key: "key".into(), ..Default::default() }).await.unwrap_err();
+    assert!(flip_bit(
+        &cluster.members[0].data_dir.join("member/snap"),
+        b"\0\x03\x03key"
+    ));
+    // The read that finds the damage also stops the member, which may close the connection first.
+    // So only the log is sure to have the reason.
+    clients
+        .kv
+        .range(RangeRequest {
+            key: "key".into(),
+            ..Default::default()
+        })
+        .await
+        .unwrap_err();
     let member = &mut cluster.members[0];
-    assert!(!wait_for("the member stops", async || member.exited()).await.success());
-    let is_report = |line: &str| line.contains("read failed") && line.contains("damaged row in table node");
+    assert!(
+        !wait_for("the member stops", async || member.exited())
+            .await
+            .success()
+    );
+    let is_report =
+        |line: &str| line.contains("read failed") && line.contains("damaged row in table node");
     assert!(member.log_text().lines().any(is_report));
 }
 
@@ -120,7 +196,13 @@ async fn repair_is_not_served_while_the_other_members_differ() {
     fs::write(cluster.members[2].data_dir.join("member/damaged"), "a test").unwrap();
     cluster.members[2].add_flags(&["--auto-repair"]);
     cluster.members[2].start();
-    assert!(cluster.members[2].ready().await.unwrap_err().contains("no quorum has the same data"));
+    assert!(
+        cluster.members[2]
+            .ready()
+            .await
+            .unwrap_err()
+            .contains("no quorum has the same data")
+    );
 }
 
 /// Regression: the repaired member removed all others.
@@ -131,7 +213,11 @@ async fn repair_ignores_force_new_cluster() {
     fs::write(cluster.members[2].data_dir.join("member/damaged"), "a test").unwrap();
     cluster.members[2].add_flags(&["--auto-repair", "--force-new-cluster"]);
     cluster.members[2].restart().await;
-    let list = Clients::to(&cluster.members[2].endpoint()).await.cluster.member_list(MemberListRequest::default()).await;
+    let list = Clients::to(&cluster.members[2].endpoint())
+        .await
+        .cluster
+        .member_list(MemberListRequest::default())
+        .await;
     assert_eq!(list.unwrap().into_inner().members.len(), 3);
 }
 
@@ -142,7 +228,15 @@ async fn damaged_applied_entry_does_not_end_the_quorum() {
     let mut clients = cluster.clients().await;
     put(&mut clients, "key", VALUE).await;
     put(&mut clients, "next", "").await;
-    assert!(flip_bit(&cluster.members[0].data_dir.join("member/wal"), VALUE.as_bytes()));
-    wait_until("an error", async || cluster.members[0].log_text().contains("the quorum needs it")).await;
+    assert!(flip_bit(
+        &cluster.members[0].data_dir.join("member/wal"),
+        VALUE.as_bytes()
+    ));
+    wait_until("an error", async || {
+        cluster.members[0]
+            .log_text()
+            .contains("the quorum needs it")
+    })
+    .await;
     put(&mut clients, "last", "").await;
 }

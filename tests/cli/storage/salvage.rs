@@ -17,7 +17,8 @@ use quorate_core::offline::{
 use quorate_proto::{
     authpb,
     etcdserverpb::{
-        AuthUserAddRequest, AuthUserDeleteRequest, CompactionRequest, DeleteRangeRequest, LeaseGrantRequest, PutRequest,
+        AuthUserAddRequest, AuthUserDeleteRequest, CompactionRequest, DeleteRangeRequest,
+        LeaseGrantRequest, PutRequest,
     },
     mvccpb::KeyValue,
 };
@@ -56,22 +57,50 @@ struct Written {
 }
 
 fn command(index: u64, revision: i64, random: &mut StdRng) -> Command {
-    let add = |name: &str| Command::Auth(AuthCommand::UserAdd(AuthUserAddRequest { name: name.into(), ..Default::default() }));
+    let add = |name: &str| {
+        Command::Auth(AuthCommand::UserAdd(AuthUserAddRequest {
+            name: name.into(),
+            ..Default::default()
+        }))
+    };
     let number = random.random_range(0..600);
-    let key = if number == 0 { "long".repeat(200) } else { format!("key-{number}") }.into();
+    let key = if number == 0 {
+        "long".repeat(200)
+    } else {
+        format!("key-{number}")
+    }
+    .into();
     match index {
-        1 => Command::LeaseGrant(LeaseGrantRequest { id: LEASE, ttl: 600 }),
+        1 => Command::LeaseGrant(LeaseGrantRequest {
+            id: LEASE,
+            ttl: 600,
+        }),
         2 => add("kept"),
         1810 => add("deleted"),
-        1910 => Command::Auth(AuthCommand::UserDelete(AuthUserDeleteRequest { name: "deleted".into() })),
-        2010 => Command::Compact(CompactionRequest { revision, physical: false }),
-        _ if random.random_ratio(1, 5) => Command::DeleteRange(DeleteRangeRequest { key, ..Default::default() }),
+        1910 => Command::Auth(AuthCommand::UserDelete(AuthUserDeleteRequest {
+            name: "deleted".into(),
+        })),
+        2010 => Command::Compact(CompactionRequest {
+            revision,
+            physical: false,
+        }),
+        _ if random.random_ratio(1, 5) => Command::DeleteRange(DeleteRangeRequest {
+            key,
+            ..Default::default()
+        }),
         _ => {
-            let mut value = "text that can be compressed ".repeat(if index.is_multiple_of(40) { 400 } else { 25 }).into_bytes();
+            let mut value = "text that can be compressed "
+                .repeat(if index.is_multiple_of(40) { 400 } else { 25 })
+                .into_bytes();
             let random_bytes = value.len() / if index.is_multiple_of(80) { 1 } else { 10 };
             random.fill(&mut value[..random_bytes]);
             let lease = if number % 10 == 1 { LEASE } else { 0 };
-            Command::Put(PutRequest { key, value: value.into(), lease, ..Default::default() })
+            Command::Put(PutRequest {
+                key,
+                value: value.into(),
+                lease,
+                ..Default::default()
+            })
         }
     }
 }
@@ -82,10 +111,14 @@ impl Written {
         let (root, mut random) = (tempfile::tempdir().unwrap(), StdRng::seed_from_u64(1));
         let data = root.path().join("data");
         let dir = DataDir::open(&data, None).unwrap();
-        let (lmdb, log) = (dir.open_state().unwrap(), EngineLog::open(dir.log()).unwrap());
+        let (lmdb, log) = (
+            dir.open_state().unwrap(),
+            EngineLog::open(dir.log()).unwrap(),
+        );
         let backend = Arc::new(Backend::open(lmdb.clone()).unwrap());
         let state = SharedState::load(backend.clone()).unwrap();
-        let (mut applier, mut compressor) = (Applier::open(state.clone()).unwrap(), Compressor::default());
+        let (mut applier, mut compressor) =
+            (Applier::open(state.clone()).unwrap(), Compressor::default());
         let (mut history, mut entries, mut readers) = (BTreeMap::new(), Vec::new(), Vec::new());
         for index in 1..=ENTRIES {
             let command = command(index, state.store.current_revision(), &mut random);
@@ -94,31 +127,88 @@ impl Written {
                 Command::DeleteRange(delete) => Some((delete.key.clone(), None)),
                 _ => None,
             };
-            let data = Proposal { id: index, author: Author::default(), command }.encode();
-            entries.push(LogEntry { index, term: 1, kind: LogKind::Proposal, data: data.clone(), context: Bytes::new() });
-            let done = applier.apply(&Committed { index, term: 1, kind: EntryKind::Proposal, data }, |_| Reads::NONE).unwrap();
+            let data = Proposal {
+                id: index,
+                author: Author::default(),
+                command,
+            }
+            .encode();
+            entries.push(LogEntry {
+                index,
+                term: 1,
+                kind: LogKind::Proposal,
+                data: data.clone(),
+                context: Bytes::new(),
+            });
+            let done = applier
+                .apply(
+                    &Committed {
+                        index,
+                        term: 1,
+                        kind: EntryKind::Proposal,
+                        data,
+                    },
+                    |_| Reads::NONE,
+                )
+                .unwrap();
             assert!(done.outcome.is_ok(), "entry {index}");
-            history.extend(done.changes.and(change).map(|change| (state.store.current_revision(), change)));
+            history.extend(
+                done.changes
+                    .and(change)
+                    .map(|change| (state.store.current_revision(), change)),
+            );
             applier.end_batch();
             if index.is_multiple_of(100) {
-                let (closed, compact) = (applier.close_generation().unwrap(), state.store.compact_revision());
+                let (closed, compact) = (
+                    applier.close_generation().unwrap(),
+                    state.store.compact_revision(),
+                );
                 let disk = lmdb.read().unwrap();
-                let sweep = || SweepPlan::new(&*disk, compact, usize::MAX).unwrap().next_slice(&*disk, usize::MAX).unwrap();
-                let flush = Flush::new(closed.state, closed.generation, (index == 2200).then(sweep));
+                let sweep = || {
+                    SweepPlan::new(&*disk, compact, usize::MAX)
+                        .unwrap()
+                        .next_slice(&*disk, usize::MAX)
+                        .unwrap()
+                };
+                let flush =
+                    Flush::new(closed.state, closed.generation, (index == 2200).then(sweep));
                 drop(disk);
-                lmdb.commit(&mut |batch| flush.write(&mut compressor.wrap(batch))).unwrap();
+                lmdb.commit(&mut |batch| flush.write(&mut compressor.wrap(batch)))
+                    .unwrap();
                 flush.finish(&backend);
                 // A reader keeps the freed pages from being used again.
                 readers.extend((index == 1800).then(|| lmdb.read().unwrap()));
             }
         }
-        assert!(lmdb.read().unwrap().last(Table::Dictionary).unwrap().is_some());
-        let hard_state = Some(HardState { term: 1, vote: 1, commit: ENTRIES });
-        log.write(&[LogWrite { entries, hard_state, ..LogWrite::default() }]).unwrap();
+        assert!(
+            lmdb.read()
+                .unwrap()
+                .last(Table::Dictionary)
+                .unwrap()
+                .is_some()
+        );
+        let hard_state = Some(HardState {
+            term: 1,
+            vote: 1,
+            commit: ENTRIES,
+        });
+        log.write(&[LogWrite {
+            entries,
+            hard_state,
+            ..LogWrite::default()
+        }])
+        .unwrap();
         dir.set_identity(1, 1, "m").unwrap();
         let hash = hash_kv(&state.store, 0).unwrap().unwrap().hash;
         let state = fs::read(data.join("member/snap/db")).unwrap();
-        Self { root, data, state, page_bytes: rustix::param::page_size(), history, hash }
+        Self {
+            root,
+            data,
+            state,
+            page_bytes: rustix::param::page_size(),
+            history,
+            hash,
+        }
     }
 
     fn pages(&self) -> impl Iterator<Item = (usize, &[u8])> {
@@ -127,14 +217,21 @@ impl Written {
 
     /// Returns the root pages of the free pages and of the tables, in the last commit.
     fn roots(&self) -> [usize; 2] {
-        let word = |page: &[u8], at: usize| usize::from_le_bytes(page[at..at + 8].try_into().unwrap());
-        let (_, meta) = self.pages().take(2).max_by_key(|(_, meta)| word(meta, 144)).unwrap();
+        let word =
+            |page: &[u8], at: usize| usize::from_le_bytes(page[at..at + 8].try_into().unwrap());
+        let (_, meta) = self
+            .pages()
+            .take(2)
+            .max_by_key(|(_, meta)| word(meta, 144))
+            .unwrap();
         [word(meta, 80), word(meta, 128)]
     }
 
     fn without(&self, pages: impl IntoIterator<Item = usize>) -> Vec<u8> {
         let mut state = self.state.clone();
-        pages.into_iter().for_each(|page| state[page * self.page_bytes..][..self.page_bytes].fill(0));
+        pages
+            .into_iter()
+            .for_each(|page| state[page * self.page_bytes..][..self.page_bytes].fill(0));
         state
     }
 
@@ -142,38 +239,77 @@ impl Written {
     fn salvage(&self, state: &[u8], case: &str) -> Vec<String> {
         fs::write(self.data.join("member/snap/db"), state).unwrap();
         let (file, before) = (self.root.path().join("backup"), files(&self.data));
-        let Salvaged { revision, losses } = backup::salvage(&DataPaths::of(&self.data), &file).expect(case);
-        assert!(files(&self.data) == before, "{case}: the directory has changed");
+        let Salvaged { revision, losses } =
+            backup::salvage(&DataPaths::of(&self.data), &file).expect(case);
+        assert!(
+            files(&self.data) == before,
+            "{case}: the directory has changed"
+        );
         let reports = |start: &str| losses.iter().any(|loss| loss.starts_with(start));
         let case = format!("{case}: {:?}", &losses[..losses.len().min(20)]);
-        assert_eq!(backup::status(&file).expect(&case).revision, revision, "{case}");
-        let (database, mut found) = (Database::open(fs::File::open(&file).unwrap()).unwrap(), BTreeMap::new());
+        assert_eq!(
+            backup::status(&file).expect(&case).revision,
+            revision,
+            "{case}"
+        );
+        let (database, mut found) = (
+            Database::open(fs::File::open(&file).unwrap()).unwrap(),
+            BTreeMap::new(),
+        );
         let rows = |bucket: &str| {
             let mut rows = database.bucket(bucket.as_bytes()).unwrap().unwrap();
-            std::iter::from_fn(move || rows.next().unwrap().map(|(key, value)| (key.to_vec(), value.to_vec())))
+            std::iter::from_fn(move || {
+                rows.next()
+                    .unwrap()
+                    .map(|(key, value)| (key.to_vec(), value.to_vec()))
+            })
         };
         for (at, record) in rows("key") {
             let (Revision { main, .. }, is_deletion) = Revision::from_record_key(&at).unwrap();
             if record.is_empty() {
-                assert!(main == revision && !losses.is_empty(), "{case}: only a lost last record is replaced");
+                assert!(
+                    main == revision && !losses.is_empty(),
+                    "{case}: only a lost last record is replaced"
+                );
                 continue;
             }
             let kv = KeyValue::decode(&record[..]).unwrap();
             let change = (kv.key, (!is_deletion).then_some(kv.value));
-            assert!(self.history[&main] == change, "{case}: revision {main} is false");
+            assert!(
+                self.history[&main] == change,
+                "{case}: revision {main} is false"
+            );
             found.extend([change]);
         }
-        let expected: BTreeMap<_, _> = self.history.range(..=revision).map(|(_, change)| change.clone()).collect();
-        for (key, _) in expected.iter().filter(|(key, value)| found.get(*key).unwrap_or(&None) != *value) {
+        let expected: BTreeMap<_, _> = self
+            .history
+            .range(..=revision)
+            .map(|(_, change)| change.clone())
+            .collect();
+        for (key, _) in expected
+            .iter()
+            .filter(|(key, value)| found.get(*key).unwrap_or(&None) != *value)
+        {
             let is_reported = reports(&format!("key \"{}\"", key.escape_ascii()))
                 || reports("keys: records and index")
                 || key.len() > 500 && reports("keys: the change of a very long key");
             assert!(is_reported, "{case}: {key:?} differs");
         }
-        let users: Vec<_> = rows("authUsers").map(|(_, user)| authpb::User::decode(&user[..]).unwrap().name).collect();
-        assert!(users == ["kept"] || users.is_empty() && reports("table user"), "{case}: {users:?}");
-        assert!(rows("lease").any(|(id, _)| id == LEASE.to_be_bytes()) || reports("table lease"), "{case}");
-        assert!(self.history.range(revision + 1..).next().is_none() || reports("log:"), "{case}");
+        let users: Vec<_> = rows("authUsers")
+            .map(|(_, user)| authpb::User::decode(&user[..]).unwrap().name)
+            .collect();
+        assert!(
+            users == ["kept"] || users.is_empty() && reports("table user"),
+            "{case}: {users:?}"
+        );
+        assert!(
+            rows("lease").any(|(id, _)| id == LEASE.to_be_bytes()) || reports("table lease"),
+            "{case}"
+        );
+        assert!(
+            self.history.range(revision + 1..).next().is_none() || reports("log:"),
+            "{case}"
+        );
         if losses.iter().all(|loss| loss.starts_with("state:")) {
             assert_eq!(backup::hash_kv(&file, 0).unwrap().hash, self.hash, "{case}");
         }
@@ -182,8 +318,18 @@ impl Written {
 }
 
 fn files(folder: &Path) -> BTreeMap<PathBuf, Vec<u8>> {
-    let paths = fs::read_dir(folder).unwrap().map(|entry| entry.unwrap().path());
-    paths.flat_map(|path| if path.is_dir() { files(&path) } else { [(path.clone(), fs::read(path).unwrap())].into() }).collect()
+    let paths = fs::read_dir(folder)
+        .unwrap()
+        .map(|entry| entry.unwrap().path());
+    paths
+        .flat_map(|path| {
+            if path.is_dir() {
+                files(&path)
+            } else {
+                [(path.clone(), fs::read(path).unwrap())].into()
+            }
+        })
+        .collect()
 }
 
 fn has(page: &[u8], part: &[u8]) -> bool {
@@ -194,23 +340,35 @@ fn has(page: &[u8], part: &[u8]) -> bool {
 fn damaged_structure_loses_nothing() {
     let written = Written::new();
     let [free, tables] = written.roots();
-    let pages = |wanted: fn(&[u8]) -> bool| written.pages().filter(move |(_, page)| wanted(page)).map(|(number, _)| number);
+    let pages = |wanted: fn(&[u8]) -> bool| {
+        written
+            .pages()
+            .filter(move |(_, page)| wanted(page))
+            .map(|(number, _)| number)
+    };
     let branches = || pages(|page| page[10..12] == [1, 0]).filter(|page| *page != free);
-    // A node of the index has its own page. It begins with its tree, its level and the length that its first key shares.
+    // A node of the index has its own page. It begins with its tree, its level and the length that
+    // its first key shares.
     let index = || pages(|page| page[10..12] == [4, 0] && matches!(page[16..19], [1 | 2, 0, 0]));
     assert!(branches().count() > 2 && index().count() > 2);
     for (case, state) in [
         ("sound", written.without([])),
         ("branches", written.without(branches())),
         ("index", written.without(index())),
-        ("index and branches", written.without(index().chain(branches()))),
+        (
+            "index and branches",
+            written.without(index().chain(branches())),
+        ),
         ("free pages", written.without([free])),
     ] {
         assert_eq!(written.salvage(&state, case), [""; 0], "{case}");
     }
     for page in [0, 1, tables] {
         let losses = written.salvage(&written.without([page]), &format!("page {page}"));
-        assert!(matches!(&losses[..], [loss] if loss.starts_with("state: its last commit")), "{losses:?}");
+        assert!(
+            matches!(&losses[..], [loss] if loss.starts_with("state: its last commit")),
+            "{losses:?}"
+        );
     }
 }
 
@@ -218,29 +376,60 @@ fn damaged_structure_loses_nothing() {
 fn rows_that_may_be_deleted_are_reported() {
     let written = Written::new();
     let losses = written.salvage(&written.without([0, 1]), "meta pages");
-    let named: BTreeSet<_> = losses.iter().filter_map(|loss| loss.split('"').nth(1)).collect();
+    let named: BTreeSet<_> = losses
+        .iter()
+        .filter_map(|loss| loss.split('"').nth(1))
+        .collect();
     let newest: BTreeMap<_, _> = written.history.values().cloned().collect();
     let existing = newest.values().flatten().count();
-    assert!(named.len() > existing / 10 * 9, "{} of {existing} keys are kept and named", named.len());
-    assert!(losses.iter().any(|loss| loss.contains("authentication may be disabled")));
+    assert!(
+        named.len() > existing / 10 * 9,
+        "{} of {existing} keys are kept and named",
+        named.len()
+    );
+    assert!(
+        losses
+            .iter()
+            .any(|loss| loss.contains("authentication may be disabled"))
+    );
 }
 
 #[test]
 fn lost_value_is_named_and_the_log_is_applied() {
     let written = Written::new();
-    let newest: BTreeMap<_, _> = written.history.iter().map(|(revision, (key, value))| (key, (revision, value))).collect();
+    let newest: BTreeMap<_, _> = written
+        .history
+        .iter()
+        .map(|(revision, (key, value))| (key, (revision, value)))
+        .collect();
     // A random value is not compressed.
-    let place = |part: &[u8]| written.state.windows(part.len()).position(|window| window == part);
+    let place = |part: &[u8]| {
+        written
+            .state
+            .windows(part.len())
+            .position(|window| window == part)
+    };
     let mut keys = newest.into_iter();
     let (key, revision, at) = keys
         .find_map(|(key, (revision, value))| {
-            Some((key, revision, place(value.as_ref()?.get(4000..4200).filter(|part| !part.is_ascii())?)?))
+            Some((
+                key,
+                revision,
+                place(
+                    value
+                        .as_ref()?
+                        .get(4000..4200)
+                        .filter(|part| !part.is_ascii())?,
+                )?,
+            ))
         })
         .unwrap();
     let mut state = written.state.clone();
     state[at] ^= 1;
-    let loss =
-        format!("key \"{}\": its value of revision {revision} is lost; the backup has an older one or none", key.escape_ascii());
+    let loss = format!(
+        "key \"{}\": its value of revision {revision} is lost; the backup has an older one or none",
+        key.escape_ascii()
+    );
     assert_eq!(written.salvage(&state, "value"), [loss]);
 }
 
@@ -248,20 +437,37 @@ fn lost_value_is_named_and_the_log_is_applied() {
 #[test]
 fn changed_key_does_not_move_a_row_to_another_table() {
     let written = Written::new();
-    let (mut state, row) = (written.state.clone(), [LEASE.to_be_bytes(), 600_i64.to_le_bytes()].concat());
-    for (at, _) in written.state.windows(row.len()).enumerate().filter(|(_, window)| *window == row) {
+    let (mut state, row) = (
+        written.state.clone(),
+        [LEASE.to_be_bytes(), 600_i64.to_le_bytes()].concat(),
+    );
+    for (at, _) in written
+        .state
+        .windows(row.len())
+        .enumerate()
+        .filter(|(_, window)| *window == row)
+    {
         state[at] ^= Table::Lease as u8 ^ Table::User as u8;
     }
     let losses = written.salvage(&state, "lease");
     assert_eq!(losses[0], "table lease: 0 of 1 rows were found");
-    assert!(losses[1].ends_with("its lease is lost, so it will not expire"), "{losses:?}");
+    assert!(
+        losses[1].ends_with("its lease is lost, so it will not expire"),
+        "{losses:?}"
+    );
 }
 
 #[test]
 fn table_whose_description_is_zeroed_is_not_taken_for_empty() {
     let written = Written::new();
-    let (mut state, start) = (written.state.clone(), written.roots()[1] * written.page_bytes);
-    let name = state[start..].windows(5).position(|window| window == b"lease").unwrap();
+    let (mut state, start) = (
+        written.state.clone(),
+        written.roots()[1] * written.page_bytes,
+    );
+    let name = state[start..]
+        .windows(5)
+        .position(|window| window == b"lease")
+        .unwrap();
     state[start + name + 5..][..48].fill(0);
     assert!(!written.salvage(&state, "description").is_empty());
 }
@@ -275,13 +481,32 @@ fn other_files_may_be_damaged() {
     assert_eq!(salvage("identity"), "");
     notes::mark_damaged(&written.data, "found data inconsistency with peers").unwrap();
     assert!(salvage("mark").contains("has differed from that of the other members"));
-    fs::write(written.data.join("member/wal/0000000000000001.raftlog"), [1; 500]).unwrap();
+    fs::write(
+        written.data.join("member/wal/0000000000000001.raftlog"),
+        [1; 500],
+    )
+    .unwrap();
     assert!(salvage("log").contains("log: changes after revision"));
-    fs::rename(written.data.join("member/snap/db"), written.data.join("member/snap/000001.mdb")).unwrap();
-    let guessed = backup::salvage(&DataPaths::of(&written.data), &written.data.with_extension("guessed")).unwrap();
-    assert!(guessed.losses.join("\n").contains("its file is missing"), "{guessed:?}");
-    let inside = backup::salvage(&DataPaths::of(&written.data), &written.data.join("backup")).unwrap_err();
-    assert!(inside.to_string().contains("must not be changed"), "{inside}");
+    fs::rename(
+        written.data.join("member/snap/db"),
+        written.data.join("member/snap/000001.mdb"),
+    )
+    .unwrap();
+    let guessed = backup::salvage(
+        &DataPaths::of(&written.data),
+        &written.data.with_extension("guessed"),
+    )
+    .unwrap();
+    assert!(
+        guessed.losses.join("\n").contains("its file is missing"),
+        "{guessed:?}"
+    );
+    let inside =
+        backup::salvage(&DataPaths::of(&written.data), &written.data.join("backup")).unwrap_err();
+    assert!(
+        inside.to_string().contains("must not be changed"),
+        "{inside}"
+    );
 }
 
 /// `QUORATE_TEST_DAMAGES` sets the number of damaged files.
@@ -290,9 +515,17 @@ fn random_damage_is_mended_or_reported() {
     let (written, mut complete) = (Written::new(), 0);
     let seeds = std::env::var("QUORATE_TEST_DAMAGES").map_or(60, |seeds| seeds.parse().unwrap());
     for seed in 0..seeds {
-        let (mut random, mut state, size) = (StdRng::seed_from_u64(seed), written.state.clone(), written.page_bytes);
+        let (mut random, mut state, size) = (
+            StdRng::seed_from_u64(seed),
+            written.state.clone(),
+            written.page_bytes,
+        );
         let pages = state.len() / size;
-        let structure: Vec<_> = written.pages().filter(|(_, page)| page[10..12] == [1, 0]).map(|(page, _)| page).collect();
+        let structure: Vec<_> = written
+            .pages()
+            .filter(|(_, page)| page[10..12] == [1, 0])
+            .map(|(page, _)| page)
+            .collect();
         for _ in 0..1 << random.random_range(0..7) {
             let page = match random.random_range(0..20) {
                 0 => random.random_range(0..2),
@@ -300,15 +533,23 @@ fn random_damage_is_mended_or_reported() {
                 3..6 => structure[random.random_range(0..structure.len())],
                 _ => random.random_range(0..pages),
             };
-            let (start, sector) = (page * size, page * size + 512 * random.random_range(0..size / 512));
+            let (start, sector) = (
+                page * size,
+                page * size + 512 * random.random_range(0..size / 512),
+            );
             match random.random_range(0..7) {
                 0 => state[start + random.random_range(0..160)] ^= 1 << random.random_range(0..8),
-                1 => state[start + size - random.random_range(1..600)] ^= 1 << random.random_range(0..8),
+                1 => {
+                    state[start + size - random.random_range(1..600)] ^=
+                        1 << random.random_range(0..8)
+                }
                 2 => state[start + random.random_range(0..size)] = random.random(),
                 3 => state[sector..sector + 512].fill(0),
                 4 => random.fill(&mut state[sector..sector + 512]),
                 5 => state[start..start + size].fill(0),
-                _ => state[start..start + size].copy_from_slice(&written.state[random.random_range(0..pages) * size..][..size]),
+                _ => state[start..start + size].copy_from_slice(
+                    &written.state[random.random_range(0..pages) * size..][..size],
+                ),
             }
         }
         if random.random_ratio(1, 8) {
@@ -321,36 +562,73 @@ fn random_damage_is_mended_or_reported() {
 
 #[tokio::test]
 async fn refused_directory_is_salvaged_and_restored() {
-    let quorate = |args: &[String]| Process::new(env!("CARGO_BIN_EXE_quorate")).args(args).output().unwrap();
+    let quorate = |args: &[String]| {
+        Process::new(env!("CARGO_BIN_EXE_quorate"))
+            .args(args)
+            .output()
+            .unwrap()
+    };
     let mut cluster = Cluster::single().await;
     let mut clients = cluster.clients().await;
-    put_all(&clients, (0..500).map(|number| (format!("key-{number}"), format!("value-{number}.")))).await;
+    put_all(
+        &clients,
+        (0..500).map(|number| (format!("key-{number}"), format!("value-{number}."))),
+    )
+    .await;
     let hash = clients.hash_kv(0).await.unwrap().hash;
     let file = cluster.dir().join("salvaged.db").display().to_string();
     let member = &mut cluster.members[0];
-    let salvage = ["recover", "salvage", "--data-dir", member.data_dir.to_str().unwrap(), &file].map(String::from);
-    assert_eq!(quorate(&salvage).status.code(), Some(1), "the directory is in use");
+    let salvage = [
+        "recover",
+        "salvage",
+        "--data-dir",
+        member.data_dir.to_str().unwrap(),
+        &file,
+    ]
+    .map(String::from);
+    assert_eq!(
+        quorate(&salvage).status.code(),
+        Some(1),
+        "the directory is in use"
+    );
     member.terminate().await;
 
     let path = member.data_dir.join("member/snap/db");
     let mut state = fs::read(&path).unwrap();
-    state.chunks_mut(rustix::param::page_size()).filter(|page| page[10..12] == [1, 0]).for_each(|branch| branch.fill(0));
+    state
+        .chunks_mut(rustix::param::page_size())
+        .filter(|page| page[10..12] == [1, 0])
+        .for_each(|branch| branch.fill(0));
     fs::write(&path, &state).unwrap();
     member.start();
     wait_for("the member exits", async || member.exited()).await;
-    assert!(member.log_text().contains("quorate recover salvage"), "{}", member.log_text());
+    assert!(
+        member.log_text().contains("quorate recover salvage"),
+        "{}",
+        member.log_text()
+    );
 
     let mut worse = state.clone();
     for at in (0..state.len()).filter(|at| state[*at..].starts_with(b"value-77.")) {
         worse[at] ^= 1;
     }
-    for (state, code, text) in [(worse, 3, "key \"key-77\": its value"), (state, 0, "Nothing is lost")] {
+    for (state, code, text) in [
+        (worse, 3, "key \"key-77\": its value"),
+        (state, 0, "Nothing is lost"),
+    ] {
         fs::write(&path, state).unwrap();
         let output = quorate(&salvage);
-        assert!(output.status.code() == Some(code) && has(&output.stdout, text.as_bytes()), "{output:?}");
+        assert!(
+            output.status.code() == Some(code) && has(&output.stdout, text.as_bytes()),
+            "{output:?}"
+        );
     }
     fs::remove_dir_all(&member.data_dir).unwrap();
-    assert!(quorate(&member.creation_flags(&["snapshot", "restore", &file])).status.success());
+    assert!(
+        quorate(&member.creation_flags(&["snapshot", "restore", &file]))
+            .status
+            .success()
+    );
     member.restart().await;
     assert_eq!(cluster.clients().await.hash_kv(0).await.unwrap().hash, hash);
 }

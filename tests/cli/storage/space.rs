@@ -8,23 +8,49 @@ use crate::common::{
 
 #[tokio::test]
 async fn alarm_ends_after_every_second_key_is_deleted() {
-    let mut cluster =
-        Cluster::start(1, &["--quota-backend-bytes=2000000", "--compression=false", "--auto-compaction-retention=1s"]).await;
+    let mut cluster = Cluster::start(
+        1,
+        &[
+            "--quota-backend-bytes=2000000",
+            "--compression=false",
+            "--auto-compaction-retention=1s",
+        ],
+    )
+    .await;
     let mut clients = cluster.clients().await;
     let batches = fill(&mut clients).await;
     assert_eq!(alarms(&mut clients).await.unwrap().len(), 1);
-    wait_until("a warning", async || cluster.members[0].log_text().contains("80 % of its quota")).await;
+    wait_until("a warning", async || {
+        cluster.members[0].log_text().contains("80 % of its quota")
+    })
+    .await;
     for batch in 0..batches {
-        txn(&mut clients, (0..100).step_by(2).map(|at| delete_op(format!("{batch:04}/{at:02}")))).await.unwrap();
+        txn(
+            &mut clients,
+            (0..100)
+                .step_by(2)
+                .map(|at| delete_op(format!("{batch:04}/{at:02}"))),
+        )
+        .await
+        .unwrap();
     }
-    wait_until("the alarm ends", async || alarms(&mut clients).await == Some(vec![])).await;
+    wait_until("the alarm ends", async || {
+        alarms(&mut clients).await == Some(vec![])
+    })
+    .await;
     assert!(put_batch(&mut clients, batches).await);
 
     let member = &mut cluster.members[0];
     member.terminate().await;
     member.add_flags(&["--quota-backend-bytes=53248"]);
     member.start();
-    assert!(member.ready().await.unwrap_err().contains("--quota-backend-bytes=53248 is below the"));
+    assert!(
+        member
+            .ready()
+            .await
+            .unwrap_err()
+            .contains("--quota-backend-bytes=53248 is below the")
+    );
 }
 
 /// Regression: the alarm ended only after a compaction, but there was nothing to compact.
@@ -33,7 +59,10 @@ async fn alarm_for_one_large_put_ends() {
     let cluster = Cluster::start(1, &["--quota-backend-bytes=53248"]).await;
     let mut clients = cluster.clients().await;
     assert!(!put_batch(&mut clients, 0).await);
-    wait_until("the alarm ends", async || alarms(&mut clients).await == Some(vec![])).await;
+    wait_until("the alarm ends", async || {
+        alarms(&mut clients).await == Some(vec![])
+    })
+    .await;
     txn(&mut clients, [put_op("small", "")]).await.unwrap();
 }
 
@@ -48,40 +77,69 @@ async fn gaps_of_compacted_records_are_reused() {
     compact_all(&mut clients).await;
     let full = clients.status().await.unwrap().db_size_in_use;
     for batch in 0..40 {
-        txn(&mut clients, (0..100).step_by(2).map(|at| put_op(format!("{batch:04}/{at:02}"), [1; 700]))).await.unwrap();
+        txn(
+            &mut clients,
+            (0..100)
+                .step_by(2)
+                .map(|at| put_op(format!("{batch:04}/{at:02}"), [1; 700])),
+        )
+        .await
+        .unwrap();
     }
     compact_all(&mut clients).await;
-    wait_until("the pages are full", async || clients.status().await.unwrap().db_size_in_use < full + full / 6).await;
+    wait_until("the pages are full", async || {
+        clients.status().await.unwrap().db_size_in_use < full + full / 6
+    })
+    .await;
 }
 
-/// Regression: the index counted for the space quota, so that small keys filled it much earlier than in etcd.
+/// Regression: the index counted for the space quota, so that small keys filled it much earlier
+/// than in etcd.
 #[tokio::test]
 async fn quota_holds_as_many_small_keys_as_in_etcd() {
     // etcd 3.7.5 needs 188 bytes for each of these keys.
     let (quota, in_etcd) = (2_000_000, 2_000_000 / 188);
-    let cluster = Cluster::start(1, &[&format!("--quota-backend-bytes={quota}"), "--compression=false"]).await;
+    let cluster = Cluster::start(
+        1,
+        &[
+            &format!("--quota-backend-bytes={quota}"),
+            "--compression=false",
+        ],
+    )
+    .await;
     let (mut clients, mut keys) = (cluster.clients().await, 0);
     let pair = |number: u32| put_op(format!("/{:08x}{:062}", number.reverse_bits(), 0), [1; 50]);
     while keys < 2 * in_etcd && txn(&mut clients, (keys..keys + 50).map(pair)).await.is_ok() {
         keys += 50;
     }
     assert_eq!(alarms(&mut clients).await.unwrap().len(), 1);
-    assert!((in_etcd - 100..in_etcd + in_etcd / 10).contains(&keys), "{keys} keys, {in_etcd} in etcd");
+    assert!(
+        (in_etcd - 100..in_etcd + in_etcd / 10).contains(&keys),
+        "{keys} keys, {in_etcd} in etcd"
+    );
     assert!(clients.status().await.unwrap().db_size_in_use > quota);
 }
 
-/// Regression: the deletes that a compaction keeps filled the metric, and `doctor` called that critical.
+/// Regression: the deletes that a compaction keeps filled the metric, and `doctor` called that
+/// critical.
 #[tokio::test]
 async fn quota_is_unused_after_all_keys_are_deleted() {
     let cluster = Cluster::start(1, &["--quota-backend-bytes=1000000"]).await;
     let mut clients = cluster.clients().await;
     for batch in 0..30 {
-        txn(&mut clients, (0..100).map(|at| put_op(format!("{batch:04}/{at:0100}"), ""))).await.unwrap();
+        txn(
+            &mut clients,
+            (0..100).map(|at| put_op(format!("{batch:04}/{at:0100}"), "")),
+        )
+        .await
+        .unwrap();
     }
     run(&cluster, "del 0 --prefix").await.unwrap();
     compact_all(&mut clients).await;
     wait_until("the metric shows it", async || {
-        let page = crate::common::http::get(&cluster.members[0].endpoint(), "/metrics").await.1;
+        let page = crate::common::http::get(&cluster.members[0].endpoint(), "/metrics")
+            .await
+            .1;
         page.as_str()
             .unwrap()
             .lines()

@@ -20,19 +20,42 @@ async fn commands_use_tls_from_flags_and_environment() {
         command
     };
     assert_eq!(stdout(&mut put(endpoint.clone())).await, "OK\n");
-    assert_eq!(stdout(&mut put(format!("https://{endpoint}"))).await, "OK\n");
+    assert_eq!(
+        stdout(&mut put(format!("https://{endpoint}"))).await,
+        "OK\n"
+    );
     let mut get = quorate(&["get", "key"]);
-    get.env("ETCDCTL_ENDPOINTS", &endpoint).env("ETCDCTL_CACERT", kit.path("ca.pem"));
-    get.env("ETCDCTL_CERT", kit.path("client.pem")).env("ETCDCTL_KEY", kit.path("client.key"));
+    get.env("ETCDCTL_ENDPOINTS", &endpoint)
+        .env("ETCDCTL_CACERT", kit.path("ca.pem"));
+    get.env("ETCDCTL_CERT", kit.path("client.pem"))
+        .env("ETCDCTL_KEY", kit.path("client.key"));
     assert_eq!(stdout(&mut get).await, "key\nvalue\n");
 
-    let mut unverified = quorate(&["get", "key", "--insecure-skip-tls-verify", "--insecure-transport=false"]);
-    unverified.arg(format!("--endpoints={endpoint}")).args(&files[1..]);
+    let mut unverified = quorate(&[
+        "get",
+        "key",
+        "--insecure-skip-tls-verify",
+        "--insecure-transport=false",
+    ]);
+    unverified
+        .arg(format!("--endpoints={endpoint}"))
+        .args(&files[1..]);
     assert_eq!(stdout(&mut unverified).await, "key\nvalue\n");
 
-    let mut bench = quorate(&["bench", "put", "--total=200", "--clients=4", "--connections=2"]);
-    bench.arg(format!("--endpoints=https://{endpoint}")).args(&files);
-    assert!(stdout(&mut bench).await.contains("Server memory"), "requests and metrics use TLS");
+    let mut bench = quorate(&[
+        "bench",
+        "put",
+        "--total=200",
+        "--clients=4",
+        "--connections=2",
+    ]);
+    bench
+        .arg(format!("--endpoints=https://{endpoint}"))
+        .args(&files);
+    assert!(
+        stdout(&mut bench).await.contains("Server memory"),
+        "requests and metrics use TLS"
+    );
 }
 
 #[tokio::test]
@@ -47,15 +70,29 @@ async fn rejected_certificates_are_reported_to_client_and_log() {
         String::from_utf8(output.stderr).unwrap()
     };
     let stranger = Authority::new("stranger");
-    kit.files().put("stranger", &stranger.issue(&Leaf::default()));
-    let (cert, key) = (format!("--cert={}", kit.text("stranger.pem")), format!("--key={}", kit.text("stranger.key")));
+    kit.files()
+        .put("stranger", &stranger.issue(&Leaf::default()));
+    let (cert, key) = (
+        format!("--cert={}", kit.text("stranger.pem")),
+        format!("--key={}", kit.text("stranger.key")),
+    );
     kit.files().write("other.pem", &stranger.pem);
     let other = format!("--cacert={}", kit.text("other.pem"));
     // Each command retries until its timeout, so they run at the same time.
-    let cases: [&[&String]; 3] = [&[&files[0]], &[&files[0], &cert, &key], &[&other, &files[1], &files[2]]];
+    let cases: [&[&String]; 3] = [
+        &[&files[0]],
+        &[&files[0], &cert, &key],
+        &[&other, &files[1], &files[2]],
+    ];
     let errors = join_all(cases.map(refused)).await;
-    assert!(errors[0].contains("remote error: tls: certificate required"), "{errors:?}");
-    assert!(errors[2].contains("certificate signed by unknown authority"), "{errors:?}");
+    assert!(
+        errors[0].contains("remote error: tls: certificate required"),
+        "{errors:?}"
+    );
+    assert!(
+        errors[2].contains("certificate signed by unknown authority"),
+        "{errors:?}"
+    );
 
     let log = cluster.members[0].log_text();
     for cause in [
@@ -63,7 +100,9 @@ async fn rejected_certificates_are_reported_to_client_and_log() {
         "tls: failed to verify certificate: x509: certificate signed by unknown authority",
         "remote error: tls: unknown certificate authority",
     ] {
-        let is_line = |line: &str| line.contains("rejected connection on client endpoint") && line.contains(cause);
+        let is_line = |line: &str| {
+            line.contains("rejected connection on client endpoint") && line.contains(cause)
+        };
         assert!(log.lines().any(is_line), "{cause}");
     }
     assert!(log.contains("serving client traffic securely"));
@@ -75,33 +114,65 @@ async fn rejected_requests_report_the_tls_cause() {
     let cluster = kit.serve(&[]).await;
     let endpoint = cluster.members[0].endpoint();
     let stranger = Authority::new("stranger");
-    kit.files().put("stranger", &stranger.issue(&Leaf::default()));
-    kit.put("late", &Leaf { from_days: -10, until_days: -1, ..Leaf::default() });
+    kit.files()
+        .put("stranger", &stranger.issue(&Leaf::default()));
+    kit.put(
+        "late",
+        &Leaf {
+            from_days: -10,
+            until_days: -1,
+            ..Leaf::default()
+        },
+    );
     let identity = |name: &str| {
-        [format!("--cert={}", kit.text(&format!("{name}.pem"))), format!("--key={}", kit.text(&format!("{name}.key")))]
+        [
+            format!("--cert={}", kit.text(&format!("{name}.pem"))),
+            format!("--key={}", kit.text(&format!("{name}.key"))),
+        ]
     };
     // Each command retries until its timeout, so they run at the same time.
     let mut commands = Vec::new();
     for (identity, cause) in [
         (&[][..], "remote error: tls: certificate required"),
-        (&identity("stranger")[..], "remote error: tls: unknown certificate authority"),
-        (&identity("late")[..], "remote error: tls: expired certificate"),
+        (
+            &identity("stranger")[..],
+            "remote error: tls: unknown certificate authority",
+        ),
+        (
+            &identity("late")[..],
+            "remote error: tls: expired certificate",
+        ),
     ] {
-        for (words, is_write) in
-            [(&["put", "key", "value"][..], true), (&["lease", "grant", "60"], true), (&["get", "key"], false)]
-        {
+        for (words, is_write) in [
+            (&["put", "key", "value"][..], true),
+            (&["lease", "grant", "60"], true),
+            (&["get", "key"], false),
+        ] {
             let mut command = quorate(words);
-            command.args([&format!("--endpoints=https://{endpoint}"), &kit.client_flags()[0]]).args(identity);
+            command
+                .args([
+                    &format!("--endpoints=https://{endpoint}"),
+                    &kit.client_flags()[0],
+                ])
+                .args(identity);
             commands.push(async move {
                 let output = output(&mut command).await;
                 let stderr = String::from_utf8(output.stderr).unwrap();
-                assert!(!output.status.success() && stderr.contains(cause), "{words:?}: {stderr}");
-                assert!(!is_write || stderr.contains("code = Unavailable"), "{words:?}: {stderr}");
+                assert!(
+                    !output.status.success() && stderr.contains(cause),
+                    "{words:?}: {stderr}"
+                );
+                assert!(
+                    !is_write || stderr.contains("code = Unavailable"),
+                    "{words:?}: {stderr}"
+                );
             });
         }
     }
     join_all(commands).await;
-    let plain = output(quorate(&["put", "key", "value"]).arg(format!("--endpoints=http://{endpoint}"))).await;
+    let plain =
+        output(quorate(&["put", "key", "value"]).arg(format!("--endpoints=http://{endpoint}")))
+            .await;
     let stderr = String::from_utf8(plain.stderr).unwrap();
     assert!(stderr.contains("code = Unavailable"), "{stderr}");
 }
@@ -113,11 +184,27 @@ async fn unusable_tls_files_are_argument_errors() {
     for flags in [
         vec![format!("--cert={}", kit.text("client.pem"))],
         vec![format!("--cacert={}", kit.text("missing.pem"))],
-        vec![format!("--cert={}", kit.text("client.pem")), format!("--key={}", kit.text("server.key"))],
+        vec![
+            format!("--cert={}", kit.text("client.pem")),
+            format!("--key={}", kit.text("server.key")),
+        ],
     ] {
-        let output =
-            output(quorate(&["get", "key", "--command-timeout=1s", "--endpoints=https://127.0.0.1:1"]).args(&flags)).await;
-        assert_eq!(output.status.code(), Some(128), "{flags:?}: {}", String::from_utf8_lossy(&output.stderr));
+        let output = output(
+            quorate(&[
+                "get",
+                "key",
+                "--command-timeout=1s",
+                "--endpoints=https://127.0.0.1:1",
+            ])
+            .args(&flags),
+        )
+        .await;
+        assert_eq!(
+            output.status.code(),
+            Some(128),
+            "{flags:?}: {}",
+            String::from_utf8_lossy(&output.stderr)
+        );
     }
 }
 
@@ -126,12 +213,25 @@ async fn http_and_https_share_one_address() {
     let kit = Kit::new();
     let mut cluster = Cluster::prepare(&ServerCommand::under_test(), 1, &[]);
     let endpoint = cluster.members[0].endpoint();
-    let (plain, secure) = (cluster.dir().join("plain.sock"), cluster.dir().join("secure.sock"));
-    let urls = format!("http://{endpoint},https://{endpoint},unix://{},unixs://{}", plain.display(), secure.display());
-    let (cert, key) = (format!("--cert-file={}", kit.text("server.pem")), format!("--key-file={}", kit.text("server.key")));
+    let (plain, secure) = (
+        cluster.dir().join("plain.sock"),
+        cluster.dir().join("secure.sock"),
+    );
+    let urls = format!(
+        "http://{endpoint},https://{endpoint},unix://{},unixs://{}",
+        plain.display(),
+        secure.display()
+    );
+    let (cert, key) = (
+        format!("--cert-file={}", kit.text("server.pem")),
+        format!("--key-file={}", kit.text("server.key")),
+    );
     cluster.members[0].add_flags(&[&format!("--listen-client-urls={urls}"), &cert, &key]);
     cluster.members[0].start();
-    cluster.all_ready().await.unwrap_or_else(|text| panic!("{text}"));
+    cluster
+        .all_ready()
+        .await
+        .unwrap_or_else(|text| panic!("{text}"));
     let ca = kit.client_flags()[0].clone();
     for target in [
         format!("http://{endpoint}"),
@@ -157,30 +257,67 @@ async fn auto_tls_creates_a_certificate() {
         "--host-whitelist=db.example",
     ]);
     cluster.members[0].start();
-    cluster.all_ready().await.unwrap_or_else(|text| panic!("{text}"));
+    cluster
+        .all_ready()
+        .await
+        .unwrap_or_else(|text| panic!("{text}"));
     let made = cluster.members[0].data_dir.join("fixtures/client/cert.pem");
     let first = std::fs::read(&made).unwrap();
     let mut put = quorate(&["put", "a", "b"]);
-    put.arg(format!("--endpoints={endpoint}")).arg(format!("--cacert={}", made.display()));
+    put.arg(format!("--endpoints={endpoint}"))
+        .arg(format!("--cacert={}", made.display()));
     assert_eq!(stdout(&mut put).await, "OK\n");
     assert!(cluster.members[0].terminate().await.success());
     cluster.members[0].restart().await;
-    assert_eq!(std::fs::read(&made).unwrap(), first, "the certificate changed at a restart");
+    assert_eq!(
+        std::fs::read(&made).unwrap(),
+        first,
+        "the certificate changed at a restart"
+    );
 }
 
 #[tokio::test]
 async fn cert_check_prints_text_and_json() {
     let kit = Kit::new();
     let flag = |name: &str, file: &str| format!("--{name}={}", kit.text(file));
-    let good = [flag("cert", "server.pem"), flag("key", "server.key"), flag("ca", "ca.pem"), flag("crl", "crl.pem")];
-    let text = stdout(quorate(&["cert", "check", "--host=https://localhost:2379"]).args(&good)).await;
-    assert!(text.contains("certificate \"CN=server\", for localhost, 127.0.0.1, by \"CN=authority\", until "), "{text}");
-    let bad = [flag("cert", "server.pem"), flag("key", "client.key"), flag("ca", "ca.pem")];
-    let output = output(quorate(&["cert", "check", "-w", "json", "--host=db.example"]).args(&bad)).await;
+    let good = [
+        flag("cert", "server.pem"),
+        flag("key", "server.key"),
+        flag("ca", "ca.pem"),
+        flag("crl", "crl.pem"),
+    ];
+    let text =
+        stdout(quorate(&["cert", "check", "--host=https://localhost:2379"]).args(&good)).await;
+    assert!(
+        text.contains(
+            "certificate \"CN=server\", for localhost, 127.0.0.1, by \"CN=authority\", until "
+        ),
+        "{text}"
+    );
+    let bad = [
+        flag("cert", "server.pem"),
+        flag("key", "client.key"),
+        flag("ca", "ca.pem"),
+    ];
+    let output =
+        output(quorate(&["cert", "check", "-w", "json", "--host=db.example"]).args(&bad)).await;
     assert_eq!(output.status.code(), Some(1));
     let json: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
-    let problems: Vec<&str> =
-        json["findings"].as_array().unwrap().iter().filter_map(|finding| finding["problem"].as_str()).collect();
-    assert!(problems.contains(&"key-mismatch") && problems.contains(&"host"), "{json}");
-    assert_eq!((json["ok"].as_bool(), json["certificates"][0]["commonName"].as_str()), (Some(false), Some("server")));
+    let problems: Vec<&str> = json["findings"]
+        .as_array()
+        .unwrap()
+        .iter()
+        .filter_map(|finding| finding["problem"].as_str())
+        .collect();
+    assert!(
+        problems.contains(&"key-mismatch") && problems.contains(&"host"),
+        "{json}"
+    );
+    assert_eq!(
+        (
+            json["ok"].as_bool(),
+            json["certificates"][0]["commonName"].as_str()
+        ),
+        (Some(false), Some("server"))
+    );
 }

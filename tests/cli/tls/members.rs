@@ -12,9 +12,15 @@ use crate::common::{
 fn prepare(kit: &Kit, odd: Option<(usize, &str)>, more: &[&str]) -> Cluster {
     let mut cluster = Cluster::prepare(&ServerCommand::under_test(), 3, &[]);
     let url = |member: &crate::common::Member| member.peer_url().replace("http://", "https://");
-    let initial: Vec<String> = cluster.members.iter().map(|member| format!("{}={}", member.name, url(member))).collect();
+    let initial: Vec<String> = cluster
+        .members
+        .iter()
+        .map(|member| format!("{}={}", member.name, url(member)))
+        .collect();
     for (at, member) in cluster.members.iter_mut().enumerate() {
-        let name = odd.filter(|(index, _)| *index == at).map_or("member", |(_, name)| name);
+        let name = odd
+            .filter(|(index, _)| *index == at)
+            .map_or("member", |(_, name)| name);
         let own = url(member);
         member.set_initial_cluster(&initial.join(","), "new");
         let mut flags = vec![
@@ -37,18 +43,35 @@ fn prepare(kit: &Kit, odd: Option<(usize, &str)>, more: &[&str]) -> Cluster {
 async fn members_replicate_over_tls_and_reload_certificates() {
     let kit = Kit::new();
     let mut cluster = prepare(&kit, None, &["--peer-cert-allowed-cn=member"]);
-    cluster.all_ready().await.unwrap_or_else(|text| panic!("{text}"));
+    cluster
+        .all_ready()
+        .await
+        .unwrap_or_else(|text| panic!("{text}"));
     let mut clients = cluster.clients().await;
     put(&mut clients, "a", "1").await;
 
     // All members get a new certificate from a new CA. A restarted member opens new connections
     // with it.
     let next = Authority::new("next");
-    kit.files().write("crl.pem", &format!("{}{}", kit.authority.revoke(&[]), next.revoke(&[])));
-    kit.files().write("ca.pem", &format!("{}{}", kit.authority.pem, next.pem));
-    kit.files().put("member", &next.issue(&Leaf { common_name: "member", serial: 33, ..Leaf::default() }));
+    kit.files().write(
+        "crl.pem",
+        &format!("{}{}", kit.authority.revoke(&[]), next.revoke(&[])),
+    );
+    kit.files()
+        .write("ca.pem", &format!("{}{}", kit.authority.pem, next.pem));
+    kit.files().put(
+        "member",
+        &next.issue(&Leaf {
+            common_name: "member",
+            serial: 33,
+            ..Leaf::default()
+        }),
+    );
     wait_until("all members use the new files", async || {
-        cluster.members.iter().all(|member| member.log_text().contains("new TLS files are in use"))
+        cluster
+            .members
+            .iter()
+            .all(|member| member.log_text().contains("new TLS files are in use"))
     })
     .await;
     let follower = (cluster.leader().await + 1) % 3;
@@ -58,7 +81,9 @@ async fn members_replicate_over_tls_and_reload_certificates() {
     for member in &cluster.members {
         let mut clients = crate::common::Clients::to(&member.endpoint()).await;
         wait_until("every member has both keys", async || {
-            range_all(&mut clients).await.is_ok_and(|answer| answer.kvs.len() == 2)
+            range_all(&mut clients)
+                .await
+                .is_ok_and(|answer| answer.kvs.len() == 2)
         })
         .await;
     }
@@ -69,9 +94,20 @@ async fn members_replicate_over_tls_and_reload_certificates() {
 #[tokio::test]
 async fn member_certificates_with_ca_flag_are_accepted() {
     let kit = Kit::new();
-    kit.put("member", &Leaf { common_name: "member", is_authority: true, may_sign: false, ..Leaf::default() });
+    kit.put(
+        "member",
+        &Leaf {
+            common_name: "member",
+            is_authority: true,
+            may_sign: false,
+            ..Leaf::default()
+        },
+    );
     let mut cluster = prepare(&kit, None, &[]);
-    cluster.all_ready().await.unwrap_or_else(|text| panic!("{text}"));
+    cluster
+        .all_ready()
+        .await
+        .unwrap_or_else(|text| panic!("{text}"));
     put(&mut cluster.clients().await, "a", "1").await;
 }
 
@@ -81,13 +117,22 @@ async fn member_with_disallowed_certificate_is_rejected() {
     let cases: [(&str, Leaf<'_>, &[&str], [&str; 2]); 3] = [
         (
             "another common name",
-            Leaf { common_name: "intruder", serial: 9, ..Leaf::default() },
+            Leaf {
+                common_name: "intruder",
+                serial: 9,
+                ..Leaf::default()
+            },
             &["--peer-cert-allowed-cn=member"],
             ["its common name \\\"intruder\\\" is not among the allowed ones, member"; 2],
         ),
         (
             "another address",
-            Leaf { common_name: "member", names: &["192.0.2.1"], serial: 9, ..Leaf::default() },
+            Leaf {
+                common_name: "member",
+                names: &["192.0.2.1"],
+                serial: 9,
+                ..Leaf::default()
+            },
             &[],
             [
                 "tls: 127.0.0.1 does not match the names in its certificate, 192.0.2.1;",
@@ -96,7 +141,11 @@ async fn member_with_disallowed_certificate_is_rejected() {
         ),
         (
             "a revoked certificate",
-            Leaf { common_name: "member", serial: 66, ..Leaf::default() },
+            Leaf {
+                common_name: "member",
+                serial: 66,
+                ..Leaf::default()
+            },
             &[],
             ["certificate serial 42 revoked"; 2],
         ),
@@ -112,8 +161,12 @@ async fn member_with_disallowed_certificate_is_rejected() {
         }
         wait_until(what, async || {
             let log = cluster.members[0].log_text();
-            let has = |event: &str, reason: &str| log.lines().any(|line| line.contains(event) && line.contains(reason));
-            has("rejected connection on peer endpoint", of_caller) && has("TLS handshake with a peer failed", of_called)
+            let has = |event: &str, reason: &str| {
+                log.lines()
+                    .any(|line| line.contains(event) && line.contains(reason))
+            };
+            has("rejected connection on peer endpoint", of_caller)
+                && has("TLS handshake with a peer failed", of_called)
         })
         .await;
         assert!(!cluster.members[2].is_ready(), "{what}");
@@ -124,7 +177,11 @@ async fn member_with_disallowed_certificate_is_rejected() {
 async fn peer_auto_tls_members_form_a_cluster() {
     let mut cluster = Cluster::prepare(&ServerCommand::under_test(), 3, &[]);
     let url = |member: &crate::common::Member| member.peer_url().replace("http://", "https://");
-    let initial: Vec<String> = cluster.members.iter().map(|member| format!("{}={}", member.name, url(member))).collect();
+    let initial: Vec<String> = cluster
+        .members
+        .iter()
+        .map(|member| format!("{}={}", member.name, url(member)))
+        .collect();
     for member in &mut cluster.members {
         let own = url(member);
         member.set_initial_cluster(&initial.join(","), "new");
@@ -135,7 +192,10 @@ async fn peer_auto_tls_members_form_a_cluster() {
         ]);
         member.start();
     }
-    cluster.all_ready().await.unwrap_or_else(|text| panic!("{text}"));
+    cluster
+        .all_ready()
+        .await
+        .unwrap_or_else(|text| panic!("{text}"));
     put(&mut cluster.clients().await, "a", "1").await;
 }
 
@@ -145,7 +205,8 @@ async fn discovery_works_over_tls() {
     let service = kit.serve(&[]).await;
     let endpoint = format!("https://{}", service.members[0].endpoint());
     let mut new = quorate(&["discovery", "new", "--size=2", "--token=blue"]);
-    new.arg(format!("--endpoints={endpoint}")).args(kit.client_flags());
+    new.arg(format!("--endpoints={endpoint}"))
+        .args(kit.client_flags());
     stdout(&mut new).await;
     let flags = [
         "--discovery-token=blue".to_owned(),
@@ -154,10 +215,17 @@ async fn discovery_works_over_tls() {
         format!("--discovery-cert={}", kit.text("client.pem")),
         format!("--discovery-key={}", kit.text("client.key")),
     ];
-    let mut cluster = Cluster::unjoined(&ServerCommand::under_test(), 2, &flags.each_ref().map(String::as_str));
+    let mut cluster = Cluster::unjoined(
+        &ServerCommand::under_test(),
+        2,
+        &flags.each_ref().map(String::as_str),
+    );
     for member in &mut cluster.members {
         member.start();
     }
-    cluster.all_ready().await.unwrap_or_else(|text| panic!("{text}"));
+    cluster
+        .all_ready()
+        .await
+        .unwrap_or_else(|text| panic!("{text}"));
     put(&mut cluster.clients().await, "a", "1").await;
 }

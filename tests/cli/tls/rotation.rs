@@ -27,14 +27,27 @@ struct Progress {
 }
 
 async fn put(clients: &mut Clients) -> Result<(), String> {
-    let request = PutRequest { key: b"key".as_slice().into(), value: b"value".as_slice().into(), ..Default::default() };
-    let answer = clients.kv.put(request).await.map_err(|status| format!("{status:?}"))?.into_inner();
+    let request = PutRequest {
+        key: b"key".as_slice().into(),
+        value: b"value".as_slice().into(),
+        ..Default::default()
+    };
+    let answer = clients
+        .kv
+        .put(request)
+        .await
+        .map_err(|status| format!("{status:?}"))?
+        .into_inner();
     assert!(header_revision(&answer.header) > 0);
     Ok(())
 }
 
 /// Opens a new connection for each request.
-async fn reconnect_loop(endpoint: String, tls: Arc<ClientTls>, progress: Arc<Progress>) -> Result<(), String> {
+async fn reconnect_loop(
+    endpoint: String,
+    tls: Arc<ClientTls>,
+    progress: Arc<Progress>,
+) -> Result<(), String> {
     while !progress.stop.load(Ordering::SeqCst) {
         let mut clients = Clients::over(dial(&endpoint, &tls).await?);
         put(&mut clients).await?;
@@ -64,16 +77,26 @@ async fn tls_files_are_replaced_without_failed_requests() {
     let progress = Arc::new(Progress::default());
     let mut load = JoinSet::new();
     for _ in 0..3 {
-        load.spawn(reconnect_loop(endpoint.clone(), Arc::clone(&tls), Arc::clone(&progress)));
+        load.spawn(reconnect_loop(
+            endpoint.clone(),
+            Arc::clone(&tls),
+            Arc::clone(&progress),
+        ));
     }
     for _ in 0..2 {
-        load.spawn(steady_loop(Clients::over(dial(&endpoint, &tls).await.unwrap()), Arc::clone(&progress)));
+        load.spawn(steady_loop(
+            Clients::over(dial(&endpoint, &tls).await.unwrap()),
+            Arc::clone(&progress),
+        ));
     }
     let mut reloads = 0;
     let mut wait_for_reload = async |what: &str, is_reload: bool| {
         reloads += usize::from(is_reload);
         let log = || cluster.members[0].log_text();
-        wait_until(what, async || log().matches("new TLS files are in use").count() >= reloads).await;
+        wait_until(what, async || {
+            log().matches("new TLS files are in use").count() >= reloads
+        })
+        .await;
         let before = progress.connections.load(Ordering::SeqCst);
         wait_until("the load continues", async || {
             assert_load_runs(&mut load);
@@ -83,23 +106,55 @@ async fn tls_files_are_replaced_without_failed_requests() {
     };
     wait_for_reload("the first files", false).await;
 
-    kit.put("server", &Leaf { serial: 11, ..Leaf::default() });
+    kit.put(
+        "server",
+        &Leaf {
+            serial: 11,
+            ..Leaf::default()
+        },
+    );
     wait_for_reload("new certificate and key", true).await;
     let next = Authority::new("next");
-    kit.files().write("ca.pem", &format!("{}{}", kit.authority.pem, next.pem));
+    kit.files()
+        .write("ca.pem", &format!("{}{}", kit.authority.pem, next.pem));
     wait_for_reload("both CAs", true).await;
-    kit.files().write("crl.pem", &format!("{}{}", kit.authority.revoke(&[999]), next.revoke(&[999])));
+    kit.files().write(
+        "crl.pem",
+        &format!("{}{}", kit.authority.revoke(&[999]), next.revoke(&[999])),
+    );
     wait_for_reload("revocation lists of both CAs", true).await;
-    kit.files().put("server", &next.issue(&Leaf { serial: 12, ..Leaf::default() }));
+    kit.files().put(
+        "server",
+        &next.issue(&Leaf {
+            serial: 12,
+            ..Leaf::default()
+        }),
+    );
     wait_for_reload("a server certificate of the new CA", true).await;
-    kit.files().put("client", &next.issue(&Leaf { common_name: "alice", serial: 22, ..Leaf::default() }));
+    kit.files().put(
+        "client",
+        &next.issue(&Leaf {
+            common_name: "alice",
+            serial: 22,
+            ..Leaf::default()
+        }),
+    );
     wait_for_reload("client certificates of the new CA", false).await;
     // Broken files stay in place until the log reports them.
-    for (name, broken) in [("ca.pem", "nothing"), ("server.pem", ""), ("crl.pem", "nothing"), ("server.key", "nothing")] {
+    for (name, broken) in [
+        ("ca.pem", "nothing"),
+        ("server.pem", ""),
+        ("crl.pem", "nothing"),
+        ("server.key", "nothing"),
+    ] {
         let good = std::fs::read_to_string(kit.path(name)).unwrap();
         kit.files().write(name, broken);
-        let rejections =
-            || cluster.members[0].log_text().matches("new TLS files can't be used; the old ones stay in use").count();
+        let rejections = || {
+            cluster.members[0]
+                .log_text()
+                .matches("new TLS files can't be used; the old ones stay in use")
+                .count()
+        };
         let before = rejections();
         wait_until(name, async || rejections() > before).await;
         wait_for_reload("broken files", false).await;
@@ -120,14 +175,23 @@ async fn tls_files_are_replaced_without_failed_requests() {
     let mut open = Clients::over(dial(&endpoint, &tls).await.unwrap());
     put(&mut open).await.unwrap();
     kit.files().write("crl.pem", &next.revoke(&[22]));
-    wait_until("new connections are refused", async || match dial(&endpoint, &tls).await {
-        Ok(channel) => put(&mut Clients::over(channel)).await.is_err(),
-        Err(_) => true,
+    wait_until("new connections are refused", async || {
+        match dial(&endpoint, &tls).await {
+            Ok(channel) => put(&mut Clients::over(channel)).await.is_err(),
+            Err(_) => true,
+        }
     })
     .await;
     put(&mut open).await.unwrap();
-    assert!(cluster.members[0].log_text().contains("certificate serial 16 revoked"));
-    let (requests, connections) = (progress.requests.load(Ordering::SeqCst), progress.connections.load(Ordering::SeqCst));
+    assert!(
+        cluster.members[0]
+            .log_text()
+            .contains("certificate serial 16 revoked")
+    );
+    let (requests, connections) = (
+        progress.requests.load(Ordering::SeqCst),
+        progress.connections.load(Ordering::SeqCst),
+    );
     println!("{requests} requests, {connections} of them over new connections, none failed");
 }
 

@@ -22,20 +22,37 @@ async fn errors_say_what_is_wrong() {
         ("/a?x;y", "", 400, "`;` at byte 1 of the query"),
         ("/a", "ttl=18446744073709551615", 400, "larger than"),
         ("/a", &"&".repeat(2000), 400, "1000 fields"),
-        ("/a", &format!("value={}", "x".repeat(10_000)), 413, "too large"),
+        (
+            "/a",
+            &format!("value={}", "x".repeat(10_000)),
+            413,
+            "too large",
+        ),
         (&"/a".repeat(65), "", 414, "64 levels"),
         (&format!("/{}", "a".repeat(4096)), "", 414, "4096 bytes"),
     ] {
         let (given, body) = client.ask("PUT", key, form).await;
-        assert!(given == status && body["cause"].as_str().unwrap().contains(cause), "{cause}: {given} {body}");
+        assert!(
+            given == status && body["cause"].as_str().unwrap().contains(cause),
+            "{cause}: {given} {body}"
+        );
     }
-    client.put(&format!("/{}", "a".repeat(63)).repeat(64), "").await;
+    client
+        .put(&format!("/{}", "a".repeat(63)).repeat(64), "")
+        .await;
     assert_eq!(client.ask("GET", "/?recursive=true", "").await.0, 200);
 
     let mut endless = TcpStream::connect(&client.endpoint).await.unwrap();
-    endless.write_all(b"PUT /v2/keys/a HTTP/1.1\r\nhost: localhost\r\ncontent-length: 999999999999\r\n\r\n").await.unwrap();
+    endless
+        .write_all(
+            b"PUT /v2/keys/a HTTP/1.1\r\nhost: localhost\r\ncontent-length: 999999999999\r\n\r\n",
+        )
+        .await
+        .unwrap();
     let writing = async { while endless.write_all(&[b'x'; 4096]).await.is_ok() {} };
-    timeout(DEADLINE, writing).await.expect("the server closes the connection");
+    timeout(DEADLINE, writing)
+        .await
+        .expect("the server closes the connection");
 }
 
 #[tokio::test]
@@ -46,7 +63,12 @@ async fn huge_listing_is_refused() {
         // Each zero takes 6 bytes of JSON.
         put(&mut v3, format!("/big/{}/{at}", at / 3), vec![0; 1_000_000]).await;
     }
-    assert!(client.get("/big?recursive=true").await["cause"].as_str().unwrap().contains("listing is larger"));
+    assert!(
+        client.get("/big?recursive=true").await["cause"]
+            .as_str()
+            .unwrap()
+            .contains("listing is larger")
+    );
     let unread = client.send("GET", "/v2/keys/big/0", FORM, "").await;
     assert_eq!(unread.status(), 200);
     assert_eq!(children(&client.get("/big").await).len(), 4);
@@ -62,7 +84,12 @@ async fn many_waits_are_served_and_released() {
     for wait in served {
         assert_eq!(summary(&event(wait).await), "set /a");
     }
-    let released = async || read(client.send("GET", "/v2/stats/store", FORM, "").await).await.1["watchers"] == 0;
+    let released = async || {
+        read(client.send("GET", "/v2/stats/store", FORM, "").await)
+            .await
+            .1["watchers"]
+            == 0
+    };
     wait_until("all waits have ended", released).await;
 }
 
@@ -77,8 +104,18 @@ async fn flags_refuse_origins_and_turn_the_api_off() {
         (&["--enable-grpc-gateway=false", "--enable-v2"], 403),
     ] {
         let cluster = Cluster::start(1, flags).await;
-        let request = Request::post("/v2/keys/a").header("host", "localhost").header("origin", "https://b.example");
-        assert_eq!(send(&cluster.members[0].endpoint(), request.body(Empty::<Bytes>::new()).unwrap()).await.status(), status);
+        let request = Request::post("/v2/keys/a")
+            .header("host", "localhost")
+            .header("origin", "https://b.example");
+        assert_eq!(
+            send(
+                &cluster.members[0].endpoint(),
+                request.body(Empty::<Bytes>::new()).unwrap()
+            )
+            .await
+            .status(),
+            status
+        );
     }
 }
 
@@ -87,6 +124,12 @@ async fn api_is_off_under_the_name_etcd_unless_it_is_asked_for() {
     let etcd = ServerCommand::from_line(concat!(env!("CARGO_BIN_EXE_quorate"), " etcd"));
     for (flags, status) in [(&[][..], 404), (&["--enable-v2"], 200)] {
         let cluster = Cluster::start_with(&etcd, 1, flags).await;
-        assert_eq!(Client::of(&cluster.members[0]).send("GET", "/v2/keys/", FORM, "").await.status(), status);
+        assert_eq!(
+            Client::of(&cluster.members[0])
+                .send("GET", "/v2/keys/", FORM, "")
+                .await
+                .status(),
+            status
+        );
     }
 }

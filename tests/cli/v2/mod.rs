@@ -59,26 +59,54 @@ struct Client {
 
 impl Client {
     fn of(member: &Member) -> Self {
-        Self { endpoint: member.endpoint(), login: None }
+        Self {
+            endpoint: member.endpoint(),
+            login: None,
+        }
     }
 
     fn with_login(&self, name: &str, password: &str) -> Self {
-        Self { login: Some(format!("{name}:{password}")), ..self.clone() }
+        Self {
+            login: Some(format!("{name}:{password}")),
+            ..self.clone()
+        }
     }
 
     /// Sends a request, and waits for the head of the response.
-    async fn send(&self, method: &str, path: &str, content_type: &str, body: &str) -> Response<Incoming> {
-        let mut request =
-            Request::builder().method(method).uri(path).header("host", "localhost").header("content-type", content_type);
+    async fn send(
+        &self,
+        method: &str,
+        path: &str,
+        content_type: &str,
+        body: &str,
+    ) -> Response<Incoming> {
+        let mut request = Request::builder()
+            .method(method)
+            .uri(path)
+            .header("host", "localhost")
+            .header("content-type", content_type);
         if let Some(login) = &self.login {
-            request = request.header("authorization", format!("Basic {}", BASE64_STANDARD.encode(login)));
+            request = request.header(
+                "authorization",
+                format!("Basic {}", BASE64_STANDARD.encode(login)),
+            );
         }
-        send(&self.endpoint, request.body(Full::new(Bytes::from(body.to_owned()))).unwrap()).await
+        send(
+            &self.endpoint,
+            request
+                .body(Full::new(Bytes::from(body.to_owned())))
+                .unwrap(),
+        )
+        .await
     }
 
     /// Sends a request for a key. Returns the status and the body.
     async fn ask(&self, method: &str, key: &str, form: &str) -> (u16, Value) {
-        read(self.send(method, &format!("/v2/keys{key}"), FORM, form).await).await
+        read(
+            self.send(method, &format!("/v2/keys{key}"), FORM, form)
+                .await,
+        )
+        .await
     }
 
     async fn get(&self, key: &str) -> Value {
@@ -88,7 +116,9 @@ impl Client {
     /// Writes a key, which must succeed. Returns the index.
     async fn put(&self, key: &str, form: &str) -> i64 {
         let (_, body) = self.ask("PUT", key, form).await;
-        body["node"]["modifiedIndex"].as_i64().unwrap_or_else(|| panic!("{key}: {body}"))
+        body["node"]["modifiedIndex"]
+            .as_i64()
+            .unwrap_or_else(|| panic!("{key}: {body}"))
     }
 
     /// Writes keys with their forms.
@@ -101,12 +131,19 @@ impl Client {
     /// Returns the nodes at and below a path, by the rest of their paths.
     async fn nodes(&self, path: &str) -> Nodes {
         let mut nodes = Nodes::new();
-        let mut pending = vec![self.get(&format!("{path}?recursive=true&quorum=true")).await["node"].take()];
+        let mut pending = vec![
+            self.get(&format!("{path}?recursive=true&quorum=true"))
+                .await["node"]
+                .take(),
+        ];
         while let Some(node) = pending.pop() {
             pending.extend(node["nodes"].as_array().into_iter().flatten().cloned());
             if let Some(key) = node["key"].as_str() {
                 let text = |field: &str| node[field].as_str().map(str::to_owned);
-                nodes.insert(key[path.len()..].to_owned(), (text("value"), text("expiration")));
+                nodes.insert(
+                    key[path.len()..].to_owned(),
+                    (text("value"), text("expiration")),
+                );
             }
         }
         nodes
@@ -114,17 +151,25 @@ impl Client {
 
     /// Waits until a node is gone.
     async fn expires(&self, key: &str) {
-        wait_until("the node expires", async || self.ask("GET", key, "").await.0 == 404).await;
+        wait_until("the node expires", async || {
+            self.ask("GET", key, "").await.0 == 404
+        })
+        .await;
     }
 
     /// Begins a wait. [`event`] reads its result.
     async fn wait(&self, key: &str, query: &str) -> Response<Incoming> {
-        self.send("GET", &format!("/v2/keys{key}?wait=true&{query}"), FORM, "").await
+        self.send("GET", &format!("/v2/keys{key}?wait=true&{query}"), FORM, "")
+            .await
     }
 
     /// Returns the first event at or below a key, from `index` on.
     async fn event_from(&self, key: &str, index: i64) -> Value {
-        event(self.wait(key, &format!("recursive=true&waitIndex={index}")).await).await
+        event(
+            self.wait(key, &format!("recursive=true&waitIndex={index}"))
+                .await,
+        )
+        .await
     }
 }
 
@@ -135,10 +180,18 @@ async fn event(wait: Response<Incoming>) -> Value {
 /// Returns `ACTION KEY` for an event, and the whole body otherwise.
 fn summary(body: &Value) -> String {
     let parts = body["action"].as_str().zip(body["node"]["key"].as_str());
-    parts.map_or_else(|| body.to_string(), |(action, key)| format!("{action} {key}"))
+    parts.map_or_else(
+        || body.to_string(),
+        |(action, key)| format!("{action} {key}"),
+    )
 }
 
 /// Returns the keys of the children of the response's node.
 fn children(body: &Value) -> Vec<&str> {
-    body["node"]["nodes"].as_array().into_iter().flatten().map(|node| node["key"].as_str().unwrap()).collect()
+    body["node"]["nodes"]
+        .as_array()
+        .into_iter()
+        .flatten()
+        .map(|node| node["key"].as_str().unwrap())
+        .collect()
 }

@@ -17,20 +17,44 @@ use crate::common::{
 async fn v3_keys_form_a_tree() {
     let cluster = Cluster::single().await;
     let (client, mut v3) = (Client::of(&cluster.members[0]), cluster.clients().await);
-    let keys = ["/a/b", "/a/b.c", "/a/b/c", "/a/d/e", "/a//x", "/a/", "/a/..", "plain"];
+    let keys = [
+        "/a/b", "/a/b.c", "/a/b/c", "/a/d/e", "/a//x", "/a/", "/a/..", "plain",
+    ];
     for key in keys {
         put(&mut v3, key, "v3").await;
     }
     assert_eq!(children(&client.get("/").await), ["/a"]);
-    assert_eq!(children(&client.get("/a").await), ["/a/b", "/a/b", "/a/b.c", "/a/d"]);
+    assert_eq!(
+        children(&client.get("/a").await),
+        ["/a/b", "/a/b", "/a/b.c", "/a/d"]
+    );
     assert_eq!(client.get("/a/b/c").await["node"]["value"], "v3");
-    assert_eq!(range_all(&mut v3).await.unwrap().kvs.len(), keys.len(), "reads add no keys");
+    assert_eq!(
+        range_all(&mut v3).await.unwrap().kvs.len(),
+        keys.len(),
+        "reads add no keys"
+    );
 
     let index = client.put("/a/d/new", "value=%FF&ttl=100").await;
-    let stored = range_all(&mut v3).await.unwrap().kvs.into_iter().find(|kv| kv.key == "/a/d/new").unwrap();
-    assert_eq!((&stored.value[..], stored.mod_revision), (&[0xff][..], index));
+    let stored = range_all(&mut v3)
+        .await
+        .unwrap()
+        .kvs
+        .into_iter()
+        .find(|kv| kv.key == "/a/d/new")
+        .unwrap();
+    assert_eq!(
+        (&stored.value[..], stored.mod_revision),
+        (&[0xff][..], index)
+    );
     client.ask("DELETE", "/a?recursive=true", "").await;
-    let left: Vec<_> = range_all(&mut v3).await.unwrap().kvs.into_iter().map(|kv| kv.key).collect();
+    let left: Vec<_> = range_all(&mut v3)
+        .await
+        .unwrap()
+        .kvs
+        .into_iter()
+        .map(|kv| kv.key)
+        .collect();
     assert_eq!(left, ["plain"]);
 }
 
@@ -43,15 +67,44 @@ async fn waits_report_all_v3_changes_or_an_error() {
     assert_eq!(summary(&event(wait).await), "set /a/1");
 
     let second = put(&mut v3, "/a/2", "x").await;
-    let (all, one) = (client.wait("/a", "recursive=true").await, client.wait("/a/2", "").await);
-    v3.kv.delete_range(DeleteRangeRequest { key: "/a/".into(), range_end: "/a0".into(), prev_kv: false }).await.unwrap();
+    let (all, one) = (
+        client.wait("/a", "recursive=true").await,
+        client.wait("/a/2", "").await,
+    );
+    v3.kv
+        .delete_range(DeleteRangeRequest {
+            key: "/a/".into(),
+            range_end: "/a0".into(),
+            prev_kv: false,
+        })
+        .await
+        .unwrap();
     assert_eq!(children(&event(all).await), ["/a/1", "/a/2"]);
     assert_eq!(summary(&event(one).await), "delete /a/2");
 
-    v3.kv.compact(CompactionRequest { revision: second + 1, physical: true }).await.unwrap();
+    v3.kv
+        .compact(CompactionRequest {
+            revision: second + 1,
+            physical: true,
+        })
+        .await
+        .unwrap();
     assert_eq!(client.event_from("/a", first).await["errorCode"], 401);
-    assert_eq!(children(&client.event_from("/a", second + 1).await), ["/a/1", "/a/2"]);
-    assert_eq!(summary(&event(client.wait("/a/2", &format!("waitIndex={}", second + 1)).await).await), "delete /a/2");
+    assert_eq!(
+        children(&client.event_from("/a", second + 1).await),
+        ["/a/1", "/a/2"]
+    );
+    assert_eq!(
+        summary(
+            &event(
+                client
+                    .wait("/a/2", &format!("waitIndex={}", second + 1))
+                    .await
+            )
+            .await
+        ),
+        "delete /a/2"
+    );
 }
 
 #[tokio::test]
@@ -65,9 +118,21 @@ async fn later_write_replaces_the_ttl() {
     client.put("/permanent", "").await;
     put(&mut v3, "/v3", "x").await;
     let revision = client.put("/witness", "ttl=1").await;
-    v3.kv.compact(CompactionRequest { revision, physical: false }).await.unwrap();
-    assert_eq!(summary(&client.event_from("/", revision + 1).await), "expire /witness");
-    assert_eq!(children(&client.get("/").await), ["/longer", "/permanent", "/v3"]);
+    v3.kv
+        .compact(CompactionRequest {
+            revision,
+            physical: false,
+        })
+        .await
+        .unwrap();
+    assert_eq!(
+        summary(&client.event_from("/", revision + 1).await),
+        "expire /witness"
+    );
+    assert_eq!(
+        children(&client.get("/").await),
+        ["/longer", "/permanent", "/v3"]
+    );
 }
 
 #[tokio::test]
@@ -76,22 +141,44 @@ async fn quota_and_alarms_apply() {
     let client = Client::of(&cluster.members[0]);
     client.put("/a/b", "").await;
     for form in [format!("value={}", "x".repeat(1_000_000)), String::new()] {
-        assert_eq!(client.ask("PUT", "/c", &form).await.1["cause"], "etcdserver: mvcc: database space exceeded");
+        assert_eq!(
+            client.ask("PUT", "/c", &form).await.1["cause"],
+            "etcdserver: mvcc: database space exceeded"
+        );
     }
     assert_eq!(client.ask("DELETE", "/a/b", "").await.0, 200);
-    call(&client.endpoint, "/v3/maintenance/alarm", &[], &json!({"action": "ACTIVATE", "alarm": "CORRUPT", "memberID": 1})).await;
-    assert_eq!(client.ask("DELETE", "/a?dir=true", "").await.1["cause"], "etcdserver: corrupt cluster");
+    call(
+        &client.endpoint,
+        "/v3/maintenance/alarm",
+        &[],
+        &json!({"action": "ACTIVATE", "alarm": "CORRUPT", "memberID": 1}),
+    )
+    .await;
+    assert_eq!(
+        client.ask("DELETE", "/a?dir=true", "").await.1["cause"],
+        "etcdserver: corrupt cluster"
+    );
 }
 
 #[tokio::test]
 async fn export_for_etcd_warns_of_ttls() {
     let cluster = Cluster::single().await;
-    Client::of(&cluster.members[0]).put("/lock", "ttl=1000").await;
-    let [backup, for_etcd] = ["backup.db", "etcd"].map(|name| cluster.dir().join(name).display().to_string());
-    run(&cluster, &format!("snapshot save {backup}")).await.unwrap();
-    let output = output(&mut quorate(&[], &["migrate", "export", &backup, "--data-dir", &for_etcd])).await;
+    Client::of(&cluster.members[0])
+        .put("/lock", "ttl=1000")
+        .await;
+    let [backup, for_etcd] =
+        ["backup.db", "etcd"].map(|name| cluster.dir().join(name).display().to_string());
+    run(&cluster, &format!("snapshot save {backup}"))
+        .await
+        .unwrap();
+    let output = output(&mut quorate(
+        &[],
+        &["migrate", "export", &backup, "--data-dir", &for_etcd],
+    ))
+    .await;
     assert!(
-        output.status.success() && String::from_utf8_lossy(&output.stderr).contains("TTL of the HTTP keys API"),
+        output.status.success()
+            && String::from_utf8_lossy(&output.stderr).contains("TTL of the HTTP keys API"),
         "{output:?}"
     );
 }
@@ -105,15 +192,26 @@ async fn keys_with_the_names_of_records_delete_nothing_also_after_a_restore() {
     // This was the record for "revision 2 of this key has expired".
     put(&mut v3, "!v2/ttl/secret", "\x08\x01\x10\x02").await;
     let backup = cluster.dir().join("backup.db");
-    run(&cluster, &format!("snapshot save {}", backup.display())).await.unwrap();
+    run(&cluster, &format!("snapshot save {}", backup.display()))
+        .await
+        .unwrap();
     let restored = crate::snapshots::restored(&backup, 1).await;
     cluster.members[0].kill();
     cluster.members[0].restart().await;
     for cluster in [cluster, restored] {
         let client = Client::of(&cluster.members[0]);
         let witness = client.put("/witness", "ttl=1").await;
-        assert_eq!(summary(&client.event_from("/", witness + 1).await), "expire /witness");
-        let keys: Vec<_> = range_all(&mut cluster.clients().await).await.unwrap().kvs.into_iter().map(|kv| kv.key).collect();
+        assert_eq!(
+            summary(&client.event_from("/", witness + 1).await),
+            "expire /witness"
+        );
+        let keys: Vec<_> = range_all(&mut cluster.clients().await)
+            .await
+            .unwrap()
+            .kvs
+            .into_iter()
+            .map(|kv| kv.key)
+            .collect();
         assert_eq!(keys, ["!v2/ttl/secret", "/secret"]);
     }
 }
@@ -127,14 +225,28 @@ async fn records_stay_keys_until_every_member_has_reported() {
     let client = Client::of(&cluster.members[0]);
     client.put("/empty", "dir=true&ttl=1000").await;
     let endpoint = [cluster.members[0].endpoint()];
-    let keys = async || stdout(&mut quorate(&endpoint, &["get", "", "--prefix", "--keys-only"])).await;
+    let keys = async || {
+        stdout(&mut quorate(
+            &endpoint,
+            &["get", "", "--prefix", "--keys-only"],
+        ))
+        .await
+    };
     assert!(keys().await.contains("!v2/dir/empty"));
     let forged = output(&mut quorate(&endpoint, &["put", "!v2/ttl/secret", ""])).await;
-    assert!(String::from_utf8_lossy(&forged.stderr).contains("is reserved until all members"), "{forged:?}");
+    assert!(
+        String::from_utf8_lossy(&forged.stderr).contains("is reserved until all members"),
+        "{forged:?}"
+    );
 
     cluster.members[2].restart().await;
-    wait_until("the records have left the keys", async || keys().await.is_empty()).await;
+    wait_until("the records have left the keys", async || {
+        keys().await.is_empty()
+    })
+    .await;
     for member in &cluster.members {
-        assert!(Client::of(member).get("/empty?quorum=true").await["node"]["expiration"].is_string());
+        assert!(
+            Client::of(member).get("/empty?quorum=true").await["node"]["expiration"].is_string()
+        );
     }
 }

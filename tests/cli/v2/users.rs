@@ -13,8 +13,11 @@ use crate::common::{
     wait_until,
 };
 
-const GRANTS: [(Type, &str, &str); 3] =
-    [(Type::Readwrite, "/apps/a/", "/apps/a0"), (Type::Readwrite, "/single", ""), (Type::Write, "/inbox/", "/inbox0")];
+const GRANTS: [(Type, &str, &str); 3] = [
+    (Type::Readwrite, "/apps/a/", "/apps/a0"),
+    (Type::Readwrite, "/single", ""),
+    (Type::Write, "/inbox/", "/inbox0"),
+];
 
 fn root_and_alice(cluster: &Cluster) -> [Client; 2] {
     ["root", "alice"].map(|name| Client::of(&cluster.members[0]).with_login(name, PASSWORD))
@@ -30,7 +33,10 @@ async fn user_works_in_a_prefix_and_learns_nothing_else() {
     }
     assert_eq!(alice.get("/apps/a").await["errorCode"], 100);
     assert_eq!(alice.get("/single").await["errorCode"], 100);
-    assert_eq!(alice.ask("DELETE", "/single?recursive=true", "").await.0, 404);
+    assert_eq!(
+        alice.ask("DELETE", "/single?recursive=true", "").await.0,
+        404
+    );
     for (method, key) in [
         ("GET", "/"),
         ("GET", "/apps"),
@@ -55,7 +61,10 @@ async fn user_works_in_a_prefix_and_learns_nothing_else() {
     root.put("/apps/a", "value=secret").await;
     root.ask("DELETE", "/apps?recursive=true", "").await;
     let deleted = event(wait).await;
-    assert_eq!((&*summary(&deleted), &deleted["prevNode"]["value"]), ("delete /apps/a", &Value::Null));
+    assert_eq!(
+        (&*summary(&deleted), &deleted["prevNode"]["value"]),
+        ("delete /apps/a", &Value::Null)
+    );
 }
 
 #[tokio::test]
@@ -63,13 +72,33 @@ async fn enabling_users_in_v3_admits_no_guests() {
     let cluster = Cluster::start(1, &["--bcrypt-cost=4"]).await;
     let (guest, mut v3) = (Client::of(&cluster.members[0]), cluster.clients().await);
     let wait = guest.wait("/a", "").await;
-    v3.auth.role_add(AuthRoleAddRequest { name: "guest".into() }).await.unwrap();
-    v3.auth.role_grant_permission(auth::grant("guest", Type::Readwrite, "/", "0")).await.unwrap();
+    v3.auth
+        .role_add(AuthRoleAddRequest {
+            name: "guest".into(),
+        })
+        .await
+        .unwrap();
+    v3.auth
+        .role_grant_permission(auth::grant("guest", Type::Readwrite, "/", "0"))
+        .await
+        .unwrap();
     auth::enable(&mut v3, &[]).await;
-    guest.with_login("root", PASSWORD).put("/a", "value=secret").await;
+    guest
+        .with_login("root", PASSWORD)
+        .put("/a", "value=secret")
+        .await;
     assert_eq!(event(wait).await["errorCode"], 110);
-    for (method, path) in [("GET", "/v2/keys/a"), ("PUT", "/v2/keys/a"), ("GET", "/v2/members"), ("DELETE", "/v2/auth/enable")] {
-        assert_eq!(guest.send(method, path, FORM, "").await.status(), 401, "{method} {path}");
+    for (method, path) in [
+        ("GET", "/v2/keys/a"),
+        ("PUT", "/v2/keys/a"),
+        ("GET", "/v2/members"),
+        ("DELETE", "/v2/auth/enable"),
+    ] {
+        assert_eq!(
+            guest.send(method, path, FORM, "").await.status(),
+            401,
+            "{method} {path}"
+        );
     }
 }
 
@@ -80,20 +109,45 @@ async fn guests_are_admitted_only_until_users_are_disabled() {
         let guest = Client::of(&cluster.members[0]);
         let v3 = async |path: &str, token: &str, body: Value| {
             let headers = [("authorization", token)];
-            let (status, answer) = call(&guest.endpoint, path, if token.is_empty() { &[] } else { &headers }, &body).await;
+            let (status, answer) = call(
+                &guest.endpoint,
+                path,
+                if token.is_empty() { &[] } else { &headers },
+                &body,
+            )
+            .await;
             assert_eq!(status, 200, "{answer}");
             answer
         };
         let root = json!({"name": "root", "password": PASSWORD});
         v3("/v3/auth/user/add", "", root.clone()).await;
-        v3("/v3/auth/user/grant", "", json!({"user": "root", "role": "root"})).await;
+        v3(
+            "/v3/auth/user/grant",
+            "",
+            json!({"user": "root", "role": "root"}),
+        )
+        .await;
         if has_role {
             v3("/v3/auth/role/add", "", json!({"name": "guest"})).await;
         }
-        assert_eq!(guest.send("PUT", "/v2/auth/enable", FORM, "").await.status(), 200);
-        assert_eq!(guest.ask("PUT", "/a", "").await.0, if has_role { 401 } else { 201 });
+        assert_eq!(
+            guest
+                .send("PUT", "/v2/auth/enable", FORM, "")
+                .await
+                .status(),
+            200
+        );
+        assert_eq!(
+            guest.ask("PUT", "/a", "").await.0,
+            if has_role { 401 } else { 201 }
+        );
         let login = v3("/v3/auth/authenticate", "", root).await;
-        v3("/v3/auth/disable", login["token"].as_str().unwrap(), json!({})).await;
+        v3(
+            "/v3/auth/disable",
+            login["token"].as_str().unwrap(),
+            json!({}),
+        )
+        .await;
         v3("/v3/auth/enable", "", json!({})).await;
         assert_eq!(guest.ask("PUT", "/a", "").await.0, 401);
     }
@@ -102,20 +156,39 @@ async fn guests_are_admitted_only_until_users_are_disabled() {
 #[tokio::test]
 async fn guessing_is_limited_and_writes_are_audited() {
     let log = tempfile::NamedTempFile::new().unwrap();
-    let cluster = auth::cluster(1, &[&format!("--audit-log={}", log.path().display())], &GRANTS).await;
+    let cluster = auth::cluster(
+        1,
+        &[&format!("--audit-log={}", log.path().display())],
+        &GRANTS,
+    )
+    .await;
     let [_, alice] = root_and_alice(&cluster);
     alice.put("/single", "value=secret").await;
-    let guess_once =
-        async || alice.with_login("alice", &format!("wrong {}", rand::random::<u64>())).ask("GET", "/single", "").await;
+    let guess_once = async || {
+        alice
+            .with_login("alice", &format!("wrong {}", rand::random::<u64>()))
+            .ask("GET", "/single", "")
+            .await
+    };
     let guess = async || futures_util::future::join_all((0..20).map(|_| guess_once())).await;
-    wait_until("guesses are limited", async || guess().await.iter().any(|(status, _)| *status == 429)).await;
+    wait_until("guesses are limited", async || {
+        guess().await.iter().any(|(status, _)| *status == 429)
+    })
+    .await;
     assert_eq!(alice.ask("PUT", "/single", "prevValue=other").await.0, 412);
     assert_eq!(alice.ask("PUT", "/last", "").await.0, 401);
 
     let text = || fs::read_to_string(log.path()).unwrap();
-    wait_until("the log is written", async || text().contains("/last") && text().ends_with('\n')).await;
+    wait_until("the log is written", async || {
+        text().contains("/last") && text().ends_with('\n')
+    })
+    .await;
     let lines: Vec<Value> = text().lines().flat_map(serde_json::from_str).collect();
-    let verdicts: Vec<_> = lines.iter().filter(|line| line["user"] == "alice").map(|line| &line["verdict"]).collect();
+    let verdicts: Vec<_> = lines
+        .iter()
+        .filter(|line| line["user"] == "alice")
+        .map(|line| &line["verdict"])
+        .collect();
     assert_eq!(verdicts, ["ok", "Compare failed", auth::DENIED]);
     assert!(lines.iter().any(|line| line["operation"] == "login") && !text().contains("secret"));
 }

@@ -12,7 +12,8 @@ use crate::{
     programs,
 };
 
-/// A program for Node that creates the container with a signed request. Its arguments are a port, an account and its key.
+/// A program for Node that creates the container with a signed request. Its arguments are a port,
+/// an account and its key.
 const CREATE_CONTAINER: &str = "
     const { createHmac } = require('crypto');
     const [port, account, key] = process.argv.slice(1);
@@ -38,11 +39,21 @@ impl ObjectServer {
     pub async fn rclone() -> Self {
         let port = free_ports(1)[0];
         let mut command = Command::new(programs::rclone().await);
-        command.args(["serve", "s3", ".", "--auth-key", "test,testtest", "--etag-hash=", "--addr", &format!("127.0.0.1:{port}")]);
+        command.args([
+            "serve",
+            "s3",
+            ".",
+            "--auth-key",
+            "test,testtest",
+            "--etag-hash=",
+            "--addr",
+            &format!("127.0.0.1:{port}"),
+        ]);
         Self::start(command, port, "s3", s3_env(port)).await
     }
 
-    /// rclone for the client of Google Cloud Storage. Google's XML API has the requests of S3, with other credentials.
+    /// rclone for the client of Google Cloud Storage. Google's XML API has the requests of S3, with
+    /// other credentials.
     ///
     /// The emulator fake-gcs-server 1.56.1 refuses the uploads of that API.
     pub async fn rclone_as_google() -> Self {
@@ -50,25 +61,57 @@ impl ObjectServer {
         let mut command = Command::new(programs::rclone().await);
         command.args(["serve", "s3", ".", "--addr", &format!("127.0.0.1:{port}")]);
         let account = r#"{"private_key": "", "private_key_id": "", "client_email": "", "disable_oauth": true}"#;
-        let env = [("GOOGLE_BASE_URL", format!("http://127.0.0.1:{port}")), ("GOOGLE_SERVICE_ACCOUNT_KEY", account.into())];
+        let env = [
+            ("GOOGLE_BASE_URL", format!("http://127.0.0.1:{port}")),
+            ("GOOGLE_SERVICE_ACCOUNT_KEY", account.into()),
+        ];
         Self::start(command, port, "gs", env.into()).await
     }
 
     pub async fn seaweed() -> Self {
-        let names = ["s3.port", "s3.port.grpc", "master.port", "master.port.grpc", "volume.port", "volume.port.grpc"];
-        let names = [&names[..], &["filer.port", "filer.port.grpc", "admin.port", "admin.port.grpc"]].concat();
+        let names = [
+            "s3.port",
+            "s3.port.grpc",
+            "master.port",
+            "master.port.grpc",
+            "volume.port",
+            "volume.port.grpc",
+        ];
+        let names = [
+            &names[..],
+            &[
+                "filer.port",
+                "filer.port.grpc",
+                "admin.port",
+                "admin.port.grpc",
+            ],
+        ]
+        .concat();
         let ports = free_ports(names.len());
         let mut command = Command::new(programs::seaweed().await);
         command.args(["mini", "-dir=.", "-ip=127.0.0.1", "-ip.bind=127.0.0.1"]);
         command.args(["-admin.ui=false", "-webdav=false", "-s3.port.iceberg=0"]);
-        command.args(names.iter().zip(&ports).map(|(name, port)| format!("-{name}={port}")));
-        command.env("AWS_ACCESS_KEY_ID", "test").env("AWS_SECRET_ACCESS_KEY", "testtest");
+        command.args(
+            names
+                .iter()
+                .zip(&ports)
+                .map(|(name, port)| format!("-{name}={port}")),
+        );
+        command
+            .env("AWS_ACCESS_KEY_ID", "test")
+            .env("AWS_SECRET_ACCESS_KEY", "testtest");
         let server = Self::start(command, ports[0], "s3", s3_env(ports[0])).await;
         // A put creates the bucket, as soon as the server has all its parts.
         let cluster = Cluster::single().await;
         wait_until("SeaweedFS stores objects", async || {
-            let mut save = command::quorate(&cluster.endpoints(), &["snapshot", "save", "s3://bucket/first.db"]);
-            command::output(save.envs(&server.env)).await.status.success()
+            let mut save = command::quorate(
+                &cluster.endpoints(),
+                &["snapshot", "save", "s3://bucket/first.db"],
+            );
+            command::output(save.envs(&server.env))
+                .await
+                .status
+                .success()
         })
         .await;
         server
@@ -79,24 +122,57 @@ impl ObjectServer {
         const KEY: &str = "dGVzdHRlc3Q=";
         let port = free_ports(1)[0];
         let mut command = Command::new(programs::azurite().await);
-        command.args(["--blobHost", "127.0.0.1", "--blobPort", &port.to_string(), "--silent", "--disableTelemetry"]);
+        command.args([
+            "--blobHost",
+            "127.0.0.1",
+            "--blobPort",
+            &port.to_string(),
+            "--silent",
+            "--disableTelemetry",
+        ]);
         command.env("AZURITE_ACCOUNTS", format!("{ACCOUNT}:{KEY}"));
         let env = [
             ("AZURE_STORAGE_ACCOUNT_NAME", ACCOUNT.into()),
             ("AZURE_STORAGE_ACCOUNT_KEY", KEY.into()),
-            ("AZURE_STORAGE_ENDPOINT", format!("http://127.0.0.1:{port}/{ACCOUNT}")),
+            (
+                "AZURE_STORAGE_ENDPOINT",
+                format!("http://127.0.0.1:{port}/{ACCOUNT}"),
+            ),
             ("AZURE_ALLOW_HTTP", "true".into()),
         ];
         let server = Self::start(command, port, "az", env.into()).await;
-        command::stdout(Command::new("node").args(["-e", CREATE_CONTAINER, &port.to_string(), ACCOUNT, KEY])).await;
+        command::stdout(Command::new("node").args([
+            "-e",
+            CREATE_CONTAINER,
+            &port.to_string(),
+            ACCOUNT,
+            KEY,
+        ]))
+        .await;
         server
     }
 
-    async fn start(mut command: Command, port: u16, scheme: &'static str, env: BTreeMap<&'static str, String>) -> Self {
+    async fn start(
+        mut command: Command,
+        port: u16,
+        scheme: &'static str,
+        env: BTreeMap<&'static str, String>,
+    ) -> Self {
         let dir = tempfile::tempdir().unwrap();
         fs::create_dir(dir.path().join("bucket")).unwrap();
-        command.current_dir(dir.path()).stdout(Stdio::null()).stderr(Stdio::null()).kill_on_drop(true);
-        let mut server = Self { port, scheme, env, command, child: None, dir };
+        command
+            .current_dir(dir.path())
+            .stdout(Stdio::null())
+            .stderr(Stdio::null())
+            .kill_on_drop(true);
+        let mut server = Self {
+            port,
+            scheme,
+            env,
+            command,
+            child: None,
+            dir,
+        };
         server.restart().await;
         server
     }
@@ -107,7 +183,10 @@ impl ObjectServer {
 
     pub async fn restart(&mut self) {
         self.child = Some(self.command.spawn().unwrap());
-        wait_until("the store listens", async || TcpStream::connect(("127.0.0.1", self.port)).await.is_ok()).await;
+        wait_until("the store listens", async || {
+            TcpStream::connect(("127.0.0.1", self.port)).await.is_ok()
+        })
+        .await;
     }
 
     /// Returns a new place for a backup.

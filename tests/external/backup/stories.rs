@@ -29,12 +29,23 @@ async fn revision(cluster: &Cluster) -> i64 {
     txn(&mut cluster.clients().await, []).await.unwrap()
 }
 
-/// Replaces the data of all members by a moment, as the guide says: with one file, and the flags that the command prints.
+/// Replaces the data of all members by a moment, as the guide says: with one file, and the flags
+/// that the command prints.
 async fn restore(cluster: &mut Cluster, backup: &Backup, args: &[&str]) {
     cluster.lose_all_disks();
     let file = backup.path(&format!("{}.db", rand::random::<u64>()));
-    let printed = backup.run("restore", &[&["--snapshot-file", text(&file)], args].concat()).await.unwrap();
-    let bump: Vec<_> = printed.split_whitespace().skip_while(|word| *word != "--bump-revision").take(3).collect();
+    let printed = backup
+        .run(
+            "restore",
+            &[&["--snapshot-file", text(&file)], args].concat(),
+        )
+        .await
+        .unwrap();
+    let bump: Vec<_> = printed
+        .split_whitespace()
+        .skip_while(|word| *word != "--bump-revision")
+        .take(3)
+        .collect();
     let etcdutl = programs::etcd_release(ETCD).await.join("etcdutl");
     for member in &mut cluster.members {
         let flags = member.creation_flags(&["snapshot", "restore", text(&file)]);
@@ -82,9 +93,16 @@ async fn running_backup_continues_after_restores_with_and_without_a_new_token() 
     let store = ObjectServer::rclone().await;
     let backup = store.backup().encrypted();
     let mut cluster = Cluster::start_with(&etcd(ETCD).await, 3, &[]).await;
-    let process = backup.follow(&cluster.endpoints(), &["--command-timeout=5s"]).await;
+    let process = backup
+        .follow(&cluster.endpoints(), &["--command-timeout=5s"])
+        .await;
     for (round, token) in ["etcd-cluster", "other", "other"].into_iter().enumerate() {
-        let written = put(&mut cluster.clients().await, format!("round/{round}"), token).await;
+        let written = put(
+            &mut cluster.clients().await,
+            format!("round/{round}"),
+            token,
+        )
+        .await;
         let expected = data(&cluster).await;
         backup.reaches(written).await;
         for member in &mut cluster.members {
@@ -102,7 +120,10 @@ async fn running_backup_continues_after_restores_with_and_without_a_new_token() 
     let mut histories = backup.histories().await;
     histories.pop();
     for history in histories {
-        backup.run("remove", &["--history", &history, "--yes"]).await.unwrap();
+        backup
+            .run("remove", &["--history", &history, "--yes"])
+            .await
+            .unwrap();
     }
     let expected = data(&cluster).await;
     restore(&mut cluster, &backup, &["--history=newest"]).await;
@@ -151,12 +172,29 @@ async fn key_is_changed() {
     process.stop(&backup).await;
     let new_data = data(&cluster).await;
 
-    assert!(backup.run("verify", &[]).await.unwrap_err().contains("--identity may be repeated"));
-    backup.run("verify", &["--identity=old-key.txt"]).await.unwrap();
+    assert!(
+        backup
+            .run("verify", &[])
+            .await
+            .unwrap_err()
+            .contains("--identity may be repeated")
+    );
+    backup
+        .run("verify", &["--identity=old-key.txt"])
+        .await
+        .unwrap();
     backup.run("verify", &["--history=newest"]).await.unwrap();
-    restore(&mut cluster, &backup, &["--history", &old_history, "--identity=old-key.txt"]).await;
+    restore(
+        &mut cluster,
+        &backup,
+        &["--history", &old_history, "--identity=old-key.txt"],
+    )
+    .await;
     assert_eq!(data(&cluster).await, old_data);
-    backup.run("remove", &["--history", &old_history, "--yes"]).await.unwrap();
+    backup
+        .run("remove", &["--history", &old_history, "--yes"])
+        .await
+        .unwrap();
     restore(&mut cluster, &backup, &[]).await;
     assert_eq!(data(&cluster).await, new_data);
 }
@@ -164,11 +202,16 @@ async fn key_is_changed() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn restored_etcd_fits_the_quota_of_its_source() {
     let backup = Backup::local();
-    let mut cluster = Cluster::start_with(&etcd(ETCD).await, 1, &["--quota-backend-bytes=8000000"]).await;
+    let mut cluster =
+        Cluster::start_with(&etcd(ETCD).await, 1, &["--quota-backend-bytes=8000000"]).await;
     let mut clients = cluster.clients().await;
     let process = backup.follow(&cluster.endpoints(), &[]).await;
     for round in 0..12 {
-        let written = txn(&mut clients, (0..100).map(|i| put_op(format!("k{i}"), vec![round; 10_000]))).await;
+        let written = txn(
+            &mut clients,
+            (0..100).map(|i| put_op(format!("k{i}"), vec![round; 10_000])),
+        )
+        .await;
         backup.reaches(written.unwrap()).await;
         compact_all(&mut clients).await;
     }
@@ -185,20 +228,41 @@ async fn etcd_is_verified_without_being_asked_for_a_hash() {
     let backup = Backup::local();
     let cluster = Cluster::start_with(&etcd(ETCD).await, 1, &[]).await;
     let mut clients = cluster.clients().await;
-    let process = backup.follow(&cluster.endpoints(), &["--snapshot-every=1s"]).await;
+    let process = backup
+        .follow(&cluster.endpoints(), &["--snapshot-every=1s"])
+        .await;
     let mut last = 0;
     for round in 0..4 {
         last = put(&mut clients, "k", round.to_string()).await;
         backup.reaches(last).await;
     }
-    clients.kv.compact(CompactionRequest { revision: last - 1, physical: true }).await.unwrap();
+    clients
+        .kv
+        .compact(CompactionRequest {
+            revision: last - 1,
+            physical: true,
+        })
+        .await
+        .unwrap();
     wait_until("a later snapshot confirms the last revision", async || {
-        backup.run("verify", &[]).await.unwrap().contains(&format!("hashes agree, up to revision {last}"))
+        backup
+            .run("verify", &[])
+            .await
+            .unwrap()
+            .contains(&format!("hashes agree, up to revision {last}"))
     })
     .await;
     process.stop(&backup).await;
 
-    let request = ::http::Request::get("/metrics").header("host", "localhost").body(String::new()).unwrap();
-    let page = http_body_util::BodyExt::collect(http::send(&cluster.endpoints()[0], request).await).await.unwrap().to_bytes();
-    assert!(String::from_utf8_lossy(&page).contains("etcd_mvcc_hash_rev_duration_seconds_count 0\n"));
+    let request = ::http::Request::get("/metrics")
+        .header("host", "localhost")
+        .body(String::new())
+        .unwrap();
+    let page = http_body_util::BodyExt::collect(http::send(&cluster.endpoints()[0], request).await)
+        .await
+        .unwrap()
+        .to_bytes();
+    assert!(
+        String::from_utf8_lossy(&page).contains("etcd_mvcc_hash_rev_duration_seconds_count 0\n")
+    );
 }

@@ -28,7 +28,10 @@ async fn python_client_works_with_three_addresses() {
     let mut program = programs::python("addresses.py").await;
     let cluster = Cluster::stable(3, &[]).await;
     let proxy = Proxy::start(&mut proxy::command("grpc-proxy", &cluster.endpoints(), &[])).await;
-    program.args([cluster.endpoints(), vec![proxy.address.clone(); 3]].map(|addresses| format!("ipv4:{}", addresses.join(","))));
+    program.args(
+        [cluster.endpoints(), vec![proxy.address.clone(); 3]]
+            .map(|addresses| format!("ipv4:{}", addresses.join(","))),
+    );
     run_program(program, async |_| None).await;
 }
 

@@ -65,10 +65,16 @@ async fn rust_client_works() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn java_client_watches_after_token_expiry() {
     let mut program = programs::java("TokenExpiry").await;
-    let key = Path::new(env!("CARGO_MANIFEST_DIR")).join("src/core/security/users/jwt/testdata/p256.pem");
-    let flag = format!("--auth-token=jwt,sign-method=ES256,priv-key={},ttl=1s", key.display());
+    let key =
+        Path::new(env!("CARGO_MANIFEST_DIR")).join("src/core/security/users/jwt/testdata/p256.pem");
+    let flag = format!(
+        "--auth-token=jwt,sign-method=ES256,priv-key={},ttl=1s",
+        key.display()
+    );
     let cluster = auth::cluster(1, &[&flag], &[(Type::Readwrite, "app/", "app0")]).await;
-    program.arg(cluster.members[0].endpoint()).args(["alice", PASSWORD]);
+    program
+        .arg(cluster.members[0].endpoint())
+        .args(["alice", PASSWORD]);
     run_program(program, async |_| None).await;
 }
 
@@ -90,37 +96,67 @@ async fn run_session(mut program: Command) {
 /// Runs a program until it exits successfully. `answer` may return a line to send for each printed
 /// line.
 async fn run_program(mut program: Command, mut answer: impl AsyncFnMut(&str) -> Option<String>) {
-    program.kill_on_drop(true).stdin(Stdio::piped()).stdout(Stdio::piped()).stderr(Stdio::piped());
+    program
+        .kill_on_drop(true)
+        .stdin(Stdio::piped())
+        .stdout(Stdio::piped())
+        .stderr(Stdio::piped());
     let mut child = program.spawn().expect("the session can be started");
     let mut stdin = child.stdin.take().expect("standard input is a pipe");
     let mut lines = BufReader::new(child.stdout.take().expect("standard output is a pipe")).lines();
     let mut stderr = child.stderr.take().expect("standard error is a pipe");
     let errors = tokio::spawn(async move {
         let mut text = Vec::new();
-        stderr.read_to_end(&mut text).await.expect("a pipe can be read");
+        stderr
+            .read_to_end(&mut text)
+            .await
+            .expect("a pipe can be read");
         String::from_utf8_lossy(&text).into_owned()
     });
     let run = async {
         while let Some(line) = lines.next_line().await.expect("the session prints text") {
             println!("{line}");
             if let Some(answer) = answer(&line).await {
-                stdin.write_all(format!("{answer}\n").as_bytes()).await.expect("the session listens");
+                stdin
+                    .write_all(format!("{answer}\n").as_bytes())
+                    .await
+                    .expect("the session listens");
             }
         }
         child.wait().await.expect("a child can be waited for")
     };
-    let status = timeout(DEADLINE, run).await.unwrap_or_else(|_| panic!("no end in {DEADLINE:?}"));
-    assert!(status.success(), "{status}: {}", errors.await.expect("reading does not fail"));
+    let status = timeout(DEADLINE, run)
+        .await
+        .unwrap_or_else(|_| panic!("no end in {DEADLINE:?}"));
+    assert!(
+        status.success(),
+        "{status}: {}",
+        errors.await.expect("reading does not fail")
+    );
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn go_client_authenticates_by_certificate() {
     let world = World::new(&[]).await;
     world.create_fixtures().await;
-    for (name, what) in [("alice", "alice"), ("dave", "alice"), ("root", "root"), ("stranger", "unknown"), ("nameless", "")] {
+    for (name, what) in [
+        ("alice", "alice"),
+        ("dave", "alice"),
+        ("root", "root"),
+        ("stranger", "unknown"),
+        ("nameless", ""),
+    ] {
         let mut program = programs::go().await;
-        let files = [world.kit.text("ca.pem"), world.kit.text(&format!("{name}.pem")), world.kit.text(&format!("{name}.key"))];
-        program.arg("named").arg(world.cluster.members[0].endpoint()).args(files).arg(what);
+        let files = [
+            world.kit.text("ca.pem"),
+            world.kit.text(&format!("{name}.pem")),
+            world.kit.text(&format!("{name}.key")),
+        ];
+        program
+            .arg("named")
+            .arg(world.cluster.members[0].endpoint())
+            .args(files)
+            .arg(what);
         println!("{name}: {}", stdout(&mut program).await);
     }
 }

@@ -62,10 +62,21 @@ async fn rust_client_logs_in_over_mutual_tls() {
 /// where some libraries store locks.
 async fn run_secured(mut program: Command) {
     let kit = Kit::new();
-    kit.put("app", &Leaf { common_name: "no-user", names: &[], serial: 5, ..Leaf::default() });
+    kit.put(
+        "app",
+        &Leaf {
+            common_name: "no-user",
+            names: &[],
+            serial: 5,
+            ..Leaf::default()
+        },
+    );
     let mut server = Server::start(kit).await;
     let files = ["ca.pem", "app.pem", "app.key"].map(|file| server.kit.text(file));
-    program.arg(server.cluster.members[0].endpoint()).args(files).args([USER, PASSWORD]);
+    program
+        .arg(server.cluster.members[0].endpoint())
+        .args(files)
+        .args([USER, PASSWORD]);
     run_program(program, async |line| match line {
         "RESTART" => Some(server.restart().await),
         "DROP" => Some(server.drop_tokens().await),
@@ -88,14 +99,49 @@ struct Server {
 impl Server {
     async fn start(kit: Kit) -> Self {
         let audit = PathBuf::from(kit.text("audit.jsonl"));
-        let cluster = kit.serve(&["--bcrypt-cost=4".to_owned(), format!("--audit-log={}", audit.display())]).await;
+        let cluster = kit
+            .serve(&[
+                "--bcrypt-cost=4".to_owned(),
+                format!("--audit-log={}", audit.display()),
+            ])
+            .await;
         let mut clients = connect(&kit, &cluster).await;
-        let own = [(Type::Readwrite, "app/", "app0"), (Type::Readwrite, "/locks/app/", "/locks/app0")];
+        let own = [
+            (Type::Readwrite, "app/", "app0"),
+            (Type::Readwrite, "/locks/app/", "/locks/app0"),
+        ];
         auth::enable(&mut clients, &own).await;
         let root = log_in(&mut clients, "root").await;
-        clients.lease.lease_grant(with_token(&root, LeaseGrantRequest { id: OTHER_LEASE, ttl: 600 })).await.unwrap();
-        clients.kv.put(with_token(&root, PutRequest { lease: OTHER_LEASE, ..put("other/leased") })).await.unwrap();
-        Self { kit, cluster, clients, root, audit, marks: 0 }
+        clients
+            .lease
+            .lease_grant(with_token(
+                &root,
+                LeaseGrantRequest {
+                    id: OTHER_LEASE,
+                    ttl: 600,
+                },
+            ))
+            .await
+            .unwrap();
+        clients
+            .kv
+            .put(with_token(
+                &root,
+                PutRequest {
+                    lease: OTHER_LEASE,
+                    ..put("other/leased")
+                },
+            ))
+            .await
+            .unwrap();
+        Self {
+            kit,
+            cluster,
+            clients,
+            root,
+            audit,
+            marks: 0,
+        }
     }
 
     async fn restart(&mut self) -> String {
@@ -106,8 +152,16 @@ impl Server {
     }
 
     async fn drop_tokens(&mut self) -> String {
-        let same = AuthUserChangePasswordRequest { name: USER.into(), password: PASSWORD.into(), ..Default::default() };
-        self.clients.auth.user_change_password(with_token(&self.root, same)).await.unwrap();
+        let same = AuthUserChangePasswordRequest {
+            name: USER.into(),
+            password: PASSWORD.into(),
+            ..Default::default()
+        };
+        self.clients
+            .auth
+            .user_change_password(with_token(&self.root, same))
+            .await
+            .unwrap();
         String::new()
     }
 
@@ -116,19 +170,32 @@ impl Server {
     async fn logins(&mut self) -> String {
         self.marks += 1;
         let mark = format!("mark/{}", self.marks);
-        self.clients.kv.put(with_token(&self.root, put(&mark))).await.unwrap();
+        self.clients
+            .kv
+            .put(with_token(&self.root, put(&mark)))
+            .await
+            .unwrap();
         let lines = wait_for("the audit log is written", async || {
             let text = fs::read_to_string(&self.audit).unwrap();
-            let lines: Vec<serde_json::Value> = text.lines().flat_map(serde_json::from_str).collect();
-            lines.iter().any(|line| line["ranges"][0]["key"] == *mark).then_some(lines)
+            let lines: Vec<serde_json::Value> =
+                text.lines().flat_map(serde_json::from_str).collect();
+            lines
+                .iter()
+                .any(|line| line["ranges"][0]["key"] == *mark)
+                .then_some(lines)
         })
         .await;
-        let is_login =
-            |line: &&serde_json::Value| line["operation"] == "login" && line["subject"] == USER && line["verdict"] == "ok";
+        let is_login = |line: &&serde_json::Value| {
+            line["operation"] == "login" && line["subject"] == USER && line["verdict"] == "ok"
+        };
         lines.iter().filter(is_login).count().to_string()
     }
 }
 
 async fn connect(kit: &Kit, cluster: &Cluster) -> Clients {
-    Clients::over(dial(&cluster.members[0].endpoint(), &kit.client()).await.unwrap())
+    Clients::over(
+        dial(&cluster.members[0].endpoint(), &kit.client())
+            .await
+            .unwrap(),
+    )
 }

@@ -4,7 +4,10 @@ use std::path::PathBuf;
 
 use quorate_proto::{
     authpb::permission::Type,
-    etcdserverpb::{AlarmRequest, AlarmType, CompactionRequest, DeleteRangeRequest, PutRequest, alarm_request::AlarmAction},
+    etcdserverpb::{
+        AlarmRequest, AlarmType, CompactionRequest, DeleteRangeRequest, PutRequest,
+        alarm_request::AlarmAction,
+    },
 };
 
 use crate::{
@@ -21,14 +24,31 @@ use crate::{
 /// Fills a new cluster with random data, users and an alarm.
 async fn fill(clients: &mut Clients, seed: u64) {
     write_randomly(clients, seed, STEPS).await;
-    auth::enable(clients, &[(Type::Readwrite, "app/", "app0"), (Type::Read, "other", "")]).await;
+    auth::enable(
+        clients,
+        &[(Type::Readwrite, "app/", "app0"), (Type::Read, "other", "")],
+    )
+    .await;
     let token = auth::log_in(clients, "root").await;
-    let alarm = AlarmRequest { action: AlarmAction::Activate.into(), member_id: 7, alarm: AlarmType::Nospace.into() };
-    clients.maintenance.alarm(with_token(&token, alarm)).await.unwrap();
+    let alarm = AlarmRequest {
+        action: AlarmAction::Activate.into(),
+        member_id: 7,
+        alarm: AlarmType::Nospace.into(),
+    };
+    clients
+        .maintenance
+        .alarm(with_token(&token, alarm))
+        .await
+        .unwrap();
 }
 
 /// Starts members on directories that `make` creates, and checks that each has the expected data.
-async fn check(server: &ServerCommand, size: usize, expected: &Facts, make: impl Fn(&Member)) -> Cluster {
+async fn check(
+    server: &ServerCommand,
+    size: usize,
+    expected: &Facts,
+    make: impl Fn(&Member),
+) -> Cluster {
     let mut cluster = Cluster::prepare(server, size, &[]);
     cluster.members.iter().for_each(make);
     cluster.members.iter_mut().for_each(Member::start);
@@ -42,11 +62,21 @@ async fn check(server: &ServerCommand, size: usize, expected: &Facts, make: impl
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn real_etcd_gets_back_the_data_that_it_gave() {
     let programs: PathBuf = programs::etcd().await;
-    let (etcd, etcdutl) = (ServerCommand::from_line(text(&programs.join("etcd"))), programs.join("etcdutl"));
+    let (etcd, etcdutl) = (
+        ServerCommand::from_line(text(&programs.join("etcd"))),
+        programs.join("etcdutl"),
+    );
     let mut source = Cluster::start_with(&etcd, 1, &["--bcrypt-cost=4"]).await;
     fill(&mut source.clients().await, 1).await;
     let mut expected = facts(&source.members[0].endpoint()).await;
-    assert_eq!((expected.alarms.len(), expected.leases.len(), expected.users.len()), (1, 5, 3));
+    assert_eq!(
+        (
+            expected.alarms.len(),
+            expected.leases.len(),
+            expected.users.len()
+        ),
+        (1, 5, 3)
+    );
     // A new cluster does not get the alarms of the old members.
     expected.alarms.clear();
 
@@ -54,15 +84,31 @@ async fn real_etcd_gets_back_the_data_that_it_gave() {
     source.members[0].kill();
     let from = source.members[0].data_dir.clone();
     let under_test = ServerCommand::under_test();
-    let mut ours = check(&under_test, 3, &expected, |member| make_dir(&["migrate", "import", text(&from)], member)).await;
+    let mut ours = check(&under_test, 3, &expected, |member| {
+        make_dir(&["migrate", "import", text(&from)], member)
+    })
+    .await;
 
     // A snapshot, restored by etcd's own tool.
     let (snapshot, endpoint) = (ours.dir().join("snapshot.db"), ours.members[0].endpoint());
     let log_in = format!("--user=root:{}", auth::PASSWORD);
-    quorate(&["snapshot", "save", text(&snapshot), "--endpoints", &endpoint, &log_in]);
-    assert!(run(&etcdutl, &["snapshot", "status", text(&snapshot)]).contains(&format!(", {}, ", expected.revision)));
+    quorate(&[
+        "snapshot",
+        "save",
+        text(&snapshot),
+        "--endpoints",
+        &endpoint,
+        &log_in,
+    ]);
+    assert!(
+        run(&etcdutl, &["snapshot", "status", text(&snapshot)])
+            .contains(&format!(", {}, ", expected.revision))
+    );
     let restored = check(&etcd, 3, &expected, |member| {
-        run(&etcdutl, &member.creation_flags(&["snapshot", "restore", text(&snapshot)]));
+        run(
+            &etcdutl,
+            &member.creation_flags(&["snapshot", "restore", text(&snapshot)]),
+        );
     })
     .await;
     drop(restored);
@@ -75,7 +121,10 @@ async fn real_etcd_gets_back_the_data_that_it_gave() {
     // The directory of a killed member.
     ours.members[1].kill();
     let from = ours.members[1].data_dir.clone();
-    check(&etcd, 3, &expected, |member| make_dir(&["migrate", "export", text(&from)], member)).await;
+    check(&etcd, 3, &expected, |member| {
+        make_dir(&["migrate", "export", text(&from)], member)
+    })
+    .await;
 }
 
 #[tokio::test]
@@ -84,12 +133,29 @@ async fn real_etcd_grows_after_an_export_and_its_killed_leader_is_imported() {
     let source = Cluster::single().await;
     put(&mut source.clients().await, "exported", "v").await;
     let mut cluster = Cluster::unjoined(&etcd, 2, &["--strict-reconfig-check=false"]);
-    let [first, second] = &mut cluster.members[..] else { unreachable!() };
+    let [first, second] = &mut cluster.members[..] else {
+        unreachable!()
+    };
     first.set_initial_cluster(&format!("m1={}", first.peer_url()), "new");
-    make_dir(&["migrate", "export", "--endpoints", &source.endpoints()[0]], first);
+    make_dir(
+        &["migrate", "export", "--endpoints", &source.endpoints()[0]],
+        first,
+    );
     first.restart().await;
-    quorate(&["etcdctl", "--endpoints", &first.endpoint(), "member", "add", "m2", "--peer-urls", &second.peer_url()]);
-    second.set_initial_cluster(&format!("m1={},m2={}", first.peer_url(), second.peer_url()), "existing");
+    quorate(&[
+        "etcdctl",
+        "--endpoints",
+        &first.endpoint(),
+        "member",
+        "add",
+        "m2",
+        "--peer-urls",
+        &second.peer_url(),
+    ]);
+    second.set_initial_cluster(
+        &format!("m1={},m2={}", first.peer_url(), second.peer_url()),
+        "existing",
+    );
     second.restart().await;
     let mut clients = Clients::to(&second.endpoint()).await;
     assert_eq!(range_all(&mut clients).await.unwrap().count, 1);
@@ -99,9 +165,18 @@ async fn real_etcd_grows_after_an_export_and_its_killed_leader_is_imported() {
     put(&mut clients, "acknowledged", "v").await;
     cluster.members.iter_mut().for_each(Member::kill);
     let mut imported = Cluster::prepare(&ServerCommand::under_test(), 1, &[]);
-    make_dir(&["migrate", "import", text(&cluster.members[leader].data_dir)], &imported.members[0]);
+    make_dir(
+        &["migrate", "import", text(&cluster.members[leader].data_dir)],
+        &imported.members[0],
+    );
     imported.members[0].restart().await;
-    assert_eq!(range_all(&mut imported.clients().await).await.unwrap().count, 2);
+    assert_eq!(
+        range_all(&mut imported.clients().await)
+            .await
+            .unwrap()
+            .count,
+        2
+    );
 }
 
 /// Deletes, compacts and writes, so that etcd changes and frees most pages of the file. Then
@@ -109,11 +184,37 @@ async fn real_etcd_grows_after_an_export_and_its_killed_leader_is_imported() {
 async fn rewrite(mut cluster: Cluster) {
     let mut clients = cluster.clients().await;
     let token = auth::log_in(&mut clients, "root").await;
-    let all = DeleteRangeRequest { key: "\0".into(), range_end: "\0".into(), ..DeleteRangeRequest::default() };
-    let revision = clients.kv.delete_range(with_token(&token, all)).await.unwrap().into_inner().header.unwrap().revision;
-    clients.kv.compact(with_token(&token, CompactionRequest { revision, physical: true })).await.unwrap();
+    let all = DeleteRangeRequest {
+        key: "\0".into(),
+        range_end: "\0".into(),
+        ..DeleteRangeRequest::default()
+    };
+    let revision = clients
+        .kv
+        .delete_range(with_token(&token, all))
+        .await
+        .unwrap()
+        .into_inner()
+        .header
+        .unwrap()
+        .revision;
+    clients
+        .kv
+        .compact(with_token(
+            &token,
+            CompactionRequest {
+                revision,
+                physical: true,
+            },
+        ))
+        .await
+        .unwrap();
     for number in 0..100 {
-        let put = PutRequest { key: format!("new/{number}").into(), value: vec![b'n'; 3000].into(), ..PutRequest::default() };
+        let put = PutRequest {
+            key: format!("new/{number}").into(),
+            value: vec![b'n'; 3000].into(),
+            ..PutRequest::default()
+        };
         clients.kv.put(with_token(&token, put)).await.unwrap();
     }
     let before = facts(&cluster.members[0].endpoint()).await;

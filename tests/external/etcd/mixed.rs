@@ -1,13 +1,15 @@
-//! Clusters in which some members run a real etcd, and the others Quorate. Each test runs with all releases.
+//! Clusters in which some members run a real etcd, and the others Quorate. Each test runs with all
+//! releases.
 
 use std::process::Output;
 
 use quorate_proto::{
     authpb::permission::Type,
     etcdserverpb::{
-        CompactionRequest, DeleteRangeRequest, DowngradeRequest, LeaseGrantRequest, LeaseKeepAliveRequest,
-        LeaseTimeToLiveRequest, MemberAddRequest, MemberPromoteRequest, MemberRemoveRequest, MoveLeaderRequest, RangeRequest,
-        RequestOp, StatusRequest, TxnRequest, request_op::Request,
+        CompactionRequest, DeleteRangeRequest, DowngradeRequest, LeaseGrantRequest,
+        LeaseKeepAliveRequest, LeaseTimeToLiveRequest, MemberAddRequest, MemberPromoteRequest,
+        MemberRemoveRequest, MoveLeaderRequest, RangeRequest, RequestOp, StatusRequest, TxnRequest,
+        request_op::Request,
     },
 };
 
@@ -36,14 +38,26 @@ use crate::{
     programs::{self, ETCD_RELEASES},
 };
 
-const FAULTS: &[Class] = &[Class::Kill, Class::Kill, Class::Stop, Class::Pause, Class::Partition, Class::Links];
+const FAULTS: &[Class] = &[
+    Class::Kill,
+    Class::Kill,
+    Class::Stop,
+    Class::Pause,
+    Class::Partition,
+    Class::Links,
+];
 
 /// A release that keeps few entries, so that members which were away need a snapshot.
 pub(super) async fn etcd(release: &str) -> ServerCommand {
     println!("etcd {release}");
-    let prefix = if release.starts_with("3.5") { "experimental-" } else { "" };
+    let prefix = if release.starts_with("3.5") {
+        "experimental-"
+    } else {
+        ""
+    };
     let program = programs::etcd_release(release).await.join("etcd");
-    ServerCommand::from_line(text(&program)).and(&[&format!("--{prefix}snapshot-catchup-entries=100")])
+    ServerCommand::from_line(text(&program))
+        .and(&[&format!("--{prefix}snapshot-catchup-entries=100")])
 }
 
 fn quorate() -> ServerCommand {
@@ -52,7 +66,14 @@ fn quorate() -> ServerCommand {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn members_are_replaced_under_load_in_every_order_and_go_back() {
-    let orders = [[0, 1, 2], [0, 2, 1], [1, 0, 2], [1, 2, 0], [2, 0, 1], [2, 1, 0]];
+    let orders = [
+        [0, 1, 2],
+        [0, 2, 1],
+        [1, 0, 2],
+        [1, 2, 0],
+        [2, 0, 1],
+        [2, 1, 0],
+    ];
     for (release, orders) in ETCD_RELEASES.into_iter().zip(orders.chunks(2)) {
         for (there, back) in [(0, 1), (1, 1)] {
             let mixed = Mixed {
@@ -61,7 +82,11 @@ async fn members_are_replaced_under_load_in_every_order_and_go_back() {
                 after: orders[back].into(),
                 is_secured: there == 0,
             };
-            run(RunConfig { mixed: Some(mixed), ..RunConfig::new(3, &[]) }).await;
+            run(RunConfig {
+                mixed: Some(mixed),
+                ..RunConfig::new(3, &[])
+            })
+            .await;
         }
     }
 }
@@ -71,8 +96,17 @@ async fn mixed_clusters_survive_faults() {
     for release in ETCD_RELEASES {
         // In the second run, a member goes back, so that etcd leads when the faults begin.
         for before in [vec![0], vec![0, 1, 2, 0]] {
-            let mixed = Mixed { etcd: etcd(release).await, is_secured: before.len() == 1, before, after: Vec::new() };
-            run(RunConfig { mixed: Some(mixed), ..RunConfig::new(3, FAULTS) }).await;
+            let mixed = Mixed {
+                etcd: etcd(release).await,
+                is_secured: before.len() == 1,
+                before,
+                after: Vec::new(),
+            };
+            run(RunConfig {
+                mixed: Some(mixed),
+                ..RunConfig::new(3, FAULTS)
+            })
+            .await;
         }
     }
 }
@@ -86,33 +120,79 @@ async fn members_of_both_kinds_are_added_replaced_and_removed_under_load() {
 
 async fn id_of(member: &Member) -> u64 {
     let (mut clients, token) = as_root(member).await;
-    clients.maintenance.status(with_token(&token, StatusRequest {})).await.unwrap().into_inner().header.unwrap().member_id
+    clients
+        .maintenance
+        .status(with_token(&token, StatusRequest {}))
+        .await
+        .unwrap()
+        .into_inner()
+        .header
+        .unwrap()
+        .member_id
 }
 
 async fn lead(cluster: &Cluster, target: usize) {
-    let (target_id, token) = (id_of(&cluster.members[target]).await, as_root(&cluster.members[target]).await.1);
+    let (target_id, token) = (
+        id_of(&cluster.members[target]).await,
+        as_root(&cluster.members[target]).await.1,
+    );
     retry("the leadership moves", async || {
-        let mut leader = Clients::to(&cluster.members[auth::leader(cluster, &token).await].endpoint()).await;
-        leader.maintenance.move_leader(with_token(&token, MoveLeaderRequest { target_id })).await.ok()
+        let mut leader =
+            Clients::to(&cluster.members[auth::leader(cluster, &token).await].endpoint()).await;
+        leader
+            .maintenance
+            .move_leader(with_token(&token, MoveLeaderRequest { target_id }))
+            .await
+            .ok()
     })
     .await;
 }
 
-/// Checks that each member accepts the tokens of every other, and answers for the leases that only the leader times.
+/// Checks that each member accepts the tokens of every other, and answers for the leases that only
+/// the leader times.
 async fn tokens_and_leases_work_everywhere(members: &[Member]) {
     for issuer in members {
         let (mut clients, token) = as_root(issuer).await;
-        let granted = clients.lease.lease_grant(with_token(&token, LeaseGrantRequest { id: 0, ttl: 3600 })).await;
+        let granted = clients
+            .lease
+            .lease_grant(with_token(&token, LeaseGrantRequest { id: 0, ttl: 3600 }))
+            .await;
         let id = granted.unwrap().into_inner().id;
         for member in members {
             let mut clients = Clients::to(&member.endpoint()).await;
-            clients.kv.put(with_token(&token, auth::put("app/k"))).await.unwrap();
+            clients
+                .kv
+                .put(with_token(&token, auth::put("app/k")))
+                .await
+                .unwrap();
             for (id, ttl) in [(id, 3600), (77, 0)] {
-                let renewals = with_token(&token, futures_util::stream::iter([LeaseKeepAliveRequest { id }]));
-                let renewed = clients.lease.lease_keep_alive(renewals).await.unwrap().into_inner().message().await.unwrap();
-                let left = clients.lease.lease_time_to_live(with_token(&token, LeaseTimeToLiveRequest { id, keys: true })).await;
+                let renewals = with_token(
+                    &token,
+                    futures_util::stream::iter([LeaseKeepAliveRequest { id }]),
+                );
+                let renewed = clients
+                    .lease
+                    .lease_keep_alive(renewals)
+                    .await
+                    .unwrap()
+                    .into_inner()
+                    .message()
+                    .await
+                    .unwrap();
+                let left = clients
+                    .lease
+                    .lease_time_to_live(with_token(
+                        &token,
+                        LeaseTimeToLiveRequest { id, keys: true },
+                    ))
+                    .await;
                 let left = left.unwrap().into_inner();
-                assert_eq!((renewed.unwrap().ttl, left.granted_ttl, left.ttl > 0), (ttl, ttl, ttl > 0), "{}", member.name);
+                assert_eq!(
+                    (renewed.unwrap().ttl, left.granted_ttl, left.ttl > 0),
+                    (ttl, ttl, ttl > 0),
+                    "{}",
+                    member.name
+                );
             }
         }
     }
@@ -122,8 +202,15 @@ async fn tokens_and_leases_work_everywhere(members: &[Member]) {
 async fn migrate(member: &Member, args: &[&str]) -> (i32, String) {
     let user = format!("--user=root:{}", auth::PASSWORD);
     let mut migrate = tls::quorate(&["migrate", "--endpoints", &member.endpoint(), &user]);
-    let Output { status, stdout, stderr } = command::output(migrate.args(args)).await;
-    (status.code().unwrap(), String::from_utf8([stdout, stderr].concat()).unwrap())
+    let Output {
+        status,
+        stdout,
+        stderr,
+    } = command::output(migrate.args(args)).await;
+    (
+        status.code().unwrap(),
+        String::from_utf8([stdout, stderr].concat()).unwrap(),
+    )
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -132,13 +219,23 @@ async fn operator_is_guided_through_a_cluster_with_tls_and_users() {
         let (etcd, kit) = (etcd(release).await, Kit::new());
         let mut cluster = Cluster::prepare(&etcd, 3, &FLAGS);
         let url = |member: &Member| member.peer_url().replace("http", "https");
-        let all: Vec<_> = cluster.members.iter().map(|member| format!("{}={}", member.name, url(member))).collect();
+        let all: Vec<_> = cluster
+            .members
+            .iter()
+            .map(|member| format!("{}={}", member.name, url(member)))
+            .collect();
         for member in &mut cluster.members {
-            let files = [("cert-file", "member.pem"), ("key-file", "member.key"), ("trusted-ca-file", "ca.pem")];
+            let files = [
+                ("cert-file", "member.pem"),
+                ("key-file", "member.key"),
+                ("trusted-ca-file", "ca.pem"),
+            ];
             for flag in files.map(|(flag, file)| format!("--peer-{flag}={}", kit.text(file))) {
                 member.add_flags(&[&flag, "--peer-client-cert-auth"]);
             }
-            for flag in ["listen", "initial-advertise"].map(|flag| format!("--{flag}-peer-urls={}", url(member))) {
+            for flag in ["listen", "initial-advertise"]
+                .map(|flag| format!("--{flag}-peer-urls={}", url(member)))
+            {
                 member.add_flags(&[&flag]);
             }
             member.set_initial_cluster(&all.join(","), "new");
@@ -149,17 +246,33 @@ async fn operator_is_guided_through_a_cluster_with_tls_and_users() {
         auth::enable(&mut clients, &[(Type::Readwrite, "app/", "app0")]).await;
         let before = state(&cluster.members).await;
         let (code, report) = migrate(&cluster.members[0], &["check"]).await;
-        assert!(code == 0 && report.contains(&format!("m3: etcd {release}")) && report.contains("3 voters agree"), "{report}");
+        assert!(
+            code == 0
+                && report.contains(&format!("m3: etcd {release}"))
+                && report.contains("3 voters agree"),
+            "{report}"
+        );
 
         // The first member goes back once.
         for (step, i) in [0, 1, 0, 2, 0].into_iter().enumerate() {
             cluster.members[i].terminate().await;
             if step == 1 {
                 let (code, report) = migrate(&cluster.members[2], &["status"]).await;
-                assert!(code == 2 && report.contains("cannot spare a member"), "{report}");
-                let (code, report) = migrate(&cluster.members[2], &["finish", "--timeout=0s"]).await;
-                let names = |name, state| report.split(", ").any(|part| part.contains(name) && part.contains(state));
-                assert!(code == 1 && names("m2", "cannot be reached") && names("m3", "still runs etcd"), "{report}");
+                assert!(
+                    code == 2 && report.contains("cannot spare a member"),
+                    "{report}"
+                );
+                let (code, report) =
+                    migrate(&cluster.members[2], &["finish", "--timeout=0s"]).await;
+                let names = |name, state| {
+                    report
+                        .split(", ")
+                        .any(|part| part.contains(name) && part.contains(state))
+                };
+                assert!(
+                    code == 1 && names("m2", "cannot be reached") && names("m3", "still runs etcd"),
+                    "{report}"
+                );
             }
             cluster.members[i].swap(&etcd, &quorate());
             cluster.members[i].restart().await;
@@ -168,41 +281,84 @@ async fn operator_is_guided_through_a_cluster_with_tls_and_users() {
             tokens_and_leases_work_everywhere(&cluster.members).await;
             change(&cluster.members[(i + 1) % 3], step as i64).await;
             let now = state(&cluster.members).await;
-            assert_eq!((now.version, now.members), (before.version.clone(), before.members.clone()));
-            if let Some((_, next)) =
-                [(1, "stop etcd on m3"), (4, "run `quorate migrate finish`")].iter().find(|(at, _)| *at == step)
+            assert_eq!(
+                (now.version, now.members),
+                (before.version.clone(), before.members.clone())
+            );
+            if let Some((_, next)) = [(1, "stop etcd on m3"), (4, "run `quorate migrate finish`")]
+                .iter()
+                .find(|(at, _)| *at == step)
             {
                 let (code, report) = migrate(&cluster.members[2], &["status"]).await;
-                assert!(code == 0 && report.contains(next) && report.contains("3 voters agree"), "{report}");
+                assert!(
+                    code == 0 && report.contains(next) && report.contains("3 voters agree"),
+                    "{report}"
+                );
             }
         }
         assert_eq!(migrate(&cluster.members[0], &["finish"]).await.0, 0);
         tokens_and_leases_work_everywhere(&cluster.members).await;
-        assert!(migrate(&cluster.members[1], &["status"]).await.1.contains("Next step: none"));
+        assert!(
+            migrate(&cluster.members[1], &["status"])
+                .await
+                .1
+                .contains("Next step: none")
+        );
     }
 }
 
-/// Adds a member as a learner, which needs a snapshot, and promotes it. Both requests go to the member `via`.
+/// Adds a member as a learner, which needs a snapshot, and promotes it. Both requests go to the
+/// member `via`.
 async fn join(cluster: &mut Cluster, server: &ServerCommand, via: usize) {
     let (mut clients, token) = as_root(&cluster.members[via]).await;
     let name = format!("m{}", cluster.members.len() + 1);
-    let add = MemberAddRequest { peer_ur_ls: vec![cluster.add_extra_member(&name).peer_url()], is_learner: true };
-    let id = clients.cluster.member_add(with_token(&token, add)).await.unwrap().into_inner().member.unwrap().id;
+    let add = MemberAddRequest {
+        peer_ur_ls: vec![cluster.add_extra_member(&name).peer_url()],
+        is_learner: true,
+    };
+    let id = clients
+        .cluster
+        .member_add(with_token(&token, add))
+        .await
+        .unwrap()
+        .into_inner()
+        .member
+        .unwrap()
+        .id;
     // The new member may ask any of the others.
     state(&cluster.members).await;
-    let all: Vec<_> = cluster.members.iter().map(|member| format!("{}={}", member.name, member.peer_url())).collect();
+    let all: Vec<_> = cluster
+        .members
+        .iter()
+        .map(|member| format!("{}={}", member.name, member.peer_url()))
+        .collect();
     let new = cluster.members.last_mut().unwrap();
     new.add_flags(&FLAGS);
     new.set_initial_cluster(&all.join(","), "existing");
     start(std::slice::from_mut(new), server).await;
-    assert!(["applied snapshot", "received a snapshot"].iter().any(|line| new.log_text().contains(line)), "it got no snapshot");
+    assert!(
+        ["applied snapshot", "received a snapshot"]
+            .iter()
+            .any(|line| new.log_text().contains(line)),
+        "it got no snapshot"
+    );
     wait_until("the learner is promoted", async || {
-        clients.cluster.member_promote(with_token(&token, MemberPromoteRequest { id })).await.is_ok()
+        clients
+            .cluster
+            .member_promote(with_token(&token, MemberPromoteRequest { id }))
+            .await
+            .is_ok()
     })
     .await;
     let mut promoted = Clients::to(&new.endpoint()).await;
-    let login = quorate_proto::etcdserverpb::AuthenticateRequest { name: "root".into(), password: auth::PASSWORD.into() };
-    wait_until("the learner knows that", async || promoted.auth.authenticate(login.clone()).await.is_ok()).await;
+    let login = quorate_proto::etcdserverpb::AuthenticateRequest {
+        name: "root".into(),
+        password: auth::PASSWORD.into(),
+    };
+    wait_until("the learner knows that", async || {
+        promoted.auth.authenticate(login.clone()).await.is_ok()
+    })
+    .await;
     state(&cluster.members).await;
 }
 
@@ -226,9 +382,19 @@ async fn each_kind_joins_by_a_snapshot_of_the_other_and_is_removed() {
 
         for (leader, removed) in [(1, 3), (0, 2)] {
             lead(&cluster, leader).await;
-            let (id, (mut clients, token)) = (id_of(&cluster.members[removed]).await, as_root(&cluster.members[leader]).await);
-            clients.cluster.member_remove(with_token(&token, MemberRemoveRequest { id })).await.unwrap();
-            wait_for("the removed member stops", async || cluster.members[removed].exited()).await;
+            let (id, (mut clients, token)) = (
+                id_of(&cluster.members[removed]).await,
+                as_root(&cluster.members[leader]).await,
+            );
+            clients
+                .cluster
+                .member_remove(with_token(&token, MemberRemoveRequest { id }))
+                .await
+                .unwrap();
+            wait_for("the removed member stops", async || {
+                cluster.members[removed].exited()
+            })
+            .await;
             cluster.members.pop();
         }
         // A member that has never been etcd can become one.
@@ -240,18 +406,36 @@ async fn each_kind_joins_by_a_snapshot_of_the_other_and_is_removed() {
     }
 }
 
-/// Regression: etcd 3.5 has the names of members in its log, and those of Quorate were not read from there.
+/// Regression: etcd 3.5 has the names of members in its log, and those of Quorate were not read
+/// from there.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn converted_member_knows_the_name_of_a_member_that_joined_as_quorate() {
     let mut cluster = Cluster::start_with(&etcd(ETCD_RELEASES[0]).await, 1, &[]).await;
-    let add = MemberAddRequest { peer_ur_ls: vec![cluster.add_extra_member("m2").peer_url()], is_learner: true };
-    cluster.clients().await.cluster.member_add(add).await.unwrap();
-    let all: Vec<_> = cluster.members.iter().map(|member| format!("{}={}", member.name, member.peer_url())).collect();
+    let add = MemberAddRequest {
+        peer_ur_ls: vec![cluster.add_extra_member("m2").peer_url()],
+        is_learner: true,
+    };
+    cluster
+        .clients()
+        .await
+        .cluster
+        .member_add(add)
+        .await
+        .unwrap();
+    let all: Vec<_> = cluster
+        .members
+        .iter()
+        .map(|member| format!("{}={}", member.name, member.peer_url()))
+        .collect();
     cluster.members[1].set_initial_cluster(&all.join(","), "existing");
     cluster.members[1].restart().await;
     cluster.members[0].terminate().await;
     start(&mut cluster.members[..1], &quorate()).await;
-    let list = command::stdout(&mut command::etcdctl(&cluster.endpoints()[..1], &["member", "list"])).await;
+    let list = command::stdout(&mut command::etcdctl(
+        &cluster.endpoints()[..1],
+        &["member", "list"],
+    ))
+    .await;
     assert!(list.contains("started, m2, "), "{list}");
 }
 
@@ -260,18 +444,32 @@ async fn converted_member_knows_the_name_of_a_member_that_joined_as_quorate() {
 async fn converted_member_keeps_learners_that_a_newer_etcd_has_allowed() {
     let mut cluster = one_beside_two(ETCD_RELEASES[0]).await;
     let (newer, flag) = (etcd(ETCD_RELEASES[1]).await, ["--max-learners=2"]);
-    for (member, program) in cluster.members.iter_mut().zip([quorate(), newer.clone(), newer]) {
+    for (member, program) in cluster
+        .members
+        .iter_mut()
+        .zip([quorate(), newer.clone(), newer])
+    {
         member.terminate().await;
         start(std::slice::from_mut(member), &program.and(&flag)).await;
     }
     let mut clients = Clients::to(&cluster.members[1].endpoint()).await;
     for name in ["m4", "m5"] {
-        let add = MemberAddRequest { peer_ur_ls: vec![cluster.extra_member(name).peer_url()], is_learner: true };
-        wait_until("etcd adds the learner", async || clients.cluster.member_add(add.clone()).await.is_ok()).await;
+        let add = MemberAddRequest {
+            peer_ur_ls: vec![cluster.extra_member(name).peer_url()],
+            is_learner: true,
+        };
+        wait_until("etcd adds the learner", async || {
+            clients.cluster.member_add(add.clone()).await.is_ok()
+        })
+        .await;
     }
     cluster.members[1].terminate().await;
     start(&mut cluster.members[1..2], &quorate().and(&flag)).await;
-    let status = command::output(&mut command::quorate(&cluster.endpoints(), &["migrate", "check"])).await;
+    let status = command::output(&mut command::quorate(
+        &cluster.endpoints(),
+        &["migrate", "check"],
+    ))
+    .await;
     let report = String::from_utf8(status.stdout).unwrap();
     assert!(report.contains("the voters have the same list"), "{report}");
 }
@@ -282,7 +480,14 @@ async fn hashes_are_compared_after_a_compaction_at_the_last_revision() {
     let mut cluster = one_beside_two(ETCD_RELEASES[2]).await;
     let mut clients = Clients::to(&cluster.members[1].endpoint()).await;
     clients.kv.put(auth::put("k")).await.unwrap();
-    clients.kv.compact(CompactionRequest { revision: 2, physical: true }).await.unwrap();
+    clients
+        .kv
+        .compact(CompactionRequest {
+            revision: 2,
+            physical: true,
+        })
+        .await
+        .unwrap();
     hashes(&cluster.members, 0).await;
     cluster.members[0].terminate().await;
     cluster.members[0].restart().await;
@@ -290,32 +495,63 @@ async fn hashes_are_compared_after_a_compaction_at_the_last_revision() {
     assert!(report.contains("3 voters agree at revision 2"), "{report}");
 }
 
-/// Regression: the hashes were compared at the lowest revision. The difference is etcd's issue 18667.
+/// Regression: the hashes were compared at the lowest revision. The difference is etcd's
+/// issue 18667.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn check_finds_a_member_that_lacks_the_last_revision() {
     let cluster = Cluster::start_with(&etcd(ETCD_RELEASES[1]).await, 3, &[]).await;
     let mut clients = cluster.clients().await;
     write_randomly(&mut clients, 1, 300).await;
-    let compacted = Request::RequestRange(RangeRequest { revision: 2, ..auth::range("k", "") });
-    clients.kv.txn(txn(vec![op(put_op("z", "v")), op(compacted)])).await.unwrap_err();
+    let compacted = Request::RequestRange(RangeRequest {
+        revision: 2,
+        ..auth::range("k", "")
+    });
+    clients
+        .kv
+        .txn(txn(vec![op(put_op("z", "v")), op(compacted)]))
+        .await
+        .unwrap_err();
     hashes(&cluster.members, 0).await;
-    let Output { status, stdout, .. } = command::output(&mut command::quorate(&cluster.endpoints(), &["migrate", "check"])).await;
-    assert!(status.code() == Some(2) && String::from_utf8(stdout).unwrap().contains("m1 lacks a revision"));
+    let Output { status, stdout, .. } = command::output(&mut command::quorate(
+        &cluster.endpoints(),
+        &["migrate", "check"],
+    ))
+    .await;
+    assert!(
+        status.code() == Some(2)
+            && String::from_utf8(stdout)
+                .unwrap()
+                .contains("m1 lacks a revision")
+    );
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn check_finds_v2_keys() {
     let cluster = Cluster::start_with(&etcd(ETCD_RELEASES[0]).await, 1, &["--enable-v2"]).await;
     let endpoint = cluster.members[0].endpoint();
-    let check = async || command::output(&mut tls::quorate(&["migrate", "check", "--endpoints", &endpoint])).await;
+    let check = async || {
+        command::output(&mut tls::quorate(&[
+            "migrate",
+            "check",
+            "--endpoints",
+            &endpoint,
+        ]))
+        .await
+    };
     assert_eq!(check().await.status.code(), Some(1));
-    let request = ::http::Request::put("/v2/keys/old?value=1").header("host", "localhost").body(String::new()).unwrap();
+    let request = ::http::Request::put("/v2/keys/old?value=1")
+        .header("host", "localhost")
+        .body(String::new())
+        .unwrap();
     assert!(http::send(&endpoint, request).await.status().is_success());
     let Output { status, stdout, .. } = check().await;
-    assert!(status.code() == Some(2) && String::from_utf8(stdout).unwrap().contains("such as /old"));
+    assert!(
+        status.code() == Some(2) && String::from_utf8(stdout).unwrap().contains("such as /old")
+    );
 }
 
-/// Replaces the members of a cluster without users one at a time, and ends etcd mode. `check` runs after each step.
+/// Replaces the members of a cluster without users one at a time, and ends etcd mode. `check` runs
+/// after each step.
 pub(super) async fn replace_all(cluster: &mut Cluster, mut check: impl AsyncFnMut(usize)) {
     for i in 0..cluster.members.len() {
         cluster.members[i].terminate().await;
@@ -324,7 +560,11 @@ pub(super) async fn replace_all(cluster: &mut Cluster, mut check: impl AsyncFnMu
         cluster.move_leader(i).await;
         check(i).await;
     }
-    command::stdout(&mut command::quorate(&cluster.endpoints(), &["migrate", "finish"])).await;
+    command::stdout(&mut command::quorate(
+        &cluster.endpoints(),
+        &["migrate", "finish"],
+    ))
+    .await;
     check(cluster.members.len()).await;
 }
 
@@ -334,7 +574,9 @@ pub(super) async fn one_beside_two(release: &str) -> Cluster {
     // Otherwise Quorate would decide on the oldest version.
     wait_until("etcd has decided the cluster's version", async || {
         let (_, page) = http::get(&cluster.members[0].endpoint(), "/version").await;
-        page["etcdcluster"].as_str().is_some_and(|version| version.starts_with(&release[..3]))
+        page["etcdcluster"]
+            .as_str()
+            .is_some_and(|version| version.starts_with(&release[..3]))
     })
     .await;
     cluster.members[0].kill();
@@ -344,15 +586,30 @@ pub(super) async fn one_beside_two(release: &str) -> Cluster {
 }
 
 /// Returns the hash and the compact revision of each member. The peer port needs no user.
-async fn hashes<'a>(members: impl IntoIterator<Item = &'a Member>, revision: i64) -> Vec<(u64, serde_json::Value)> {
+async fn hashes<'a>(
+    members: impl IntoIterator<Item = &'a Member>,
+    revision: i64,
+) -> Vec<(u64, serde_json::Value)> {
     let mut hashes = Vec::new();
     for member in members {
         // The member catches up even if it refuses the read.
-        drop(Clients::to(&member.endpoint()).await.kv.range(auth::range("k", "")).await);
+        drop(
+            Clients::to(&member.endpoint())
+                .await
+                .kv
+                .range(auth::range("k", ""))
+                .await,
+        );
         let request = ::http::Request::get("/members/hashkv").header("host", "localhost");
-        let request = request.body(json!({"revision": revision}).to_string()).unwrap();
-        let (_, page) = http::read(http::send(&format!("127.0.0.1:{}", member.peer_port), request).await).await;
-        hashes.push((page["hash"].as_u64().unwrap(), page["compact_revision"].clone()));
+        let request = request
+            .body(json!({"revision": revision}).to_string())
+            .unwrap();
+        let (_, page) =
+            http::read(http::send(&format!("127.0.0.1:{}", member.peer_port), request).await).await;
+        hashes.push((
+            page["hash"].as_u64().unwrap(),
+            page["compact_revision"].clone(),
+        ));
     }
     hashes
 }
@@ -360,29 +617,51 @@ async fn hashes<'a>(members: impl IntoIterator<Item = &'a Member>, revision: i64
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn generated_requests_have_the_same_effect_on_both_kinds() {
     for (seed, release) in (1..).zip(ETCD_RELEASES) {
-        for (mode, via) in [Mode::Kv, Mode::Txn, Mode::Lease, Mode::Auth].into_iter().flat_map(|mode| [(mode, 0), (mode, 1)]) {
+        for (mode, via) in [Mode::Kv, Mode::Txn, Mode::Lease, Mode::Auth]
+            .into_iter()
+            .flat_map(|mode| [(mode, 0), (mode, 1)])
+        {
             let cluster = one_beside_two(release).await;
             let mut driver = Driver::new(seed, &cluster.members[via], None).await;
             driver.draw.has_unknown_sorts = release != ETCD_RELEASES[0];
             driver.run(mode, 200).await;
-            // Up to 3.6, the member of etcd that was asked may differ from all others (etcd's issue 18667).
-            let compared = [0, 2, 1].into_iter().take(if via == 1 && release != ETCD_RELEASES[2] { 2 } else { 3 });
+            // Up to 3.6, the member of etcd that was asked may differ from all others (etcd's issue
+            // 18667).
+            let compared = [0, 2, 1]
+                .into_iter()
+                .take(if via == 1 && release != ETCD_RELEASES[2] {
+                    2
+                } else {
+                    3
+                });
             let hashes = hashes(compared.map(|i| &cluster.members[i]), 0).await;
-            assert!(hashes.iter().all(|hash| *hash == hashes[0]), "{mode:?} through member {via}: {hashes:?}");
+            assert!(
+                hashes.iter().all(|hash| *hash == hashes[0]),
+                "{mode:?} through member {via}: {hashes:?}"
+            );
         }
     }
 }
 
 fn op(request: Request) -> RequestOp {
-    RequestOp { request: Some(request) }
+    RequestOp {
+        request: Some(request),
+    }
 }
 
 fn txn(success: Vec<RequestOp>) -> TxnRequest {
-    TxnRequest { success, ..TxnRequest::default() }
+    TxnRequest {
+        success,
+        ..TxnRequest::default()
+    }
 }
 
 fn delete(key: &str, range_end: &str) -> DeleteRangeRequest {
-    DeleteRangeRequest { key: key.to_owned().into(), range_end: range_end.to_owned().into(), prev_kv: false }
+    DeleteRangeRequest {
+        key: key.to_owned().into(),
+        range_end: range_end.to_owned().into(),
+        prev_kv: false,
+    }
 }
 
 /// Regression: each of these requests made the member differ, or stop.
@@ -390,33 +669,92 @@ fn delete(key: &str, range_end: &str) -> DeleteRangeRequest {
 async fn unusual_requests_have_the_same_effect_on_both_kinds() {
     for (seed, release) in (1..).zip(ETCD_RELEASES) {
         let cluster = one_beside_two(release).await;
-        let agree = async |revision| hashes(&cluster.members, revision).await.windows(2).all(|pair| pair[0] == pair[1]);
+        let agree = async |revision| {
+            hashes(&cluster.members, revision)
+                .await
+                .windows(2)
+                .all(|pair| pair[0] == pair[1])
+        };
         let mut clients = Clients::to(&cluster.members[1].endpoint()).await;
-        let deep = (0..100).fold(txn(vec![op(put_op("deep", "v"))]), |inner, _| txn(vec![op(Request::RequestTxn(inner))]));
+        let deep = (0..100).fold(txn(vec![op(put_op("deep", "v"))]), |inner, _| {
+            txn(vec![op(Request::RequestTxn(inner))])
+        });
         // The response is too deep for our client.
         drop(clients.kv.txn(deep).await);
-        assert_eq!(cluster.clients().await.kv.range(auth::range("deep", "")).await.unwrap().into_inner().count, 1);
+        assert_eq!(
+            cluster
+                .clients()
+                .await
+                .kv
+                .range(auth::range("deep", ""))
+                .await
+                .unwrap()
+                .into_inner()
+                .count,
+            1
+        );
 
-        clients.kv.compact(CompactionRequest { revision: 2, physical: true }).await.unwrap();
+        clients
+            .kv
+            .compact(CompactionRequest {
+                revision: 2,
+                physical: true,
+            })
+            .await
+            .unwrap();
         clients.kv.delete_range(delete("a", "z")).await.unwrap();
-        clients.kv.compact(CompactionRequest { revision: 3, physical: true }).await.unwrap();
+        clients
+            .kv
+            .compact(CompactionRequest {
+                revision: 3,
+                physical: true,
+            })
+            .await
+            .unwrap();
         clients.kv.put(auth::put("k")).await.unwrap();
-        wait_until("all have the same hash of the compaction", async || agree(3).await).await;
+        wait_until("all have the same hash of the compaction", async || {
+            agree(3).await
+        })
+        .await;
 
         // Reversed ranges, with grants that give etcd's tree many shapes.
-        let (mut random, letters) = (StdRng::seed_from_u64(seed), ('b'..='z').map(String::from).collect::<Vec<_>>());
+        let (mut random, letters) = (
+            StdRng::seed_from_u64(seed),
+            ('b'..='z').map(String::from).collect::<Vec<_>>(),
+        );
         auth::enable(&mut clients, &[(Type::Write, "a", "")]).await;
         let root = auth::log_in(&mut clients, "root").await;
         let mut outcomes = std::collections::BTreeSet::new();
         for _ in 0..11 {
             let start = random.random_range(0..22);
-            let grant = auth::grant("r", Type::Write, &letters[start], &letters[start + random.random_range(1..4)]);
-            clients.auth.role_grant_permission(with_token(&root, grant)).await.unwrap();
+            let grant = auth::grant(
+                "r",
+                Type::Write,
+                &letters[start],
+                &letters[start + random.random_range(1..4)],
+            );
+            clients
+                .auth
+                .role_grant_permission(with_token(&root, grant))
+                .await
+                .unwrap();
             let alice = auth::log_in(&mut clients, "alice").await;
             for _ in 0..25 {
                 let start = random.random_range(1..25);
-                let reversed = op(Request::RequestDeleteRange(delete(&letters[start], &letters[random.random_range(0..start)])));
-                outcomes.insert(clients.kv.txn(with_token(&alice, txn(vec![op(put_op("a", "v")), reversed]))).await.is_ok());
+                let reversed = op(Request::RequestDeleteRange(delete(
+                    &letters[start],
+                    &letters[random.random_range(0..start)],
+                )));
+                outcomes.insert(
+                    clients
+                        .kv
+                        .txn(with_token(
+                            &alice,
+                            txn(vec![op(put_op("a", "v")), reversed]),
+                        ))
+                        .await
+                        .is_ok(),
+                );
             }
         }
         assert!(outcomes.len() == 2 && agree(0).await);
@@ -429,21 +767,40 @@ async fn downgrade_proceeds_under_either_kind_of_leader() {
         let mut cluster = one_beside_two(ETCD_RELEASES[2]).await;
         cluster.move_leader(leader).await;
         let mut clients = Clients::to(&cluster.members[1].endpoint()).await;
-        let enable = DowngradeRequest { action: 1, version: "3.6".into() };
-        wait_until("etcd accepts the downgrade", async || clients.maintenance.downgrade(enable.clone()).await.is_ok()).await;
+        let enable = DowngradeRequest {
+            action: 1,
+            version: "3.6".into(),
+        };
+        wait_until("etcd accepts the downgrade", async || {
+            clients.maintenance.downgrade(enable.clone()).await.is_ok()
+        })
+        .await;
         for member in &cluster.members[1..] {
-            wait_until("etcd is prepared", async || http::get(&member.endpoint(), "/version").await.1["storage"] == "3.6.0")
-                .await;
+            wait_until("etcd is prepared", async || {
+                http::get(&member.endpoint(), "/version").await.1["storage"] == "3.6.0"
+            })
+            .await;
         }
-        let check = command::output(&mut command::quorate(&cluster.endpoints(), &["migrate", "check"])).await;
-        assert!(String::from_utf8(check.stdout).unwrap().contains("Finish the upgrade or downgrade"));
+        let check = command::output(&mut command::quorate(
+            &cluster.endpoints(),
+            &["migrate", "check"],
+        ))
+        .await;
+        assert!(
+            String::from_utf8(check.stdout)
+                .unwrap()
+                .contains("Finish the upgrade or downgrade")
+        );
         for i in [1, 2] {
             cluster.members[i].terminate().await;
             start(&mut cluster.members[i..=i], &etcd(ETCD_RELEASES[1]).await).await;
         }
         cluster.move_leader(leader).await;
         let peer = format!("127.0.0.1:{}", cluster.members[2].peer_port);
-        wait_until("the downgrade ends", async || http::get(&peer, "/downgrade/enabled").await.1 == false).await;
+        wait_until("the downgrade ends", async || {
+            http::get(&peer, "/downgrade/enabled").await.1 == false
+        })
+        .await;
     }
 }
 
@@ -453,19 +810,54 @@ async fn member_that_is_ahead_stops_itself_without_an_alarm() {
     let mut cluster = one_beside_two(ETCD_RELEASES[2]).await;
     let mut clients = Clients::to(&cluster.members[1].endpoint()).await;
     auth::enable(&mut clients, &[(Type::Write, "right-key", "")]).await;
-    // The member's copy of the grant is falsified while the data is in etcd's file, which has no checksums.
+    // The member's copy of the grant is falsified while the data is in etcd's file, which has no
+    // checksums.
     let member = &mut cluster.members[0];
     as_root(member).await;
     member.terminate().await;
-    let (etcd, path) = (etcd(ETCD_RELEASES[2]).await, member.data_dir.join("member/snap/db"));
+    let (etcd, path) = (
+        etcd(ETCD_RELEASES[2]).await,
+        member.data_dir.join("member/snap/db"),
+    );
     member.swap(&etcd, &quorate());
     let database = std::fs::read(&path).unwrap();
-    std::fs::write(path, regex::bytes::Regex::new("right-key").unwrap().replace_all(&database, b"wrong-key")).unwrap();
+    std::fs::write(
+        path,
+        regex::bytes::Regex::new("right-key")
+            .unwrap()
+            .replace_all(&database, b"wrong-key"),
+    )
+    .unwrap();
     member.set_command(quorate().and(&["--compact-hash-check-time=1s"]));
     member.restart().await;
-    let (alice, root) = (auth::log_in(&mut clients, "alice").await, auth::log_in(&mut clients, "root").await);
-    assert_eq!(auth::refused(clients.kv.put(with_token(&alice, auth::put("wrong-key"))).await), auth::DENIED);
-    clients.kv.put(with_token(&root, auth::put("k"))).await.unwrap();
-    wait_until("the member stops serving", async || member.log_text().contains("this member is damaged")).await;
-    wait_until("etcd accepts writes", async || clients.kv.put(with_token(&root, auth::put("k"))).await.is_ok()).await;
+    let (alice, root) = (
+        auth::log_in(&mut clients, "alice").await,
+        auth::log_in(&mut clients, "root").await,
+    );
+    assert_eq!(
+        auth::refused(
+            clients
+                .kv
+                .put(with_token(&alice, auth::put("wrong-key")))
+                .await
+        ),
+        auth::DENIED
+    );
+    clients
+        .kv
+        .put(with_token(&root, auth::put("k")))
+        .await
+        .unwrap();
+    wait_until("the member stops serving", async || {
+        member.log_text().contains("this member is damaged")
+    })
+    .await;
+    wait_until("etcd accepts writes", async || {
+        clients
+            .kv
+            .put(with_token(&root, auth::put("k")))
+            .await
+            .is_ok()
+    })
+    .await;
 }

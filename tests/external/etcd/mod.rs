@@ -23,5 +23,10 @@ use crate::{
 };
 
 async fn real_etcd() -> Cluster {
-    Cluster::start_with(&ServerCommand::from_line(programs::etcd().await.join("etcd").to_str().unwrap()), 1, &[]).await
+    Cluster::start_with(
+        &ServerCommand::from_line(programs::etcd().await.join("etcd").to_str().unwrap()),
+        1,
+        &[],
+    )
+    .await
 }

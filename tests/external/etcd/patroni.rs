@@ -18,7 +18,11 @@ async fn patroni_does_not_fail_over() {
     let mut cluster = Cluster::start_with(&mixed::etcd(ETCD_RELEASES[0]).await, 3, &[]).await;
     let (dir, endpoints) = (cluster.dir().to_owned(), cluster.endpoints());
     let value_of = async |key: &str| {
-        let found = Clients::to(&endpoints[0]).await.kv.range(range(&format!("/service/pg/{key}"), "")).await;
+        let found = Clients::to(&endpoints[0])
+            .await
+            .kv
+            .range(range(&format!("/service/pg/{key}"), ""))
+            .await;
         found.ok()?.into_inner().kvs.pop()
     };
     let mut nodes = Vec::new();
@@ -37,25 +41,50 @@ async fn patroni_does_not_fail_over() {
                 "authentication": {"superuser": {"username": "admin"}, "replication": {"username": "copy"}},
             },
         });
-        let (file, log) = (dir.join(format!("{name}.yml")), dir.join(format!("{name}.log")));
+        let (file, log) = (
+            dir.join(format!("{name}.yml")),
+            dir.join(format!("{name}.log")),
+        );
         fs::write(&file, settings.to_string()).unwrap();
         // PostgreSQL does not run as root. Its processes end with the namespace.
         let mut node = Command::new("unshare");
-        node.args(["--map-user=65534", "--map-group=65534", "--pid", "--ipc", "--mount-proc", "--kill-child"]);
+        node.args([
+            "--map-user=65534",
+            "--map-group=65534",
+            "--pid",
+            "--ipc",
+            "--mount-proc",
+            "--kill-child",
+        ]);
         let output = fs::File::create(&log).unwrap();
-        node.arg(&patroni).arg(file).stdout(output.try_clone().unwrap()).stderr(output);
+        node.arg(&patroni)
+            .arg(file)
+            .stdout(output.try_clone().unwrap())
+            .stderr(output);
         let node = node.kill_on_drop(true).spawn().unwrap();
-        wait_until("the node has joined", async || value_of(&format!("members/{name}")).await.is_some()).await;
-        wait_until("the node has its role", async || http::get(&api, &format!("/{role}")).await.0 == 200).await;
+        wait_until("the node has joined", async || {
+            value_of(&format!("members/{name}")).await.is_some()
+        })
+        .await;
+        wait_until("the node has its role", async || {
+            http::get(&api, &format!("/{role}")).await.0 == 200
+        })
+        .await;
         nodes.push((node, log));
     }
     let elected = wait_for("there is a leader", async || value_of("leader").await).await;
     mixed::replace_all(&mut cluster, async |_| {
         // Each node notes the result of every round.
-        for ((_, log), result) in nodes.iter().zip(["the leader with the lock", "a secondary, and following a leader"]) {
+        for ((_, log), result) in nodes.iter().zip([
+            "the leader with the lock",
+            "a secondary, and following a leader",
+        ]) {
             let rounds = || fs::read_to_string(log).unwrap().matches(result).count();
             let before = rounds();
-            wait_until("the node completes two rounds", async || rounds() >= before + 2).await;
+            wait_until("the node completes two rounds", async || {
+                rounds() >= before + 2
+            })
+            .await;
         }
         assert_eq!(value_of("leader").await.as_ref(), Some(&elected));
     })

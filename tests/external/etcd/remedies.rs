@@ -39,7 +39,10 @@ async fn swap_to_quorate(member: &mut Member) {
 }
 
 async fn count_keys(member: &Member) -> i64 {
-    range_all(&mut Clients::to(&member.endpoint()).await).await.unwrap().count
+    range_all(&mut Clients::to(&member.endpoint()).await)
+        .await
+        .unwrap()
+        .count
 }
 
 /// Regression: the log advised `migrate finish` and `member repair`, which both refuse beside etcd.
@@ -50,12 +53,26 @@ async fn damaged_member_beside_etcd_is_replaced_by_either_program() {
         let mut cluster = Cluster::start_with(&etcd, 3, &["--bcrypt-cost=4"]).await;
         auth::enable(&mut cluster.clients().await, &[]).await;
         let (mut clients, token) = as_root(&cluster.members[0]).await;
-        clients.kv.put(with_token(&token, PutRequest { value: "the-right-value".into(), ..auth::put("k") })).await.unwrap();
+        clients
+            .kv
+            .put(with_token(
+                &token,
+                PutRequest {
+                    value: "the-right-value".into(),
+                    ..auth::put("k")
+                },
+            ))
+            .await
+            .unwrap();
         let before = state(&cluster.members).await;
         let member = &mut cluster.members[0];
         swap_to_quorate(member).await;
         member.terminate().await;
-        falsify(&member.data_dir.join(DATABASE), "the-right-value", "the-wrong-value");
+        falsify(
+            &member.data_dir.join(DATABASE),
+            "the-right-value",
+            "the-wrong-value",
+        );
         let mut command = advised(&refusal(member).await, "member replace");
         command.push(format!("--user=root:{}", auth::PASSWORD));
         if goes_back {
@@ -71,21 +88,40 @@ async fn damaged_member_beside_etcd_is_replaced_by_either_program() {
 async fn etcd_continues_alone_when_the_other_of_two_members_is_damaged() {
     let mut cluster = Cluster::start_with(&newest_etcd().await, 2, &[]).await;
     put(&mut cluster.clients().await, "k", "the-right-value").await;
-    let [first, second] = &mut cluster.members[..] else { unreachable!() };
+    let [first, second] = &mut cluster.members[..] else {
+        unreachable!()
+    };
     swap_to_quorate(second).await;
     second.terminate().await;
-    falsify(&second.data_dir.join(DATABASE), "the-right-value", "the-wrong-value");
+    falsify(
+        &second.data_dir.join(DATABASE),
+        "the-right-value",
+        "the-wrong-value",
+    );
     assert!(refusal(second).await.contains("--force-new-cluster"));
     first.kill();
     first.add_flags(&["--force-new-cluster"]);
     first.restart().await;
-    let add = MemberAddRequest { peer_ur_ls: vec![second.peer_url()], is_learner: false };
+    let add = MemberAddRequest {
+        peer_ur_ls: vec![second.peer_url()],
+        is_learner: false,
+    };
     let mut clients = Clients::to(&first.endpoint()).await;
-    wait_until("etcd adds the member", async || clients.cluster.member_add(add.clone()).await.is_ok()).await;
+    wait_until("etcd adds the member", async || {
+        clients.cluster.member_add(add.clone()).await.is_ok()
+    })
+    .await;
     fs::remove_dir_all(&second.data_dir).unwrap();
     second.add_flags(&["--initial-cluster-state=existing"]);
     second.restart().await;
-    assert_eq!(range_all(&mut Clients::to(&second.endpoint()).await).await.unwrap().kvs[0].value, "the-right-value");
+    assert_eq!(
+        range_all(&mut Clients::to(&second.endpoint()).await)
+            .await
+            .unwrap()
+            .kvs[0]
+            .value,
+        "the-right-value"
+    );
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
@@ -94,12 +130,29 @@ async fn check_passes_when_the_differing_member_is_replaced() {
     let mut clients = cluster.clients().await;
     put(&mut clients, "k", "the-right-value").await;
     // This call makes etcd commit its database.
-    let id = clients.maintenance.hash(HashRequest {}).await.unwrap().into_inner().header.unwrap().member_id;
+    let id = clients
+        .maintenance
+        .hash(HashRequest {})
+        .await
+        .unwrap()
+        .into_inner()
+        .header
+        .unwrap()
+        .member_id;
     cluster.members[0].terminate().await;
     refused_step(&cluster, &CHECK, "cannot spare a member").await;
-    falsify(&cluster.members[0].data_dir.join(DATABASE), "the-right-value", "the-wrong-value");
+    falsify(
+        &cluster.members[0].data_dir.join(DATABASE),
+        "the-right-value",
+        "the-wrong-value",
+    );
     cluster.members[0].restart().await;
-    refused_step(&cluster, &CHECK, "replace the one that differs from the majority").await;
+    refused_step(
+        &cluster,
+        &CHECK,
+        "replace the one that differs from the majority",
+    )
+    .await;
     cluster.members[0].terminate().await;
     let command = replacement(&cluster.members[0], id);
     replace(&mut cluster, 0, &command).await;
@@ -108,14 +161,29 @@ async fn check_passes_when_the_differing_member_is_replaced() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn check_passes_when_a_full_etcd_has_space_again() {
-    let mut cluster = Cluster::start_with(&newest_etcd().await, 1, &["--quota-backend-bytes=2000000"]).await;
+    let mut cluster =
+        Cluster::start_with(&newest_etcd().await, 1, &["--quota-backend-bytes=2000000"]).await;
     let mut clients = cluster.clients().await;
     fill(&mut clients).await;
-    wait_until("the alarm is raised", async || alarms(&mut clients).await.is_some_and(|raised| !raised.is_empty())).await;
-    refused_step(&cluster, &CHECK, "`quorate compaction REVISION`, `quorate defrag --cluster` and `quorate alarm disarm`").await;
+    wait_until("the alarm is raised", async || {
+        alarms(&mut clients)
+            .await
+            .is_some_and(|raised| !raised.is_empty())
+    })
+    .await;
+    refused_step(
+        &cluster,
+        &CHECK,
+        "`quorate compaction REVISION`, `quorate defrag --cluster` and `quorate alarm disarm`",
+    )
+    .await;
     step(&cluster, &["del", "0001", "1"]).await;
     let revision = txn(&mut clients, [delete_op("0000/00")]).await.unwrap();
-    step(&cluster, &["compaction", "--physical", &revision.to_string()]).await;
+    step(
+        &cluster,
+        &["compaction", "--physical", &revision.to_string()],
+    )
+    .await;
     step(&cluster, &["defrag", "--cluster"]).await;
     step(&cluster, &["alarm", "disarm"]).await;
     step(&cluster, &CHECK).await;
@@ -126,17 +194,31 @@ async fn check_passes_when_a_full_etcd_has_space_again() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn deleted_v2_keys_leave_the_raft_snapshot_with_the_advised_flag() {
     let etcd = etcd(ETCD_RELEASES[0]).await;
-    let mut cluster = Cluster::start_with(&etcd.and(&["--enable-v2", "--snapshot-count=1"]), 1, &[]).await;
+    let mut cluster =
+        Cluster::start_with(&etcd.and(&["--enable-v2", "--snapshot-count=1"]), 1, &[]).await;
     let endpoint = cluster.members[0].endpoint();
     let v2 = async |method: &str, query: &str| {
-        let request = ::http::Request::builder().method(method).uri(format!("/v2/keys/old?{query}")).header("host", "localhost");
-        assert!(http::send(&endpoint, request.body(String::new()).unwrap()).await.status().is_success());
+        let request = ::http::Request::builder()
+            .method(method)
+            .uri(format!("/v2/keys/old?{query}"))
+            .header("host", "localhost");
+        assert!(
+            http::send(&endpoint, request.body(String::new()).unwrap())
+                .await
+                .status()
+                .is_success()
+        );
     };
     v2("PUT", "value=1").await;
     for key in ["a", "b", "c"] {
         put(&mut cluster.clients().await, key, "v").await;
     }
-    refused_step(&cluster, &CHECK, "delete them, and restart etcd without --enable-v2").await;
+    refused_step(
+        &cluster,
+        &CHECK,
+        "delete them, and restart etcd without --enable-v2",
+    )
+    .await;
     cluster.members[0].terminate().await;
     start(&mut cluster.members, &etcd.and(&["--enable-v2"])).await;
     // The log does not show whether a delete with a condition has succeeded.
@@ -148,8 +230,16 @@ async fn deleted_v2_keys_leave_the_raft_snapshot_with_the_advised_flag() {
 
     cluster.members[0].terminate().await;
     cluster.members[0].set_command(ServerCommand::under_test());
-    assert!(refusal(&mut cluster.members[0]).await.contains("If they are gone already, also give it --snapshot-count=1"));
-    start(&mut cluster.members, &etcd.and(&["--enable-v2", "--snapshot-count=1"])).await;
+    assert!(
+        refusal(&mut cluster.members[0])
+            .await
+            .contains("If they are gone already, also give it --snapshot-count=1")
+    );
+    start(
+        &mut cluster.members,
+        &etcd.and(&["--enable-v2", "--snapshot-count=1"]),
+    )
+    .await;
     swap_to_quorate(&mut cluster.members[0]).await;
     assert_eq!(count_keys(&cluster.members[0]).await, 3);
 }
@@ -160,25 +250,51 @@ async fn member_that_has_received_nothing_goes_back_with_an_empty_directory() {
     let mut cluster = Cluster::start_with(&etcd, 2, &FLAGS).await;
     put(&mut cluster.clients().await, "k", "v").await;
     let mut clients = Clients::to(&cluster.members[1].endpoint()).await;
-    let add = MemberAddRequest { peer_ur_ls: vec![cluster.add_extra_member("m3").peer_url()], is_learner: true };
+    let add = MemberAddRequest {
+        peer_ur_ls: vec![cluster.add_extra_member("m3").peer_url()],
+        is_learner: true,
+    };
     clients.cluster.member_add(add).await.unwrap();
     // The remaining member answers questions, but has no leader.
     cluster.members[0].kill();
-    wait_until("there is no leader", async || clients.status().await.unwrap().leader == 0).await;
-    let all: Vec<_> = cluster.members.iter().map(|member| format!("{}={}", member.name, member.peer_url())).collect();
+    wait_until("there is no leader", async || {
+        clients.status().await.unwrap().leader == 0
+    })
+    .await;
+    let all: Vec<_> = cluster
+        .members
+        .iter()
+        .map(|member| format!("{}={}", member.name, member.peer_url()))
+        .collect();
     let new = &mut cluster.members[2];
     new.set_initial_cluster(&all.join(","), "existing");
     new.start();
-    wait_until("it has joined", async || new.log_text().contains("opened data directory")).await;
+    wait_until("it has joined", async || {
+        new.log_text().contains("opened data directory")
+    })
+    .await;
     new.kill();
     let data_dir = new.data_dir.clone();
     let advice = "empty it, and start etcd with --initial-cluster-state existing";
-    refused_step(&cluster, &["migrate", "export", "--in-place", text(&data_dir)], advice).await;
+    refused_step(
+        &cluster,
+        &["migrate", "export", "--in-place", text(&data_dir)],
+        advice,
+    )
+    .await;
     cluster.members[0].restart().await;
     fs::remove_dir_all(data_dir).unwrap();
     start(&mut cluster.members[2..], &etcd).await;
-    let read = RangeRequest { serializable: true, ..auth::range("k", "") };
-    let found = Clients::to(&cluster.members[2].endpoint()).await.kv.range(read).await.unwrap();
+    let read = RangeRequest {
+        serializable: true,
+        ..auth::range("k", "")
+    };
+    let found = Clients::to(&cluster.members[2].endpoint())
+        .await
+        .kv
+        .range(read)
+        .await
+        .unwrap();
     assert_eq!(found.into_inner().count, 1);
 }
 
@@ -187,11 +303,17 @@ async fn founder_that_began_before_etcd_joins_with_an_empty_directory() {
     let mut cluster = Cluster::prepare(&ServerCommand::under_test(), 3, &FLAGS);
     let members = &mut cluster.members;
     members[0].start();
-    wait_until("it has begun", async || members[0].log_text().contains("opened data directory")).await;
+    wait_until("it has begun", async || {
+        members[0].log_text().contains("opened data directory")
+    })
+    .await;
     start(&mut members[1..], &newest_etcd().await).await;
     put(&mut Clients::to(&members[1].endpoint()).await, "k", "v").await;
     let advice = "remove this member's directory, and start it after the others";
-    wait_until("the advice is logged", async || members[0].log_text().contains(advice)).await;
+    wait_until("the advice is logged", async || {
+        members[0].log_text().contains(advice)
+    })
+    .await;
     members[0].kill();
     fs::remove_dir_all(&members[0].data_dir).unwrap();
     members[0].restart().await;
@@ -218,10 +340,24 @@ async fn conversion_and_export_succeed_when_space_is_freed() {
     member.terminate().await;
 
     disk.fill(&data_dir, 1 << 20).unwrap();
-    let export =
-        ServerCommand::from_line(env!("CARGO_BIN_EXE_quorate")).and(&["migrate", "export", "--in-place", text(&data_dir)]);
-    let export = || export.behind(disk.command_prefix()).with(&[]).output().unwrap();
-    assert!(String::from_utf8(export().stderr).unwrap().contains("free space"));
+    let export = ServerCommand::from_line(env!("CARGO_BIN_EXE_quorate")).and(&[
+        "migrate",
+        "export",
+        "--in-place",
+        text(&data_dir),
+    ]);
+    let export = || {
+        export
+            .behind(disk.command_prefix())
+            .with(&[])
+            .output()
+            .unwrap()
+    };
+    assert!(
+        String::from_utf8(export().stderr)
+            .unwrap()
+            .contains("free space")
+    );
     disk.free(&data_dir).unwrap();
     assert!(export().status.success());
     start(std::slice::from_mut(member), &etcd).await;
@@ -240,10 +376,22 @@ async fn export_works_as_the_owner_that_it_names() {
     // That user may not be able to read the build directory.
     let program = cluster.dir().join("quorate");
     fs::copy(env!("CARGO_BIN_EXE_quorate"), &program).unwrap();
-    run("chown".as_ref(), &["-R", &OWNER.to_string(), text(cluster.dir())]);
-    let export = ["migrate", "export", "--in-place", text(&cluster.members[0].data_dir)];
+    run(
+        "chown".as_ref(),
+        &["-R", &OWNER.to_string(), text(cluster.dir())],
+    );
+    let export = [
+        "migrate",
+        "export",
+        "--in-place",
+        text(&cluster.members[0].data_dir),
+    ];
     refused_step(&cluster, &export, &format!("sudo -u '#{OWNER}'")).await;
-    let output = Command::new(program).args(export).uid(OWNER).output().unwrap();
+    let output = Command::new(program)
+        .args(export)
+        .uid(OWNER)
+        .output()
+        .unwrap();
     assert!(output.status.success(), "{output:?}");
     start(&mut cluster.members, &etcd).await;
     assert_eq!(count_keys(&cluster.members[0]).await, 1);

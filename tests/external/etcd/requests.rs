@@ -1,4 +1,5 @@
-//! Quorate serves every generated request that the newest etcd serves. `requests.py` has the details.
+//! Quorate serves every generated request that the newest etcd serves. `requests.py` has the
+//! details.
 
 use tokio::process::Command;
 
@@ -15,10 +16,16 @@ async fn generated_requests_are_served_as_by_etcd() {
     programs::require("python3");
     let etcd = programs::etcd_release(ETCD_RELEASES[2]).await.join("etcd");
     let (kit, mut servers) = (Kit::new(), Vec::new());
-    for command in [ServerCommand::from_line(etcd.to_str().unwrap()), ServerCommand::under_test()] {
+    for command in [
+        ServerCommand::from_line(etcd.to_str().unwrap()),
+        ServerCommand::under_test(),
+    ] {
         let mut cluster = Cluster::prepare(&command, 1, &[]);
         let member = &mut cluster.members[0];
-        let urls = [format!("http://{}", member.endpoint()), format!("https://127.0.0.1:{}", free_ports(1)[0])];
+        let urls = [
+            format!("http://{}", member.endpoint()),
+            format!("https://127.0.0.1:{}", free_ports(1)[0]),
+        ];
         member.add_flags(&[&format!("--listen-client-urls={}", urls.join(","))]);
         for (flag, file) in [("cert-file", "server.pem"), ("key-file", "server.key")] {
             member.add_flags(&[&format!("--{flag}={}", kit.text(file))]);
@@ -28,11 +35,22 @@ async fn generated_requests_are_served_as_by_etcd() {
     }
     let compare = async |at: usize| {
         let mut script = Command::new("python3");
-        script.arg(concat!(env!("CARGO_MANIFEST_DIR"), "/tests/external/etcd/requests.py")).arg(REQUESTS);
-        script.args(servers.iter().map(|(urls, _)| &urls[at])).arg(kit.path("ca.pem"));
+        script
+            .arg(concat!(
+                env!("CARGO_MANIFEST_DIR"),
+                "/tests/external/etcd/requests.py"
+            ))
+            .arg(REQUESTS);
+        script
+            .args(servers.iter().map(|(urls, _)| &urls[at]))
+            .arg(kit.path("ca.pem"));
         let output = script.kill_on_drop(true).output().await.unwrap();
         println!("{}", String::from_utf8_lossy(&output.stdout));
-        assert!(output.status.success(), "{}", String::from_utf8_lossy(&output.stderr));
+        assert!(
+            output.status.success(),
+            "{}",
+            String::from_utf8_lossy(&output.stderr)
+        );
     };
     tokio::join!(compare(0), compare(1));
 }

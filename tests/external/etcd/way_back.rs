@@ -24,22 +24,40 @@ async fn etcd(release: &str) -> ServerCommand {
 
 /// Defragments the member. Returns what it then counts for its space quota, in percent.
 async fn used_percent(cluster: &Cluster) -> usize {
-    cluster.clients().await.maintenance.defragment(DefragmentRequest {}).await.unwrap();
+    cluster
+        .clients()
+        .await
+        .maintenance
+        .defragment(DefragmentRequest {})
+        .await
+        .unwrap();
     let (_, page) = http::get(&cluster.members[0].endpoint(), "/metrics").await;
-    let bytes = page.as_str().unwrap().lines().find_map(|line| line.strip_prefix("etcd_mvcc_db_total_size_in_use_in_bytes "));
+    let bytes = page
+        .as_str()
+        .unwrap()
+        .lines()
+        .find_map(|line| line.strip_prefix("etcd_mvcc_db_total_size_in_use_in_bytes "));
     bytes.unwrap().parse::<f64>().unwrap() as usize * 100 / QUOTA_BYTES
 }
 
 /// Writes values of these sizes in turn, until about nine tenths of the space quota are used.
 async fn fill(cluster: &Cluster, sizes: &[usize]) {
     let mut clients = cluster.clients().await;
-    let mut puts = sizes.iter().cycle().zip(0..).map(|(size, key)| put_op(format!("k{key:07}"), vec![b'v'; *size]));
-    let per_percent = (QUOTA_BYTES / 100 * sizes.len() / sizes.iter().map(|size| size + 60).sum::<usize>()).max(1);
+    let mut puts = sizes
+        .iter()
+        .cycle()
+        .zip(0..)
+        .map(|(size, key)| put_op(format!("k{key:07}"), vec![b'v'; *size]));
+    let per_percent = (QUOTA_BYTES / 100 * sizes.len()
+        / sizes.iter().map(|size| size + 60).sum::<usize>())
+    .max(1);
     // A value takes at most three times its size.
     while let left @ 7.. = 95 - used_percent(cluster).await {
         let count = per_percent * left / 3;
         for first in (0..count).step_by(100) {
-            txn(&mut clients, puts.by_ref().take((count - first).min(100))).await.unwrap();
+            txn(&mut clients, puts.by_ref().take((count - first).min(100)))
+                .await
+                .unwrap();
         }
     }
 }
@@ -47,12 +65,19 @@ async fn fill(cluster: &Cluster, sizes: &[usize]) {
 /// Regression: values of 2,100 bytes at 82 % of the quota were at 160 % in etcd.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn both_programs_count_the_same_size_for_values_around_each_page_boundary() {
-    for (sizes, release) in value_sizes_around_pages().into_iter().zip(ETCD_RELEASES.into_iter().cycle()) {
+    for (sizes, release) in value_sizes_around_pages()
+        .into_iter()
+        .zip(ETCD_RELEASES.into_iter().cycle())
+    {
         let etcd = etcd(release).await;
         let mut cluster = Cluster::prepare(
             &etcd,
             1,
-            &[&format!("--quota-backend-bytes={QUOTA_BYTES}"), "--heartbeat-interval=20", "--election-timeout=200"],
+            &[
+                &format!("--quota-backend-bytes={QUOTA_BYTES}"),
+                "--heartbeat-interval=20",
+                "--election-timeout=200",
+            ],
         );
         start(&mut cluster.members, &etcd).await;
         fill(&cluster, &sizes).await;
@@ -66,7 +91,11 @@ async fn both_programs_count_the_same_size_for_values_around_each_page_boundary(
             percents.push(used_percent(&cluster).await);
         }
         println!("etcd {release}, values of {sizes:?} bytes: {percents:?} %");
-        assert!(percents.iter().all(|percent| percent.abs_diff(percents[0]) <= 3));
+        assert!(
+            percents
+                .iter()
+                .all(|percent| percent.abs_diff(percents[0]) <= 3)
+        );
     }
 }
 
@@ -86,13 +115,36 @@ async fn export_to_a_new_cluster_names_the_quota_that_etcd_needs() {
     let before = range_all(&mut clients).await.unwrap().kvs;
     cluster.members[0].kill();
     let from = text(&cluster.members[0].data_dir);
-    refused_step(&cluster, &["migrate", "export", "--in-place", from], "without --in-place").await;
+    refused_step(
+        &cluster,
+        &["migrate", "export", "--in-place", from],
+        "without --in-place",
+    )
+    .await;
 
     let mut back = Cluster::prepare(&etcd, 1, &[&quota]);
-    let printed = step(&back, &back.members[0].creation_flags(&["migrate", "export", from])).await;
-    let bytes: usize = printed.split_once("its database has ").unwrap().1.split(' ').next().unwrap().parse().unwrap();
+    let printed = step(
+        &back,
+        &back.members[0].creation_flags(&["migrate", "export", from]),
+    )
+    .await;
+    let bytes: usize = printed
+        .split_once("its database has ")
+        .unwrap()
+        .1
+        .split(' ')
+        .next()
+        .unwrap()
+        .parse()
+        .unwrap();
     back.members[0].restart().await;
-    assert_eq!(txn(&mut back.clients().await, [put_op("k", "v")]).await.unwrap_err().message(), NO_SPACE);
+    assert_eq!(
+        txn(&mut back.clients().await, [put_op("k", "v")])
+            .await
+            .unwrap_err()
+            .message(),
+        NO_SPACE
+    );
     back.members[0].kill();
     std::fs::remove_dir_all(&back.members[0].data_dir).unwrap();
     make_dir(&["migrate", "export", from], &back.members[0]);

@@ -31,8 +31,19 @@ async fn update_urls(scenario: &Scenario<'_>, i: usize, moves: [u8; 3]) {
     let id = format!("{:x}", scenario.ids[i]);
     wait_for("the member's URLs are changed", async || {
         let mut update = Command::new(env!("CARGO_BIN_EXE_quorate"));
-        update.args(["member", "update", &id, &urls, &format!("--endpoints={}", endpoint(0))]);
-        let output = update.stdin(Stdio::null()).kill_on_drop(true).output().await.ok()?;
+        update.args([
+            "member",
+            "update",
+            &id,
+            &urls,
+            &format!("--endpoints={}", endpoint(0)),
+        ]);
+        let output = update
+            .stdin(Stdio::null())
+            .kill_on_drop(true)
+            .output()
+            .await
+            .ok()?;
         output.status.success().then_some(())
     })
     .await;
@@ -53,13 +64,19 @@ pub fn changed_addresses(network: &TestNetwork) {
         change_addresses(&mut scenario, &[1, 2], &mut moves);
         // Without them there is no majority, and a busy machine starts them slowly.
         for i in [1, 2] {
-            scenario.cluster.members[i].ready().await.unwrap_or_else(|text| panic!("{text}"));
+            scenario.cluster.members[i]
+                .ready()
+                .await
+                .unwrap_or_else(|text| panic!("{text}"));
         }
         if network.mix.is_some() {
-            // Members of etcd do not find each other in that way. So all serve only under the third member.
+            // Members of etcd do not find each other in that way. So all serve only under the third
+            // member.
             scenario.step_with_majority("m2 and m3 have moved").await;
             scenario.lead(0).await;
-            scenario.step("m1 leads the moved members", &[0, 1, 2]).await;
+            scenario
+                .step("m1 leads the moved members", &[0, 1, 2])
+                .await;
         } else {
             scenario.step("m2 and m3 have moved", &[0, 1, 2]).await;
             scenario.lead(1).await;
@@ -68,10 +85,14 @@ pub fn changed_addresses(network: &TestNetwork) {
         for i in [1, 2] {
             update_urls(&scenario, i, moves).await;
         }
-        scenario.step("the cluster knows the new URLs", &[0, 1, 2]).await;
+        scenario
+            .step("the cluster knows the new URLs", &[0, 1, 2])
+            .await;
         for i in [0, 1, 2] {
             change_addresses(&mut scenario, &[i], &mut moves);
-            scenario.step(&format!("m{} has moved", i + 1), &[0, 1, 2]).await;
+            scenario
+                .step(&format!("m{} has moved", i + 1), &[0, 1, 2])
+                .await;
             update_urls(&scenario, i, moves).await;
         }
         scenario.finish().await;
@@ -82,7 +103,11 @@ pub fn changed_addresses(network: &TestNetwork) {
 #[tokio::test]
 async fn gate_makes_connections_come_from_the_advertised_address() {
     let set_up = r#"ip link set lo up && ip addr add 10.9.0.1 dev lo && ip addr add 10.9.0.2 dev lo && exec "$@""#;
-    let server = ServerCommand::under_test().behind(["unshare", "--net", "sh", "-c", set_up, "sh"].map(str::to_owned).to_vec());
+    let server = ServerCommand::under_test().behind(
+        ["unshare", "--net", "sh", "-c", set_up, "sh"]
+            .map(str::to_owned)
+            .to_vec(),
+    );
     // `/proc` shows addresses in hexadecimal, with the last byte first.
     for (is_on, source) in [(true, "0100090A:"), (false, "0200090A:")] {
         // The member also listens at the address of its peer, so that connections are accepted.
@@ -96,10 +121,22 @@ async fn gate_makes_connections_come_from_the_advertised_address() {
         cluster.members[0].start();
         wait_for_log(&cluster.members[0], "a peer refused the connection").await;
         let connection = wait_for("a connection to the peer", async || {
-            let sockets = std::fs::read_to_string(format!("/proc/{}/net/tcp", cluster.members[0].pid())).unwrap();
-            sockets.lines().find(|line| line.split_whitespace().nth(2) == Some("0200090A:094C")).map(str::to_owned)
+            let sockets =
+                std::fs::read_to_string(format!("/proc/{}/net/tcp", cluster.members[0].pid()))
+                    .unwrap();
+            sockets
+                .lines()
+                .find(|line| line.split_whitespace().nth(2) == Some("0200090A:094C"))
+                .map(str::to_owned)
         })
         .await;
-        assert!(connection.split_whitespace().nth(1).unwrap().starts_with(source), "{connection}");
+        assert!(
+            connection
+                .split_whitespace()
+                .nth(1)
+                .unwrap()
+                .starts_with(source),
+            "{connection}"
+        );
     }
 }

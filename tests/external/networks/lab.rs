@@ -55,11 +55,16 @@ pub struct Mix {
 
 /// Runs an `ip` command.
 fn ip(arguments: &str) -> io::Result<()> {
-    let output = Command::new("ip").args(arguments.split_whitespace()).output()?;
+    let output = Command::new("ip")
+        .args(arguments.split_whitespace())
+        .output()?;
     if output.status.success() {
         return Ok(());
     }
-    Err(io::Error::other(format!("ip {arguments}: {}", String::from_utf8_lossy(&output.stderr).trim())))
+    Err(io::Error::other(format!(
+        "ip {arguments}: {}",
+        String::from_utf8_lossy(&output.stderr).trim()
+    )))
 }
 
 /// Returns the address at which the others reach a member, after a number of address changes.
@@ -88,7 +93,8 @@ fn run_in<T: Send>(namespace: &str, work: impl FnOnce() -> T + Send) -> io::Resu
         move_into_link_name_space(namespace.as_fd(), Some(LinkNameSpaceType::Network))?;
         Ok(work())
     };
-    thread::scope(|scope| scope.spawn(inside).join()).unwrap_or_else(|panicked| panic::resume_unwind(panicked))
+    thread::scope(|scope| scope.spawn(inside).join())
+        .unwrap_or_else(|panicked| panic::resume_unwind(panicked))
 }
 
 impl TestNetwork {
@@ -96,19 +102,41 @@ impl TestNetwork {
     pub fn new(hosts: usize) -> Self {
         require("ip");
         static NETWORKS: AtomicU32 = AtomicU32::new(0);
-        let name = format!("quorate-{}-{}", std::process::id(), NETWORKS.fetch_add(1, Ordering::Relaxed));
-        let files = tempfile::Builder::new().prefix("quorate-test-").tempdir().unwrap();
-        let mut network = Self { name, hosts, links: Links::default(), router: Vec::new(), files, mix: None };
+        let name = format!(
+            "quorate-{}-{}",
+            std::process::id(),
+            NETWORKS.fetch_add(1, Ordering::Relaxed)
+        );
+        let files = tempfile::Builder::new()
+            .prefix("quorate-test-")
+            .tempdir()
+            .unwrap();
+        let mut network = Self {
+            name,
+            hosts,
+            links: Links::default(),
+            router: Vec::new(),
+            files,
+            mix: None,
+        };
         if let Err(error) = network.build() {
-            panic!("cannot create network namespaces: {error}; run as root, on a kernel with /dev/net/tun");
+            panic!(
+                "cannot create network namespaces: {error}; run as root, on a kernel with /dev/net/tun"
+            );
         }
         network
     }
 
     fn build(&mut self) -> io::Result<()> {
-        let mut devices = vec![Self::add_host(&self.hub(), &[NAME_SERVER, DEAD_NAME_SERVER])?];
+        let mut devices = vec![Self::add_host(
+            &self.hub(),
+            &[NAME_SERVER, DEAD_NAME_SERVER],
+        )?];
         for i in 0..self.hosts {
-            devices.push(Self::add_host(&self.host(i), &[address(i, 0), client_address(i)])?);
+            devices.push(Self::add_host(
+                &self.host(i),
+                &[address(i, 0), client_address(i)],
+            )?);
         }
         self.router = router::start(devices, &self.links, device_of);
         self.set_name_servers(&[NAME_SERVER])
@@ -129,7 +157,9 @@ impl TestNetwork {
 
     /// Routes packets to other members. They come from `source`.
     fn set_route(name: &str, source: Ipv4Addr) -> io::Result<()> {
-        ip(&format!("-n {name} route replace 10.77.0.0/16 dev eth0 src {source}"))
+        ip(&format!(
+            "-n {name} route replace 10.77.0.0/16 dev eth0 src {source}"
+        ))
     }
 
     fn hub(&self) -> String {
@@ -142,7 +172,10 @@ impl TestNetwork {
 
     /// Sets the name servers, in order, for members that start from now on.
     pub fn set_name_servers(&self, servers: &[Ipv4Addr]) -> io::Result<()> {
-        let lines: Vec<_> = servers.iter().map(|server| format!("nameserver {server}")).collect();
+        let lines: Vec<_> = servers
+            .iter()
+            .map(|server| format!("nameserver {server}"))
+            .collect();
         // Running members keep the file that they have mounted.
         let new = self.files.path().join("new");
         fs::write(&new, lines.join("\n") + "\n")?;
@@ -152,14 +185,23 @@ impl TestNetwork {
     /// Replaces a member's address with the one after `moves` changes.
     pub fn change_address(&self, i: usize, moves: u8) {
         let host = self.host(i);
-        ip(&format!("-n {host} address add {}/32 dev eth0", address(i, moves))).unwrap();
+        ip(&format!(
+            "-n {host} address add {}/32 dev eth0",
+            address(i, moves)
+        ))
+        .unwrap();
         Self::set_route(&host, address(i, moves)).unwrap();
-        ip(&format!("-n {host} address del {}/32 dev eth0", address(i, moves - 1))).unwrap();
+        ip(&format!(
+            "-n {host} address del {}/32 dev eth0",
+            address(i, moves - 1)
+        ))
+        .unwrap();
     }
 
     /// Sets the rule for packets from one member to another, if `applies` to these two.
     pub fn set_rule(&self, rule: Rule, applies: impl Fn(usize, usize) -> bool) {
-        for (from, to) in (0..self.hosts).flat_map(|from| (0..self.hosts).map(move |to| (from, to))) {
+        for (from, to) in (0..self.hosts).flat_map(|from| (0..self.hosts).map(move |to| (from, to)))
+        {
             if from != to && applies(from, to) {
                 self.links.set(from + 1, to + 1, rule);
             }
@@ -178,7 +220,10 @@ impl TestNetwork {
 
     /// Creates a cluster whose members run in this network. None of them is started.
     pub fn cluster(&self, flags: &[&str]) -> Cluster {
-        let server = self.mix.as_ref().map_or_else(ServerCommand::under_test, |mix| mix.etcd.clone());
+        let server = self
+            .mix
+            .as_ref()
+            .map_or_else(ServerCommand::under_test, |mix| mix.etcd.clone());
         let mut cluster = Cluster::unjoined(&server, self.hosts, flags);
         for (i, member) in cluster.members.iter_mut().enumerate() {
             member.set_command(self.on_host(i, &server));
@@ -191,7 +236,9 @@ impl TestNetwork {
         for &i in self.mix.iter().flat_map(|mix| &mix.replaced) {
             wait_until("etcd has decided the cluster's version", async || {
                 let (_, page) = http::get(&endpoint(i), "/version").await;
-                page["etcdcluster"].as_str().is_some_and(|version| !["not_decided", "3.0.0"].contains(&version))
+                page["etcdcluster"]
+                    .as_str()
+                    .is_some_and(|version| !["not_decided", "3.0.0"].contains(&version))
             })
             .await;
             cluster.members[i].terminate().await;
@@ -203,14 +250,34 @@ impl TestNetwork {
     /// Returns a command that runs a server in the namespace of a member.
     fn on_host(&self, i: usize, server: &ServerCommand) -> ServerCommand {
         let resolver = self.files.path().join("resolv.conf");
-        let script = format!("mount --bind {} /etc/resolv.conf && exec \"$@\"", resolver.display());
-        server.behind(["ip", "netns", "exec", &self.host(i), "sh", "-c", &script, "sh"].map(str::to_owned).to_vec())
+        let script = format!(
+            "mount --bind {} /etc/resolv.conf && exec \"$@\"",
+            resolver.display()
+        );
+        server.behind(
+            [
+                "ip",
+                "netns",
+                "exec",
+                &self.host(i),
+                "sh",
+                "-c",
+                &script,
+                "sh",
+            ]
+            .map(str::to_owned)
+            .to_vec(),
+        )
     }
 
     /// Runs `work` with its connections in this network.
     pub fn run<T: Send>(&self, work: impl AsyncFnOnce() -> T + Send) -> T {
         let inside = || {
-            let runtime = tokio::runtime::Builder::new_multi_thread().worker_threads(2).enable_all().build().unwrap();
+            let runtime = tokio::runtime::Builder::new_multi_thread()
+                .worker_threads(2)
+                .enable_all()
+                .build()
+                .unwrap();
             runtime.block_on(work())
         };
         run_in(&self.hub(), inside).unwrap()
@@ -234,12 +301,22 @@ impl Drop for TestNetwork {
 /// Sets a member's listen and advertised URLs, and the initial cluster from the host of each
 /// member.
 pub fn set_addresses(member: &mut Member, i: usize, moves: u8, hosts: &[String]) {
-    let list: Vec<_> = hosts.iter().enumerate().map(|(i, host)| format!("m{}=http://{host}:{PEER_PORT}", i + 1)).collect();
+    let list: Vec<_> = hosts
+        .iter()
+        .enumerate()
+        .map(|(i, host)| format!("m{}=http://{host}:{PEER_PORT}", i + 1))
+        .collect();
     member.add_flags(&[
         &format!("--listen-client-urls=http://{}", endpoint(i)),
         &format!("--advertise-client-urls=http://{}", endpoint(i)),
-        &format!("--listen-peer-urls=http://{}:{PEER_PORT}", address(i, moves)),
-        &format!("--initial-advertise-peer-urls=http://{}:{PEER_PORT}", hosts[i]),
+        &format!(
+            "--listen-peer-urls=http://{}:{PEER_PORT}",
+            address(i, moves)
+        ),
+        &format!(
+            "--initial-advertise-peer-urls=http://{}:{PEER_PORT}",
+            hosts[i]
+        ),
         &format!("--initial-cluster={}", list.join(",")),
     ]);
 }

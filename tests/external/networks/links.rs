@@ -12,7 +12,10 @@ use super::{
 use crate::common::{Clients, wait_for};
 
 fn delay(millis: u64) -> Rule {
-    Rule { delay: Duration::from_millis(millis), ..Rule::default() }
+    Rule {
+        delay: Duration::from_millis(millis),
+        ..Rule::default()
+    }
 }
 
 #[test]
@@ -26,9 +29,27 @@ pub fn slow_and_lossy_links(network: &TestNetwork) {
         let rules = [
             ("packets take 150 ms", delay(150)),
             ("packets take 300 ms", delay(300)),
-            ("5 % of packets are lost, and the others take 20 ms", Rule { loss: 5, ..delay(20) }),
-            ("20 % of packets are lost, and the others take 20 ms", Rule { loss: 20, ..delay(20) }),
-            ("links have 100 KB/s", Rule { bytes_per_sec: Some(100_000), ..delay(20) }),
+            (
+                "5 % of packets are lost, and the others take 20 ms",
+                Rule {
+                    loss: 5,
+                    ..delay(20)
+                },
+            ),
+            (
+                "20 % of packets are lost, and the others take 20 ms",
+                Rule {
+                    loss: 20,
+                    ..delay(20)
+                },
+            ),
+            (
+                "links have 100 KB/s",
+                Rule {
+                    bytes_per_sec: Some(100_000),
+                    ..delay(20)
+                },
+            ),
         ];
         for (what, rule) in rules {
             network.set_rule(rule, |_, _| true);
@@ -46,24 +67,40 @@ fn five_members_are_partly_connected() {
 
 pub fn partial_connections(network: &TestNetwork) {
     network.run(async || {
-        let mut scenario = Scenario::start_by_address(network, 5, &["--heartbeat-interval=50", "--election-timeout=500"]).await;
-        let cut = Rule { drops_all: true, ..Rule::default() };
+        let mut scenario = Scenario::start_by_address(
+            network,
+            5,
+            &["--heartbeat-interval=50", "--election-timeout=500"],
+        )
+        .await;
+        let cut = Rule {
+            drops_all: true,
+            ..Rule::default()
+        };
         network.set_rule(cut, |from, to| (from + 1) % 5 != to && (to + 1) % 5 != from);
-        scenario.step_with_majority("each member only reaches its neighbours in a ring").await;
+        scenario
+            .step_with_majority("each member only reaches its neighbours in a ring")
+            .await;
         network.heal();
         network.set_rule(cut, |from, to| from > 0 && to > 0 && from % 2 != to % 2);
-        scenario.step_with_majority("only m1 connects two halves").await;
+        scenario
+            .step_with_majority("only m1 connects two halves")
+            .await;
         network.heal();
         let leader = scenario.leader().await;
         network.set_rule(cut, |from, _| from == leader);
         let others: Vec<_> = (0..5).filter(|i| *i != leader).collect();
-        scenario.step("nothing from the leader arrives", &others).await;
+        scenario
+            .step("nothing from the leader arrives", &others)
+            .await;
         network.heal();
         scenario.step("healed", &[0, 1, 2, 3, 4]).await;
         let leader = scenario.leader().await;
         network.set_rule(cut, |_, to| to == leader);
         let others: Vec<_> = (0..5).filter(|i| *i != leader).collect();
-        scenario.step("nothing arrives at the leader", &others).await;
+        scenario
+            .step("nothing arrives at the leader", &others)
+            .await;
         scenario.finish().await;
     });
 }
@@ -74,10 +111,15 @@ pub fn partial_connections(network: &TestNetwork) {
 fn member_behind_one_way_firewall_serves() {
     let network = TestNetwork::new(3);
     network.run(async || {
-        let firewall = Rule { refuses_peers: true, ..Rule::default() };
+        let firewall = Rule {
+            refuses_peers: true,
+            ..Rule::default()
+        };
         network.set_rule(firewall, |_, to| to == 2);
         let mut scenario = Scenario::start_by_address(&network, 3, &[]).await;
-        scenario.step("no member can connect to m3", &[0, 1, 2]).await;
+        scenario
+            .step("no member can connect to m3", &[0, 1, 2])
+            .await;
         scenario.cluster.members[2].kill();
         scenario.step("m3 is down", &[0, 1]).await;
         scenario.restart(2);
@@ -104,21 +146,45 @@ pub fn catching_up_over_a_slow_link(network: &TestNetwork, bytes_per_sec: u32, f
         for i in 0..VALUES {
             scenario.put(0, &format!("k{i}"), &value).await;
         }
-        network.set_rule(Rule { bytes_per_sec: Some(bytes_per_sec), ..Rule::default() }, |_, to| to == 2);
+        network.set_rule(
+            Rule {
+                bytes_per_sec: Some(bytes_per_sec),
+                ..Rule::default()
+            },
+            |_, to| to == 2,
+        );
         scenario.restart(2);
-        scenario.step("m3 catches up over a slow link", &[0, 1]).await;
+        scenario
+            .step("m3 catches up over a slow link", &[0, 1])
+            .await;
         // The load would need most of the bandwidth.
         scenario.stop_load();
         let last = format!("k{}", VALUES - 1);
-        let request = RangeRequest { key: last.into(), serializable: true, ..Default::default() };
+        let request = RangeRequest {
+            key: last.into(),
+            serializable: true,
+            ..Default::default()
+        };
         wait_for("the member has all writes", async || {
-            Clients::try_to(&endpoint(2)).await?.kv.range(request.clone()).await.ok()?.into_inner().kvs.pop()
+            Clients::try_to(&endpoint(2))
+                .await?
+                .kv
+                .range(request.clone())
+                .await
+                .ok()?
+                .into_inner()
+                .kvs
+                .pop()
         })
         .await;
-        // Headers and the writes of the load add about a quarter. A leader of etcd repeats its appends.
+        // Headers and the writes of the load add about a quarter. A leader of etcd repeats its
+        // appends.
         let sent = network.bytes_sent_to(2);
         let etcd_leads = network.mix.is_some() && !scenario.cluster.members[0].runs_quorate();
-        assert!(etcd_leads || sent < 3 * VALUES * value.len(), "{sent} bytes were sent, so transfers were repeated");
+        assert!(
+            etcd_leads || sent < 3 * VALUES * value.len(),
+            "{sent} bytes were sent, so transfers were repeated"
+        );
         scenario.finish().await;
     });
 }

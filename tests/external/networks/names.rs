@@ -24,7 +24,12 @@ fn names() -> Vec<String> {
 }
 
 fn hosts() -> Hosts {
-    Arc::new(Mutex::new(names().into_iter().zip((0..3).map(|i| address(i, 0))).collect()))
+    Arc::new(Mutex::new(
+        names()
+            .into_iter()
+            .zip((0..3).map(|i| address(i, 0)))
+            .collect(),
+    ))
 }
 
 /// Runs a name server with the addresses of these hosts.
@@ -33,17 +38,29 @@ async fn serve_names(hosts: Hosts) -> JoinHandle<()> {
     tokio::spawn(async move {
         let mut buffer = vec![0; 4096];
         while let Ok((len, from)) = socket.recv_from(&mut buffer).await {
-            let Ok(question) = Message::from_vec(&buffer[..len]) else { continue };
+            let Ok(question) = Message::from_vec(&buffer[..len]) else {
+                continue;
+            };
             let query = question.queries[0].clone();
             let mut answer = question.into_response();
-            match hosts.lock().get(query.name().to_ascii().trim_end_matches('.')) {
+            match hosts
+                .lock()
+                .get(query.name().to_ascii().trim_end_matches('.'))
+            {
                 Some(address) if query.query_type() == RecordType::A => {
-                    answer.add_answer(Record::from_rdata(query.name().clone(), 60, RData::A(A(*address))));
+                    answer.add_answer(Record::from_rdata(
+                        query.name().clone(),
+                        60,
+                        RData::A(A(*address)),
+                    ));
                 }
                 Some(_) => {}
                 None => answer.metadata.response_code = ResponseCode::NXDomain,
             }
-            socket.send_to(&answer.to_vec().unwrap(), from).await.unwrap();
+            socket
+                .send_to(&answer.to_vec().unwrap(), from)
+                .await
+                .unwrap();
         }
     })
 }
@@ -57,10 +74,14 @@ fn unresponsive_name_server_only_delays_members() {
     unresponsive_name_server(&TestNetwork::new(3));
 }
 
-/// The third member must run Quorate. Members of etcd keep a name server that responds, because they cannot
-/// connect otherwise.
+/// The third member must run Quorate. Members of etcd keep a name server that responds, because
+/// they cannot connect otherwise.
 pub fn unresponsive_name_server(network: &TestNetwork) {
-    let delay_lookups = || network.set_name_servers(&[DEAD_NAME_SERVER, NAME_SERVER]).unwrap();
+    let delay_lookups = || {
+        network
+            .set_name_servers(&[DEAD_NAME_SERVER, NAME_SERVER])
+            .unwrap()
+    };
     if network.mix.is_none() {
         delay_lookups();
     }
@@ -75,11 +96,22 @@ pub fn unresponsive_name_server(network: &TestNetwork) {
             set_addresses(member, i, 0, &names);
             member.start();
         }
-        cluster.all_ready().await.unwrap_or_else(|text| panic!("{text}"));
+        cluster
+            .all_ready()
+            .await
+            .unwrap_or_else(|text| panic!("{text}"));
         delay_lookups();
         network.replace_members(&mut cluster).await;
-        cluster.members.iter_mut().filter(|member| member.runs_quorate()).for_each(Member::kill);
-        cluster.members.iter_mut().filter(|member| member.runs_quorate()).for_each(Member::start);
+        cluster
+            .members
+            .iter_mut()
+            .filter(|member| member.runs_quorate())
+            .for_each(Member::kill);
+        cluster
+            .members
+            .iter_mut()
+            .filter(|member| member.runs_quorate())
+            .for_each(Member::start);
         wait_until_writable(&endpoint(2)).await;
 
         let lost = &mut cluster.members[2];
@@ -88,7 +120,13 @@ pub fn unresponsive_name_server(network: &TestNetwork) {
         lost.start();
         wait_for("the member is refused", async || lost.exited()).await;
         let log = lost.log_text();
-        assert!(log.lines().last().unwrap_or_default().contains("(m3) has already been bootstrapped"), "{log}");
+        assert!(
+            log.lines()
+                .last()
+                .unwrap_or_default()
+                .contains("(m3) has already been bootstrapped"),
+            "{log}"
+        );
     });
 }
 
@@ -109,7 +147,9 @@ pub fn changed_dns_answers(network: &TestNetwork) {
             hosts.lock().insert(names[i].clone(), address(i, 1));
             set_addresses(&mut scenario.cluster.members[i], i, 1, &names);
             scenario.restart(i);
-            scenario.step(&format!("m{} has moved", i + 1), &[0, 1, 2]).await;
+            scenario
+                .step(&format!("m{} has moved", i + 1), &[0, 1, 2])
+                .await;
         }
         server.abort();
         let _dead = server.await;
@@ -118,9 +158,13 @@ pub fn changed_dns_answers(network: &TestNetwork) {
         scenario.restart(1);
         if network.mix.is_some() {
             // etcd does not remember the addresses of names, so it has no connection with m2.
-            scenario.step_with_majority("m2 restarted without a name server").await;
+            scenario
+                .step_with_majority("m2 restarted without a name server")
+                .await;
         } else {
-            scenario.step("m2 restarted without a name server", &[0, 1, 2]).await;
+            scenario
+                .step("m2 restarted without a name server", &[0, 1, 2])
+                .await;
         }
         let _server = serve_names(hosts).await;
         scenario.finish().await;

@@ -67,7 +67,11 @@ impl Links {
     pub fn offered_bytes(&self, to: usize) -> usize {
         let links = self.0.lock();
 
-        links.iter().filter(|((_, receiver), _)| *receiver == to).map(|(_, link)| link.offered_bytes).sum()
+        links
+            .iter()
+            .filter(|((_, receiver), _)| *receiver == to)
+            .map(|(_, link)| link.offered_bytes)
+            .sum()
     }
 
     /// Removes all rules.
@@ -78,8 +82,17 @@ impl Links {
     /// Returns when a packet arrives, or `None` if it is dropped.
     fn arrival(&self, from: usize, to: usize, packet: &[u8], now: Instant) -> Option<Instant> {
         let mut links = self.0.lock();
-        let Some(link) = links.get_mut(&(from, to)) else { return Some(now) };
-        let Rule { delay, loss, bytes_per_sec, packet_bytes_max, refuses_peers, drops_all } = link.rule;
+        let Some(link) = links.get_mut(&(from, to)) else {
+            return Some(now);
+        };
+        let Rule {
+            delay,
+            loss,
+            bytes_per_sec,
+            packet_bytes_max,
+            refuses_peers,
+            drops_all,
+        } = link.rule;
         link.offered_bytes += packet.len();
         if drops_all
             || packet_bytes_max.is_some_and(|max| packet.len() > max)
@@ -105,10 +118,12 @@ impl Links {
 fn opens_peer_connection(packet: &[u8]) -> bool {
     let header_bytes = usize::from(packet[0] & 0xf) * 4;
     packet[9] == TCP
-        && packet.get(header_bytes..header_bytes + 14).is_some_and(|tcp| {
-            let port = u16::from_be_bytes([tcp[2], tcp[3]]);
-            port == PEER_PORT && tcp[13] & 0x12 == 0x02
-        })
+        && packet
+            .get(header_bytes..header_bytes + 14)
+            .is_some_and(|tcp| {
+                let port = u16::from_be_bytes([tcp[2], tcp[3]]);
+                port == PEER_PORT && tcp[13] & 0x12 == 0x02
+            })
 }
 
 /// Creates the TUN device `eth0` in the network namespace of this thread.
@@ -120,12 +135,23 @@ pub fn create_device() -> io::Result<File> {
         flags: u16,
         unused: [u8; 22],
     }
-    let device = File::options().read(true).write(true).open("/dev/net/tun")?;
-    let mut request = Request { name: [0; libc::IFNAMSIZ], flags: TUN | WITHOUT_HEADER, unused: [0; 22] };
+    let device = File::options()
+        .read(true)
+        .write(true)
+        .open("/dev/net/tun")?;
+    let mut request = Request {
+        name: [0; libc::IFNAMSIZ],
+        flags: TUN | WITHOUT_HEADER,
+        unused: [0; 22],
+    };
     request.name[..4].copy_from_slice(b"eth0");
     // SAFETY: the descriptor is open, and the request has the layout and the size of `ifreq`.
     let result = unsafe { libc::ioctl(device.as_raw_fd(), SET_INTERFACE, &raw mut request) };
-    if result < 0 { Err(io::Error::last_os_error()) } else { Ok(device) }
+    if result < 0 {
+        Err(io::Error::last_os_error())
+    } else {
+        Ok(device)
+    }
 }
 
 /// A packet that arrives later. Ordered by time, then by the order in which packets were sent.
@@ -139,7 +165,11 @@ struct Delayed {
 
 /// Forwards packets between `devices` until they are deleted. `receiver_of` finds the receiver of
 /// an IPv4 address.
-pub fn start(devices: Vec<File>, links: &Links, receiver_of: fn([u8; 4]) -> Option<usize>) -> Vec<JoinHandle<()>> {
+pub fn start(
+    devices: Vec<File>,
+    links: &Links,
+    receiver_of: fn([u8; 4]) -> Option<usize>,
+) -> Vec<JoinHandle<()>> {
     let devices = Arc::new(devices);
     let (delayed, receiver) = channel();
     let mut threads: Vec<_> = (0..devices.len())
@@ -167,12 +197,16 @@ fn forward(
         if len < 20 || packet[0] >> 4 != 4 {
             continue;
         }
-        let Some(to) = receiver_of([packet[16], packet[17], packet[18], packet[19]]).filter(|to| *to < devices.len()) else {
+        let Some(to) = receiver_of([packet[16], packet[17], packet[18], packet[19]])
+            .filter(|to| *to < devices.len())
+        else {
             continue;
         };
         let now = Instant::now();
         match links.arrival(from, to, packet, now) {
-            Some(arrives) if arrives > now => delayed.send((arrives, to, packet.to_vec())).expect("packets are delivered"),
+            Some(arrives) if arrives > now => delayed
+                .send((arrives, to, packet.to_vec()))
+                .expect("packets are delivered"),
             Some(_) => deliver(&devices[to], packet),
             None => {}
         }
@@ -188,9 +222,18 @@ fn deliver_delayed(devices: &[File], receiver: &Receiver<(Instant, usize, Vec<u8
             deliver(&devices[next.to], &next.packet);
             waiting.pop();
         }
-        let pause = waiting.peek().map_or(Duration::from_secs(1), |Reverse(next)| next.arrives - Instant::now());
+        let pause = waiting
+            .peek()
+            .map_or(Duration::from_secs(1), |Reverse(next)| {
+                next.arrives - Instant::now()
+            });
         match receiver.recv_timeout(pause) {
-            Ok((arrives, to, packet)) => waiting.push(Reverse(Delayed { arrives, number, to, packet })),
+            Ok((arrives, to, packet)) => waiting.push(Reverse(Delayed {
+                arrives,
+                number,
+                to,
+                packet,
+            })),
             Err(RecvTimeoutError::Timeout) => {}
             Err(RecvTimeoutError::Disconnected) => return,
         }

@@ -1,8 +1,8 @@
 //! A cluster in a test network that serves clients while the network changes.
 //!
-//! The clients are those of [`crate::common::faults`]: they write, read, watch and hold leases, and record
-//! what they see. After each step, members must accept writes. At the end, the
-//! checkers verify the whole history.
+//! The clients are those of [`crate::common::faults`]: they write, read, watch and hold leases, and
+//! record what they see. After each step, members must accept writes. At the end, the checkers
+//! verify the whole history.
 
 use std::{sync::Arc, time::Duration};
 
@@ -27,8 +27,8 @@ use crate::common::{
 
 /// How long clients use the cluster in each step.
 const STEP_SECS: u64 = 1;
-/// A write through a follower is lost if the leader is. Longer than a write takes with 300 ms in each
-/// direction. Later attempts wait longer.
+/// A write through a follower is lost if the leader is. Longer than a write takes with 300 ms in
+/// each direction. Later attempts wait longer.
 const WRITE_TIMEOUT: Duration = Duration::from_secs(2);
 const RETRY_PAUSE: Duration = Duration::from_millis(20);
 
@@ -45,28 +45,49 @@ pub struct Scenario<'a> {
 }
 
 impl<'a> Scenario<'a> {
-    /// Starts a cluster whose members know each other by `hosts`, and its clients. In a mixed cluster, the
-    /// first member leads.
+    /// Starts a cluster whose members know each other by `hosts`, and its clients. In a mixed
+    /// cluster, the first member leads.
     pub async fn start(network: &'a TestNetwork, flags: &[&str], hosts: &[String]) -> Self {
         let mut cluster = network.cluster(flags);
         for (i, member) in cluster.members.iter_mut().enumerate() {
             set_addresses(member, i, 0, hosts);
             member.start();
         }
-        cluster.all_ready().await.unwrap_or_else(|text| panic!("{text}"));
+        cluster
+            .all_ready()
+            .await
+            .unwrap_or_else(|text| panic!("{text}"));
         network.replace_members(&mut cluster).await;
         let endpoints: Vec<_> = (0..hosts.len()).map(endpoint).collect();
         let mut ids = Vec::new();
         for endpoint in &endpoints {
-            ids.push(Clients::to(endpoint).await.status().await.unwrap().header.unwrap().member_id);
+            ids.push(
+                Clients::to(endpoint)
+                    .await
+                    .status()
+                    .await
+                    .unwrap()
+                    .header
+                    .unwrap()
+                    .member_id,
+            );
         }
         let seed = env_number("QUORATE_TEST_FAULT_SEED").unwrap_or_else(|| rand::rng().random());
         let has_etcd = network.mix.is_some() || ServerCommand::is_reference_server();
-        let context = RunContext::with_etcd(has_etcd, endpoints.clone(), endpoints, ids.clone(), seed);
+        let context =
+            RunContext::with_etcd(has_etcd, endpoints.clone(), endpoints, ids.clone(), seed);
         let event_log = EventLog::new(context.clone());
         let clients = RunClients::start(&context);
-        let scenario =
-            Self { network, cluster, ids, context, event_log, clients, attempts: JoinSet::new(), findings: Vec::new() };
+        let scenario = Self {
+            network,
+            cluster,
+            ids,
+            context,
+            event_log,
+            clients,
+            attempts: JoinSet::new(),
+            findings: Vec::new(),
+        };
         if network.mix.is_some() {
             scenario.lead(0).await;
         }
@@ -92,17 +113,31 @@ impl<'a> Scenario<'a> {
 
     /// Makes a member the leader.
     pub async fn lead(&self, i: usize) {
-        let request = MoveLeaderRequest { target_id: self.ids[i] };
+        let request = MoveLeaderRequest {
+            target_id: self.ids[i],
+        };
         retry("the leadership moves", async || {
-            Clients::to(&endpoint(self.leader().await)).await.maintenance.move_leader(request).await.ok()
+            Clients::to(&endpoint(self.leader().await))
+                .await
+                .maintenance
+                .move_leader(request)
+                .await
+                .ok()
         })
         .await;
     }
 
     /// Writes a key through one member until it is acknowledged.
     pub async fn put(&self, member: usize, key: &str, value: &[u8]) {
-        let request = PutRequest { key: key.as_bytes().to_vec().into(), value: value.to_vec().into(), ..Default::default() };
-        while put(&self.context, member, DEADLINE, request.clone()).await.is_none() {
+        let request = PutRequest {
+            key: key.as_bytes().to_vec().into(),
+            value: value.to_vec().into(),
+            ..Default::default()
+        };
+        while put(&self.context, member, DEADLINE, request.clone())
+            .await
+            .is_none()
+        {
             sleep(RETRY_PAUSE).await;
         }
     }
@@ -128,7 +163,10 @@ impl<'a> Scenario<'a> {
             let (context, served) = (self.context.clone(), served.clone());
             self.attempts.spawn(async move {
                 while Instant::now() < end {
-                    if write(&context, i, WRITE_TIMEOUT + begun.elapsed() / 4).await.is_some() {
+                    if write(&context, i, WRITE_TIMEOUT + begun.elapsed() / 4)
+                        .await
+                        .is_some()
+                    {
                         // Unused if enough members serve already.
                         let _ = served.send(i);
                         return;
@@ -143,9 +181,14 @@ impl<'a> Scenario<'a> {
         {
             found.push(i);
         }
-        self.event_log.note(&format!("members {found:?} serve after {:?}", begun.elapsed()));
+        self.event_log.note(&format!(
+            "members {found:?} serve after {:?}",
+            begun.elapsed()
+        ));
         if found.len() < needed {
-            self.findings.push(format!("{what}: after {DEADLINE:?} only members {found:?} accept writes"));
+            self.findings.push(format!(
+                "{what}: after {DEADLINE:?} only members {found:?} accept writes"
+            ));
         }
         let secs = env_number("QUORATE_TEST_NETWORK_SECS").unwrap_or(STEP_SECS);
         sleep(Duration::from_secs(secs)).await;
@@ -161,9 +204,26 @@ impl<'a> Scenario<'a> {
         self.network.heal();
         let all: Vec<_> = (0..self.ids.len()).collect();
         self.step("healed", &all).await;
-        let Self { mut cluster, context, event_log, clients, attempts, mut findings, .. } = self;
+        let Self {
+            mut cluster,
+            context,
+            event_log,
+            clients,
+            attempts,
+            mut findings,
+            ..
+        } = self;
         attempts.join_all().await;
-        let history = clients.finish_run(&context, &all, &mut cluster, &event_log, None, &mut findings).await;
+        let history = clients
+            .finish_run(
+                &context,
+                &all,
+                &mut cluster,
+                &event_log,
+                None,
+                &mut findings,
+            )
+            .await;
 
         assert_no_findings(&mut cluster, &event_log, &history, &findings, context.seed);
     }

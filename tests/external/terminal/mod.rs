@@ -30,25 +30,53 @@ pub struct Terminal {
 impl Terminal {
     pub fn start(cluster: &Cluster, columns: u16, line: &str) -> Self {
         require("script");
-        let mut command = bash(cluster, r#"SHELL=$BASH exec script -qefc "$LINE" /dev/null"#);
-        command.env("LINE", format!("stty cols {columns} rows 50; {line}")).env("TERM", "xterm");
-        Self { child: command.stdin(Stdio::piped()).stdout(Stdio::piped()).spawn().unwrap(), raw: Vec::new(), seen: 0 }
+        let mut command = bash(
+            cluster,
+            r#"SHELL=$BASH exec script -qefc "$LINE" /dev/null"#,
+        );
+        command
+            .env("LINE", format!("stty cols {columns} rows 50; {line}"))
+            .env("TERM", "xterm");
+        Self {
+            child: command
+                .stdin(Stdio::piped())
+                .stdout(Stdio::piped())
+                .spawn()
+                .unwrap(),
+            raw: Vec::new(),
+            seen: 0,
+        }
     }
 
     pub async fn press(&mut self, keys: &str) {
-        self.child.stdin.as_mut().unwrap().write_all(keys.as_bytes()).await.unwrap();
+        self.child
+            .stdin
+            .as_mut()
+            .unwrap()
+            .write_all(keys.as_bytes())
+            .await
+            .unwrap();
     }
 
     /// Waits for a text after the previous one, and returns what is between them.
     pub async fn expect(&mut self, wanted: &str) -> String {
         loop {
-            let text = console::strip_ansi_codes(&String::from_utf8_lossy(&self.raw)).replace('\r', "");
+            let text =
+                console::strip_ansi_codes(&String::from_utf8_lossy(&self.raw)).replace('\r', "");
             if let Some((before, _)) = text[self.seen..].split_once(wanted) {
                 self.seen += before.len() + wanted.len();
                 return before.to_owned();
             }
-            let read = timeout(DEADLINE, self.child.stdout.as_mut().unwrap().read_buf(&mut self.raw)).await;
-            assert!(matches!(read, Ok(Ok(1..))), "no {wanted:?} in {:?}", &text[self.seen..]);
+            let read = timeout(
+                DEADLINE,
+                self.child.stdout.as_mut().unwrap().read_buf(&mut self.raw),
+            )
+            .await;
+            assert!(
+                matches!(read, Ok(Ok(1..))),
+                "no {wanted:?} in {:?}",
+                &text[self.seen..]
+            );
         }
     }
 
@@ -57,7 +85,11 @@ impl Terminal {
     }
 
     pub async fn exit_code(mut self) -> Option<i32> {
-        timeout(DEADLINE, self.child.wait()).await.unwrap().unwrap().code()
+        timeout(DEADLINE, self.child.wait())
+            .await
+            .unwrap()
+            .unwrap()
+            .code()
     }
 }
 
@@ -66,9 +98,17 @@ async fn tables_fit_the_width_and_lose_no_text() {
     let cluster = Cluster::single().await;
     run(&cluster, &format!("quorate put long '{}'", "#".repeat(300))).await;
     for columns in [80, 160] {
-        let mut terminal = Terminal::start(&cluster, columns, "quorate get l --prefix; quorate endpoint status; echo done");
+        let mut terminal = Terminal::start(
+            &cluster,
+            columns,
+            "quorate get l --prefix; quorate endpoint status; echo done",
+        );
         let text = terminal.expect("done").await;
-        assert_eq!(text.lines().map(str::len).max(), Some(columns.into()), "{text}");
+        assert_eq!(
+            text.lines().map(str::len).max(),
+            Some(columns.into()),
+            "{text}"
+        );
         assert_eq!(text.matches('#').count(), 300);
         assert_eq!(text.contains("\nROLE "), columns == 80, "{text}");
         assert!(terminal.has_shown("\x1b[32mleader"));
@@ -79,8 +119,19 @@ async fn tables_fit_the_width_and_lose_no_text() {
 async fn values_cannot_control_the_terminal_except_as_etcdctl() {
     let cluster = Cluster::single().await;
     run(&cluster, r"quorate put k $'\e[2J'").await;
-    let mut terminal = Terminal::start(&cluster, 80, "export NO_COLOR=1; quorate get k; quorate log k; echo done");
-    assert_eq!(terminal.expect("done").await.matches(r#""\x1b[2J""#).count(), 2);
+    let mut terminal = Terminal::start(
+        &cluster,
+        80,
+        "export NO_COLOR=1; quorate get k; quorate log k; echo done",
+    );
+    assert_eq!(
+        terminal
+            .expect("done")
+            .await
+            .matches(r#""\x1b[2J""#)
+            .count(),
+        2
+    );
     assert!(!terminal.has_shown("\x1b"));
     let mut terminal = Terminal::start(&cluster, 80, "quorate etcdctl get k --prefix; echo done");
     terminal.expect("done").await;
@@ -96,11 +147,27 @@ async fn export_resumes_at_its_revision() {
     terminal.press("\x03").await;
     terminal.expect("Continue with --resume.").await;
     assert_eq!(terminal.exit_code().await, Some(130));
-    assert_eq!(run(&cluster, "ls out*; quorate del k399; printf torn >>out.partial").await, "out.partial\nout.resume\n1\n");
-    let public = "chmod 644 out.partial; quorate export --file out --resume 2>&1; chmod 600 out.partial";
+    assert_eq!(
+        run(
+            &cluster,
+            "ls out*; quorate del k399; printf torn >>out.partial"
+        )
+        .await,
+        "out.partial\nout.resume\n1\n"
+    );
+    let public =
+        "chmod 644 out.partial; quorate export --file out --resume 2>&1; chmod 600 out.partial";
     assert!(run(&cluster, public).await.contains("not a private file"));
-    assert!(run(&cluster, "quorate export k1 --file out --resume").await.contains("another cluster, prefix or revision"));
-    let resumed = run(&cluster, "quorate export --file out --resume; cmp in out; ls out*").await;
+    assert!(
+        run(&cluster, "quorate export k1 --file out --resume")
+            .await
+            .contains("another cluster, prefix or revision")
+    );
+    let resumed = run(
+        &cluster,
+        "quorate export --file out --resume; cmp in out; ls out*",
+    )
+    .await;
     assert_eq!(resumed, "Exported 300 keys at revision 6\nout\n");
 }
 

@@ -25,7 +25,10 @@ async fn tab_completes_commands_flags_keys_and_variables() {
     enter(terminal, "cd /a\t").await;
     assert_eq!(enter(terminal, "pw\t").await, "/app/\n");
     assert_eq!(enter(terminal, "ge\ttw\t--print-v\t").await, "found\n");
-    assert_eq!(enter(terminal, "if mo\ttw\t) = $_.mod\tth\tde\ttw\t").await, "SUCCESS\n\n1\n");
+    assert_eq!(
+        enter(terminal, "if mo\ttw\t) = $_.mod\tth\tde\ttw\t").await,
+        "SUCCESS\n\n1\n"
+    );
     assert!(terminal.has_shown("\x1b[1mget") && terminal.has_shown("\x1b[36m--print-value-only"));
 }
 
@@ -34,12 +37,19 @@ async fn history_outlasts_the_shell_and_has_no_passwords() {
     let cluster = Cluster::single().await;
     let mut first = shell(&cluster).await;
     enter(&mut first, "put k v").await;
-    assert!(enter(&mut first, "user add ann:secret --wrong").await.starts_with("Error: unknown flag"));
+    assert!(
+        enter(&mut first, "user add ann:secret --wrong")
+            .await
+            .starts_with("Error: unknown flag")
+    );
     enter(&mut first, "pwd --dest-user ann:secret").await;
     first.press("\x04").await;
     assert_eq!(first.exit_code().await, Some(0));
     assert_eq!(enter(&mut shell(&cluster).await, "\x1b[A").await, "OK\n");
-    assert_eq!(run(&cluster, "stat -c %a .local/state/quorate/history").await, "600\n");
+    assert_eq!(
+        run(&cluster, "stat -c %a .local/state/quorate/history").await,
+        "600\n"
+    );
 }
 
 #[tokio::test]
@@ -62,7 +72,14 @@ async fn leases_are_renewed_in_the_background() {
     let terminal = &mut shell(&cluster).await;
     let granted = enter(terminal, "lease grant 2").await;
     // Only a further renewal can notice that the lease is gone.
-    run(&cluster, &format!("quorate lease revoke {}", granted.split(' ').nth(1).unwrap())).await;
+    run(
+        &cluster,
+        &format!(
+            "quorate lease revoke {}",
+            granted.split(' ').nth(1).unwrap()
+        ),
+    )
+    .await;
     if !terminal.has_shown("has expired or was revoked") {
         terminal.expect("has expired or was revoked").await;
     }
@@ -73,7 +90,11 @@ async fn ctrl_c_ends_only_the_command_and_releases_its_lock() {
     let cluster = Cluster::single().await;
     let terminal = &mut shell(&cluster).await;
     enter(terminal, "put k found").await;
-    for (line, output) in [("lock mine\r", "mine/"), ("watch k --rev 1 --prev-kv -- true\r", "found"), ("del k", "del k")] {
+    for (line, output) in [
+        ("lock mine\r", "mine/"),
+        ("watch k --rev 1 --prev-kv -- true\r", "found"),
+        ("del k", "del k"),
+    ] {
         terminal.press(line).await;
         terminal.expect(output).await;
         terminal.press("\x03").await;
@@ -103,20 +124,31 @@ async fn lines_that_arrive_together_all_run() {
     for _ in 0..3 {
         terminal.expect("OK").await;
     }
-    assert_eq!(run(&cluster, "quorate get c --print-value-only").await, "3\n");
+    assert_eq!(
+        run(&cluster, "quorate get c --print-value-only").await,
+        "3\n"
+    );
 }
 
 #[tokio::test]
 async fn password_that_is_typed_ahead_is_neither_shown_nor_run() {
     let cluster = Cluster::single().await;
     let terminal = &mut shell(&cluster).await;
-    terminal.press("user add ann\rhunter2\rhunter2\rput k v\r").await;
+    terminal
+        .press("user add ann\rhunter2\rhunter2\rput k v\r")
+        .await;
     terminal.expect("User ann created").await;
     terminal.expect("OK").await;
     // Until the editor shows its prompt, the terminal itself echoes what is typed.
     terminal.expect("quorate> ").await;
-    terminal.press("user passwd ann\r\x1b[200~hunter2\n\x1b[201~\rhunter2\r").await;
+    terminal
+        .press("user passwd ann\r\x1b[200~hunter2\n\x1b[201~\rhunter2\r")
+        .await;
     terminal.expect("Password updated").await;
     assert!(!terminal.has_shown("hunter2"));
-    assert!(!run(&cluster, "cat .local/state/quorate/history").await.contains("hunter2"));
+    assert!(
+        !run(&cluster, "cat .local/state/quorate/history")
+            .await
+            .contains("hunter2")
+    );
 }

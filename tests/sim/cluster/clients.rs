@@ -65,8 +65,15 @@ impl Calls {
 impl Cluster {
     /// Schedules the client's next request.
     pub(super) fn schedule_client(&mut self, client: usize) {
-        let calm = self.clients[client].administrator.as_ref().is_some_and(|administrator| !administrator.is_busy());
-        let pause = if calm { self.plan.administrator_pause.clone() } else { self.plan.think_time.clone() };
+        let calm = self.clients[client]
+            .administrator
+            .as_ref()
+            .is_some_and(|administrator| !administrator.is_busy());
+        let pause = if calm {
+            self.plan.administrator_pause.clone()
+        } else {
+            self.plan.think_time.clone()
+        };
         let delay = self.random.skewed(pause);
         self.schedule_after(delay, Event::Client(ClientEvent::Act(client)));
     }
@@ -76,7 +83,9 @@ impl Cluster {
             ClientEvent::Act(client) => self.act(client),
             ClientEvent::Arrive(number) => self.arrive(number),
             ClientEvent::Answered(number, outcome) => self.known(number, outcome),
-            ClientEvent::Deadline(number) => self.known(number, Outcome::Unknown("the client timed out".into())),
+            ClientEvent::Deadline(number) => {
+                self.known(number, Outcome::Unknown("the client timed out".into()))
+            }
         }
     }
 
@@ -93,8 +102,14 @@ impl Cluster {
         }
         // With membership changes, clients prefer voters: a removed member or a learner does not
         // serve them.
-        if self.phase == Phase::Healed && !self.operators.is_empty() && !self.votes(self.clients[at].member) {
-            let voters: Vec<usize> = in_use.into_iter().filter(|&member| self.votes(member)).collect();
+        if self.phase == Phase::Healed
+            && !self.operators.is_empty()
+            && !self.votes(self.clients[at].member)
+        {
+            let voters: Vec<usize> = in_use
+                .into_iter()
+                .filter(|&member| self.votes(member))
+                .collect();
             if !voters.is_empty() {
                 self.clients[at].member = self.random.pick(&voters);
             }
@@ -110,8 +125,14 @@ impl Cluster {
         let member = client.member;
         let number = self.calls.operations.len();
         client.waits_for = Some(number);
-        self.trace.record(self.now, "call", &[at as u64, member as u64, number as u64]);
-        self.trace.log(self.now, || format!("call {number} of client {at} to member {}: {call:?}", member + 1));
+        self.trace
+            .record(self.now, "call", &[at as u64, member as u64, number as u64]);
+        self.trace.log(self.now, || {
+            format!(
+                "call {number} of client {at} to member {}: {call:?}",
+                member + 1
+            )
+        });
         self.calls.operations.push(Operation {
             client: client.id,
             member: self.members[member].id,
@@ -120,7 +141,11 @@ impl Cluster {
             ended: Nanos::MAX,
             outcome: Outcome::Unknown("no answer until the end".into()),
         });
-        self.calls.routes.push(CallRoute { client: at, member, incarnation: None });
+        self.calls.routes.push(CallRoute {
+            client: at,
+            member,
+            incarnation: None,
+        });
         self.calls.tokens.push(token);
         let delay = self.random.skewed(NETWORK_DELAY);
         self.schedule_after(delay, Event::Client(ClientEvent::Arrive(number)));
@@ -144,13 +169,16 @@ impl Cluster {
         let Some(process) = &mut self.members[member].process else {
             let outcome = Outcome::Failed("connection refused".into());
             let delay = self.random.skewed(NETWORK_DELAY);
-            return self.schedule_after(delay, Event::Client(ClientEvent::Answered(number, outcome)));
+            return self
+                .schedule_after(delay, Event::Client(ClientEvent::Answered(number, outcome)));
         };
         self.calls.routes[number].incarnation = Some(incarnation);
         let call = &self.calls.operations[number].call;
-        let needs_leader = matches!(call, Call::Range(range) if !range.serializable) || matches!(call, Call::LeaseKeepAlive(_));
+        let needs_leader = matches!(call, Call::Range(range) if !range.serializable)
+            || matches!(call, Call::LeaseKeepAlive(_));
         if needs_leader && paused_until > 0 && self.now < paused_until + 50 * MILLIS {
-            self.trace.record(self.now, "request soon after a pause", &[number as u64]);
+            self.trace
+                .record(self.now, "request soon after a pause", &[number as u64]);
         }
         process.serve(number, self.calls.token(number), call.clone());
         self.record_token_use(number, member);
@@ -167,7 +195,9 @@ impl Cluster {
     pub(super) fn lose_calls(&mut self, member: usize) {
         let incarnation = self.members[member].incarnation;
         for number in 0..self.clients.len() {
-            let Some(call) = self.clients[number].waits_for else { continue };
+            let Some(call) = self.clients[number].waits_for else {
+                continue;
+            };
             let route = self.calls.routes[call];
             if route.member == member && route.incarnation == Some(incarnation) {
                 let delay = self.random.skewed(NETWORK_DELAY);
@@ -188,7 +218,11 @@ impl Cluster {
         client.waits_for = None;
         let operation = &mut self.calls.operations[number];
         operation.ended = self.now;
-        client.observe(&operation.call, self.calls.tokens[number].as_ref(), &outcome);
+        client.observe(
+            &operation.call,
+            self.calls.tokens[number].as_ref(),
+            &outcome,
+        );
         let kind = match &outcome {
             Outcome::Answered(_) => 0,
             Outcome::Refused(_) => 1,
@@ -199,11 +233,15 @@ impl Cluster {
         if elsewhere && self.random.percent(80) {
             client.member = self.random.pick(&in_use);
         }
-        self.trace.record(self.now, "known", &[at as u64, number as u64, kind]);
-        if matches!((&operation.call, &outcome), (Call::Txn(_), Outcome::Refused(text)) if text.contains("compacted")) {
-            self.trace.record(self.now, "transaction reads compacted", &[number as u64]);
+        self.trace
+            .record(self.now, "known", &[at as u64, number as u64, kind]);
+        if matches!((&operation.call, &outcome), (Call::Txn(_), Outcome::Refused(text)) if text.contains("compacted"))
+        {
+            self.trace
+                .record(self.now, "transaction reads compacted", &[number as u64]);
         }
-        self.trace.log(self.now, || format!("call {number}: {outcome:?}"));
+        self.trace
+            .log(self.now, || format!("call {number}: {outcome:?}"));
         if is_over_quota(&outcome) {
             self.trace.record(self.now, "over quota", &[number as u64]);
         }

@@ -48,16 +48,25 @@ impl Cluster {
     }
 
     fn healing(&self) -> Nanos {
-        let healing = if self.operators.is_empty() { HEALING } else { HEALING_WITH_CHANGES };
+        let healing = if self.operators.is_empty() {
+            HEALING
+        } else {
+            HEALING_WITH_CHANGES
+        };
         // Returning members still respond until they learn that they were removed.
-        let back = if self.plan.loses_quorum { self.plan.members as u64 * RETURN_PAUSE } else { 0 };
+        let back = if self.plan.loses_quorum {
+            self.plan.members as u64 * RETURN_PAUSE
+        } else {
+            0
+        };
         healing.max(HEALING + back)
     }
 
     pub(super) fn ending_event(&mut self, event: EndingEvent) {
         match event {
             EndingEvent::Repair => {
-                self.trace.log(self.now, || "all faults are repaired".into());
+                self.trace
+                    .log(self.now, || "all faults are repaired".into());
                 self.phase = Phase::Healed;
                 self.repair_network();
                 for at in 0..self.members.len() {
@@ -87,11 +96,20 @@ impl Cluster {
                 }
             }
             EndingEvent::CallsMustBeAnswered => {
-                if self.current().iter().any(|&at| self.members[at].process.is_none()) {
+                if self
+                    .current()
+                    .iter()
+                    .any(|&at| self.members[at].process.is_none())
+                {
                     self.finding("a member does not run, though all faults are repaired".into());
                 }
                 for done in &self.acknowledged {
-                    self.findings.extend(self.recorder.configurations.newest().check_change(&done.change, done.added));
+                    self.findings.extend(
+                        self.recorder
+                            .configurations
+                            .newest()
+                            .check_change(&done.change, done.added),
+                    );
                 }
             }
             EndingEvent::Quiet => {
@@ -107,13 +125,26 @@ impl Cluster {
     /// Checks that all members list the same members, and that confirmed updates are among them.
     fn compare_lists(&mut self, current: &[usize]) {
         let listed_by = |at: &usize| -> Vec<Member> {
-            let process = self.members[*at].process.as_ref().expect("all current members run");
-            process.assembly.server.state.members.read().iter().cloned().collect()
+            let process = self.members[*at]
+                .process
+                .as_ref()
+                .expect("all current members run");
+            process
+                .assembly
+                .server
+                .state
+                .members
+                .read()
+                .iter()
+                .cloned()
+                .collect()
         };
         let lists: Vec<_> = current.iter().map(listed_by).collect();
         let Some(first) = lists.first() else { return };
         if let Some(other) = lists.iter().find(|list| *list != first) {
-            self.findings.push(format!("members that are up to date list {first:?} and {other:?}"));
+            self.findings.push(format!(
+                "members that are up to date list {first:?} and {other:?}"
+            ));
         }
         let denied = self.check_updates(first);
         self.findings.extend(denied);
@@ -123,7 +154,8 @@ impl Cluster {
         let current = self.current();
         let applied_by = |at: &usize| Some(self.members[*at].process.as_ref()?.applied_checked);
         let applied: Vec<u64> = current.iter().filter_map(applied_by).collect();
-        let level = applied.len() == current.len() && applied.windows(2).all(|pair| pair[0] == pair[1]);
+        let level =
+            applied.len() == current.len() && applied.windows(2).all(|pair| pair[0] == pair[1]);
         if !(level && self.all_calls_answered()) {
             if self.now >= until {
                 self.finding(format!(
@@ -145,7 +177,9 @@ impl Cluster {
             }
             let process = member.process.as_ref().expect("all current members run");
             let store = &process.assembly.server.state.store;
-            let hash = hash_kv(store, 0).expect("memory can be read").expect("the present is readable");
+            let hash = hash_kv(store, 0)
+                .expect("memory can be read")
+                .expect("the present is readable");
             self.history.hashes.push(ObservedHash {
                 member: member.id,
                 revision: hash.revision,
@@ -154,7 +188,10 @@ impl Cluster {
             });
             let left = process.assembly.server.state.lessor.read().iter().count();
             if left > 0 {
-                self.findings.push(format!("member {} still has {left} leases, although no client renews them", member.id));
+                self.findings.push(format!(
+                    "member {} still has {left} leases, although no client renews them",
+                    member.id
+                ));
             }
         }
         self.finished = true;

@@ -1,4 +1,5 @@
-//! Etcd mode: until an operator ends it, etcd must know every entry. Then all members must have left it.
+//! Etcd mode: until an operator ends it, etcd must know every entry. Then all members must have
+//! left it.
 
 use quorate_raft::LogPoint;
 use quorate_state::{
@@ -12,7 +13,12 @@ use crate::member::Member;
 
 /// Puts an initial member into etcd mode, as if it had converted the directory of a new etcd.
 pub(super) fn begin(member: &Member) {
-    begin_etcd_mode(&Membership::default(), LogPoint { index: 0, term: 0 }, &member.disk.open_state()).expect("the disk is new");
+    begin_etcd_mode(
+        &Membership::default(),
+        LogPoint { index: 0, term: 0 },
+        &member.disk.open_state(),
+    )
+    .expect("the disk is new");
 }
 
 impl Cluster {
@@ -30,17 +36,36 @@ impl Cluster {
             return;
         }
         let has_ended = self.recorder.first_own.is_some();
-        match self.recorder.first_own.take().map(|entry| (entry.index, Proposal::decode(entry.data))) {
-            Some((index, Ok(Proposal { command: Command::EndEtcdMode, .. }))) => {
+        match self
+            .recorder
+            .first_own
+            .take()
+            .map(|entry| (entry.index, Proposal::decode(entry.data)))
+        {
+            Some((
+                index,
+                Ok(Proposal {
+                    command: Command::EndEtcdMode,
+                    ..
+                }),
+            )) => {
                 self.trace.record(self.now, "etcd mode ended", &[index]);
             }
-            Some((index, entry)) => self.finding(format!("etcd does not know entry {index}, which is in etcd mode: {entry:?}")),
+            Some((index, entry)) => self.finding(format!(
+                "etcd does not know entry {index}, which is in etcd mode: {entry:?}"
+            )),
             None => {}
         }
-        let processes = current.iter().filter_map(|at| self.members[*at].process.as_ref());
-        let modes: Vec<_> = processes.map(|process| process.assembly.server.state.is_etcd_mode()).collect();
+        let processes = current
+            .iter()
+            .filter_map(|at| self.members[*at].process.as_ref());
+        let modes: Vec<_> = processes
+            .map(|process| process.assembly.server.state.is_etcd_mode())
+            .collect();
         if modes.contains(&has_ended) {
-            self.finding(format!("the members have the etcd modes {modes:?}; the log ends the mode: {has_ended}"));
+            self.finding(format!(
+                "the members have the etcd modes {modes:?}; the log ends the mode: {has_ended}"
+            ));
         }
     }
 }

@@ -24,14 +24,23 @@ impl Cluster {
             let delay = self.fault_random.within(0..3 * self.plan.network_delay.end);
             self.schedule_after(delay, Event::Fault(FaultEvent::IsolateLeader));
         }
-        self.schedule_after(CHECK_INTERVAL, Event::Fault(FaultEvent::CheckLeader { isolated: leading.or(isolated) }));
+        self.schedule_after(
+            CHECK_INTERVAL,
+            Event::Fault(FaultEvent::CheckLeader {
+                isolated: leading.or(isolated),
+            }),
+        );
     }
 
     /// Cuts off the current leader and repairs the previous partition.
     pub(super) fn isolate_leader(&mut self) {
-        let Some((_, leader)) = self.leading().filter(|_| self.phase == Phase::Faults) else { return };
+        let Some((_, leader)) = self.leading().filter(|_| self.phase == Phase::Faults) else {
+            return;
+        };
         self.fault_happens(Kind::Partition, |cluster| {
-            cluster.trace.record(cluster.now, "new leader isolated", &[leader as u64]);
+            cluster
+                .trace
+                .record(cluster.now, "new leader isolated", &[leader as u64]);
             cluster.network.repair();
             let mut others = cluster.in_use();
             others.retain(|&other| other != leader);

@@ -13,7 +13,9 @@ use crate::{
     planted,
     transport::{LeaderCall, LeaderRequest},
 };
-use quorate_core::parts::{BackendSnapshotSource, Inbound, SnapshotReceiver, SnapshotSender, message_type};
+use quorate_core::parts::{
+    BackendSnapshotSource, Inbound, SnapshotReceiver, SnapshotSender, message_type,
+};
 
 /// Bytes in a chunk of a snapshot. Small, so that even a short transfer can be interrupted in many
 /// places.
@@ -82,30 +84,55 @@ impl Transfer {
 
 impl Cluster {
     fn position(&self, id: u64) -> Option<usize> {
-        self.members.iter().position(|member| member.id == id && id != 0)
+        self.members
+            .iter()
+            .position(|member| member.id == id && id != 0)
     }
 
     /// Sends a message from one member to another.
     pub(super) fn send(&mut self, from: usize, mut message: wire::Message) {
-        let Some(to) = self.position(message.to) else { return };
+        let Some(to) = self.position(message.to) else {
+            return;
+        };
         planted::change_message(self.member_options.bug, &self.members, &mut message);
-        self.trace.record(self.now, "send", &[from as u64, to as u64, message.r#type as u64, message.term, message.index]);
+        self.trace.record(
+            self.now,
+            "send",
+            &[
+                from as u64,
+                to as u64,
+                message.r#type as u64,
+                message.term,
+                message.index,
+            ],
+        );
         if message.r#type == message_type::SNAPSHOT {
             return self.send_snapshot(from, to, message);
         }
         let Some(delay) = self.network.passage(from, to, &mut self.random) else {
             if self.random.percent(50) {
                 let incarnation = self.members[from].incarnation;
-                self.schedule_after(MILLIS, Event::Link(LinkEvent::Unreachable { from, incarnation, to }));
+                self.schedule_after(
+                    MILLIS,
+                    Event::Link(LinkEvent::Unreachable {
+                        from,
+                        incarnation,
+                        to,
+                    }),
+                );
             }
             return;
         };
         // Proposals are never duplicated: the Raft library sends each once, over a stream.
-        let doubles = message.r#type != message_type::PROPOSE && self.random.permille(self.network.doubled_permille);
+        let doubles = message.r#type != message_type::PROPOSE
+            && self.random.permille(self.network.doubled_permille);
         let doubles = doubles || planted::repeats_message(self.member_options.bug, &message);
         if doubles && let Some(later) = self.network.passage(from, to, &mut self.random) {
             let message = Box::new(message.clone());
-            self.schedule_after(delay + later, Event::Link(LinkEvent::Message { from, to, message }));
+            self.schedule_after(
+                delay + later,
+                Event::Link(LinkEvent::Message { from, to, message }),
+            );
         }
         let mut arrival = self.now + delay;
         if self.plan.ordered {
@@ -113,7 +140,14 @@ impl Cluster {
             arrival = arrival.max(*last + 1);
             *last = arrival;
         }
-        self.schedule_at(arrival, Event::Link(LinkEvent::Message { from, to, message: Box::new(message) }));
+        self.schedule_at(
+            arrival,
+            Event::Link(LinkEvent::Message {
+                from,
+                to,
+                message: Box::new(message),
+            }),
+        );
     }
 
     pub(super) fn link_event(&mut self, event: LinkEvent) {
@@ -121,15 +155,27 @@ impl Cluster {
             LinkEvent::NotifyRemovedMembers => self.notify_removed_members(),
             LinkEvent::Message { from, to, message } => {
                 let event = Event::Link(LinkEvent::Message { from, to, message });
-                let Some(Event::Link(LinkEvent::Message { message, .. })) = self.defer_if_paused(to, event) else { return };
+                let Some(Event::Link(LinkEvent::Message { message, .. })) =
+                    self.defer_if_paused(to, event)
+                else {
+                    return;
+                };
                 // Messages in flight are lost when the link is cut.
                 if self.network.is_cut(from, to) {
                     return;
                 }
-                self.trace.record(self.now, "arrive", &[from as u64, to as u64, message.r#type as u64, message.index]);
+                self.trace.record(
+                    self.now,
+                    "arrive",
+                    &[from as u64, to as u64, message.r#type as u64, message.index],
+                );
                 // Meanwhile another member may have been set up on the machine.
                 let receiver = &self.members[to];
-                if let Some(process) = receiver.process.as_ref().filter(|_| receiver.id == message.to) {
+                if let Some(process) = receiver
+                    .process
+                    .as_ref()
+                    .filter(|_| receiver.id == message.to)
+                {
                     let (id, sender) = (receiver.id, message.from);
                     let is_removed = process.assembly.inbound.is_removed(sender);
                     process.transport.add_caller(sender);
@@ -140,10 +186,18 @@ impl Cluster {
                     }
                 }
             }
-            LinkEvent::Unreachable { from, incarnation, to } => {
+            LinkEvent::Unreachable {
+                from,
+                incarnation,
+                to,
+            } => {
                 let to = self.members[to].id;
                 let member = &self.members[from];
-                if let Some(sender) = member.process.as_ref().filter(|_| member.incarnation == incarnation) {
+                if let Some(sender) = member
+                    .process
+                    .as_ref()
+                    .filter(|_| member.incarnation == incarnation)
+                {
                     sender.assembly.inbound.unreachable(to);
                     self.settle(from);
                 }
@@ -151,11 +205,20 @@ impl Cluster {
             LinkEvent::SnapshotPart(number) => self.part_arrives(number),
             LinkEvent::LeaderCall { from, to, call } => {
                 let event = Event::Link(LinkEvent::LeaderCall { from, to, call });
-                let Some(Event::Link(LinkEvent::LeaderCall { call, .. })) = self.defer_if_paused(to, event) else { return };
+                let Some(Event::Link(LinkEvent::LeaderCall { call, .. })) =
+                    self.defer_if_paused(to, event)
+                else {
+                    return;
+                };
                 self.leader_call_arrives(from, to, call);
             }
-            LinkEvent::Reply { to, incarnation, reply } => {
-                if self.members[to].incarnation == incarnation && self.members[to].process.is_some() {
+            LinkEvent::Reply {
+                to,
+                incarnation,
+                reply,
+            } => {
+                if self.members[to].incarnation == incarnation && self.members[to].process.is_some()
+                {
                     reply();
                     self.settle(to);
                 }
@@ -166,9 +229,14 @@ impl Cluster {
     fn send_snapshot(&mut self, from: usize, to: usize, message: wire::Message) {
         self.check_backup(from);
         let member = &self.members[from];
-        let Some(process) = &member.process else { return };
+        let Some(process) = &member.process else {
+            return;
+        };
         let store = &process.assembly.server.state.store;
-        let source = BackendSnapshotSource { backend: Arc::clone(store.backend()), quota_bytes: -1 };
+        let source = BackendSnapshotSource {
+            backend: Arc::clone(store.backend()),
+            quota_bytes: -1,
+        };
         let number = self.next_transfer;
         match SnapshotSender::open(&source, message, number, CHUNK_BYTES) {
             Ok(sending) => {
@@ -207,7 +275,10 @@ impl Cluster {
     /// unless it made no progress for [`RESUME_TIMEOUT`].
     fn transfer_interrupted(&mut self, number: u64) {
         let now = self.now;
-        let transfer = self.transfers.get_mut(&number).expect("a transfer ends once");
+        let transfer = self
+            .transfers
+            .get_mut(&number)
+            .expect("a transfer ends once");
         transfer.part = None;
         if now - transfer.progressed_at >= RESUME_TIMEOUT {
             return self.end_transfer(number, false);
@@ -217,32 +288,50 @@ impl Cluster {
 
     fn part_arrives(&mut self, number: u64) {
         // The transfer ended because its sender or receiver was replaced.
-        let Some(transfer) = self.transfers.get(&number) else { return };
+        let Some(transfer) = self.transfers.get(&number) else {
+            return;
+        };
         let to = transfer.to;
-        let Some(event) = self.defer_if_paused(to, Event::Link(LinkEvent::SnapshotPart(number))) else { return };
+        let Some(event) = self.defer_if_paused(to, Event::Link(LinkEvent::SnapshotPart(number)))
+        else {
+            return;
+        };
         drop(event);
-        let transfer = self.transfers.get_mut(&number).expect("a transfer ends once");
+        let transfer = self
+            .transfers
+            .get_mut(&number)
+            .expect("a transfer ends once");
         let from = transfer.from;
-        let sends = self.members[from].process.is_some() && self.members[from].incarnation == transfer.from_incarnation;
-        let is_refused =
-            self.members[to].process.as_ref().is_some_and(|process| process.assembly.inbound.is_removed(self.members[from].id));
+        let sends = self.members[from].process.is_some()
+            && self.members[from].incarnation == transfer.from_incarnation;
+        let is_refused = self.members[to]
+            .process
+            .as_ref()
+            .is_some_and(|process| process.assembly.inbound.is_removed(self.members[from].id));
         if !sends || is_refused {
             return self.end_transfer(number, false);
         }
         let receiver = &self.members[to];
-        if transfer.receiving.as_ref().is_some_and(|(incarnation, _)| *incarnation != receiver.incarnation) {
+        if transfer
+            .receiving
+            .as_ref()
+            .is_some_and(|(incarnation, _)| *incarnation != receiver.incarnation)
+        {
             // The receiver has restarted and lost what it had stored.
             (transfer.receiving, transfer.part) = (None, None);
         }
         if receiver.process.is_none() || self.network.is_cut(from, to) {
             return self.transfer_interrupted(number);
         }
-        self.trace.record(self.now, "snapshot part", &[from as u64, to as u64]);
+        self.trace
+            .record(self.now, "snapshot part", &[from as u64, to as u64]);
         match transfer.part.take() {
             None => self.begin_attempt(number),
             Some(Part::Header(_)) => unreachable!("the header is what an attempt begins with"),
             Some(Part::Rows(chunk)) => {
-                let Some((_, receiving)) = &mut transfer.receiving else { return self.transfer_interrupted(number) };
+                let Some((_, receiving)) = &mut transfer.receiving else {
+                    return self.transfer_interrupted(number);
+                };
                 if receiving.take(&chunk).is_err() {
                     return self.end_transfer(number, false);
                 }
@@ -252,7 +341,9 @@ impl Cluster {
                 self.send_part(number);
             }
             Some(Part::Trailer(trailer)) => {
-                let Some((_, receiving)) = transfer.receiving.take() else { return self.transfer_interrupted(number) };
+                let Some((_, receiving)) = transfer.receiving.take() else {
+                    return self.transfer_interrupted(number);
+                };
                 let finished = receiving.finish(trailer);
                 self.settle(to);
                 self.end_transfer(number, finished.is_ok());
@@ -265,20 +356,38 @@ impl Cluster {
         let (from, to) = (self.transfers[&number].from, self.transfers[&number].to);
         // A receiver takes one snapshot at a time. This one replaces an interrupted one, and one of
         // the same sender.
-        for other in self.transfers.iter_mut().filter(|(other, _)| **other != number).map(|(_, other)| other) {
+        for other in self
+            .transfers
+            .iter_mut()
+            .filter(|(other, _)| **other != number)
+            .map(|(_, other)| other)
+        {
             if other.to == to && (other.from == from || other.part.is_none()) {
                 other.receiving = None;
             }
         }
-        let transfer = self.transfers.get_mut(&number).expect("a transfer ends once");
+        let transfer = self
+            .transfers
+            .get_mut(&number)
+            .expect("a transfer ends once");
         let receiver = &self.members[to];
-        let Some(process) = &receiver.process else { return self.transfer_interrupted(number) };
+        let Some(process) = &receiver.process else {
+            return self.transfer_interrupted(number);
+        };
         if transfer.receiving.is_none() {
             let header = transfer.sending.header();
-            let sink = header.message.as_ref().and_then(|message| process.assembly.inbound.begin_snapshot(message));
-            let Some(sink) = sink else { return self.end_transfer(number, false) };
+            let sink = header
+                .message
+                .as_ref()
+                .and_then(|message| process.assembly.inbound.begin_snapshot(message));
+            let Some(sink) = sink else {
+                return self.end_transfer(number, false);
+            };
             let sender = self.members[from].id;
-            transfer.receiving = Some((receiver.incarnation, SnapshotReceiver::new(sender, header.nonce, sink)));
+            transfer.receiving = Some((
+                receiver.incarnation,
+                SnapshotReceiver::new(sender, header.nonce, sink),
+            ));
         }
         let (_, receiving) = transfer.receiving.as_ref().expect("just made");
         let stored = receiving.tally();
@@ -286,13 +395,20 @@ impl Cluster {
             return self.end_transfer(number, false);
         }
         if stored.chunks() > 0 {
-            self.trace.record(self.now, "snapshot resumed", &[from as u64, to as u64, stored.chunks()]);
+            self.trace.record(
+                self.now,
+                "snapshot resumed",
+                &[from as u64, to as u64, stored.chunks()],
+            );
         }
         self.send_part(number);
     }
 
     fn send_part(&mut self, number: u64) {
-        let transfer = self.transfers.get_mut(&number).expect("a transfer ends once");
+        let transfer = self
+            .transfers
+            .get_mut(&number)
+            .expect("a transfer ends once");
         match transfer.sending.next_part() {
             Ok(part) => {
                 transfer.part = Some(part);
@@ -303,14 +419,34 @@ impl Cluster {
     }
 
     fn end_transfer(&mut self, number: u64, ok: bool) {
-        let Some(transfer) = self.transfers.remove(&number) else { return };
-        self.trace.record(self.now, "snapshot sent", &[transfer.from as u64, transfer.to as u64, u64::from(ok)]);
+        let Some(transfer) = self.transfers.remove(&number) else {
+            return;
+        };
+        self.trace.record(
+            self.now,
+            "snapshot sent",
+            &[transfer.from as u64, transfer.to as u64, u64::from(ok)],
+        );
         let to = self.members[transfer.to].id;
         let sender = &self.members[transfer.from];
-        if let Some(process) = sender.process.as_ref().filter(|_| sender.incarnation == transfer.from_incarnation) {
-            let is_defragmented = sender.defragmented.is_some_and(|when| when >= transfer.began_at);
-            if ok && is_defragmented && process.assembly.server.state.store.compact_revision() > transfer.compact_revision {
-                self.trace.record(self.now, "sender compacted and defragmented", &[transfer.from as u64, transfer.to as u64]);
+        if let Some(process) = sender
+            .process
+            .as_ref()
+            .filter(|_| sender.incarnation == transfer.from_incarnation)
+        {
+            let is_defragmented = sender
+                .defragmented
+                .is_some_and(|when| when >= transfer.began_at);
+            if ok
+                && is_defragmented
+                && process.assembly.server.state.store.compact_revision()
+                    > transfer.compact_revision
+            {
+                self.trace.record(
+                    self.now,
+                    "sender compacted and defragmented",
+                    &[transfer.from as u64, transfer.to as u64],
+                );
             }
             process.assembly.inbound.snapshot_sent(to, ok);
             drop(transfer.receiving);
@@ -320,7 +456,9 @@ impl Cluster {
 
     /// Sends a member's request to the leader.
     pub(super) fn call_leader(&mut self, from: usize, call: LeaderCall) {
-        let Some(to) = self.position(call.leader) else { return };
+        let Some(to) = self.position(call.leader) else {
+            return;
+        };
         // Dropping a lost request reports to the caller that the leader is unreachable.
         if let Some(delay) = self.network.passage(from, to, &mut self.random) {
             self.schedule_after(delay, Event::Link(LinkEvent::LeaderCall { from, to, call }));
@@ -328,7 +466,11 @@ impl Cluster {
             let incarnation = self.members[from].incarnation;
             self.schedule_after(
                 100 * MILLIS,
-                Event::Link(LinkEvent::Reply { to: from, incarnation, reply: Box::new(move || drop(call)) }),
+                Event::Link(LinkEvent::Reply {
+                    to: from,
+                    incarnation,
+                    reply: Box::new(move || drop(call)),
+                }),
             );
         }
     }
@@ -338,10 +480,18 @@ impl Cluster {
         let caller = self.members[from].id;
         let back = self.network.passage(to, from, &mut self.random);
         let is_leader = self.members[to].id == call.leader;
-        let admits = |process: &&mut Process| is_leader && !process.assembly.inbound.is_removed(caller);
+        let admits =
+            |process: &&mut Process| is_leader && !process.assembly.inbound.is_removed(caller);
         let Some(process) = self.members[to].process.as_mut().filter(admits) else {
             let reply = Box::new(move || drop(call));
-            return self.schedule_after(MILLIS, Event::Link(LinkEvent::Reply { to: from, incarnation, reply }));
+            return self.schedule_after(
+                MILLIS,
+                Event::Link(LinkEvent::Reply {
+                    to: from,
+                    incarnation,
+                    reply,
+                }),
+            );
         };
         let Some(back) = back else {
             // The response will be lost. The request takes effect all the same.
@@ -349,7 +499,9 @@ impl Cluster {
             process.pool.spawn(async move {
                 match call.request {
                     LeaderRequest::RenewLeases(ids, _) => drop(inbound.lease_keep_alive(ids).await),
-                    LeaderRequest::LeaseTimeToLive(id, keys, _) => drop(inbound.lease_time_to_live(id, keys).await),
+                    LeaderRequest::LeaseTimeToLive(id, keys, _) => {
+                        drop(inbound.lease_time_to_live(id, keys).await)
+                    }
                     LeaderRequest::PromoteMember(id, _) => drop(inbound.promote_member(id).await),
                 }
             });
@@ -381,7 +533,14 @@ impl Cluster {
     pub(super) fn send_replies(&mut self) {
         let replies = std::mem::take(&mut *self.replies.borrow_mut());
         for (to, incarnation, delay, reply) in replies {
-            self.schedule_after(delay, Event::Link(LinkEvent::Reply { to, incarnation, reply }));
+            self.schedule_after(
+                delay,
+                Event::Link(LinkEvent::Reply {
+                    to,
+                    incarnation,
+                    reply,
+                }),
+            );
         }
     }
 }
@@ -390,9 +549,23 @@ impl Cluster {
     /// Checks a backup of the state that a member is about to send. It is often being compacted or
     /// defragmented then, or members change.
     fn check_backup(&mut self, at: usize) {
-        let Some(process) = &self.members[at].process else { return };
-        if let Err(error) = check_backup(Arc::clone(&process.assembly.server.state.store.backend().state().durable)) {
-            self.finding(format!("a backup of member {} is wrong: {error}", self.members[at].id));
+        let Some(process) = &self.members[at].process else {
+            return;
+        };
+        if let Err(error) = check_backup(Arc::clone(
+            &process
+                .assembly
+                .server
+                .state
+                .store
+                .backend()
+                .state()
+                .durable,
+        )) {
+            self.finding(format!(
+                "a backup of member {} is wrong: {error}",
+                self.members[at].id
+            ));
         }
     }
 }

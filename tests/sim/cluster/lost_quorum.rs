@@ -48,14 +48,19 @@ impl Cluster {
 
     pub(super) fn lost_quorum_event(&mut self, event: LostQuorumEvent) {
         match event {
-            LostQuorumEvent::Lose if self.phase != Phase::Faults => self.quorum_loss_pending = false,
+            LostQuorumEvent::Lose if self.phase != Phase::Faults => {
+                self.quorum_loss_pending = false
+            }
             LostQuorumEvent::Lose => match self.survivor() {
                 Some(survivor) => self.lose_quorum(survivor),
-                None => self.schedule_after(CHECK_INTERVAL, Event::LostQuorum(LostQuorumEvent::Lose)),
+                None => {
+                    self.schedule_after(CHECK_INTERVAL, Event::LostQuorum(LostQuorumEvent::Lose))
+                }
             },
             LostQuorumEvent::Return(at) => {
                 self.members[at].state = MachineState::Member;
-                self.trace.record(self.now, "lost member returned", &[at as u64]);
+                self.trace
+                    .record(self.now, "lost member returned", &[at as u64]);
                 self.start(at);
             }
         }
@@ -63,9 +68,13 @@ impl Cluster {
 
     /// Schedules the return of the lost members.
     pub(super) fn schedule_returns(&mut self) {
-        let aside = (0..self.members.len()).filter(|&at| self.members[at].state == MachineState::SetAside);
+        let aside =
+            (0..self.members.len()).filter(|&at| self.members[at].state == MachineState::SetAside);
         let returns: Vec<usize> = aside.collect();
-        for (at, delay) in returns.into_iter().zip((1..).map(|count| count * RETURN_PAUSE - RETURN_PAUSE / 2)) {
+        for (at, delay) in returns
+            .into_iter()
+            .zip((1..).map(|count| count * RETURN_PAUSE - RETURN_PAUSE / 2))
+        {
             self.schedule_after(delay, Event::LostQuorum(LostQuorumEvent::Return(at)));
         }
     }
@@ -86,7 +95,10 @@ impl Cluster {
             left.swap_remove(self.fault_random.below(left.len()));
         }
         let most = left.into_iter().max_by_key(|&at| {
-            let last = self.members[at].disk.state().map_or(LogPoint::default(), |state| state.last);
+            let last = self.members[at]
+                .disk
+                .state()
+                .map_or(LogPoint::default(), |state| state.last);
             (last.term, last.index)
         })?;
         (self.term_at(most, applied) == Some(term)).then_some(most)
@@ -94,7 +106,12 @@ impl Cluster {
 
     /// Returns the term of an entry, if it is synced on this member's disk.
     fn term_at(&self, at: usize, index: u64) -> Option<u64> {
-        self.members[at].disk.entries(index, index + 1, u64::MAX).ok()?.first().map(|entry| entry.term)
+        self.members[at]
+            .disk
+            .entries(index, index + 1, u64::MAX)
+            .ok()?
+            .first()
+            .map(|entry| entry.term)
     }
 
     fn lose_quorum(&mut self, survivor: usize) {
@@ -106,13 +123,16 @@ impl Cluster {
         }
         let id = self.members[survivor].id;
         let text = format!("all disks but that of member {id:x} are lost; it continues alone");
-        self.trace.record(self.now, "quorum lost", &[survivor as u64]);
+        self.trace
+            .record(self.now, "quorum lost", &[survivor as u64]);
         self.trace.log(self.now, || format!("FAULT {text}"));
         self.faults.push_back((self.now, text));
         let disk = Arc::clone(&self.members[survivor].disk);
         disk.repair();
         if let Err(error) = force_new_cluster(disk.open_state(), &*disk, id) {
-            self.finding(format!("member {id:x} cannot become a cluster with one member: {error}"));
+            self.finding(format!(
+                "member {id:x} cannot become a cluster with one member: {error}"
+            ));
         }
         self.quorum_loss_pending = false;
         self.unsettled_until = self.now + SECONDS;

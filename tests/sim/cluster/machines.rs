@@ -13,7 +13,9 @@ use quorate_core::parts::Inbound;
 impl Cluster {
     /// Positions of machines with a member, running or not.
     pub(super) fn in_use(&self) -> Vec<usize> {
-        (0..self.members.len()).filter(|&at| self.members[at].state == MachineState::Member).collect()
+        (0..self.members.len())
+            .filter(|&at| self.members[at].state == MachineState::Member)
+            .collect()
     }
 
     /// Positions of the members of the newest configuration whose disks are intact.
@@ -25,8 +27,13 @@ impl Cluster {
 
     /// Returns whether the member at this position votes.
     pub(super) fn votes(&self, at: usize) -> bool {
-        let member = self.recorder.configurations.newest().get(self.members[at].id);
-        self.members[at].state == MachineState::Member && member.is_some_and(|member| !member.is_learner)
+        let member = self
+            .recorder
+            .configurations
+            .newest()
+            .get(self.members[at].id);
+        self.members[at].state == MachineState::Member
+            && member.is_some_and(|member| !member.is_learner)
     }
 
     /// Replaces what is on a machine with a new member that has an empty disk.
@@ -35,7 +42,9 @@ impl Cluster {
         self.transfers.retain(|_, transfer| !transfer.is_of(at));
         self.members[at].join(id, seeds);
         self.trace.record(self.now, "set up", &[at as u64, id]);
-        self.trace.log(self.now, || format!("member {id:x} is set up on machine {}", at + 1));
+        self.trace.log(self.now, || {
+            format!("member {id:x} is set up on machine {}", at + 1)
+        });
     }
 
     /// Starts every member of the newest configuration. Sets up those that their operator did not
@@ -43,10 +52,16 @@ impl Cluster {
     pub(super) fn run_all_members(&mut self) {
         let newest = self.recorder.configurations.newest().clone();
         for member in &newest.members {
-            let at = member.peer_urls.first().and_then(|url| position_of(url)).expect("machines have URLs of their own");
+            let at = member
+                .peer_urls
+                .first()
+                .and_then(|url| position_of(url))
+                .expect("machines have URLs of their own");
             if self.members[at].id != member.id {
                 let others = newest.members.iter().filter(|other| other.id != member.id);
-                let seeds = others.map(|other| (other.id, other.peer_urls.clone())).collect();
+                let seeds = others
+                    .map(|other| (other.id, other.peer_urls.clone()))
+                    .collect();
                 self.set_up(at, member.id, seeds);
             }
             self.start(at);
@@ -57,13 +72,21 @@ impl Cluster {
     pub(super) fn refresh_links(&mut self) {
         let mut notices = Vec::new();
         for (at, member) in self.members.iter().enumerate() {
-            let Some(process) = &member.process else { continue };
-            for (other, peer) in self.members.iter().enumerate().filter(|(other, _)| *other != at) {
+            let Some(process) = &member.process else {
+                continue;
+            };
+            for (other, peer) in self
+                .members
+                .iter()
+                .enumerate()
+                .filter(|(other, _)| *other != at)
+            {
                 let cut = self.network.is_cut(at, other) || self.network.is_cut(other, at);
                 let connected = peer.process.as_ref().filter(|_| !cut);
                 let since = connected.map(|_| member.instant(&self.member_options, self.now));
                 let anew = process.transport.set_connected(peer.id, since);
-                if anew && connected.is_some_and(|peer| peer.assembly.inbound.is_removed(member.id)) {
+                if anew && connected.is_some_and(|peer| peer.assembly.inbound.is_removed(member.id))
+                {
                     notices.push((at, peer.id));
                 }
             }
@@ -75,18 +98,39 @@ impl Cluster {
 
     /// Notifies a removed member that it was removed, on behalf of the member `by`.
     pub(super) fn notify_removed(&mut self, at: usize, by: u64) {
-        let Some(process) = &self.members[at].process else { return };
-        let notifier = self.members.iter().find(|member| member.id == by).and_then(|member| member.process.as_ref());
+        let Some(process) = &self.members[at].process else {
+            return;
+        };
+        let notifier = self
+            .members
+            .iter()
+            .find(|member| member.id == by)
+            .and_then(|member| member.process.as_ref());
         let by_voter = notifier.is_some_and(|notifier| notifier.assembly.inbound.votes());
         let inbound = Arc::clone(&process.assembly.inbound);
-        let (incarnation, reply) = (self.members[at].incarnation, Box::new(move || inbound.removal_reported(by, by_voter)));
-        self.schedule_after(MILLIS, Event::Link(LinkEvent::Reply { to: at, incarnation, reply }));
+        let (incarnation, reply) = (
+            self.members[at].incarnation,
+            Box::new(move || inbound.removal_reported(by, by_voter)),
+        );
+        self.schedule_after(
+            MILLIS,
+            Event::Link(LinkEvent::Reply {
+                to: at,
+                incarnation,
+                reply,
+            }),
+        );
     }
 
     /// Notifies removed members that still have a connection. Repeats every second.
     pub(super) fn notify_removed_members(&mut self) {
         let mut notices = Vec::new();
-        for (at, member) in self.members.iter().enumerate().filter(|(_, member)| member.process.is_some()) {
+        for (at, member) in self
+            .members
+            .iter()
+            .enumerate()
+            .filter(|(_, member)| member.process.is_some())
+        {
             for (by, peer) in self.members.iter().enumerate().filter(|(by, _)| *by != at) {
                 let cut = self.network.is_cut(at, by) || self.network.is_cut(by, at);
                 let refuses = |process: &Process| process.assembly.inbound.is_removed(member.id);
@@ -106,7 +150,8 @@ impl Cluster {
         if self.members[at].process.is_none() || self.stopping[at] {
             return;
         }
-        self.trace.record(self.now, "stops because it was removed", &[at as u64]);
+        self.trace
+            .record(self.now, "stops because it was removed", &[at as u64]);
         // Mostly the member is not started again.
         if self.plan.loses_quorum || self.random.percent(70) {
             self.members[at].state = MachineState::Spare;

@@ -191,8 +191,12 @@ impl Cluster {
         let member_options = member_options(&plan, options.seed, bug);
         let mut network = Network::new(plan.network_delay.clone());
         network.doubled_permille = plan.doubled_permille;
-        let mut clients: Vec<Client> = (0..plan.clients as u32).map(|id| Client::new(id, &plan, &mut random)).collect();
-        let watchers = (0..plan.watchers).map(|id| Watcher::new(id as u32, &mut random)).collect();
+        let mut clients: Vec<Client> = (0..plan.clients as u32)
+            .map(|id| Client::new(id, &plan, &mut random))
+            .collect();
+        let watchers = (0..plan.watchers)
+            .map(|id| Watcher::new(id as u32, &mut random))
+            .collect();
         let members = set_up_machines(&plan, &member_options, &mut random);
         let machines = members.len();
         if plan.users > 0 {
@@ -201,7 +205,9 @@ impl Cluster {
         }
         // A separate source keeps the run of a seed the same with and without operators.
         let mut operator_random = Random::new(options.seed ^ OPERATORS_SEED);
-        let operators = (0..plan.operators).map(|_| Operator::new(operator_random.fork(), plan.members)).collect();
+        let operators = (0..plan.operators)
+            .map(|_| Operator::new(operator_random.fork(), plan.members))
+            .collect();
         let mut cluster = Self {
             now: 0,
             sequence: 0,
@@ -222,7 +228,9 @@ impl Cluster {
             calls: Calls::default(),
             watchers,
             token_issuers: BTreeMap::new(),
-            token_tracking: std::iter::repeat_with(users::TokenTracking::default).take(machines).collect(),
+            token_tracking: std::iter::repeat_with(users::TokenTracking::default)
+                .take(machines)
+                .collect(),
             operators,
             changes: BTreeMap::new(),
             next_change: 0,
@@ -236,7 +244,10 @@ impl Cluster {
             phase: Phase::Faults,
             metrics,
             recorder: Recorder::new((plan.users > 0).then(AppliedLog::default)),
-            history: History { users: (plan.users > 0).then(UsersHistory::default), ..History::default() },
+            history: History {
+                users: (plan.users > 0).then(UsersHistory::default),
+                ..History::default()
+            },
             trace: Trace::new(options.trace),
             findings: Vec::new(),
             quiet_since: None,
@@ -256,7 +267,13 @@ impl Cluster {
             self.schedule_client(client);
         }
         for watcher in 0..self.watchers.len() {
-            self.schedule_after(50 * MILLIS, Event::Watcher { watcher, event: watchers::WatcherEvent::Connect });
+            self.schedule_after(
+                50 * MILLIS,
+                Event::Watcher {
+                    watcher,
+                    event: watchers::WatcherEvent::Connect,
+                },
+            );
         }
         for operator in 0..self.operators.len() {
             self.schedule_operator(operator);
@@ -314,7 +331,11 @@ impl Cluster {
 
     fn handle(&mut self, event: Event) {
         match event {
-            Event::Step { member, incarnation, step } => self.run_step(member, incarnation, step),
+            Event::Step {
+                member,
+                incarnation,
+                step,
+            } => self.run_step(member, incarnation, step),
             Event::Link(event) => self.link_event(event),
             Event::Client(event) => self.client_event(event),
             Event::Watcher { watcher, event } => self.watcher_event(watcher, event),
@@ -332,26 +353,33 @@ impl Cluster {
 
     fn schedule_at(&mut self, when: Nanos, event: Event) {
         self.sequence += 1;
-        self.queue.insert((when.max(self.now), self.sequence), event);
+        self.queue
+            .insert((when.max(self.now), self.sequence), event);
     }
 
     fn finding(&mut self, text: String) {
         self.trace.log(self.now, || format!("FINDING {text}"));
-        self.findings.push(format!("at {:.6} s: {text}", self.now as f64 / SECONDS as f64));
+        self.findings.push(format!(
+            "at {:.6} s: {text}",
+            self.now as f64 / SECONDS as f64
+        ));
     }
 
     /// Returns whether a request reaches the member now. If its client port is still closed, the
     /// request waits in the backlog: `event` is scheduled again.
     fn reaches_client_port(&mut self, member: usize, event: Event) -> bool {
-        let serves = self.members[member].process.as_ref().is_none_or(Process::serves_clients);
+        let serves = self.members[member]
+            .process
+            .as_ref()
+            .is_none_or(Process::serves_clients);
         if !serves {
             self.schedule_after(BACKLOG_RETRY, event);
         }
         serves
     }
 
-    /// Returns the event if the member can handle it now. If the member is paused, schedules the event
-    /// for the end of the pause.
+    /// Returns the event if the member can handle it now. If the member is paused, schedules the
+    /// event for the end of the pause.
     fn defer_if_paused(&mut self, member: usize, event: Event) -> Option<Event> {
         let until = self.members[member].paused_until;
         if until <= self.now {
@@ -391,8 +419,13 @@ fn set_up_machines(plan: &Plan, options: &MemberOptions, random: &mut Random) ->
         if plan.begins_in_etcd_mode {
             etcd_mode::begin(&member);
         }
-        member.time.drift_ppm = random.within(0..(2 * drift + 1).cast_unsigned()).cast_signed() - drift;
+        member.time.drift_ppm = random
+            .within(0..(2 * drift + 1).cast_unsigned())
+            .cast_signed()
+            - drift;
         member
     });
-    initial.chain((0..plan.spare_machines).map(|_| Member::spare())).collect()
+    initial
+        .chain((0..plan.spare_machines).map(|_| Member::spare()))
+        .collect()
 }

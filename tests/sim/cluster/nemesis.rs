@@ -52,7 +52,10 @@ impl Cluster {
 
     /// Injects a fault, unless the options exclude it. `fault` returns its description.
     pub(super) fn fault_happens(&mut self, kind: Kind, fault: impl FnOnce(&mut Self) -> String) {
-        let allowed = self.options.faults_max.is_none_or(|max| self.fault_count < max);
+        let allowed = self
+            .options
+            .faults_max
+            .is_none_or(|max| self.fault_count < max);
         self.fault_count += 1;
         if allowed && !self.options.without.contains(&kind) {
             let text = fault(self);
@@ -87,10 +90,18 @@ impl Cluster {
 
     /// Returns the term and position of the newest leader.
     pub(super) fn leading(&self) -> Option<(u64, usize)> {
-        let status = |at: usize| self.members[at].process.as_ref().map(|process| process.assembly.server.node.status());
+        let status = |at: usize| {
+            self.members[at]
+                .process
+                .as_ref()
+                .map(|process| process.assembly.server.node.status())
+        };
         let leads = |status: &NodeStatus, at: usize| status.leader == self.members[at].id;
-        let leading = (0..self.members.len())
-            .filter_map(|at| status(at).filter(|status| leads(status, at)).map(|status| (status.term, at)));
+        let leading = (0..self.members.len()).filter_map(|at| {
+            status(at)
+                .filter(|status| leads(status, at))
+                .map(|status| (status.term, at))
+        });
         leading.max()
     }
 
@@ -125,11 +136,17 @@ impl Cluster {
             }
             Kind::Pause => {
                 let pause = self.pause(at);
-                format!("member {member} is paused for {} ms, its clock runs on", pause / MILLIS)
+                format!(
+                    "member {member} is paused for {} ms, its clock runs on",
+                    pause / MILLIS
+                )
             }
             Kind::Suspend => {
                 let pause = self.suspend(at);
-                format!("member {member} and its clock are suspended for {} ms", pause / MILLIS)
+                format!(
+                    "member {member} and its clock are suspended for {} ms",
+                    pause / MILLIS
+                )
             }
             Kind::Partition => self.partition(at),
             Kind::Loss => self.lose_messages(),
@@ -153,7 +170,9 @@ impl Cluster {
             Kind::Quota => self.set_quota(at),
             Kind::Finish => self.end_etcd_mode(at),
             Kind::Members | Kind::Users | Kind::LostDisk => {
-                unreachable!("operators and administrators do these, which have no weight among the others")
+                unreachable!(
+                    "operators and administrators do these, which have no weight among the others"
+                )
             }
         }
     }
@@ -179,7 +198,10 @@ impl Cluster {
     fn lose_messages(&mut self) -> String {
         self.network.lost_permille = self.fault_random.pick(&[10, 100, 400]);
         let lasts = self.network_lasts();
-        format!("of a thousand messages {} are lost for {lasts} ms", self.network.lost_permille)
+        format!(
+            "of a thousand messages {} are lost for {lasts} ms",
+            self.network.lost_permille
+        )
     }
 
     fn delay_messages(&mut self) -> String {
@@ -194,7 +216,11 @@ impl Cluster {
         self.disk_slowdown[at] = factor;
         let lasts = self.fault_random.skewed(50 * MILLIS..4 * SECONDS);
         self.schedule_after(lasts, Event::Fault(FaultEvent::DiskRecovered(at)));
-        format!("the disk of member {} is {factor} times slower for {} ms", at + 1, lasts / MILLIS)
+        format!(
+            "the disk of member {} is {factor} times slower for {} ms",
+            at + 1,
+            lasts / MILLIS
+        )
     }
 
     fn set_wall_clock(&mut self, at: usize) -> String {
@@ -207,10 +233,18 @@ impl Cluster {
     fn transfer_leadership(&mut self, at: usize) -> String {
         let to = self.fault_random.pick(&self.in_use());
         if let Some(process) = &self.members[at].process {
-            process.assembly.server.node.transfer_leader(self.members[to].id);
+            process
+                .assembly
+                .server
+                .node
+                .transfer_leader(self.members[to].id);
             self.settle(at);
         }
-        format!("member {} is told to hand leadership to member {}", at + 1, to + 1)
+        format!(
+            "member {} is told to hand leadership to member {}",
+            at + 1,
+            to + 1
+        )
     }
 
     fn defragment(&mut self, at: usize) -> String {
@@ -251,7 +285,9 @@ impl Cluster {
                     }
                 }
                 self.network.separate(&side, &other);
-                format!("members at {side:?} receive nothing from those at {other:?} for {lasts} ms")
+                format!(
+                    "members at {side:?} receive nothing from those at {other:?} for {lasts} ms"
+                )
             }
             3 => {
                 others.iter().for_each(|&other| self.network.cut(at, other));

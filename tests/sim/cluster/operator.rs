@@ -89,7 +89,13 @@ pub(super) struct Acknowledged {
 
 impl Operator {
     pub(crate) fn new(mut random: Random, members: usize) -> Self {
-        Self { member: random.below(members), random, jobs: VecDeque::new(), waits_for: None, retries: 0 }
+        Self {
+            member: random.below(members),
+            random,
+            jobs: VecDeque::new(),
+            waits_for: None,
+            retries: 0,
+        }
     }
 
     fn has_machine(&self, at: usize) -> bool {
@@ -99,7 +105,9 @@ impl Operator {
 
 impl Cluster {
     pub(super) fn schedule_operator(&mut self, operator: usize) {
-        let delay = self.operators[operator].random.skewed(self.plan.operator_pause.clone());
+        let delay = self.operators[operator]
+            .random
+            .skewed(self.plan.operator_pause.clone());
         self.schedule_after(delay, Event::Operator(OperatorEvent::Act(operator)));
     }
 
@@ -124,15 +132,26 @@ impl Cluster {
         }
         let change = match self.operators[at].jobs.front() {
             None => return self.schedule_operator(at),
-            Some(&Job::Add { at, learner }) => Change::Add { peer_url: peer_url(at), learner },
+            Some(&Job::Add { at, learner }) => Change::Add {
+                peer_url: peer_url(at),
+                learner,
+            },
             Some(Job::Find { .. }) => Change::List,
             Some(&Job::Promote(id)) => Change::Promote(id),
             Some(&Job::Remove(id)) => Change::Remove(id),
             Some(&Job::Update(id)) => {
-                let url = self.recorder.configurations.newest().get(id).and_then(|member| member.peer_urls.first().cloned());
+                let url = self
+                    .recorder
+                    .configurations
+                    .newest()
+                    .get(id)
+                    .and_then(|member| member.peer_urls.first().cloned());
                 let machine = url.and_then(|url| position_of(&url));
                 // A removed member gets any URL: the request is refused.
-                Change::Update { id, peer_urls: updated_urls(machine.unwrap_or(0), self.next_change) }
+                Change::Update {
+                    id,
+                    peer_urls: updated_urls(machine.unwrap_or(0), self.next_change),
+                }
             }
         };
         self.ask_change(at, change);
@@ -140,26 +159,43 @@ impl Cluster {
 
     fn plan_jobs(&mut self, operator: usize) {
         let newest = self.recorder.configurations.newest().clone();
-        let allowed = self.options.faults_max.is_none_or(|max| self.fault_count < max);
+        let allowed = self
+            .options
+            .faults_max
+            .is_none_or(|max| self.fault_count < max);
         if newest.members.is_empty() || !allowed || self.quorum_loss_pending {
             return;
         }
-        let lost = self.members.iter().find(|member| member.state == MachineState::Lost && newest.get(member.id).is_some());
+        let lost = self
+            .members
+            .iter()
+            .find(|member| member.state == MachineState::Lost && newest.get(member.id).is_some());
         let (jobs, text) = if let Some(lost) = lost.map(|member| member.id) {
             // With a lost disk the cluster tolerates fewer failures. Only operator 0 acts, and
             // replaces that member first.
             if operator > 0 {
                 return;
             }
-            (self.replacement(operator, lost), format!("operator {operator} replaces member {lost:x}, whose disk is lost"))
+            (
+                self.replacement(operator, lost),
+                format!("operator {operator} replaces member {lost:x}, whose disk is lost"),
+            )
         } else {
             let voters = newest.voters().count();
             let grow = newest.members.len() < MEMBERS_MAX && self.free_machine(operator).is_some();
             let loses = self.may_lose_disk(operator);
-            let choices =
-                [(if grow { 4 } else { 0 }, 0), (3, 1), (if grow { 3 } else { 0 }, 2), (if loses { 3 } else { 0 }, 3), (1, 4)];
+            let choices = [
+                (if grow { 4 } else { 0 }, 0),
+                (3, 1),
+                (if grow { 3 } else { 0 }, 2),
+                (if loses { 3 } else { 0 }, 3),
+                (1, 4),
+            ];
             let choice = self.operators[operator].random.weighted(&choices);
-            let leader = self.leader().map(|at| self.members[at].id).filter(|id| newest.get(*id).is_some());
+            let leader = self
+                .leader()
+                .map(|at| self.members[at].id)
+                .filter(|id| newest.get(*id).is_some());
             let asked = self.members[self.operators[operator].member].id;
             let random = &mut self.operators[operator].random;
             let any = newest.members[random.below(newest.members.len())].id;
@@ -169,23 +205,39 @@ impl Cluster {
                 _ => any,
             };
             match choice {
-                0 => (self.addition(operator), format!("operator {operator} lets the cluster grow")),
-                1 if voters > 1 || newest.get(target).is_some_and(|member| member.is_learner) => {
-                    (vec![Job::Remove(target)], format!("operator {operator} removes member {target:x}"))
-                }
+                0 => (
+                    self.addition(operator),
+                    format!("operator {operator} lets the cluster grow"),
+                ),
+                1 if voters > 1 || newest.get(target).is_some_and(|member| member.is_learner) => (
+                    vec![Job::Remove(target)],
+                    format!("operator {operator} removes member {target:x}"),
+                ),
                 1 => return,
-                2 => (self.replacement(operator, target), format!("operator {operator} replaces member {target:x}")),
-                4 => (vec![Job::Update(target)], format!("operator {operator} changes the peer URLs of member {target:x}")),
+                2 => (
+                    self.replacement(operator, target),
+                    format!("operator {operator} replaces member {target:x}"),
+                ),
+                4 => (
+                    vec![Job::Update(target)],
+                    format!("operator {operator} changes the peer URLs of member {target:x}"),
+                ),
                 _ => {
                     let voters: Vec<u64> = newest.voters().map(|member| member.id).collect();
                     let lost = random.pick(&voters);
-                    let at = self.members.iter().position(|member| member.id == lost).expect("all current members have machines");
+                    let at = self
+                        .members
+                        .iter()
+                        .position(|member| member.id == lost)
+                        .expect("all current members have machines");
                     self.crash(at);
                     self.members[at].lose_disk();
                     self.trace.record(self.now, "disk lost", &[at as u64]);
                     (
                         self.replacement(operator, lost),
-                        format!("the disk of member {lost:x} is lost; operator {operator} replaces it"),
+                        format!(
+                            "the disk of member {lost:x} is lost; operator {operator} replaces it"
+                        ),
                     )
                 }
             }
@@ -197,18 +249,28 @@ impl Cluster {
     }
 
     fn addition(&mut self, operator: usize) -> Vec<Job> {
-        let Some(at) = self.free_machine(operator) else { return Vec::new() };
-        vec![Job::Add { at, learner: self.operators[operator].random.percent(70) }]
+        let Some(at) = self.free_machine(operator) else {
+            return Vec::new();
+        };
+        vec![Job::Add {
+            at,
+            learner: self.operators[operator].random.percent(70),
+        }]
     }
 
     fn replacement(&mut self, operator: usize, id: u64) -> Vec<Job> {
         let add = self.addition(operator);
-        let own = self.members.iter().position(|member| member.id == id && member.state == MachineState::Lost);
+        let own = self
+            .members
+            .iter()
+            .position(|member| member.id == id && member.state == MachineState::Lost);
         let random = &mut self.operators[operator].random;
         let learner = random.percent(70);
         match own {
             // The same machine with a new disk: the old member must be removed first.
-            Some(at) if add.is_empty() || random.percent(40) => vec![Job::Remove(id), Job::Add { at, learner }],
+            Some(at) if add.is_empty() || random.percent(40) => {
+                vec![Job::Remove(id), Job::Add { at, learner }]
+            }
             _ if random.percent(50) => [vec![Job::Remove(id)], add].concat(),
             _ => [add, vec![Job::Remove(id)]].concat(),
         }
@@ -219,9 +281,12 @@ impl Cluster {
         let removed = &self.recorder.configurations.newest().removed;
         let is_free = |at: &usize| {
             let member = &self.members[*at];
-            let gone =
-                member.state == MachineState::Spare || (member.state != MachineState::SetAside && removed.contains(&member.id));
-            gone && !self.operators.iter().any(|operator| operator.has_machine(*at))
+            let gone = member.state == MachineState::Spare
+                || (member.state != MachineState::SetAside && removed.contains(&member.id));
+            gone && !self
+                .operators
+                .iter()
+                .any(|operator| operator.has_machine(*at))
         };
         let free: Vec<usize> = (0..self.members.len()).filter(is_free).collect();
         (!free.is_empty()).then(|| self.operators[operator].random.pick(&free))
@@ -232,15 +297,23 @@ impl Cluster {
     fn may_lose_disk(&self, operator: usize) -> bool {
         let newest = self.recorder.configurations.newest();
         let voters = newest.voters().count();
-        let idle = self.operators.iter().all(|operator| operator.waits_for.is_none() && operator.jobs.is_empty());
+        let idle = self
+            .operators
+            .iter()
+            .all(|operator| operator.waits_for.is_none() && operator.jobs.is_empty());
         let settled = |id: u64| {
-            let member = self.members.iter().find(|member| member.id == id && member.state == MachineState::Member);
+            let member = self
+                .members
+                .iter()
+                .find(|member| member.id == id && member.state == MachineState::Member);
             let process = member.and_then(|member| member.process.as_ref());
             process.is_some_and(|process| process.configuration_checked.1 == newest.entry)
         };
         let pending = |at: &usize| {
             let disk = &self.members[*at].disk;
-            disk.log_entries().iter().any(|entry| entry.kind == LogKind::ConfChange && entry.index > newest.entry)
+            disk.log_entries()
+                .iter()
+                .any(|entry| entry.kind == LogKind::ConfChange && entry.index > newest.entry)
         };
         operator == 0
             && idle
@@ -257,13 +330,30 @@ impl Cluster {
         if asks.random.percent(30) || !in_use.contains(&asks.member) {
             asks.member = asks.random.pick(&in_use);
         }
-        let (member, timeout) = (asks.member, asks.random.pick(&[SECONDS, 3 * SECONDS, 9 * SECONDS]));
+        let (member, timeout) = (
+            asks.member,
+            asks.random.pick(&[SECONDS, 3 * SECONDS, 9 * SECONDS]),
+        );
         let number = self.next_change;
         self.next_change += 1;
         asks.waits_for = Some(number);
-        self.trace.record(self.now, "change requested", &[operator as u64, member as u64, number]);
-        self.trace.log(self.now, || format!("change {number} sent to member {}: {change:?}", member + 1));
-        self.changes.insert(number, ChangeCall { operator, change, member, incarnation: None });
+        self.trace.record(
+            self.now,
+            "change requested",
+            &[operator as u64, member as u64, number],
+        );
+        self.trace.log(self.now, || {
+            format!("change {number} sent to member {}: {change:?}", member + 1)
+        });
+        self.changes.insert(
+            number,
+            ChangeCall {
+                operator,
+                change,
+                member,
+                incarnation: None,
+            },
+        );
         let delay = self.random.skewed(NETWORK_DELAY);
         self.schedule_after(delay, Event::Operator(OperatorEvent::Arrive(number)));
         self.schedule_after(timeout, Event::Operator(OperatorEvent::Deadline(number)));
@@ -271,11 +361,16 @@ impl Cluster {
 
     fn change_arrives(&mut self, number: u64) {
         let member = self.changes[&number].member;
-        if self.defer_if_paused(member, Event::Operator(OperatorEvent::Arrive(number))).is_none() {
+        if self
+            .defer_if_paused(member, Event::Operator(OperatorEvent::Arrive(number)))
+            .is_none()
+        {
             return;
         }
         let waits = self.operators[self.changes[&number].operator].waits_for == Some(number);
-        if !waits || !self.reaches_client_port(member, Event::Operator(OperatorEvent::Arrive(number))) {
+        if !waits
+            || !self.reaches_client_port(member, Event::Operator(OperatorEvent::Arrive(number)))
+        {
             return;
         }
         self.members[member].set_clocks(&self.member_options, self.now);
@@ -283,7 +378,10 @@ impl Cluster {
         let call = self.changes.get_mut(&number).expect("calls are kept");
         let Some(process) = &mut self.members[member].process else {
             let refused = ChangeOutcome::Refused(RefusalReason::NotNow);
-            return self.schedule_after(MILLIS, Event::Operator(OperatorEvent::Answered(number, refused)));
+            return self.schedule_after(
+                MILLIS,
+                Event::Operator(OperatorEvent::Answered(number, refused)),
+            );
         };
         call.incarnation = Some(incarnation);
         process.change(number, call.change.clone());
@@ -295,7 +393,10 @@ impl Cluster {
         // The response is lost. The operator checks what happened after its timeout.
         if !self.random.percent(8) {
             let delay = self.random.skewed(NETWORK_DELAY);
-            self.schedule_after(delay, Event::Operator(OperatorEvent::Answered(number, changed)));
+            self.schedule_after(
+                delay,
+                Event::Operator(OperatorEvent::Answered(number, changed)),
+            );
         }
     }
 
@@ -303,18 +404,27 @@ impl Cluster {
     pub(super) fn lose_changes(&mut self, member: usize) {
         let incarnation = self.members[member].incarnation;
         for operator in 0..self.operators.len() {
-            let Some(number) = self.operators[operator].waits_for else { continue };
+            let Some(number) = self.operators[operator].waits_for else {
+                continue;
+            };
             let call = &self.changes[&number];
             if call.member == member && call.incarnation == Some(incarnation) {
                 let lost = ChangeOutcome::Unknown;
-                self.schedule_after(MILLIS, Event::Operator(OperatorEvent::Answered(number, lost)));
+                self.schedule_after(
+                    MILLIS,
+                    Event::Operator(OperatorEvent::Answered(number, lost)),
+                );
             }
         }
     }
 
     /// Handles the outcome of a request and continues with the next job.
     fn change_ended(&mut self, number: u64, changed: ChangeOutcome) {
-        let ChangeCall { operator, ref change, .. } = self.changes[&number];
+        let ChangeCall {
+            operator,
+            ref change,
+            ..
+        } = self.changes[&number];
         if self.operators[operator].waits_for != Some(number) {
             return;
         }
@@ -325,13 +435,20 @@ impl Cluster {
             ChangeOutcome::Refused(..) => "change refused",
             ChangeOutcome::Unknown => "change unknown",
         };
-        self.trace.record(self.now, kind, &[operator as u64, number]);
-        self.trace.log(self.now, || format!("change {number}: {changed:?}"));
+        self.trace
+            .record(self.now, kind, &[operator as u64, number]);
+        self.trace
+            .log(self.now, || format!("change {number}: {changed:?}"));
         if matches!(changed, ChangeOutcome::Unknown) {
             self.unsettled_until = self.now + SETTLE_TIME;
         }
         if let ChangeOutcome::Done { added, .. } = &changed {
-            self.acknowledged.push(Acknowledged { change, added: *added, number, before: self.next_change });
+            self.acknowledged.push(Acknowledged {
+                change,
+                added: *added,
+                number,
+                before: self.next_change,
+            });
         }
         if let Some(job) = self.operators[operator].jobs.pop_front() {
             let next = self.follow_up(job, changed);
@@ -350,20 +467,36 @@ impl Cluster {
     /// Compares the peer URLs that all members list at the end with the confirmed updates. Returns
     /// the contradictions.
     pub(super) fn check_updates(&self, listed: &[Member]) -> Vec<String> {
-        let updates = self.acknowledged.iter().filter_map(|done| match &done.change {
-            Change::Update { id, peer_urls } => Some((done, *id, peer_urls)),
-            _ => None,
-        });
+        let updates = self
+            .acknowledged
+            .iter()
+            .filter_map(|done| match &done.change {
+                Change::Update { id, peer_urls } => Some((done, *id, peer_urls)),
+                _ => None,
+            });
         let mut denied = Vec::new();
         for (last, id, urls) in updates.clone() {
-            let Some(member) = listed.iter().find(|member| member.id == id && member.peer_urls != *urls) else { continue };
+            let Some(member) = listed
+                .iter()
+                .find(|member| member.id == id && member.peer_urls != *urls)
+            else {
+                continue;
+            };
             // Another update must have replaced the URLs. It is a contradiction if that update was
             // confirmed before this one was sent.
             let never_updated = member.peer_urls.len() == 1;
-            let is_earlier =
-                |done: &Acknowledged, of, urls: &[String]| of == id && member.peer_urls == urls && done.before <= last.number;
-            if never_updated || updates.clone().any(|(done, of, urls)| is_earlier(done, of, urls)) {
-                denied.push(format!("member {id:x} has the peer URLs {:?}, though {urls:?} came later", member.peer_urls));
+            let is_earlier = |done: &Acknowledged, of, urls: &[String]| {
+                of == id && member.peer_urls == urls && done.before <= last.number
+            };
+            if never_updated
+                || updates
+                    .clone()
+                    .any(|(done, of, urls)| is_earlier(done, of, urls))
+            {
+                denied.push(format!(
+                    "member {id:x} has the peer URLs {:?}, though {urls:?} came later",
+                    member.peer_urls
+                ));
             }
         }
         denied
@@ -371,32 +504,54 @@ impl Cluster {
 
     /// Returns the jobs that follow from the outcome of a job.
     fn follow_up(&mut self, job: Job, changed: ChangeOutcome) -> FollowUp {
-        let done = |jobs| FollowUp { jobs, is_retry: false };
-        let again = |jobs| FollowUp { jobs, is_retry: true };
+        let done = |jobs| FollowUp {
+            jobs,
+            is_retry: false,
+        };
+        let again = |jobs| FollowUp {
+            jobs,
+            is_retry: true,
+        };
         match (job, changed) {
             (Job::Add { at, learner }, ChangeOutcome::Done { added, members }) => {
                 self.run_added(at, added, &members);
-                done(if learner { vec![Job::Promote(added)] } else { Vec::new() })
+                done(if learner {
+                    vec![Job::Promote(added)]
+                } else {
+                    Vec::new()
+                })
             }
-            (Job::Add { at, learner }, ChangeOutcome::Unknown | ChangeOutcome::Refused(RefusalReason::UrlTaken)) => {
-                again(vec![Job::Find { at, learner }])
-            }
+            (
+                Job::Add { at, learner },
+                ChangeOutcome::Unknown | ChangeOutcome::Refused(RefusalReason::UrlTaken),
+            ) => again(vec![Job::Find { at, learner }]),
             (Job::Find { at, learner }, ChangeOutcome::Done { members, .. }) => {
                 let url = peer_url(at);
-                match members.iter().find(|member| member.peer_ur_ls.contains(&url)) {
+                match members
+                    .iter()
+                    .find(|member| member.peer_ur_ls.contains(&url))
+                {
                     None => again(vec![Job::Add { at, learner }]),
-                    Some(found) if self.members[at].id == found.id && self.members[at].state == MachineState::Lost => {
+                    Some(found)
+                        if self.members[at].id == found.id
+                            && self.members[at].state == MachineState::Lost =>
+                    {
                         again(vec![Job::Remove(found.id), Job::Add { at, learner }])
                     }
                     Some(found) => {
                         self.run_added(at, found.id, &members);
-                        done(if found.is_learner { vec![Job::Promote(found.id)] } else { Vec::new() })
+                        done(if found.is_learner {
+                            vec![Job::Promote(found.id)]
+                        } else {
+                            Vec::new()
+                        })
                     }
                 }
             }
             (
                 Job::Promote(_) | Job::Remove(_) | Job::Update(_),
-                ChangeOutcome::Done { .. } | ChangeOutcome::Refused(RefusalReason::NotFound | RefusalReason::NotLearner),
+                ChangeOutcome::Done { .. }
+                | ChangeOutcome::Refused(RefusalReason::NotFound | RefusalReason::NotLearner),
             ) => done(Vec::new()),
             (job, ChangeOutcome::Refused(..) | ChangeOutcome::Unknown) => again(vec![job]),
         }
@@ -408,7 +563,9 @@ impl Cluster {
             return;
         }
         let others = members.iter().filter(|member| member.id != id);
-        let seeds = others.map(|member| (member.id, member.peer_ur_ls.clone())).collect();
+        let seeds = others
+            .map(|member| (member.id, member.peer_ur_ls.clone()))
+            .collect();
         self.set_up(at, id, seeds);
         self.restart_later(at);
     }

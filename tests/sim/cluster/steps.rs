@@ -21,12 +21,24 @@ impl Cluster {
         self.expects_failure[at] = false;
         self.stopping[at] = false;
         self.disk_slowdown[at] = 1;
-        let started = self.members[at].start(&self.member_options, &self.metrics, self.now, &mut self.random);
+        let started = self.members[at].start(
+            &self.member_options,
+            &self.metrics,
+            self.now,
+            &mut self.random,
+        );
         self.scheduled[at] = Default::default();
-        self.trace.record(self.now, "start", &[at as u64, self.members[at].incarnation]);
+        self.trace.record(
+            self.now,
+            "start",
+            &[at as u64, self.members[at].incarnation],
+        );
         match started {
             Ok(()) => {
-                self.history.starts.push(Start { member: self.members[at].id, at: self.now });
+                self.history.starts.push(Start {
+                    member: self.members[at].id,
+                    at: self.now,
+                });
                 self.track_tokens(at, false);
                 self.settle(at);
                 self.schedule_flush(at);
@@ -43,11 +55,20 @@ impl Cluster {
         }
         self.trace.record(self.now, "crash", &[at as u64]);
         let member = &self.members[at];
-        if member.process.as_ref().is_some_and(|process| process.is_flushing()) {
-            self.trace.record(self.now, "crash in a flush", &[at as u64]);
+        if member
+            .process
+            .as_ref()
+            .is_some_and(|process| process.is_flushing())
+        {
+            self.trace
+                .record(self.now, "crash in a flush", &[at as u64]);
         }
-        if member.defragmented.is_some_and(|when| self.now < when + 100 * MILLIS) {
-            self.trace.record(self.now, "crash after defragmenting", &[at as u64]);
+        if member
+            .defragmented
+            .is_some_and(|when| self.now < when + 100 * MILLIS)
+        {
+            self.trace
+                .record(self.now, "crash after defragmenting", &[at as u64]);
         }
         self.lose_streams(at);
         self.lose_calls(at);
@@ -61,7 +82,8 @@ impl Cluster {
     /// Handles a fault for which a member stops itself. It is a finding, unless the fault was
     /// injected.
     fn fail_stop(&mut self, at: usize, fault: &str) {
-        self.trace.log(self.now, || format!("member {} stops: {fault}", at + 1));
+        self.trace
+            .log(self.now, || format!("member {} stops: {fault}", at + 1));
         if !self.expects_failure[at] {
             self.finding(format!("member {} stops unexpectedly: {fault}", at + 1));
         }
@@ -92,7 +114,9 @@ impl Cluster {
         self.scheduled[at][step as usize] = None;
         self.members[at].set_clocks(&self.member_options, self.now);
         let disk = Arc::clone(&self.members[at].disk);
-        let Some(process) = &mut self.members[at].process else { return };
+        let Some(process) = &mut self.members[at].process else {
+            return;
+        };
         let stepped = match step {
             // Setting the clock has woken all sleeping tasks. The step also processes a due tick.
             Step::Timer | Step::Raft => match process.raft() {
@@ -135,18 +159,22 @@ impl Cluster {
         self.recorder.installs += 1;
         let before = self.members[at].installed.replace(self.now);
         if before.is_some_and(|when| self.now < when + 1_000 * MILLIS) {
-            self.trace.record(self.now, "two snapshots within a second", &[at as u64]);
+            self.trace
+                .record(self.now, "two snapshots within a second", &[at as u64]);
         }
         let process = self.members[at].process.as_ref();
         if process.is_some_and(|process| process.assembly.server.state.auth.is_enabled()) {
-            self.trace.record(self.now, "snapshot with users", &[at as u64]);
+            self.trace
+                .record(self.now, "snapshot with users", &[at as u64]);
         }
     }
 
     /// Collects the output of a member after a step, checks its state and schedules its next steps.
     pub(super) fn settle(&mut self, at: usize) {
         self.recorder.check_member(&mut self.members[at], self.now);
-        let Some(process) = &mut self.members[at].process else { return };
+        let Some(process) = &mut self.members[at].process else {
+            return;
+        };
         if let Some(fault) = process.fault() {
             return self.fail_stop(at, &fault);
         }
@@ -176,7 +204,9 @@ impl Cluster {
     }
 
     fn schedule(&mut self, at: usize) {
-        let Some(process) = &self.members[at].process else { return };
+        let Some(process) = &self.members[at].process else {
+            return;
+        };
         let assembly = &process.assembly;
         let waiting = [
             (Step::Raft, assembly.raft.has_work()),
@@ -192,7 +222,10 @@ impl Cluster {
                 self.schedule_step(at, step, self.now + delay);
             }
         }
-        if wants_flush(self, at) && self.scheduled[at][Step::Flush as usize].is_none_or(|when| when > self.now + 50 * MILLIS) {
+        if wants_flush(self, at)
+            && self.scheduled[at][Step::Flush as usize]
+                .is_none_or(|when| when > self.now + 50 * MILLIS)
+        {
             let delay = self.random.skewed(self.plan.flush.clone());
             self.schedule_step(at, Step::Flush, self.now + delay);
         }
@@ -205,11 +238,16 @@ impl Cluster {
 
     /// Schedules the periodic flush.
     fn schedule_flush(&mut self, at: usize) {
-        if self.members[at].process.is_none() || self.scheduled[at][Step::Flush as usize].is_some() {
+        if self.members[at].process.is_none() || self.scheduled[at][Step::Flush as usize].is_some()
+        {
             return;
         }
         let under_way = wants_flush(self, at);
-        let range = if under_way { self.plan.flush.clone() } else { self.plan.flush_pause.clone() };
+        let range = if under_way {
+            self.plan.flush.clone()
+        } else {
+            self.plan.flush_pause.clone()
+        };
         let delay = self.random.skewed(range);
         self.schedule_step(at, Step::Flush, self.now + delay);
     }
@@ -218,7 +256,14 @@ impl Cluster {
         let when = when.max(self.now);
         self.scheduled[at][step as usize] = Some(when);
         let incarnation = self.members[at].incarnation;
-        self.schedule_at(when, Event::Step { member: at, incarnation, step });
+        self.schedule_at(
+            when,
+            Event::Step {
+                member: at,
+                incarnation,
+                step,
+            },
+        );
     }
 
     fn delay_of(&mut self, at: usize, step: Step) -> Nanos {
@@ -226,15 +271,24 @@ impl Cluster {
             Step::Sync => self.plan.sync.clone(),
             Step::Apply => self.plan.apply.clone(),
             Step::Flush => self.plan.flush.clone(),
-            Step::Raft | Step::Watch | Step::Hash | Step::Tasks | Step::Timer => self.plan.turn.clone(),
+            Step::Raft | Step::Watch | Step::Hash | Step::Tasks | Step::Timer => {
+                self.plan.turn.clone()
+            }
         };
-        let factor = if matches!(step, Step::Sync | Step::Flush) { self.disk_slowdown[at] } else { 1 };
+        let factor = if matches!(step, Step::Sync | Step::Flush) {
+            self.disk_slowdown[at]
+        } else {
+            1
+        };
         self.random.skewed(range) * factor
     }
 }
 
 fn wants_flush(cluster: &Cluster, at: usize) -> bool {
-    cluster.members[at].process.as_ref().is_some_and(|process| process.wants_flush())
+    cluster.members[at]
+        .process
+        .as_ref()
+        .is_some_and(|process| process.wants_flush())
 }
 
 fn name(step: Step) -> &'static str {

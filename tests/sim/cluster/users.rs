@@ -36,12 +36,26 @@ pub(super) struct TokenTracking {
 pub(super) fn admit_users(clients: &mut Vec<Client>, plan: &Plan, random: &mut Random) {
     let credentials = Rc::<RefCell<KnownCredentials>>::default();
     for client in &mut *clients {
-        client.session = Some(Session::changing_user(random.fork(), Rc::clone(&credentials), plan.users));
+        client.session = Some(Session::changing_user(
+            random.fork(),
+            Rc::clone(&credentials),
+            plan.users,
+        ));
     }
     for number in 0..plan.administrators {
         let mut client = Client::new(clients.len() as u32, plan, random);
-        client.session = Some(Session::root_user(random.fork(), Rc::clone(&credentials), plan.users));
-        let administrator = Administrator::new(random.fork(), Rc::clone(&credentials), plan.users, plan.keys, number);
+        client.session = Some(Session::root_user(
+            random.fork(),
+            Rc::clone(&credentials),
+            plan.users,
+        ));
+        let administrator = Administrator::new(
+            random.fork(),
+            Rc::clone(&credentials),
+            plan.users,
+            plan.keys,
+            number,
+        );
         client.administrator = Some(administrator);
         clients.push(client);
     }
@@ -50,15 +64,34 @@ pub(super) fn admit_users(clients: &mut Vec<Client>, plan: &Plan, random: &mut R
 impl Cluster {
     /// Records the token of a request that has reached a running member.
     pub(super) fn record_token_use(&mut self, number: usize, member: usize) {
-        let Some(process) = &self.members[member].process else { return };
-        let Some(users) = &mut self.history.users else { return };
+        let Some(process) = &self.members[member].process else {
+            return;
+        };
+        let Some(users) = &mut self.history.users else {
+            return;
+        };
         let applied = process.assembly.server.progress.index();
         let token = self.calls.token(number);
-        let elsewhere = token.as_deref().and_then(|token| self.token_issuers.get(token)).is_some_and(|issuer| *issuer != member);
-        let (local, life) = (self.members[member].local(self.now), self.token_tracking[member].place);
-        users.contexts.insert(number, RequestContext { token, applied, local, life });
+        let elsewhere = token
+            .as_deref()
+            .and_then(|token| self.token_issuers.get(token))
+            .is_some_and(|issuer| *issuer != member);
+        let (local, life) = (
+            self.members[member].local(self.now),
+            self.token_tracking[member].place,
+        );
+        users.contexts.insert(
+            number,
+            RequestContext {
+                token,
+                applied,
+                local,
+                life,
+            },
+        );
         if elsewhere {
-            self.trace.record(self.now, "token of another member", &[number as u64]);
+            self.trace
+                .record(self.now, "token of another member", &[number as u64]);
         }
     }
 
@@ -67,21 +100,33 @@ impl Cluster {
     pub(super) fn track_tokens(&mut self, at: usize, tasks_ran: bool) {
         let token_ttl = self.token_ttl();
         let member = &self.members[at];
-        let (Some(process), Some(users)) = (&member.process, &mut self.history.users) else { return };
+        let (Some(process), Some(users)) = (&member.process, &mut self.history.users) else {
+            return;
+        };
         let tracking = &mut self.token_tracking[at];
         if tracking.incarnation != member.incarnation {
-            *tracking =
-                TokenTracking { incarnation: member.incarnation, place: users.token_clocks.len(), ..TokenTracking::default() };
+            *tracking = TokenTracking {
+                incarnation: member.incarnation,
+                place: users.token_clocks.len(),
+                ..TokenTracking::default()
+            };
             users.token_clocks.push(TokenClock::default());
         }
-        let (local, applied) = (member.local(self.now), process.assembly.server.progress.index());
+        let (local, applied) = (
+            member.local(self.now),
+            process.assembly.server.progress.index(),
+        );
         if applied > tracking.applied {
             tracking.applied = applied;
             tracking.unseen.push_back((applied, local));
         }
         // A running member notes what it has applied four times per lifetime of a token.
         let interval = token_ttl / 4;
-        while tasks_ran && let Some((index, _)) = tracking.unseen.pop_front_if(|(_, since)| *since + interval <= local) {
+        while tasks_ran
+            && let Some((index, _)) = tracking
+                .unseen
+                .pop_front_if(|(_, since)| *since + interval <= local)
+        {
             users.token_clocks[tracking.place].0.push((index, local));
         }
     }
@@ -96,10 +141,15 @@ impl Cluster {
                 self.trace.record(self.now, "denied", &[number as u64]);
             }
             Outcome::Refused(text) if text == refusal::OLD_REVISION => {
-                self.trace.record(self.now, "users changed", &[number as u64]);
+                self.trace
+                    .record(self.now, "users changed", &[number as u64]);
             }
-            Outcome::Answered(Answer::Auth(AuthAnswer { result: AuthResult::Token(token), .. })) => {
-                self.token_issuers.insert(token.clone(), self.calls.member(number));
+            Outcome::Answered(Answer::Auth(AuthAnswer {
+                result: AuthResult::Token(token),
+                ..
+            })) => {
+                self.token_issuers
+                    .insert(token.clone(), self.calls.member(number));
             }
             _ => {}
         }
@@ -108,7 +158,11 @@ impl Cluster {
     /// Copies the recorded data about users into the history.
     pub(super) fn export_user_history(&mut self) {
         let (fault_free_since, token_ttl) = (self.healed_since(), self.token_ttl());
-        let (Some(users), Some(applied_log)) = (&mut self.history.users, self.recorder.applied_log.take()) else { return };
+        let (Some(users), Some(applied_log)) =
+            (&mut self.history.users, self.recorder.applied_log.take())
+        else {
+            return;
+        };
         users.log = applied_log.entries;
         users.log_incomplete_since = applied_log.ended;
         users.token_ttl = token_ttl;

@@ -76,8 +76,17 @@ impl Watcher {
     pub(crate) fn new(id: u32, random: &mut Random) -> Self {
         let mut random = random.fork();
         let count = 1 + random.below(WATCHES);
-        let watches = (1..=count as i64).map(|watch_id| Watch::draw(watch_id, &mut random)).collect();
-        Self { id, random, watches, open: None, streams: 0, last_member: None }
+        let watches = (1..=count as i64)
+            .map(|watch_id| Watch::draw(watch_id, &mut random))
+            .collect();
+        Self {
+            id,
+            random,
+            watches,
+            open: None,
+            streams: 0,
+            last_member: None,
+        }
     }
 }
 
@@ -100,9 +109,14 @@ impl Watch {
             ..WatchCreateRequest::default()
         };
         if random.percent(10) {
-            request.filters = vec![random.pick(&[FilterType::Noput as i32, FilterType::Nodelete as i32])];
+            request.filters =
+                vec![random.pick(&[FilterType::Noput as i32, FilterType::Nodelete as i32])];
         }
-        Self { request, next: 0, canceled: false }
+        Self {
+            request,
+            next: 0,
+            canceled: false,
+        }
     }
 }
 
@@ -111,7 +125,9 @@ impl Cluster {
         match event {
             WatcherEvent::Connect => self.connect(at),
             WatcherEvent::Read(stream) if self.watchers[at].streams == stream => self.read(at),
-            WatcherEvent::Act(stream) if self.watchers[at].streams == stream => self.act_on_stream(at),
+            WatcherEvent::Act(stream) if self.watchers[at].streams == stream => {
+                self.act_on_stream(at)
+            }
             WatcherEvent::Read(_) | WatcherEvent::Act(_) => {}
         }
     }
@@ -119,9 +135,14 @@ impl Cluster {
     fn connect(&mut self, at: usize) {
         let member = self.random.pick(&self.in_use());
         let incarnation = self.members[member].incarnation;
-        let (id, paused) = (self.members[member].id, self.members[member].paused_until > self.now);
+        let (id, paused) = (
+            self.members[member].id,
+            self.members[member].paused_until > self.now,
+        );
         // Learners serve no watches.
-        let serves = |process: &&mut Process| !paused && process.serves_clients() && !process.assembly.server.is_learner();
+        let serves = |process: &&mut Process| {
+            !paused && process.serves_clients() && !process.assembly.server.is_learner()
+        };
         let Some(running) = self.members[member].process.as_mut().filter(serves) else {
             return self.reconnect(at);
         };
@@ -132,12 +153,22 @@ impl Cluster {
         watcher.streams += 1;
         let (requests, responses) = running.assembly.watch.open_stream();
         let requests = Arc::new(requests);
-        let mut record = WatchStream { client: watcher.id, member: id, begun: self.now, ..WatchStream::default() };
-        self.trace.record(self.now, "watch", &[at as u64, member as u64]);
-        if watcher.last_member.replace(member).is_some_and(|before| before != member)
+        let mut record = WatchStream {
+            client: watcher.id,
+            member: id,
+            begun: self.now,
+            ..WatchStream::default()
+        };
+        self.trace
+            .record(self.now, "watch", &[at as u64, member as u64]);
+        if watcher
+            .last_member
+            .replace(member)
+            .is_some_and(|before| before != member)
             && watcher.watches.iter().any(|watch| watch.next > 0)
         {
-            self.trace.record(self.now, "watch resumed elsewhere", &[at as u64]);
+            self.trace
+                .record(self.now, "watch resumed elsewhere", &[at as u64]);
         }
         let mut creates = Vec::new();
         for watch in &mut watcher.watches {
@@ -145,23 +176,36 @@ impl Cluster {
             watch.request.start_revision = match watch.next {
                 // Start in the future, at the compacted revision, now, at the beginning, or at any
                 // revision.
-                0 if watcher.random.percent(watching.future_percent) => current + watcher.random.below(8) as i64,
-                0 if compacted > 0 && watcher.random.percent(watching.compacted_percent) => compacted,
+                0 if watcher.random.percent(watching.future_percent) => {
+                    current + watcher.random.below(8) as i64
+                }
+                0 if compacted > 0 && watcher.random.percent(watching.compacted_percent) => {
+                    compacted
+                }
                 0 => match watcher.random.below(9) {
                     0..=4 => 0,
                     5..=6 => 1,
-                    _ => watcher.random.within(1..current.cast_unsigned() + 1).cast_signed(),
+                    _ => watcher
+                        .random
+                        .within(1..current.cast_unsigned() + 1)
+                        .cast_signed(),
                 },
                 next => next,
             };
             if watch.request.start_revision > current {
-                self.trace.record(self.now, "watch from the future", &[at as u64]);
+                self.trace
+                    .record(self.now, "watch from the future", &[at as u64]);
             }
             if compacted > 0 && watch.request.start_revision == compacted {
-                self.trace.record(self.now, "watch from the compacted revision", &[at as u64]);
+                self.trace
+                    .record(self.now, "watch from the compacted revision", &[at as u64]);
             }
             record.creates.push((self.now, watch.request.clone()));
-            creates.push(planted::watch_request(self.member_options.bug, current, watch.request.clone()));
+            creates.push(planted::watch_request(
+                self.member_options.bug,
+                current,
+                watch.request.clone(),
+            ));
         }
         let stream_requests = Arc::clone(&requests);
         running.pool.spawn(async move {
@@ -171,9 +215,19 @@ impl Cluster {
         });
         self.history.streams.push(record);
         let slow = watcher.random.percent(watching.slow_percent);
-        let read_interval = if slow { watcher.random.pick(&[200, 3_000]) } else { watcher.random.pick(&[2, 20]) } * MILLIS;
-        watcher.open =
-            Some(OpenStream { at: self.history.streams.len() - 1, member, incarnation, requests, responses, read_interval });
+        let read_interval = if slow {
+            watcher.random.pick(&[200, 3_000])
+        } else {
+            watcher.random.pick(&[2, 20])
+        } * MILLIS;
+        watcher.open = Some(OpenStream {
+            at: self.history.streams.len() - 1,
+            member,
+            incarnation,
+            requests,
+            responses,
+            read_interval,
+        });
         let stream = watcher.streams;
         self.settle(member);
         self.read_later(at, stream);
@@ -184,25 +238,48 @@ impl Cluster {
         let read_interval = if self.phase == Phase::Quiet {
             2 * MILLIS
         } else {
-            self.watchers[at].open.as_ref().map_or(MILLIS, |open| open.read_interval)
+            self.watchers[at]
+                .open
+                .as_ref()
+                .map_or(MILLIS, |open| open.read_interval)
         };
         let delay = self.random.skewed(100_000..read_interval);
-        self.schedule_after(delay, Event::Watcher { watcher: at, event: WatcherEvent::Read(stream) });
+        self.schedule_after(
+            delay,
+            Event::Watcher {
+                watcher: at,
+                event: WatcherEvent::Read(stream),
+            },
+        );
     }
 
     fn act_later(&mut self, at: usize, stream: u64) {
         let delay = self.random.skewed(10 * MILLIS..self.plan.watching.act);
-        self.schedule_after(delay, Event::Watcher { watcher: at, event: WatcherEvent::Act(stream) });
+        self.schedule_after(
+            delay,
+            Event::Watcher {
+                watcher: at,
+                event: WatcherEvent::Act(stream),
+            },
+        );
     }
 
     fn reconnect(&mut self, at: usize) {
         let delay = self.random.skewed(MILLIS..SECONDS);
-        self.schedule_after(delay, Event::Watcher { watcher: at, event: WatcherEvent::Connect });
+        self.schedule_after(
+            delay,
+            Event::Watcher {
+                watcher: at,
+                event: WatcherEvent::Connect,
+            },
+        );
     }
 
     /// Closes a stream. Unread responses are lost.
     fn close(&mut self, at: usize) {
-        let Some(open) = self.watchers[at].open.take() else { return };
+        let Some(open) = self.watchers[at].open.take() else {
+            return;
+        };
         self.history.streams[open.at].ended = Some(self.now);
         self.watchers[at].streams += 1;
         drop(open.responses);
@@ -216,7 +293,9 @@ impl Cluster {
     /// Closes the streams of a crashed member.
     pub(super) fn lose_streams(&mut self, member: usize) {
         for at in 0..self.watchers.len() {
-            let Some(open) = &self.watchers[at].open else { continue };
+            let Some(open) = &self.watchers[at].open else {
+                continue;
+            };
             if open.member == member {
                 self.history.streams[open.at].ended = Some(self.now);
                 self.watchers[at].open = None;
@@ -229,13 +308,17 @@ impl Cluster {
     fn read(&mut self, at: usize) {
         let watcher = &mut self.watchers[at];
         let stream = watcher.streams;
-        let Some(open) = &mut watcher.open else { return };
+        let Some(open) = &mut watcher.open else {
+            return;
+        };
         let member = open.member;
         // A paused member sends nothing.
         if self.members[member].paused_until > self.now {
             return self.read_later(at, stream);
         }
-        let Some(process) = &self.members[member].process else { return };
+        let Some(process) = &self.members[member].process else {
+            return;
+        };
         let is_blocked = process.assembly.watch.facts().blocked_watchers > 0;
         if is_blocked {
             self.trace.record(self.now, "watcher blocked", &[at as u64]);
@@ -255,14 +338,23 @@ impl Cluster {
                     for piece in message.pieces(PIECE_BYTES) {
                         let mut bytes = Vec::with_capacity(piece.encoded_len());
                         piece.write(&mut bytes);
-                        let response = WatchResponse::decode(bytes.as_slice()).expect("the server encodes what clients decode");
+                        let response = WatchResponse::decode(bytes.as_slice())
+                            .expect("the server encodes what clients decode");
                         update_positions(&mut watcher.watches, &response);
-                        self.trace.record(self.now, "watched", &[at as u64, response.events.len() as u64]);
+                        self.trace.record(
+                            self.now,
+                            "watched",
+                            &[at as u64, response.events.len() as u64],
+                        );
                         if has_transaction(&response) {
-                            self.trace.record(self.now, "watched transaction", &[at as u64]);
+                            self.trace
+                                .record(self.now, "watched transaction", &[at as u64]);
                         }
-                        let received = planted::watch_responses(self.member_options.bug, is_blocked, response);
-                        self.history.streams[open.at].responses.extend(received.into_iter().map(|response| (self.now, response)));
+                        let received =
+                            planted::watch_responses(self.member_options.bug, is_blocked, response);
+                        self.history.streams[open.at]
+                            .responses
+                            .extend(received.into_iter().map(|response| (self.now, response)));
                     }
                 }
             }
@@ -277,21 +369,30 @@ impl Cluster {
     fn act_on_stream(&mut self, at: usize) {
         let watcher = &mut self.watchers[at];
         let stream = watcher.streams;
-        let Some(open) = &mut watcher.open else { return };
+        let Some(open) = &mut watcher.open else {
+            return;
+        };
         let member = open.member;
         let requests = Arc::clone(&open.requests);
-        let Some(process) = &mut self.members[member].process else { return };
+        let Some(process) = &mut self.members[member].process else {
+            return;
+        };
         if self.phase == Phase::Quiet {
             return;
         }
         match watcher.random.below(12) {
             _ if watcher.random.percent(self.plan.watching.progress_percent) => {
-                self.history.streams[open.at].progress_requests.push(self.now);
+                self.history.streams[open.at]
+                    .progress_requests
+                    .push(self.now);
                 if process.assembly.watch.facts().slow_watchers > 0 {
-                    self.trace.record(self.now, "progress requested while behind", &[at as u64]);
+                    self.trace
+                        .record(self.now, "progress requested while behind", &[at as u64]);
                 }
                 match planted::watch_progress(self.member_options.bug, &process.assembly.server) {
-                    Some(response) => self.history.streams[open.at].responses.push((self.now, response)),
+                    Some(response) => self.history.streams[open.at]
+                        .responses
+                        .push((self.now, response)),
                     None => process.pool.spawn(async move { requests.progress().await }),
                 }
             }
@@ -305,7 +406,9 @@ impl Cluster {
                 if !watch.canceled {
                     watch.canceled = true;
                     let watch_id = watch.request.watch_id;
-                    process.pool.spawn(async move { requests.cancel(watch_id).await });
+                    process
+                        .pool
+                        .spawn(async move { requests.cancel(watch_id).await });
                 }
             }
         }
@@ -317,12 +420,20 @@ impl Cluster {
 /// Returns whether two events have the same revision.
 fn has_transaction(response: &WatchResponse) -> bool {
     let revision = |event: &mvccpb::Event| event.kv.as_ref().map(|kv| kv.mod_revision);
-    response.events.windows(2).any(|pair| revision(&pair[0]) == revision(&pair[1]))
+    response
+        .events
+        .windows(2)
+        .any(|pair| revision(&pair[0]) == revision(&pair[1]))
 }
 
 /// Updates the position of the watch that the response belongs to.
 fn update_positions(watches: &mut [Watch], response: &WatchResponse) {
-    let Some(watch) = watches.iter_mut().find(|watch| watch.request.watch_id == response.watch_id) else { return };
+    let Some(watch) = watches
+        .iter_mut()
+        .find(|watch| watch.request.watch_id == response.watch_id)
+    else {
+        return;
+    };
     if response.compact_revision > 0 {
         // The history was compacted: the watch resumes at the compacted revision.
         watch.next = response.compact_revision;

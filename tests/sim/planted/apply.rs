@@ -30,7 +30,11 @@ impl ApplyBugs {
     ///
     /// # Errors
     /// The fault for which the member stops.
-    pub(crate) fn step(&mut self, bug: Option<Bug>, assembly: &mut Assembly) -> Result<bool, Fault> {
+    pub(crate) fn step(
+        &mut self,
+        bug: Option<Bug>,
+        assembly: &mut Assembly,
+    ) -> Result<bool, Fault> {
         match bug {
             Some(Bug::LogCutTooEarly) => report_applied_as_flushed(assembly),
             Some(Bug::LeaseKeepsKey) => keep_keys_attached(assembly),
@@ -50,7 +54,10 @@ impl ApplyBugs {
             }
             Some(Bug::PutNotChecked) => change_proposals(assembly, |proposal| {
                 if matches!(proposal.command, Command::Put(_)) {
-                    proposal.author = Author { user: ROOT.into(), revision: u64::MAX };
+                    proposal.author = Author {
+                        user: ROOT.into(),
+                        revision: u64::MAX,
+                    };
                 }
             }),
             _ => assembly.apply.step(),
@@ -63,11 +70,18 @@ impl ApplyBugs {
             if entry.kind == EntryKind::ConfChange
                 && let Some(change) = MemberChange::from_context(&entry.data)
             {
-                repeated = mem::replace(&mut self.added, (change.operation() == Operation::Add).then(|| change.member()));
+                repeated = mem::replace(
+                    &mut self.added,
+                    (change.operation() == Operation::Add).then(|| change.member()),
+                );
             }
         })?;
         if let Some(member) = repeated {
-            assembly.apply.members.write().set(member, &assembly.apply.backend.state().active);
+            assembly
+                .apply
+                .members
+                .write()
+                .set(member, &assembly.apply.backend.state().active);
         }
         Ok(installed)
     }
@@ -82,12 +96,20 @@ fn report_applied_as_flushed(assembly: &mut Assembly) -> Result<bool, Fault> {
 
 fn keep_keys_attached(assembly: &mut Assembly) -> Result<bool, Fault> {
     let state = &assembly.server.state;
-    let before: Vec<_> = state.lessor.read().iter().map(|(id, lease)| (id, lease.keys())).collect();
+    let before: Vec<_> = state
+        .lessor
+        .read()
+        .iter()
+        .map(|(id, lease)| (id, lease.keys()))
+        .collect();
     let installed = assembly.apply.step()?;
     let mut lessor = state.lessor.write();
     for (id, keys) in before {
         for (key, sub) in keys.iter().zip(0..) {
-            if lessor.get(id).is_some_and(|lease| !lease.keys().contains(key)) {
+            if lessor
+                .get(id)
+                .is_some_and(|lease| !lease.keys().contains(key))
+            {
                 let revision = Revision::new(state.store.current_revision(), sub);
                 lessor.attach(id, key, revision, &assembly.apply.backend.state().active);
             }
@@ -101,32 +123,58 @@ fn shorten_leases(assembly: &mut Assembly) -> Result<bool, Fault> {
     let was_leading = server.leases.is_leading();
     let installed = assembly.apply.step()?;
     if !was_leading && let Some(term) = server.leases.leading_term() {
-        let grants: Vec<_> = server.state.lessor.read().iter().map(|(id, _)| Effect::LeaseGranted { id, ttl_secs: 0 }).collect();
-        server.leases.applied(term, &grants, server.clock.now() + ELECTION);
+        let grants: Vec<_> = server
+            .state
+            .lessor
+            .read()
+            .iter()
+            .map(|(id, _)| Effect::LeaseGranted { id, ttl_secs: 0 })
+            .collect();
+        server
+            .leases
+            .applied(term, &grants, server.clock.now() + ELECTION);
     }
     Ok(installed)
 }
 
 fn install_without_watchers(assembly: &mut Assembly) -> Result<bool, Fault> {
-    let Ok(task) = assembly.apply.tasks.try_recv() else { return Ok(false) };
+    let Ok(task) = assembly.apply.tasks.try_recv() else {
+        return Ok(false);
+    };
     if matches!(task.1, ApplyTask::InstallSnapshot { .. }) {
-        assembly.apply.watch = WatchHandle::new(Arc::new(StoreHistory(Arc::clone(&assembly.server.state.store)))).0;
+        assembly.apply.watch = WatchHandle::new(Arc::new(StoreHistory(Arc::clone(
+            &assembly.server.state.store,
+        ))))
+        .0;
     }
     let before = assembly.server.state.store.current_revision();
     let result = run_task(assembly, task);
     assembly.apply.watch = assembly.watch.clone();
     if matches!(result, Ok(true)) {
         let skipped = before + 1..=assembly.server.state.store.current_revision();
-        assembly.watch.publish(skipped.map(|revision| Arc::new(RevisionChanges { revision, changes: Vec::new() })).collect());
+        assembly.watch.publish(
+            skipped
+                .map(|revision| {
+                    Arc::new(RevisionChanges {
+                        revision,
+                        changes: Vec::new(),
+                    })
+                })
+                .collect(),
+        );
     }
     result
 }
 
 /// Runs a step in which each proposal is changed before it is applied. The log keeps the original.
-fn change_proposals(assembly: &mut Assembly, mut change: impl FnMut(&mut Proposal)) -> Result<bool, Fault> {
+fn change_proposals(
+    assembly: &mut Assembly,
+    mut change: impl FnMut(&mut Proposal),
+) -> Result<bool, Fault> {
     visit_entries(assembly, |entry| {
         if entry.kind == EntryKind::Proposal && !entry.data.is_empty() {
-            let mut proposal = Proposal::decode(entry.data.clone()).expect("simulated members have the same version");
+            let mut proposal = Proposal::decode(entry.data.clone())
+                .expect("simulated members have the same version");
             change(&mut proposal);
             entry.data = proposal.encode();
         }
@@ -134,8 +182,13 @@ fn change_proposals(assembly: &mut Assembly, mut change: impl FnMut(&mut Proposa
 }
 
 /// Calls `visit` with each entry of the next step, and then runs the step.
-fn visit_entries(assembly: &mut Assembly, visit: impl FnMut(&mut Committed)) -> Result<bool, Fault> {
-    let Ok(mut task) = assembly.apply.tasks.try_recv() else { return Ok(false) };
+fn visit_entries(
+    assembly: &mut Assembly,
+    visit: impl FnMut(&mut Committed),
+) -> Result<bool, Fault> {
+    let Ok(mut task) = assembly.apply.tasks.try_recv() else {
+        return Ok(false);
+    };
     if let ApplyTask::Entries(entries) = &mut task.1 {
         entries.iter_mut().for_each(visit);
     }

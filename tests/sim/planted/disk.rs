@@ -27,25 +27,43 @@ pub(crate) fn damage_disk(bug: Option<Bug>, disk: &Arc<Disk>) {
     let write = |write: LogWrite| disk.write(&[write]).expect(READABLE);
     match bug {
         Some(Bug::ForgottenVote) => {
-            write(LogWrite { hard_state: Some(HardState { vote: 0, ..log.hard_state }), ..LogWrite::default() });
+            write(LogWrite {
+                hard_state: Some(HardState {
+                    vote: 0,
+                    ..log.hard_state
+                }),
+                ..LogWrite::default()
+            });
         }
         Some(Bug::ForgottenEntry) if log.last.index > log.start.index + 1 => {
             // Writing an entry removes all entries after it.
-            let entries = disk.entries(log.last.index - 1, log.last.index, u64::MAX).expect(READABLE);
-            write(LogWrite { entries, ..LogWrite::default() });
+            let entries = disk
+                .entries(log.last.index - 1, log.last.index, u64::MAX)
+                .expect(READABLE);
+            write(LogWrite {
+                entries,
+                ..LogWrite::default()
+            });
         }
         Some(Bug::AppliedIndexBehind) => {
-            change_applied(&*disk.open_state(), |applied| applied.index = applied.index.saturating_sub(1));
+            change_applied(&*disk.open_state(), |applied| {
+                applied.index = applied.index.saturating_sub(1)
+            });
         }
         Some(Bug::LearnersVote) => change_applied(&*disk.open_state(), |applied| {
             let configuration = &mut applied.configuration;
             configuration.voters.append(&mut configuration.learners);
             configuration.voters.sort_unstable();
         }),
-        Some(Bug::AppliedIndexAhead) => change_applied(&*disk.open_state(), |applied| applied.index += 1),
-        Some(Bug::LearnersNotStored) => change_applied(&*disk.open_state(), |applied| applied.configuration.learners.clear()),
+        Some(Bug::AppliedIndexAhead) => {
+            change_applied(&*disk.open_state(), |applied| applied.index += 1)
+        }
+        Some(Bug::LearnersNotStored) => change_applied(&*disk.open_state(), |applied| {
+            applied.configuration.learners.clear()
+        }),
         Some(Bug::RemovedVotes) => {
-            let members = Membership::load(disk.open_state().read().expect(READABLE).as_ref()).expect(READABLE);
+            let members = Membership::load(disk.open_state().read().expect(READABLE).as_ref())
+                .expect(READABLE);
             change_applied(&*disk.open_state(), |applied| {
                 let voters = &mut applied.configuration.voters;
                 voters.extend(members.removed());
@@ -66,7 +84,9 @@ pub(crate) fn damage_snapshot(bug: Option<Bug>, old: &dyn Durable, snapshot: &dy
         Some(Bug::SnapshotWithoutUsers) => clear(snapshot, &[Table::User, Table::Role]),
         Some(Bug::SnapshotKeepsConfiguration) => {
             let old = read_applied(old.read().expect(READABLE).as_ref()).expect(READABLE);
-            change_applied(snapshot, |applied| applied.configuration = old.configuration);
+            change_applied(snapshot, |applied| {
+                applied.configuration = old.configuration
+            });
         }
         _ => {}
     }
@@ -97,7 +117,8 @@ pub(crate) fn damage_history(bug: Option<Bug>, store: &MvccStore) -> Result<()> 
     let rows = state.read()?;
     state.commit(&mut |batch| {
         flatten_leaves(&*rows, batch)?;
-        lost.iter().try_for_each(|(table, key, _)| batch.delete(*table, key))
+        lost.iter()
+            .try_for_each(|(table, key, _)| batch.delete(*table, key))
     })?;
     convert(state)
 }
@@ -105,17 +126,31 @@ pub(crate) fn damage_history(bug: Option<Bug>, store: &MvccStore) -> Result<()> 
 /// Lowers the current revision if it ended with a delete. The keys stay deleted.
 fn forget_last_delete(state: &dyn Durable) -> Result<()> {
     let rows = state.read()?;
-    let last = rows.last(Table::Record)?.and_then(|(key, _)| Revision::from_record_key(key));
-    let Some((last, true)) = last else { return Ok(()) };
-    delete_rows(state, Table::Record, |key, _| Revision::from_record_key(key).is_some_and(|(at, _)| at.main == last.main))?;
-    state.commit(&mut |batch| batch.put(Table::Meta, meta::CURRENT_REVISION, &(last.main - 1).to_le_bytes()))
+    let last = rows
+        .last(Table::Record)?
+        .and_then(|(key, _)| Revision::from_record_key(key));
+    let Some((last, true)) = last else {
+        return Ok(());
+    };
+    delete_rows(state, Table::Record, |key, _| {
+        Revision::from_record_key(key).is_some_and(|(at, _)| at.main == last.main)
+    })?;
+    state.commit(&mut |batch| {
+        batch.put(
+            Table::Meta,
+            meta::CURRENT_REVISION,
+            &(last.main - 1).to_le_bytes(),
+        )
+    })
 }
 
 fn change_applied(state: &dyn Durable, change: impl FnOnce(&mut AppliedState)) {
     let mut applied = read_applied(state.read().expect(READABLE).as_ref()).expect(READABLE);
     change(&mut applied);
     let encoded = encode_applied(&applied);
-    state.commit(&mut |batch| batch.put(Table::Meta, meta::APPLIED, &encoded)).expect(READABLE);
+    state
+        .commit(&mut |batch| batch.put(Table::Meta, meta::APPLIED, &encoded))
+        .expect(READABLE);
 }
 
 fn clear(state: &dyn Durable, tables: &[Table]) {
@@ -124,7 +159,11 @@ fn clear(state: &dyn Durable, tables: &[Table]) {
     }
 }
 
-fn delete_rows(state: &dyn Durable, table: Table, matches: impl Fn(&[u8], &[u8]) -> bool) -> Result<()> {
+fn delete_rows(
+    state: &dyn Durable,
+    table: Table,
+    matches: impl Fn(&[u8], &[u8]) -> bool,
+) -> Result<()> {
     let rows = state.read()?;
     state.commit(&mut |batch| {
         for row in rows.scan(table, &[])? {

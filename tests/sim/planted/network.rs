@@ -15,13 +15,31 @@ pub(crate) fn change_message(bug: Option<Bug>, members: &[Member], message: &mut
         (Some(Bug::VoteForAll), message_type::REQUEST_VOTE_RESPONSE) => message.reject = false,
         (Some(Bug::CommittedOlderTerm), message_type::APPEND) => {
             let is_stored = |member: &&Member, index: u64, term: u64| {
-                member.disk.entries(index, index + 1, u64::MAX).is_ok_and(|found| found[0].term == term)
+                member
+                    .disk
+                    .entries(index, index + 1, u64::MAX)
+                    .is_ok_and(|found| found[0].term == term)
             };
-            let has_quorum =
-                |index, term| members.iter().filter(|member| is_stored(member, index, term)).count() * 2 > members.len();
-            let sent = message.entries.iter().map(|entry| (entry.index, entry.term));
-            let replicated = sent.chain([(message.index, message.log_term)]).filter(|&(index, term)| has_quorum(index, term));
-            message.commit = replicated.map(|(index, _)| index).max().unwrap_or(0).max(message.commit);
+            let has_quorum = |index, term| {
+                members
+                    .iter()
+                    .filter(|member| is_stored(member, index, term))
+                    .count()
+                    * 2
+                    > members.len()
+            };
+            let sent = message
+                .entries
+                .iter()
+                .map(|entry| (entry.index, entry.term));
+            let replicated = sent
+                .chain([(message.index, message.log_term)])
+                .filter(|&(index, term)| has_quorum(index, term));
+            message.commit = replicated
+                .map(|(index, _)| index)
+                .max()
+                .unwrap_or(0)
+                .max(message.commit);
         }
         _ => {}
     }
@@ -37,7 +55,9 @@ pub(crate) fn acknowledge_early(bug: Option<Bug>, process: &Process) {
     if bug != Some(Bug::AcknowledgedBeforeSync) {
         return;
     }
-    let Some(last) = process.writes.last_entry() else { return };
+    let Some(last) = process.writes.last_entry() else {
+        return;
+    };
     let server = &process.assembly.server;
     let status = server.node.status();
     if status.role == Role::Follower && status.term == last.term {

@@ -6,7 +6,9 @@ use std::{
     time::Instant,
 };
 
-use quorate_proto::etcdserverpb::{DeleteRangeRequest, LeaseKeepAliveResponse, RequestOp, TxnRequest, request_op::Request};
+use quorate_proto::etcdserverpb::{
+    DeleteRangeRequest, LeaseKeepAliveResponse, RequestOp, TxnRequest, request_op::Request,
+};
 use tokio::sync::OnceCell;
 use tonic::Status;
 
@@ -32,8 +34,8 @@ pub(crate) struct RequestBugs {
 }
 
 impl RequestBugs {
-    /// Changes a client's request or credentials before the request is served. Returns a response if
-    /// the request is not to be served at all.
+    /// Changes a client's request or credentials before the request is served. Returns a response
+    /// if the request is not to be served at all.
     ///
     /// # Errors
     /// The refusal, if the client may not do this.
@@ -46,7 +48,9 @@ impl RequestBugs {
     ) -> Result<Option<Answer>, Status> {
         match (bug, call) {
             (Some(Bug::StaleRead), Call::Range(range)) => range.serializable = true,
-            (Some(Bug::ReadsCompacted), Call::Range(range)) if range.revision < server.state.store.compact_revision() => {
+            (Some(Bug::ReadsCompacted), Call::Range(range))
+                if range.revision < server.state.store.compact_revision() =>
+            {
                 range.revision = 0;
             }
             (Some(Bug::ReadBeforeApplied), Call::Range(range)) if !range.serializable => {
@@ -58,18 +62,33 @@ impl RequestBugs {
                     range.serializable = true;
                 }
             }
-            (Some(Bug::HalfTransaction), Call::Txn(request)) => return txn_keeping_first_put(server, request).await.map(Some),
+            (Some(Bug::HalfTransaction), Call::Txn(request)) => {
+                return txn_keeping_first_put(server, request).await.map(Some);
+            }
             (Some(Bug::RevokeInParts), Call::LeaseRevoke(request)) => {
                 let keys = server.state.lessor.read().get(request.id).map(Lease::keys);
                 if let Some([first, _, ..]) = keys.as_deref() {
-                    let delete = DeleteRangeRequest { key: first.clone(), ..DeleteRangeRequest::default() };
-                    quorate_core::parts::delete_range(server.clone(), root_credentials(), delete).await?;
+                    let delete = DeleteRangeRequest {
+                        key: first.clone(),
+                        ..DeleteRangeRequest::default()
+                    };
+                    quorate_core::parts::delete_range(server.clone(), root_credentials(), delete)
+                        .await?;
                 }
             }
             (Some(Bug::RenewedWithoutLeader), Call::LeaseKeepAlive(request)) => {
-                let ttl = server.state.lessor.read().get(request.id).map(|lease| lease.granted_secs);
+                let ttl = server
+                    .state
+                    .lessor
+                    .read()
+                    .get(request.id)
+                    .map(|lease| lease.granted_secs);
                 if let Some(ttl) = ttl {
-                    let answer = LeaseKeepAliveResponse { header: server.header_at(0), id: request.id, ttl };
+                    let answer = LeaseKeepAliveResponse {
+                        header: server.header_at(0),
+                        id: request.id,
+                        ttl,
+                    };
                     return Ok(Some(Answer::LeaseKeepAlive(answer)));
                 }
             }
@@ -81,18 +100,27 @@ impl RequestBugs {
     /// Returns the read index of a recent round, or of a new round. `None` if the round fails.
     async fn join_round(&self, server: &ServerHandle) -> Option<u64> {
         let now = server.clock.now();
-        if self.round_started.get().is_none_or(|started| started + TICK <= now) {
+        if self
+            .round_started
+            .get()
+            .is_none_or(|started| started + TICK <= now)
+        {
             self.round_started.set(Some(now));
             self.round.take();
         }
         let round = Rc::clone(&self.round.borrow());
-        *round.get_or_init(|| async { server.node.read_index(Default::default()).await.ok() }).await
+        *round
+            .get_or_init(|| async { server.node.read_index(Default::default()).await.ok() })
+            .await
     }
 }
 
 /// Swaps the responses of the first two puts.
 pub(crate) fn swap_answers(bug: Option<Bug>, done: &mut [(usize, Outcome)]) {
-    let mut puts = done.iter_mut().map(|(_, outcome)| outcome).filter(|it| matches!(it, Outcome::Answered(Answer::Put(_))));
+    let mut puts = done
+        .iter_mut()
+        .map(|(_, outcome)| outcome)
+        .filter(|it| matches!(it, Outcome::Answered(Answer::Put(_))));
     if bug == Some(Bug::SwappedAnswers)
         && let (Some(one), Some(other)) = (puts.next(), puts.next())
     {
@@ -100,11 +128,17 @@ pub(crate) fn swap_answers(bug: Option<Bug>, done: &mut [(usize, Outcome)]) {
     }
 }
 
-async fn txn_keeping_first_put(server: &ServerHandle, request: &TxnRequest) -> Result<Answer, Status> {
-    let result = quorate_core::parts::local_txn(server.clone(), root_credentials(), request.clone()).await;
+async fn txn_keeping_first_put(
+    server: &ServerHandle,
+    request: &TxnRequest,
+) -> Result<Answer, Status> {
+    let result =
+        quorate_core::parts::local_txn(server.clone(), root_credentials(), request.clone()).await;
     if let Err(status) = &result
         && matches!(outcome(status), Outcome::Refused(_))
-        && let Some(RequestOp { request: Some(Request::RequestPut(put)) }) = request.success.first()
+        && let Some(RequestOp {
+            request: Some(Request::RequestPut(put)),
+        }) = request.success.first()
     {
         // The client gets the refusal of the transaction in any case.
         let _ = quorate_core::parts::put(server.clone(), root_credentials(), put.clone()).await;

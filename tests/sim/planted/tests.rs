@@ -8,8 +8,8 @@ use crate::{Options, Scenario, Simulator, faults::Kind, tests::on_all_cores};
 /// Seeds within which a bug must be found.
 const SEEDS: u64 = 400;
 
-/// The bugs, the scenario in which each of them shows soonest, and the first seed. That seed has found
-/// the bug, and does so until the server's code changes. Runs of seed 0 are long.
+/// The bugs, the scenario in which each of them shows soonest, and the first seed. That seed has
+/// found the bug, and does so until the server's code changes. Runs of seed 0 are long.
 const PLANTED: &[(Bug, Option<Scenario>, u64)] = &[
     (Bug::ForgottenVote, Some(Scenario::SplitVotes), 19),
     (Bug::ForgottenEntry, None, 1),
@@ -61,12 +61,20 @@ const PLANTED: &[(Bug, Option<Scenario>, u64)] = &[
 fn find(bug: Bug, scenario: Option<Scenario>, first: u64) -> Option<(u64, String)> {
     let simulator = Simulator::with_bug(bug);
     (first..first + SEEDS).find_map(|seed| {
-        let mut options = Options { scenario, ..Options::seed(seed) };
+        let mut options = Options {
+            scenario,
+            ..Options::seed(seed)
+        };
         if scenario.is_none() {
             // They have their own scenarios.
             options.without.extend([Kind::Members, Kind::Users]);
         }
-        simulator.run(&options).findings.into_iter().next().map(|finding| (seed, finding))
+        simulator
+            .run(&options)
+            .findings
+            .into_iter()
+            .next()
+            .map(|finding| (seed, finding))
     })
 }
 
@@ -74,8 +82,10 @@ fn find(bug: Bug, scenario: Option<Scenario>, first: u64) -> Option<(u64, String
 #[test]
 fn every_planted_bug_is_found() {
     let only = std::env::var("QUORATE_PLANTED").ok();
-    let selected: Vec<_> =
-        PLANTED.iter().filter(|(bug, ..)| only.as_ref().is_none_or(|name| *name == format!("{bug:?}"))).collect();
+    let selected: Vec<_> = PLANTED
+        .iter()
+        .filter(|(bug, ..)| only.as_ref().is_none_or(|name| *name == format!("{bug:?}")))
+        .collect();
     assert!(!selected.is_empty(), "unknown bug {only:?}");
     let missed = Mutex::new(Vec::new());
     on_all_cores(selected, |&(bug, scenario, first)| {

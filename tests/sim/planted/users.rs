@@ -42,20 +42,28 @@ impl UserBugs {
     ) -> Result<(), Status> {
         match (bug, call) {
             (Some(Bug::PermissionCheckedEarly), Call::Range(range)) => {
-                let may_read = |auth: &AuthStore, author: &Author| auth.check_range(author, &range.key, &range.range_end);
+                let may_read = |auth: &AuthStore, author: &Author| {
+                    auth.check_range(author, &range.key, &range.range_end)
+                };
                 credentials.authorize(server, may_read).await?;
                 *credentials = root_credentials();
             }
             (Some(Bug::CachedPermissionKept), Call::Range(range)) => {
                 let caller = credentials.caller(server).await;
-                match caller.ok().and_then(|caller| self.stale_permission(server, &caller.author, range)) {
+                match caller
+                    .ok()
+                    .and_then(|caller| self.stale_permission(server, &caller.author, range))
+                {
                     Some(true) => *credentials = root_credentials(),
-                    Some(false) => return Err(Status::permission_denied(refusal::PERMISSION_DENIED)),
+                    Some(false) => {
+                        return Err(Status::permission_denied(refusal::PERMISSION_DENIED));
+                    }
                     None => {}
                 }
             }
             (Some(Bug::CachedPasswordKept), Call::Auth(AuthCall::Authenticate(login))) => {
-                // Like the login itself, this uses the newest password. The login reports any failure.
+                // Like the login itself, this uses the newest password. The login reports any
+                // failure.
                 let _ = server.linearizable().await;
                 self.accept_old_password(server, login);
             }
@@ -65,11 +73,25 @@ impl UserBugs {
     }
 
     /// Returns the cached permission for a read, if it differs from the current permission.
-    fn stale_permission(&self, server: &ServerHandle, author: &Author, range: &RangeRequest) -> Option<bool> {
+    fn stale_permission(
+        &self,
+        server: &ServerHandle,
+        author: &Author,
+        range: &RangeRequest,
+    ) -> Option<bool> {
         let auth = server.state.auth.read();
-        let read = (auth.user(&author.user)?.roles().to_vec(), range.key.clone(), range.range_end.clone());
-        let author = Author { revision: auth.revision(), ..author.clone() };
-        let current = auth.check_range(&author, &range.key, &range.range_end).is_ok();
+        let read = (
+            auth.user(&author.user)?.roles().to_vec(),
+            range.key.clone(),
+            range.range_end.clone(),
+        );
+        let author = Author {
+            revision: auth.revision(),
+            ..author.clone()
+        };
+        let current = auth
+            .check_range(&author, &range.key, &range.range_end)
+            .is_ok();
         let cached = *self.may_read.borrow_mut().entry(read).or_insert(current);
         (cached != current).then_some(cached)
     }
@@ -77,9 +99,16 @@ impl UserBugs {
     /// Changes a login so that it succeeds only with the cached password.
     fn accept_old_password(&self, server: &ServerHandle, login: &mut AuthenticateRequest) {
         let auth = server.state.auth.read();
-        let Some(current) = auth.user(&login.name).and_then(|user| simulated_password(user.password_hash())) else { return };
+        let Some(current) = auth
+            .user(&login.name)
+            .and_then(|user| simulated_password(user.password_hash()))
+        else {
+            return;
+        };
         let mut passwords = self.passwords.borrow_mut();
-        let cached = passwords.entry(login.name.clone()).or_insert_with(|| current.to_owned());
+        let cached = passwords
+            .entry(login.name.clone())
+            .or_insert_with(|| current.to_owned());
         if login.password == *cached {
             current.clone_into(&mut login.password);
         } else {
@@ -89,16 +118,40 @@ impl UserBugs {
 }
 
 /// Creates the authenticator of a member with this bug.
-pub(crate) fn authenticator(bug: Option<Bug>, token_ttl: Duration, clock: Clock, numbers: RandomNumbers) -> Authenticator {
-    let token_ttl = if bug == Some(Bug::TokensShortLived) { Duration::from_secs(1) } else { token_ttl };
+pub(crate) fn authenticator(
+    bug: Option<Bug>,
+    token_ttl: Duration,
+    clock: Clock,
+    numbers: RandomNumbers,
+) -> Authenticator {
+    let token_ttl = if bug == Some(Bug::TokensShortLived) {
+        Duration::from_secs(1)
+    } else {
+        token_ttl
+    };
     // These bugs bypass the real check with `root_credentials`.
-    let certificates_name_users = matches!(bug, Some(Bug::PermissionCheckedEarly | Bug::CachedPermissionKept));
-    crate::passwords::authenticator(&AuthConfig { token_ttl, certificates_name_users, ..AuthConfig::default() }, clock, numbers)
+    let certificates_name_users = matches!(
+        bug,
+        Some(Bug::PermissionCheckedEarly | Bug::CachedPermissionKept)
+    );
+    crate::passwords::authenticator(
+        &AuthConfig {
+            token_ttl,
+            certificates_name_users,
+            ..AuthConfig::default()
+        },
+        clock,
+        numbers,
+    )
 }
 
 /// Returns the credentials of a client whose certificate names root.
 pub(crate) fn root_credentials() -> RequestCredentials {
     let mut extensions = Extensions::new();
-    extensions.insert(PeerCertificate { common_name: ROOT.into(), dns_names: [].into(), ip_addresses: [].into() });
+    extensions.insert(PeerCertificate {
+        common_name: ROOT.into(),
+        dns_names: [].into(),
+        ip_addresses: [].into(),
+    });
     RequestCredentials::of_stream(&HeaderMap::new(), &extensions)
 }

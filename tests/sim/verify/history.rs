@@ -169,7 +169,11 @@ impl Answer {
 impl Operation {
     /// Returns the response, if there was one.
     pub fn answer(&self) -> Option<&Answer> {
-        if let Outcome::Answered(answer) = &self.outcome { Some(answer) } else { None }
+        if let Outcome::Answered(answer) = &self.outcome {
+            Some(answer)
+        } else {
+            None
+        }
     }
 
     /// Returns the revision in the header of the response.

@@ -16,13 +16,23 @@ pub struct Span {
 
 impl Span {
     pub fn new(key: &Bytes, range_end: &Bytes) -> Self {
-        Self { key: key.clone(), end: range_end.clone() }
+        Self {
+            key: key.clone(),
+            end: range_end.clone(),
+        }
     }
 
     /// Interprets the pair as a watch request does: an empty key means the lowest key.
     pub(crate) fn of_watch(key: &Bytes, range_end: &Bytes) -> Self {
-        let key = if key.is_empty() { Bytes::from_static(b"\0") } else { key.clone() };
-        Self { key, end: range_end.clone() }
+        let key = if key.is_empty() {
+            Bytes::from_static(b"\0")
+        } else {
+            key.clone()
+        };
+        Self {
+            key,
+            end: range_end.clone(),
+        }
     }
 
     pub fn contains(&self, key: &[u8]) -> bool {
@@ -67,7 +77,9 @@ mod tests {
         assert!(span("a", "").contains(b"a") && !span("a", "").contains(b"a\0"));
         assert!(span("b", "\0").contains(b"\xff") && !span("b", "\0").contains(b"a"));
         assert!(span("a", "c").contains(b"b") && !span("a", "c").contains(b"c"));
-        assert!(span("b", "b").is_empty() && span("b", "a").is_empty() && !span("b", "\0").is_empty());
+        assert!(
+            span("b", "b").is_empty() && span("b", "a").is_empty() && !span("b", "\0").is_empty()
+        );
         assert!(Span::of_watch(&Bytes::new(), &"\0".into()).contains(b"\0"));
     }
 }

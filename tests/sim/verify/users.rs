@@ -84,7 +84,9 @@ impl TokenClock {
     /// Returns the latest time at which the process began to measure the age of a token renewed by
     /// this entry. `None` if that is not known.
     pub fn since(&self, renewed: u64) -> Option<Moment> {
-        self.0.get(self.0.partition_point(|(index, _)| *index < renewed)).map(|(_, moment)| *moment)
+        self.0
+            .get(self.0.partition_point(|(index, _)| *index < renewed))
+            .map(|(_, moment)| *moment)
     }
 }
 

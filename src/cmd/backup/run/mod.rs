@@ -44,9 +44,10 @@ const STOP_WITHIN: Duration = Duration::from_secs(10);
 
 /// Save a snapshot, and then upload each change within about a second
 ///
-/// It runs until SIGINT or SIGTERM, and works with etcd 3.5 and later too. With authentication on, it needs a user with the role
-/// root. Credentials for the store come from the usual variables, such as AWS_ACCESS_KEY_ID and AWS_ENDPOINT_URL. TMPDIR needs
-/// space for two snapshots, and 1 GiB for changes while the store fails.
+/// It runs until SIGINT or SIGTERM, and works with etcd 3.5 and later too. With authentication on,
+/// it needs a user with the role root. Credentials for the store come from the usual variables,
+/// such as AWS_ACCESS_KEY_ID and AWS_ENDPOINT_URL. TMPDIR needs space for two snapshots, and 1 GiB
+/// for changes while the store fails.
 #[derive(Debug, clap::Args)]
 pub(crate) struct Args {
     /// Where to write: a local folder, or a URL that begins with s3://, gs:// or az://
@@ -57,7 +58,8 @@ pub(crate) struct Args {
     #[arg(long, value_name = "KEY")]
     recipient: Vec<String>,
 
-    /// Keep the moments of this period, such as 36h or 7d, and the last moment of each history; delete the rest
+    /// Keep the moments of this period, such as 36h or 7d, and the last moment of each history;
+    /// delete the rest
     #[arg(long, value_name = "DURATION", default_value = "3d", value_parser = parse_period)]
     keep: Duration,
 
@@ -65,7 +67,8 @@ pub(crate) struct Args {
     #[arg(long, value_name = "DURATION", default_value = "6h", value_parser = parse_period)]
     snapshot_every: Duration,
 
-    /// Take a new snapshot after this many bytes of changes; by default the size of the last snapshot, and at least 256 MiB
+    /// Take a new snapshot after this many bytes of changes; by default the size of the last
+    /// snapshot, and at least 256 MiB
     #[arg(long, value_name = "SIZE")]
     snapshot_after: Option<ByteSize>,
 
@@ -90,16 +93,31 @@ impl Args {
         }
         let uploads = Uploads::start(store, self.keep);
         let metrics = async {
-            let Some(address) = &self.metrics_addr else { return std::future::pending().await };
+            let Some(address) = &self.metrics_addr else {
+                return std::future::pending().await;
+            };
             let metrics = Arc::clone(&uploads.metrics);
-            Listener::bind(address).await?.run(&move |socket| Arc::clone(&metrics).serve(socket)).await
+            Listener::bind(address)
+                .await?
+                .run(&move |socket| Arc::clone(&metrics).serve(socket))
+                .await
         };
         if keys.is_empty() {
             note("Warning: without --recipient, the backup is not encrypted");
         }
-        let schedule = Schedule::new(self.snapshot_every, self.snapshot_after.map(|size| size.as_u64()));
+        let schedule = Schedule::new(
+            self.snapshot_every,
+            self.snapshot_after.map(|size| size.as_u64()),
+        );
         let (mut signals, stop_at) = (Signals::listen()?, Cell::new(None));
-        let mut follower = Follower { client: &client, keys, uploads: &uploads, schedule, recorder, stop_at: &stop_at };
+        let mut follower = Follower {
+            client: &client,
+            keys,
+            uploads: &uploads,
+            schedule,
+            recorder,
+            stop_at: &stop_at,
+        };
         let stop = async {
             signals.wait().await;
             stop_at.set(Some(now()));
@@ -112,19 +130,37 @@ impl Args {
             ended = Box::pin(follower.run()) => ended?,
             () = stop => false,
         };
-        let unsaved = || CliError::new(Kind::General, "the last changes are not saved; the next start reads them again");
+        let unsaved = || {
+            CliError::new(
+                Kind::General,
+                "the last changes are not saved; the next start reads them again",
+            )
+        };
         tokio::select! {
             finished = timeout(STOP_WITHIN, follower.finish()) => finished.map_err(|_| unsaved())??,
             () = signals.wait() => return Err(unsaved()),
         }
-        if has_all_changes { Ok(()) } else { Err(unsaved()) }
+        if has_all_changes {
+            Ok(())
+        } else {
+            Err(unsaved())
+        }
     }
 
     /// Refuses to add plain objects to an encrypted backup. The flag has probably been lost.
     fn check_encryption(&self, catalog: &Catalog) -> Result<(), CliError> {
-        if self.recipient.is_empty() && catalog.histories().last().is_some_and(|newest| newest.is_encrypted) {
-            let error = CliError::bad_args(format!("the backup in {} is encrypted, but --recipient is not given", self.url));
-            return Err(error.hint("Give --recipient, or use another URL for a backup that is not encrypted."));
+        if self.recipient.is_empty()
+            && catalog
+                .histories()
+                .last()
+                .is_some_and(|newest| newest.is_encrypted)
+        {
+            let error = CliError::bad_args(format!(
+                "the backup in {} is encrypted, but --recipient is not given",
+                self.url
+            ));
+            return Err(error
+                .hint("Give --recipient, or use another URL for a backup that is not encrypted."));
         }
         Ok(())
     }

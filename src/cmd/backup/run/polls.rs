@@ -1,4 +1,5 @@
-//! Reads what a watch does not show: leases, users, prefix quotas, the compact revision, and hashes.
+//! Reads what a watch does not show: leases, users, prefix quotas, the compact revision, and
+//! hashes.
 
 use std::{cell::Cell, collections::HashSet, time::Duration};
 
@@ -7,8 +8,9 @@ use quorate_backup::{Hash, Lease, Millis, Poll, Users, now};
 use quorate_proto::{
     authpb,
     etcdserverpb::{
-        AuthRoleGetRequest, AuthRoleListRequest, AuthStatusRequest, AuthUserGetRequest, AuthUserListRequest, HashKvRequest,
-        LeaseLeasesRequest, LeaseTimeToLiveRequest, RangeRequest,
+        AuthRoleGetRequest, AuthRoleListRequest, AuthStatusRequest, AuthUserGetRequest,
+        AuthUserListRequest, HashKvRequest, LeaseLeasesRequest, LeaseTimeToLiveRequest,
+        RangeRequest,
     },
     storage::{ListQuotasRequest, Quota, Quotas},
 };
@@ -67,7 +69,10 @@ macro_rules! ask {
 
 /// Polls once a second. The first poll has all leases and users, and the others have the changes.
 /// After a signal, the leases are listed however many there are.
-pub(super) fn polls(client: &Client, stop_at: &Cell<Option<Millis>>) -> impl Stream<Item = Result<Polled, RpcError>> {
+pub(super) fn polls(
+    client: &Client,
+    stop_at: &Cell<Option<Millis>>,
+) -> impl Stream<Item = Result<Polled, RpcError>> {
     let poller = Poller {
         client,
         compact_revision: 0,
@@ -77,14 +82,17 @@ pub(super) fn polls(client: &Client, stop_at: &Cell<Option<Millis>>) -> impl Str
         auth: None,
         quotas: None,
     };
-    stream::unfold((poller, Instant::now()), move |(mut poller, at)| async move {
-        sleep_until(at).await;
-        if stop_at.get().is_some() {
-            poller.list_leases_at = Instant::now();
-        }
-        let next = Instant::now() + POLL_INTERVAL;
-        Some((poller.poll().await, (poller, next)))
-    })
+    stream::unfold(
+        (poller, Instant::now()),
+        move |(mut poller, at)| async move {
+            sleep_until(at).await;
+            if stop_at.get().is_some() {
+                poller.list_leases_at = Instant::now();
+            }
+            let next = Instant::now() + POLL_INTERVAL;
+            Some((poller.poll().await, (poller, next)))
+        },
+    )
 }
 
 /// Asks for the hash of the history, with pauses.
@@ -92,25 +100,48 @@ pub(super) fn hashes(connection: &Connection) -> impl Stream<Item = Hash> {
     let answers = stream::unfold(HASH_PAUSE_MIN, move |pause| async move {
         sleep(pause).await;
         let began = Instant::now();
-        let answer = connection.clone().maintenance().hash_kv(HashKvRequest { revision: 0 }).await;
-        Some((answer, HASH_PAUSE_MIN.max(began.elapsed() * HASH_PAUSE_FACTOR)))
+        let answer = connection
+            .clone()
+            .maintenance()
+            .hash_kv(HashKvRequest { revision: 0 })
+            .await;
+        Some((
+            answer,
+            HASH_PAUSE_MIN.max(began.elapsed() * HASH_PAUSE_FACTOR),
+        ))
     });
     answers.filter_map(|answer| async {
-        let failed = |status: &_| note(format_args!("cannot read the cluster's hash: {}", rpc_error::text(status)));
+        let failed = |status: &_| {
+            note(format_args!(
+                "cannot read the cluster's hash: {}",
+                rpc_error::text(status)
+            ))
+        };
         let answer = answer.inspect_err(failed).ok()?.into_inner();
         // etcd 3.5 does not name the hashed revision. It is that of the header.
-        Some(Hash { revision: answer.header?.revision, compact_revision: answer.compact_revision, hash: answer.hash })
+        Some(Hash {
+            revision: answer.header?.revision,
+            compact_revision: answer.compact_revision,
+            hash: answer.hash,
+        })
     })
 }
 
 impl Poller<'_> {
     async fn poll(&mut self) -> Result<Polled, RpcError> {
         let began = now();
-        let header = ask!(self.client, kv.range(probe(0))).await?.header.unwrap_or_default();
+        let header = ask!(self.client, kv.range(probe(0)))
+            .await?
+            .header
+            .unwrap_or_default();
         let time = now();
         self.find_compact_revision(header.revision).await?;
-        let mut poll =
-            Poll { revision: header.revision, compact_revision: self.compact_revision, is_partial: true, ..Poll::default() };
+        let mut poll = Poll {
+            revision: header.revision,
+            compact_revision: self.compact_revision,
+            is_partial: true,
+            ..Poll::default()
+        };
         let has_listed_leases = Instant::now() >= self.list_leases_at;
         if has_listed_leases {
             self.list_leases(&mut poll).await?;
@@ -118,12 +149,19 @@ impl Poller<'_> {
         self.read_ttls(&mut poll).await?;
         poll.users = self.changed_users().await?;
         poll.quotas = self.changed_quotas().await?;
-        Ok(Polled { poll, cluster: header.cluster_id, has_listed_leases, began, time })
+        Ok(Polled {
+            poll,
+            cluster: header.cluster_id,
+            has_listed_leases,
+            began,
+            time,
+        })
     }
 
     /// Searches the oldest revision that can be read. No cheap request returns it.
     async fn find_compact_revision(&mut self, current: i64) -> Result<(), RpcError> {
-        let is_compacted = async |revision| match ask!(self.client, kv.range(probe(revision))).await {
+        let is_compacted = async |revision| match ask!(self.client, kv.range(probe(revision))).await
+        {
             Err(error) if error.to_string().ends_with("has been compacted") => Ok(true),
             answer => answer.map(|_| false),
         };
@@ -131,7 +169,11 @@ impl Poller<'_> {
         if compacted < current && is_compacted(compacted).await? {
             while readable - compacted > 1 {
                 let middle = compacted.midpoint(readable);
-                if is_compacted(middle).await? { compacted = middle } else { readable = middle }
+                if is_compacted(middle).await? {
+                    compacted = middle
+                } else {
+                    readable = middle
+                }
             }
             self.compact_revision = readable;
         }
@@ -140,17 +182,25 @@ impl Poller<'_> {
 
     async fn list_leases(&mut self, poll: &mut Poll) -> Result<(), RpcError> {
         let began = Instant::now();
-        let listed: HashSet<_> =
-            ask!(self.client, lease.lease_leases(LeaseLeasesRequest {})).await?.leases.iter().map(|lease| lease.id).collect();
+        let listed: HashSet<_> = ask!(self.client, lease.lease_leases(LeaseLeasesRequest {}))
+            .await?
+            .leases
+            .iter()
+            .map(|lease| lease.id)
+            .collect();
         if listed.len() > FEW_LEASES {
             self.list_leases_at = began + LEASE_PAUSE_MAX.min(began.elapsed() * LEASE_PAUSE_FACTOR);
         }
         (poll.has_all_leases, poll.is_partial) = (self.leases.is_none(), false);
         let known = self.leases.take().unwrap_or_default();
         poll.ended_leases = known.difference(&listed).copied().collect();
-        poll.leases = listed.difference(&known).map(|&id| Lease { id, ttl_secs: 0 }).collect();
+        poll.leases = listed
+            .difference(&known)
+            .map(|&id| Lease { id, ttl_secs: 0 })
+            .collect();
         self.without_ttl.retain(|id| listed.contains(id));
-        self.without_ttl.extend(poll.leases.iter().map(|lease| lease.id));
+        self.without_ttl
+            .extend(poll.leases.iter().map(|lease| lease.id));
         self.leases = Some(listed);
         Ok(())
     }
@@ -159,11 +209,21 @@ impl Poller<'_> {
     async fn read_ttls(&mut self, poll: &mut Poll) -> Result<(), RpcError> {
         let end = Instant::now() + TTL_TIME_MAX;
         while !self.without_ttl.is_empty() && Instant::now() < end {
-            let ids = self.without_ttl.split_off(self.without_ttl.len().saturating_sub(REQUESTS_AT_A_TIME));
-            let asked =
-                ids.iter().map(|&id| ask!(self.client, lease.lease_time_to_live(LeaseTimeToLiveRequest { id, keys: false })));
+            let ids = self
+                .without_ttl
+                .split_off(self.without_ttl.len().saturating_sub(REQUESTS_AT_A_TIME));
+            let asked = ids.iter().map(|&id| {
+                ask!(
+                    self.client,
+                    lease.lease_time_to_live(LeaseTimeToLiveRequest { id, keys: false })
+                )
+            });
             let answers = futures_util::future::try_join_all(asked).await?;
-            poll.leases.extend(ids.iter().zip(answers).map(|(&id, answer)| Lease { id, ttl_secs: answer.granted_ttl }));
+            poll.leases
+                .extend(ids.iter().zip(answers).map(|(&id, answer)| Lease {
+                    id,
+                    ttl_secs: answer.granted_ttl,
+                }));
         }
         poll.is_partial |= !self.without_ttl.is_empty();
         Ok(())
@@ -176,7 +236,17 @@ impl Poller<'_> {
             listed => listed?,
         };
         // A restore counts the usage again.
-        let limits = Quotas { quotas: listed.quotas.into_iter().map(|quota| Quota { keys: 0, bytes: 0, ..quota }).collect() };
+        let limits = Quotas {
+            quotas: listed
+                .quotas
+                .into_iter()
+                .map(|quota| Quota {
+                    keys: 0,
+                    bytes: 0,
+                    ..quota
+                })
+                .collect(),
+        };
         let earlier = self.quotas.replace(limits.clone());
         Ok(Some(limits).filter(|limits| earlier.as_ref() != Some(limits)))
     }
@@ -184,33 +254,83 @@ impl Poller<'_> {
     async fn changed_users(&mut self) -> Result<Option<Users>, RpcError> {
         let client = self.client;
         let status = ask!(client, auth.auth_status(AuthStatusRequest {})).await?;
-        if self.auth.replace((status.auth_revision, status.enabled)) == Some((status.auth_revision, status.enabled)) {
+        if self.auth.replace((status.auth_revision, status.enabled))
+            == Some((status.auth_revision, status.enabled))
+        {
             return Ok(None);
         }
-        let users = each(ask!(client, auth.user_list(AuthUserListRequest {})).await?.users, async |name| {
-            let roles = ask!(client, auth.user_get(AuthUserGetRequest { name: name.clone() })).await?.roles;
-            Ok(authpb::User { name: name.into(), roles, ..Default::default() })
-        });
+        let users = each(
+            ask!(client, auth.user_list(AuthUserListRequest {}))
+                .await?
+                .users,
+            async |name| {
+                let roles = ask!(
+                    client,
+                    auth.user_get(AuthUserGetRequest { name: name.clone() })
+                )
+                .await?
+                .roles;
+                Ok(authpb::User {
+                    name: name.into(),
+                    roles,
+                    ..Default::default()
+                })
+            },
+        );
         let users = users.await?;
-        let roles = each(ask!(client, auth.role_list(AuthRoleListRequest {})).await?.roles, async |role| {
-            let mut key_permission = ask!(client, auth.role_get(AuthRoleGetRequest { role: role.clone() })).await?.perm;
-            // The server shows a permission for root that it does not store.
-            key_permission.retain(|_| role != "root");
-            Ok(authpb::Role { name: role.into(), key_permission })
-        });
-        Ok(Some(Users { is_enabled: status.enabled, revision: status.auth_revision, users, roles: roles.await? }))
+        let roles = each(
+            ask!(client, auth.role_list(AuthRoleListRequest {}))
+                .await?
+                .roles,
+            async |role| {
+                let mut key_permission = ask!(
+                    client,
+                    auth.role_get(AuthRoleGetRequest { role: role.clone() })
+                )
+                .await?
+                .perm;
+                // The server shows a permission for root that it does not store.
+                key_permission.retain(|_| role != "root");
+                Ok(authpb::Role {
+                    name: role.into(),
+                    key_permission,
+                })
+            },
+        );
+        Ok(Some(Users {
+            is_enabled: status.enabled,
+            revision: status.auth_revision,
+            users,
+            roles: roles.await?,
+        }))
     }
 }
 
 /// Reads each user or role. One that was removed since the list is left out.
-async fn each<T>(names: Vec<String>, read: impl AsyncFn(String) -> Result<T, RpcError>) -> Result<Vec<T>, RpcError> {
-    let answers = stream::iter(names).map(|name| read(name)).buffered(REQUESTS_AT_A_TIME);
-    let is_removed =
-        |answer: &Result<T, RpcError>| answer.as_ref().is_err_and(|error| error.to_string().ends_with("name not found"));
-    answers.filter(|answer| std::future::ready(!is_removed(answer))).try_collect().await
+async fn each<T>(
+    names: Vec<String>,
+    read: impl AsyncFn(String) -> Result<T, RpcError>,
+) -> Result<Vec<T>, RpcError> {
+    let answers = stream::iter(names)
+        .map(|name| read(name))
+        .buffered(REQUESTS_AT_A_TIME);
+    let is_removed = |answer: &Result<T, RpcError>| {
+        answer
+            .as_ref()
+            .is_err_and(|error| error.to_string().ends_with("name not found"))
+    };
+    answers
+        .filter(|answer| std::future::ready(!is_removed(answer)))
+        .try_collect()
+        .await
 }
 
 /// The cheapest linearizable read at a revision.
 fn probe(revision: i64) -> RangeRequest {
-    RangeRequest { key: "\0".into(), revision, count_only: true, ..RangeRequest::default() }
+    RangeRequest {
+        key: "\0".into(),
+        revision,
+        count_only: true,
+        ..RangeRequest::default()
+    }
 }

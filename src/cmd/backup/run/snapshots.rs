@@ -1,6 +1,7 @@
 //! Decides when to download a snapshot, and downloads it.
 //!
-//! After a change of users, a snapshot is downloaded only for the hashes of their passwords, which no other request returns.
+//! After a change of users, a snapshot is downloaded only for the hashes of their passwords, which
+//! no other request returns.
 
 use std::{io::Write, time::Duration};
 
@@ -67,19 +68,34 @@ impl Schedule {
         self.last.is_some()
     }
 
-    /// Returns whether a download is due, and if so, whether it is to be uploaded. Before a stop, passwords do not wait.
+    /// Returns whether a download is due, and if so, whether it is to be uploaded. Before a stop,
+    /// passwords do not wait.
     pub(super) fn due(&self, can_upload: bool, is_stopping: bool) -> Option<bool> {
         let is_old = |(taken, bytes): (Instant, u64)| {
-            taken.elapsed() >= self.every || self.changed_bytes > self.after_bytes.unwrap_or(bytes.max(CHANGE_BYTES_MIN))
+            taken.elapsed() >= self.every
+                || self.changed_bytes > self.after_bytes.unwrap_or(bytes.max(CHANGE_BYTES_MIN))
         };
         let uploads = can_upload && self.last.is_none_or(is_old);
-        let (is_paused, lacks_passwords) = (Instant::now() < self.paused_until, self.users_revision != self.passwords_revision);
+        let (is_paused, lacks_passwords) = (
+            Instant::now() < self.paused_until,
+            self.users_revision != self.passwords_revision,
+        );
         let is_urgent = is_stopping && lacks_passwords && !self.has_failed;
         (is_urgent || (!is_paused && (uploads || lacks_passwords))).then_some(uploads)
     }
 
-    pub(super) fn succeeded(&mut self, Downloaded { upload, users, began }: &Downloaded) {
-        (self.passwords_revision, self.paused_until) = (users.revision, Instant::now() + began.elapsed() * PAUSE_FACTOR);
+    pub(super) fn succeeded(
+        &mut self,
+        Downloaded {
+            upload,
+            users,
+            began,
+        }: &Downloaded,
+    ) {
+        (self.passwords_revision, self.paused_until) = (
+            users.revision,
+            Instant::now() + began.elapsed() * PAUSE_FACTOR,
+        );
         self.has_failed = false;
         if let Some(upload) = upload {
             (self.last, self.changed_bytes) = (Some((*began, upload.object.bytes)), 0);
@@ -91,23 +107,51 @@ impl Schedule {
     }
 }
 
-/// Downloads a snapshot to a temporary file. With `place`, it also makes the object for that segment.
+/// Downloads a snapshot to a temporary file. With `place`, it also makes the object for that
+/// segment.
 ///
 /// The download never waits for the store, because the server cannot reuse its pages meanwhile.
-pub(super) async fn download(connection: Connection, place: Option<Object>, keys: PublicKeys) -> Result<Downloaded, CliError> {
+pub(super) async fn download(
+    connection: Connection,
+    place: Option<Object>,
+    keys: PublicKeys,
+) -> Result<Downloaded, CliError> {
     let failed = |status| CliError::new(Kind::General, rpc_error::text(&status));
-    let silent = |_| CliError::new(Kind::General, format!("the server has sent nothing for {SILENCE_MAX:?}"));
+    let silent = |_| {
+        CliError::new(
+            Kind::General,
+            format!("the server has sent nothing for {SILENCE_MAX:?}"),
+        )
+    };
     let (began, mut file, mut time) = (Instant::now(), scratch_file()?, None);
-    let pieces = timeout(SILENCE_MAX, connection.maintenance().snapshot(SnapshotRequest {})).await;
+    let pieces = timeout(
+        SILENCE_MAX,
+        connection.maintenance().snapshot(SnapshotRequest {}),
+    )
+    .await;
     let mut pieces = pieces.map_err(silent)?.map_err(failed)?.into_inner();
-    while let Some(piece) = timeout(SILENCE_MAX, pieces.message()).await.map_err(silent)?.map_err(failed)? {
+    while let Some(piece) = timeout(SILENCE_MAX, pieces.message())
+        .await
+        .map_err(silent)?
+        .map_err(failed)?
+    {
         time.get_or_insert_with(now);
-        file.write_all(&piece.blob).map_err(quorate_backup::Error::Scratch)?;
+        file.write_all(&piece.blob)
+            .map_err(quorate_backup::Error::Scratch)?;
     }
     let pack = move || {
         let (snapshot, users) = Snapshot::received(file)?;
-        let upload = place.zip(time).map(|(place, time)| snapshot.pack(&place, time, &keys)).transpose()?;
-        Ok(Downloaded { upload, users, began })
+        let upload = place
+            .zip(time)
+            .map(|(place, time)| snapshot.pack(&place, time, &keys))
+            .transpose()?;
+        Ok(Downloaded {
+            upload,
+            users,
+            began,
+        })
     };
-    tokio::task::spawn_blocking(pack).await.map_err(|error| CliError::caused(Kind::General, error))?
+    tokio::task::spawn_blocking(pack)
+        .await
+        .map_err(|error| CliError::caused(Kind::General, error))?
 }

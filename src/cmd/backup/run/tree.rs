@@ -1,6 +1,7 @@
 //! Adds the changes of directories and TTLs of the HTTP keys API to those of the watch.
 //!
-//! A revision is passed on only when its records have arrived. So no segment has a key without its TTL.
+//! A revision is passed on only when its records have arrived. So no segment has a key without its
+//! TTL.
 
 use std::{collections::VecDeque, time::Duration};
 
@@ -39,7 +40,11 @@ impl TreeFeed {
     pub(super) fn new(client: &Client, after: i64, is_quorate: bool) -> Self {
         Self {
             client: client.clone(),
-            changes: TreeChanges::new(TreeChangesRequest { after, as_stored: true, ..Default::default() }),
+            changes: TreeChanges::new(TreeChangesRequest {
+                after,
+                as_stored: true,
+                ..Default::default()
+            }),
             pending: None,
             next_request: Instant::now(),
             is_quorate,
@@ -49,7 +54,8 @@ impl TreeFeed {
         }
     }
 
-    /// Puts the next changes of records at the front of `ready`, if they come before what is there. Cancel-safe.
+    /// Puts the next changes of records at the front of `ready`, if they come before what is there.
+    /// Cancel-safe.
     pub(super) async fn insert_into(&mut self, ready: &mut VecDeque<Change>) -> Result<(), Status> {
         let (revision, event) = match ready.front() {
             Some(Change::Event(revision, event)) => (*revision, event.kv.as_ref()),
@@ -57,17 +63,31 @@ impl TreeFeed {
             _ => return Ok(()),
         };
         match self.read_up_to(revision).await {
-            Err(error) if tree::is_unsupported(&error) && !self.is_quorate => self.is_unsupported = true,
+            Err(error) if tree::is_unsupported(&error) && !self.is_quorate => {
+                self.is_unsupported = true
+            }
             Err(error) if tree::is_forgotten(&error) => {
                 ready.push_front(Change::Compacted);
                 return Ok(());
             }
-            read => read.map_err(|error| Status::new(error.code(), format!("cannot read directories and TTLs: {error}")))?,
+            read => read.map_err(|error| {
+                Status::new(
+                    error.code(),
+                    format!("cannot read directories and TTLs: {error}"),
+                )
+            })?,
         }
         // Without any sign of the table, a restore would take such a key for a record.
-        let is_ambiguous = self.has_table && self.last < revision && event.is_some_and(|kv| kv.key.starts_with(OLD_RECORDS));
-        let sign_of_table = is_ambiguous.then(|| TreeRevision { revision, ..TreeRevision::default() });
-        let Some(changed) = self.changes.pop(revision).or(sign_of_table) else { return Ok(()) };
+        let is_ambiguous = self.has_table
+            && self.last < revision
+            && event.is_some_and(|kv| kv.key.starts_with(OLD_RECORDS));
+        let sign_of_table = is_ambiguous.then(|| TreeRevision {
+            revision,
+            ..TreeRevision::default()
+        });
+        let Some(changed) = self.changes.pop(revision).or(sign_of_table) else {
+            return Ok(());
+        };
         self.last = changed.revision;
         if changed.revision < revision || event.is_none() {
             ready.push_front(Change::Complete(changed.revision));
@@ -77,8 +97,14 @@ impl TreeFeed {
     }
 
     async fn read_up_to(&mut self, revision: i64) -> Result<(), RpcError> {
-        while let Some(request) = self.changes.request(revision).filter(|_| !self.is_unsupported) {
-            let pending = self.pending.get_or_insert_with(|| Box::pin(read(self.client.clone(), request, self.next_request)));
+        while let Some(request) = self
+            .changes
+            .request(revision)
+            .filter(|_| !self.is_unsupported)
+        {
+            let pending = self.pending.get_or_insert_with(|| {
+                Box::pin(read(self.client.clone(), request, self.next_request))
+            });
             let response = pending.await;
             self.pending = None;
             self.next_request = Instant::now() + REQUEST_INTERVAL;
@@ -90,7 +116,11 @@ impl TreeFeed {
     }
 }
 
-async fn read(client: Client, request: TreeChangesRequest, not_before: Instant) -> Result<TreeChangesResponse, RpcError> {
+async fn read(
+    client: Client,
+    request: TreeChangesRequest,
+    not_before: Instant,
+) -> Result<TreeChangesResponse, RpcError> {
     sleep_until(not_before).await;
     call!(client, Idempotent, storage.read_tree_changes(request)).await
 }

@@ -25,7 +25,8 @@ const QUEUED_SEGMENTS_MAX: usize = 16;
 const RETRY_PAUSE: Duration = Duration::from_millis(100);
 const RETRY_PAUSE_MAX: Duration = Duration::from_secs(5);
 const PRUNE_INTERVAL_MAX: Duration = Duration::from_mins(15);
-/// `/health` fails if the newest uploaded moment is older. The alert `QuorateBackupIsOld` has the same limit.
+/// `/health` fails if the newest uploaded moment is older. The alert `QuorateBackupIsOld` has the
+/// same limit.
 const HEALTHY_AGE_MILLIS_MAX: i64 = 120_000;
 
 /// The queues of uploads. Dropping them ends all work in the background.
@@ -69,7 +70,12 @@ impl Uploads {
             sender
         });
         tasks.spawn(prune_regularly(store, keep, Arc::clone(&metrics)));
-        Self { segments, snapshots, metrics, _tasks: tasks }
+        Self {
+            segments,
+            snapshots,
+            metrics,
+            _tasks: tasks,
+        }
     }
 
     /// Whether all sealed segments are uploaded.
@@ -79,7 +85,11 @@ impl Uploads {
 
     /// Waits for a place in the queue, and returns the function that takes a segment.
     pub(super) async fn reserve(&self) -> impl FnOnce(Upload) {
-        let slot = self.segments.reserve().await.expect("the task ends only with its sender");
+        let slot = self
+            .segments
+            .reserve()
+            .await
+            .expect("the task ends only with its sender");
         |segment| {
             self.metrics.segments.waiting.fetch_add(1, Relaxed);
             slot.send(segment);
@@ -97,7 +107,10 @@ impl Uploads {
 
     pub(super) fn add_snapshot(&self, snapshot: Upload) {
         self.metrics.snapshots.waiting.fetch_add(1, Relaxed);
-        assert!(self.snapshots.try_send(snapshot).is_ok(), "a snapshot is taken only after the last one is uploaded");
+        assert!(
+            self.snapshots.try_send(snapshot).is_ok(),
+            "a snapshot is taken only after the last one is uploaded"
+        );
     }
 }
 
@@ -106,20 +119,33 @@ async fn upload_all(store: Store, mut queue: mpsc::Receiver<Upload>, metrics: Ar
     while let Some(mut upload) = queue.recv().await {
         let mut pause = RETRY_PAUSE;
         while let Err(error) = store.upload(&mut upload).await {
-            metrics.failed(format_args!("an upload has failed, and is repeated: {error}"));
+            metrics.failed(format_args!(
+                "an upload has failed, and is repeated: {error}"
+            ));
             sleep(pause).await;
             pause = RETRY_PAUSE_MAX.min(pause * 2);
         }
         let object = upload.object;
         if object.is_snapshot {
-            note(format_args!("saved a snapshot of revision {} with {}", object.last, human_bytes(object.bytes)));
+            note(format_args!(
+                "saved a snapshot of revision {} with {}",
+                object.last,
+                human_bytes(object.bytes)
+            ));
         } else {
             *metrics.last_segment.lock() = Some(object);
             if pause > RETRY_PAUSE {
-                note(format_args!("saved the changes up to revision {}", object.last));
+                note(format_args!(
+                    "saved the changes up to revision {}",
+                    object.last
+                ));
             }
         }
-        let progress = if object.is_snapshot { &metrics.snapshots } else { &metrics.segments };
+        let progress = if object.is_snapshot {
+            &metrics.snapshots
+        } else {
+            &metrics.segments
+        };
         progress.uploaded_at.store(now(), Relaxed);
         progress.time.store(object.ended, Relaxed);
         progress.revision.store(object.last, Relaxed);
@@ -142,12 +168,21 @@ async fn prune_regularly(store: Store, keep: Duration, metrics: Arc<Metrics>) {
 }
 
 /// Also notices that something else has deleted what the newest segment needs.
-async fn check_and_prune(store: &Store, keep: Duration, metrics: &Metrics) -> Result<usize, quorate_backup::Error> {
+async fn check_and_prune(
+    store: &Store,
+    keep: Duration,
+    metrics: &Metrics,
+) -> Result<usize, quorate_backup::Error> {
     let snapshot_time = metrics.snapshots.time.load(Relaxed);
-    let segment = metrics.last_segment.lock().filter(|segment| snapshot_time > 0 && segment.ended > snapshot_time);
+    let segment = metrics
+        .last_segment
+        .lock()
+        .filter(|segment| snapshot_time > 0 && segment.ended > snapshot_time);
     let catalog = Catalog::read(store).await?;
     if segment.is_some_and(|segment| !catalog.can_restore(&segment)) {
-        metrics.failed(format_args!("objects of the backup are missing; a new snapshot is taken"));
+        metrics.failed(format_args!(
+            "objects of the backup are missing; a new snapshot is taken"
+        ));
         metrics.forget_snapshot();
         metrics.needs_snapshot.store(true, Relaxed);
     }
@@ -176,7 +211,10 @@ impl Metrics {
         let answer = service_fn(move |request| {
             let mut response = Response::new(String::new());
             if request.uri().path() == "/metrics" {
-                response.headers_mut().insert("content-type", http::HeaderValue::from_static("text/plain; version=0.0.4"));
+                response.headers_mut().insert(
+                    "content-type",
+                    http::HeaderValue::from_static("text/plain; version=0.0.4"),
+                );
                 *response.body_mut() = self.page();
             } else if request.uri().path() == "/health" {
                 if let Some(problem) = self.problem() {
@@ -190,7 +228,10 @@ impl Metrics {
         });
         // With a timer, a connection ends after 30 s without a request.
         Box::pin(async {
-            Ok(http1::Builder::new().timer(TokioTimer::new()).serve_connection(TokioIo::new(socket), answer).await?)
+            Ok(http1::Builder::new()
+                .timer(TokioTimer::new())
+                .serve_connection(TokioIo::new(socket), answer)
+                .await?)
         })
     }
 
@@ -204,20 +245,61 @@ impl Metrics {
     }
 
     fn page(&self) -> String {
-        let Self { segments, snapshots, failures, ended_histories, .. } = self;
+        let Self {
+            segments,
+            snapshots,
+            failures,
+            ended_histories,
+            ..
+        } = self;
         let seconds = |time: &AtomicI64| time.load(Relaxed) as f64 / 1000.0;
         let count = |number: &AtomicI64| number.load(Relaxed) as f64;
         let rows = [
-            ("last_upload_timestamp_seconds", "When the last segment was uploaded", seconds(&segments.uploaded_at)),
-            ("last_moment_timestamp_seconds", "The newest time in an uploaded segment", seconds(&segments.time)),
-            ("last_snapshot_timestamp_seconds", "When the last uploaded snapshot was taken", seconds(&snapshots.time)),
-            ("revision", "The newest revision in an uploaded segment", count(&segments.revision)),
-            ("ended_histories", "Histories whose last moment is kept until an operator removes it", count(ended_histories)),
-            ("uploaded_bytes_total", "Bytes of uploaded objects", count(&segments.bytes) + count(&snapshots.bytes)),
-            ("failures_total", "Failed connections, downloads, uploads and prunes", count(failures)),
+            (
+                "last_upload_timestamp_seconds",
+                "When the last segment was uploaded",
+                seconds(&segments.uploaded_at),
+            ),
+            (
+                "last_moment_timestamp_seconds",
+                "The newest time in an uploaded segment",
+                seconds(&segments.time),
+            ),
+            (
+                "last_snapshot_timestamp_seconds",
+                "When the last uploaded snapshot was taken",
+                seconds(&snapshots.time),
+            ),
+            (
+                "revision",
+                "The newest revision in an uploaded segment",
+                count(&segments.revision),
+            ),
+            (
+                "ended_histories",
+                "Histories whose last moment is kept until an operator removes it",
+                count(ended_histories),
+            ),
+            (
+                "uploaded_bytes_total",
+                "Bytes of uploaded objects",
+                count(&segments.bytes) + count(&snapshots.bytes),
+            ),
+            (
+                "failures_total",
+                "Failed connections, downloads, uploads and prunes",
+                count(failures),
+            ),
         ];
         let lines = rows.map(|(name, help, value)| {
-            let (kind, name) = (if name.ends_with("_total") { "counter" } else { "gauge" }, format!("quorate_backup_{name}"));
+            let (kind, name) = (
+                if name.ends_with("_total") {
+                    "counter"
+                } else {
+                    "gauge"
+                },
+                format!("quorate_backup_{name}"),
+            );
             format!("# HELP {name} {help}\n# TYPE {name} {kind}\n{name} {value}\n")
         });
         lines.concat()

@@ -1,8 +1,10 @@
 //! The directories and TTLs of the HTTP keys API, for `backup restore --into-cluster`.
 //!
 //! - As for leases, only whether a node has a TTL is compared. So a refresh since the moment stays.
-//! - A TTL that is written back ends at its original time. A node whose TTL has ended is left as it is now.
-//! - A directory gets no TTL if it has nodes that stay as they are. The restored nodes then inherit that TTL.
+//! - A TTL that is written back ends at its original time. A node whose TTL has ended is left as it
+//!   is now.
+//! - A directory gets no TTL if it has nodes that stay as they are. The restored nodes then inherit
+//!   that TTL.
 
 use bytes::Bytes;
 use quorate_backup::Rebuilt;
@@ -50,7 +52,11 @@ impl TreeUndo {
         let mut saved = Tree::default();
         saved.add(rebuilt.tree(prefix)?);
         let present = Tree::of_prefix(client, prefix, 0).await?;
-        let mut plan = Self { saved, present, ..Self::default() };
+        let mut plan = Self {
+            saved,
+            present,
+            ..Self::default()
+        };
         for (key, ttl) in plan.saved.directories.clone() {
             if !plan.has_other_ttl(&key, ttl) {
                 continue;
@@ -67,9 +73,16 @@ impl TreeUndo {
         if plan.present.is_unsupported {
             plan.leave_out_directories()?;
         }
-        let added = plan.present.directories.keys().rev().filter(|key| !plan.saved.directories.contains_key(*key));
+        let added = plan
+            .present
+            .directories
+            .keys()
+            .rev()
+            .filter(|key| !plan.saved.directories.contains_key(*key));
         let removed = added.filter(|key| deletes_added && key.starts_with(prefix));
-        plan.removals = removed.map(|key| tree::entry(Action::Remove, key.clone(), None)).collect();
+        plan.removals = removed
+            .map(|key| tree::entry(Action::Remove, key.clone(), None))
+            .collect();
         for change in plan.changes.iter().chain(&plan.removals) {
             let what = match (change.action(), change.expires_millis) {
                 (Action::Remove, _) => "is removed",
@@ -104,7 +117,10 @@ impl TreeUndo {
 
     /// Returns the entries to write together with keys of the moment.
     pub(super) fn entries_for(&self, keys: &[Bytes]) -> Vec<TreeEntry> {
-        let files = keys.iter().filter(|key| tree::is_path(key)).filter_map(|key| tree::file_entry(key, self.ttl(key)));
+        let files = keys
+            .iter()
+            .filter(|key| tree::is_path(key))
+            .filter_map(|key| tree::file_entry(key, self.ttl(key)));
         files.chain(self.expiring.guards(keys.iter())).collect()
     }
 
@@ -118,12 +134,24 @@ impl TreeUndo {
 
     /// Whether a directory of the moment is missing, or differs in having a TTL.
     fn has_other_ttl(&self, directory: &Bytes, own: Option<u64>) -> bool {
-        self.present.directories.get(directory).is_none_or(|now| now.is_some() != own.is_some())
+        self.present
+            .directories
+            .get(directory)
+            .is_none_or(|now| now.is_some() != own.is_some())
     }
 
     /// Whether a directory has a key or a directory that the moment lacks.
-    async fn has_added_nodes(&self, client: &Client, directory: &Bytes, keys: &BackupKeys) -> Result<bool, CliError> {
-        let mut inner = self.present.directories.keys().filter(|key| key.starts_with(directory));
+    async fn has_added_nodes(
+        &self,
+        client: &Client,
+        directory: &Bytes,
+        keys: &BackupKeys,
+    ) -> Result<bool, CliError> {
+        let mut inner = self
+            .present
+            .directories
+            .keys()
+            .filter(|key| key.starts_with(directory));
         if inner.any(|key| !self.saved.directories.contains_key(key)) {
             return Ok(true);
         }
@@ -148,15 +176,22 @@ impl TreeUndo {
 
     /// Prepares for a cluster that has no directories and TTLs.
     fn leave_out_directories(&mut self) -> Result<(), CliError> {
-        let files = self.saved.files.iter().map(|(key, file)| (key, &file.expires_millis));
+        let files = self
+            .saved
+            .files
+            .iter()
+            .map(|(key, file)| (key, &file.expires_millis));
         let mut nodes = self.saved.directories.iter().chain(files);
-        if let Some((key, _)) = nodes.find(|(key, ttl)| ttl.is_some() && !self.expiring.has_expired(key, **ttl)) {
-            let hint =
-                "Restore the moment with --data-dir and serve it. Then use `quorate export`, and `quorate import --expiring`.";
+        if let Some((key, _)) =
+            nodes.find(|(key, ttl)| ttl.is_some() && !self.expiring.has_expired(key, **ttl))
+        {
+            let hint = "Restore the moment with --data-dir and serve it. Then use `quorate export`, and `quorate import --expiring`.";
             return Err(tree::unsupported(key).hint(hint));
         }
         if !std::mem::take(&mut self.changes).is_empty() {
-            note("Warning: etcd and a cluster in etcd mode have no directories, so empty ones are left out");
+            note(
+                "Warning: etcd and a cluster in etcd mode have no directories, so empty ones are left out",
+            );
         }
         Ok(())
     }

@@ -27,18 +27,29 @@ pub(super) struct Hazards<'a> {
 }
 
 impl Hazards<'_> {
-    /// Refuses to delete an object that owns a volume claim, also through other objects. The garbage collector would
-    /// delete the claim, and Kubernetes then deletes its volume. `rerun` says how to repeat the command.
-    pub(super) async fn check_claims(&self, changes: &[Change], rerun: &str) -> Result<(), CliError> {
-        let deleted = changes.iter().filter(|change| change.deletes && change.key.starts_with(self.root));
+    /// Refuses to delete an object that owns a volume claim, also through other objects. The
+    /// garbage collector would delete the claim, and Kubernetes then deletes its volume. `rerun`
+    /// says how to repeat the command.
+    pub(super) async fn check_claims(
+        &self,
+        changes: &[Change],
+        rerun: &str,
+    ) -> Result<(), CliError> {
+        let deleted = changes
+            .iter()
+            .filter(|change| change.deletes && change.key.starts_with(self.root));
         let deleted: HashSet<_> = deleted.map(|change| &change.key).collect();
         if deleted.is_empty() {
             return Ok(());
         }
-        let (mut claims, opaque_claims) = self.read_objects(&Selection::Prefix(self.folder("persistentvolumeclaims/"))).await?;
+        let (mut claims, opaque_claims) = self
+            .read_objects(&Selection::Prefix(self.folder("persistentvolumeclaims/")))
+            .await?;
         for claim in &opaque_claims {
-            let may_own_it =
-                |key: &&&Bytes| objects::namespace_of(key) == objects::namespace_of(claim) && objects::may_own_others(key);
+            let may_own_it = |key: &&&Bytes| {
+                objects::namespace_of(key) == objects::namespace_of(claim)
+                    && objects::may_own_others(key)
+            };
             if let Some(owner) = deleted.iter().find(may_own_it) {
                 return Err(volume_at_risk(claim, owner, rerun));
             }
@@ -49,11 +60,18 @@ impl Hazards<'_> {
         }
         // A prefix may have an owner without the objects between it and the claim.
         let everything = Selection::Prefix(self.root.clone());
-        let scope = if matches!(self.selection, Selection::Namespace(_)) { self.selection } else { &everything };
+        let scope = if matches!(self.selection, Selection::Namespace(_)) {
+            self.selection
+        } else {
+            &everything
+        };
         let (present, _) = self.read_objects(scope).await?;
         let by_uid: HashMap<_, _> = present.iter().map(|object| (&object.uid, object)).collect();
         let readable: HashSet<_> = present.iter().map(|object| &object.key).collect();
-        let opaque = deleted.iter().copied().find(|key| !readable.contains(key) && objects::may_own_others(key));
+        let opaque = deleted
+            .iter()
+            .copied()
+            .find(|key| !readable.contains(key) && objects::may_own_others(key));
 
         for claim in claims.iter().filter(|claim| scope.contains(&claim.key)) {
             let mut owners: Vec<_> = claim.owner_uids.iter().collect();
@@ -75,11 +93,19 @@ impl Hazards<'_> {
         Ok(())
     }
 
-    /// Removes the services from `changes` whose address or node port another service has taken. Returns their number.
-    pub(super) async fn leave_out_taken_services(&self, changes: &mut Vec<Change>, keys: &BackupKeys) -> Result<u64, CliError> {
+    /// Removes the services from `changes` whose address or node port another service has taken.
+    /// Returns their number.
+    pub(super) async fn leave_out_taken_services(
+        &self,
+        changes: &mut Vec<Change>,
+        keys: &BackupKeys,
+    ) -> Result<u64, CliError> {
         let folder = self.folder("services/specs/");
-        let changed: HashSet<_> =
-            changes.iter().map(|change| change.key.clone()).filter(|key| key.starts_with(&folder)).collect();
+        let changed: HashSet<_> = changes
+            .iter()
+            .map(|change| change.key.clone())
+            .filter(|key| key.starts_with(&folder))
+            .collect();
         if changed.is_empty() {
             return Ok(0);
         }
@@ -87,14 +113,26 @@ impl Hazards<'_> {
         let mut present = Scan::start(self.client, with_prefix(&folder, 0)).await?;
         while let Some(service) = present.next().await? {
             if !changed.contains(&service.key) {
-                holders.extend(addresses(&service.value).into_iter().map(|address| (address, quote(&service.key))));
+                holders.extend(
+                    addresses(&service.value)
+                        .into_iter()
+                        .map(|address| (address, quote(&service.key))),
+                );
             }
         }
         let mut taken = HashSet::new();
         for key in changed {
-            let wanted = keys.get(&key)?.map_or_else(Vec::new, |saved| addresses(&saved.value));
-            if let Some((address, holder)) = wanted.iter().find_map(|address| holders.get_key_value(address)) {
-                note(format_args!("Warning: {} is left out, because {holder} now has its {address}", quote(&key)));
+            let wanted = keys
+                .get(&key)?
+                .map_or_else(Vec::new, |saved| addresses(&saved.value));
+            if let Some((address, holder)) = wanted
+                .iter()
+                .find_map(|address| holders.get_key_value(address))
+            {
+                note(format_args!(
+                    "Warning: {} is left out, because {holder} now has its {address}",
+                    quote(&key)
+                ));
                 taken.insert(key);
             }
         }
@@ -102,8 +140,12 @@ impl Hazards<'_> {
         Ok(taken.len() as u64)
     }
 
-    /// Reads the selected objects. Returns the readable ones with their owners, and the keys of the opaque ones.
-    async fn read_objects(&self, selection: &Selection) -> Result<(Vec<Owned>, Vec<Bytes>), CliError> {
+    /// Reads the selected objects. Returns the readable ones with their owners, and the keys of the
+    /// opaque ones.
+    async fn read_objects(
+        &self,
+        selection: &Selection,
+    ) -> Result<(Vec<Owned>, Vec<Bytes>), CliError> {
         let mut scan = Scan::start(self.client, with_prefix(selection.prefix(), 0)).await?;
         let mut readable = Vec::new();
         let mut opaque = Vec::new();
@@ -130,7 +172,13 @@ fn addresses(service: &[u8]) -> Vec<String> {
 }
 
 fn volume_at_risk(claim: &[u8], owner: &[u8], rerun: &str) -> CliError {
-    let text = format!("the deletion of {} could delete {} and its volume, so nothing was changed", quote(owner), quote(claim));
-    let hint = format!("Save the files of that volume if you need them, and delete its owner with kubectl. Then {rerun}.");
+    let text = format!(
+        "the deletion of {} could delete {} and its volume, so nothing was changed",
+        quote(owner),
+        quote(claim)
+    );
+    let hint = format!(
+        "Save the files of that volume if you need them, and delete its owner with kubectl. Then {rerun}."
+    );
     CliError::new(Kind::Unmet, text).hint(hint)
 }

@@ -1,7 +1,9 @@
 //! `backup restore --into-cluster`: writes keys of a moment back into the running cluster.
 //!
-//! 1. The keys of the moment are compared with the cluster's at one revision. The differences are shown.
-//! 2. Keys are deleted, and then keys are written. Each is changed only if it is still as it was shown.
+//! 1. The keys of the moment are compared with the cluster's at one revision. The differences are
+//!    shown.
+//! 2. Keys are deleted, and then keys are written. Each is changed only if it is still as it was
+//!    shown.
 //!
 //! | module | purpose |
 //! |---|---|
@@ -65,9 +67,14 @@ struct Skipped {
 
 impl Undo {
     pub(super) async fn run(self, session: &Session, rebuilt: Rebuilt) -> Result<(), CliError> {
-        let keys = BackupKeys::read_matching(&path_of(&rebuilt.file), &|key| self.selection.contains(key))?;
+        let keys = BackupKeys::read_matching(&path_of(&rebuilt.file), &|key| {
+            self.selection.contains(key)
+        })?;
         let tree = match &self.selection {
-            Selection::Prefix(prefix) => TreeUndo::compare(&session.client, &rebuilt, &keys, prefix, self.deletes_added).await?,
+            Selection::Prefix(prefix) => {
+                TreeUndo::compare(&session.client, &rebuilt, &keys, prefix, self.deletes_added)
+                    .await?
+            }
             // Kubernetes does not use the HTTP keys API.
             Selection::Namespace(_) => TreeUndo::default(),
         };
@@ -75,39 +82,75 @@ impl Undo {
         let mut changes = self.compare(session, &keys, &tree).await?;
         self.selection.warn_of_longer_names(&changes, &keys)?;
         if let Selection::Namespace(namespace) = &self.selection {
-            namespace.warn_of_lost_volumes(&session.client, &keys).await?;
+            namespace
+                .warn_of_lost_volumes(&session.client, &keys)
+                .await?;
         }
-        // Without --rev, the next run might take another moment, because the backup records these changes too.
-        let rerun = format!("run the command again, with --rev {} as its moment", rebuilt.revision);
-        let hazards = Hazards { client: &session.client, root: &self.kubernetes_root, selection: &self.selection };
-        let left_out = hazards.leave_out_taken_services(&mut changes, &keys).await?;
+        // Without --rev, the next run might take another moment, because the backup records these
+        // changes too.
+        let rerun = format!(
+            "run the command again, with --rev {} as its moment",
+            rebuilt.revision
+        );
+        let hazards = Hazards {
+            client: &session.client,
+            root: &self.kubernetes_root,
+            selection: &self.selection,
+        };
+        let left_out = hazards
+            .leave_out_taken_services(&mut changes, &keys)
+            .await?;
         hazards.check_claims(&changes, &rerun).await?;
 
         let count = progress::keys_and_directories(changes.len() as u64, tree.directories());
         let is_unchanged = changes.is_empty() && tree.directories() == 0;
         if self.is_dry || is_unchanged {
-            note(format_args!("{count} would be written or deleted; nothing was changed"));
+            note(format_args!(
+                "{count} would be written or deleted; nothing was changed"
+            ));
         } else {
-            if self.asks && io::stdin().is_terminal() && !confirm(&format!("Write or delete {count}?"))? {
+            if self.asks
+                && io::stdin().is_terminal()
+                && !confirm(&format!("Write or delete {count}?"))?
+            {
                 return Err(CliError::new(Kind::Unmet, "nothing was changed"));
             }
             objects::sort_owners_first(&mut changes, &keys)?;
-            write(Writer::new(&session.client, keys, tree, rebuilt.leases), &changes, &count, &rerun).await?;
+            write(
+                Writer::new(&session.client, keys, tree, rebuilt.leases),
+                &changes,
+                &count,
+                &rerun,
+            )
+            .await?;
         }
         if left_out > 0 {
-            let error = CliError::new(Kind::Unmet, format!("services that are left out: {left_out}"));
-            return Err(error.hint(format!("Create them again with kubectl. Or free their addresses, and {rerun}.")));
+            let error = CliError::new(
+                Kind::Unmet,
+                format!("services that are left out: {left_out}"),
+            );
+            return Err(error.hint(format!(
+                "Create them again with kubectl. Or free their addresses, and {rerun}."
+            )));
         }
         Ok(())
     }
 
-    /// Refuses a moment that has nothing to write back. It is probably the wrong one, or the name is mistyped.
+    /// Refuses a moment that has nothing to write back. It is probably the wrong one, or the name
+    /// is mistyped.
     fn check_moment(&self, keys: &BackupKeys, tree: &TreeUndo) -> Result<(), CliError> {
         match &self.selection {
             Selection::Namespace(namespace) => namespace.check_saved(keys),
-            Selection::Prefix(prefix) if keys.names().next().is_none() && tree.is_empty() && !self.deletes_added => {
-                let error = CliError::new(Kind::Unmet, format!("no key of that moment has the prefix {}", quote(prefix)));
-                Err(error.hint("Check --prefix, or name a moment before the deletion with --at or --rev."))
+            Selection::Prefix(prefix)
+                if keys.names().next().is_none() && tree.is_empty() && !self.deletes_added =>
+            {
+                let error = CliError::new(
+                    Kind::Unmet,
+                    format!("no key of that moment has the prefix {}", quote(prefix)),
+                );
+                Err(error.hint(
+                    "Check --prefix, or name a moment before the deletion with --at or --rev.",
+                ))
             }
             Selection::Prefix(_) => Ok(()),
         }
@@ -127,9 +170,22 @@ impl Undo {
         let mut skipped = Skipped::default();
         loop {
             let next_present = self.selection.next_key(&mut present).await?;
-            let Some(key) = next_present.iter().chain(saved.peek().copied()).min().cloned() else { break };
-            let now = if next_present.as_ref() == Some(&key) { present.next().await? } else { None };
-            let then = saved.next_if_eq(&&key).map_or(Ok(None), |key| keys.get(key))?;
+            let Some(key) = next_present
+                .iter()
+                .chain(saved.peek().copied())
+                .min()
+                .cloned()
+            else {
+                break;
+            };
+            let now = if next_present.as_ref() == Some(&key) {
+                present.next().await?
+            } else {
+                None
+            };
+            let then = saved
+                .next_if_eq(&&key)
+                .map_or(Ok(None), |key| keys.get(key))?;
             if then.is_none() && !self.deletes_added {
                 skipped.added += 1;
                 continue;
@@ -142,10 +198,15 @@ impl Undo {
             if now.as_ref().map(contents) == then.as_ref().map(contents) && !has_other_ttl {
                 continue;
             }
-            let is_another_object =
-                now.as_ref().zip(then.as_ref()).is_some_and(|(now, then)| objects::have_other_uids(now, then));
+            let is_another_object = now
+                .as_ref()
+                .zip(then.as_ref())
+                .is_some_and(|(now, then)| objects::have_other_uids(now, then));
             let deletes = then.is_none() || is_another_object;
-            let deletes_object = deletes && now.as_ref().is_some_and(|now| objects::is_object(&now.value));
+            let deletes_object = deletes
+                && now
+                    .as_ref()
+                    .is_some_and(|now| objects::is_object(&now.value));
             if deletes_object && key.starts_with(b"/") && !key.starts_with(&self.kubernetes_root) {
                 return Err(outside_root(&key, &self.kubernetes_root));
             }
@@ -161,7 +222,13 @@ impl Undo {
                 writes: then.is_some(),
                 stage: Stage::default(),
             });
-            text_diff::print_change(output, &mut list, key, [now, then].map(|kv| Some(kv?.value)), !self.shows_values)?;
+            text_diff::print_change(
+                output,
+                &mut list,
+                key,
+                [now, then].map(|kv| Some(kv?.value)),
+                !self.shows_values,
+            )?;
         }
         list.end()?;
         explain(&changes, &skipped);
@@ -189,21 +256,33 @@ impl Selection {
     async fn next_key(&self, scan: &mut Scan<'_>) -> Result<Option<Bytes>, CliError> {
         while let Some(key) = scan.peek().await?.map(|kv| kv.key.clone()) {
             match self {
-                Self::Namespace(namespace) if !namespace.contains(&key) => scan.skip_to(namespace.next_candidate(&key)),
+                Self::Namespace(namespace) if !namespace.contains(&key) => {
+                    scan.skip_to(namespace.next_candidate(&key))
+                }
                 _ => return Ok(Some(key)),
             };
         }
         Ok(None)
     }
 
-    /// Warns if a prefix that ends within a name, such as `shop`, reaches the Kubernetes objects of `shop2`.
+    /// Warns if a prefix that ends within a name, such as `shop`, reaches the Kubernetes objects of
+    /// `shop2`.
     fn warn_of_longer_names(&self, changes: &[Change], keys: &BackupKeys) -> Result<(), CliError> {
-        let Self::Prefix(prefix) = self else { return Ok(()) };
+        let Self::Prefix(prefix) = self else {
+            return Ok(());
+        };
         let ends_within_name = !prefix.is_empty() && !prefix.ends_with(b"/");
-        let has_longer_name = |change: &&Change| change.key.get(prefix.len()).is_some_and(|next| *next != b'/');
+        let has_longer_name = |change: &&Change| {
+            change
+                .key
+                .get(prefix.len())
+                .is_some_and(|next| *next != b'/')
+        };
         if ends_within_name
             && let Some(change) = changes.iter().find(has_longer_name)
-            && keys.get(&change.key)?.is_some_and(|kv| objects::is_object(&kv.value))
+            && keys
+                .get(&change.key)?
+                .is_some_and(|kv| objects::is_object(&kv.value))
         {
             note(format_args!(
                 "Warning: the prefix also matches {}; end it with a slash, or use --kubernetes-namespace",
@@ -215,21 +294,39 @@ impl Selection {
 }
 
 /// Makes the changes, and reports how many of `count` were made.
-async fn write(mut writer: Writer<'_>, changes: &[Change], count: &str, rerun: &str) -> Result<(), CliError> {
+async fn write(
+    mut writer: Writer<'_>,
+    changes: &[Change],
+    count: &str,
+    rerun: &str,
+) -> Result<(), CliError> {
     let written = progress::until_signal(writer.write(changes)).await;
-    note(format_args!("{} of {count} written or deleted", writer.done));
+    note(format_args!(
+        "{} of {count} written or deleted",
+        writer.done
+    ));
     written.map_err(|error| error.hint(format!("For the remaining keys, {rerun}.")))?;
     if writer.conflicts > 0 {
-        let text = format!("{} changed meanwhile, and stayed as they are", progress::keys(writer.conflicts));
-        return Err(CliError::new(Kind::Unmet, text).hint(format!("To see their differences, {rerun}.")));
+        let text = format!(
+            "{} changed meanwhile, and stayed as they are",
+            progress::keys(writer.conflicts)
+        );
+        return Err(
+            CliError::new(Kind::Unmet, text).hint(format!("To see their differences, {rerun}."))
+        );
     }
     Ok(())
 }
 
 /// The error for the deletion of an object whose claims cannot be found.
 fn outside_root(key: &[u8], root: &[u8]) -> CliError {
-    let text = format!("{} is an object of Kubernetes with a new uid, but is not below {}", quote(key), quote(root));
-    CliError::bad_args(text).hint("Give the API server's --etcd-prefix as --kubernetes-prefix. Nothing was changed.")
+    let text = format!(
+        "{} is an object of Kubernetes with a new uid, but is not below {}",
+        quote(key),
+        quote(root)
+    );
+    CliError::bad_args(text)
+        .hint("Give the API server's --etcd-prefix as --kubernetes-prefix. Nothing was changed.")
 }
 
 /// What is compared. A lease may have been replaced by another one.
@@ -240,12 +337,21 @@ fn contents(kv: &KeyValue) -> (&Bytes, bool) {
 /// Reports what the list of differences does not show.
 fn explain(changes: &[Change], skipped: &Skipped) {
     if skipped.expired > 0 {
-        note(format_args!("not restored, because the TTL of that moment has ended: {}", progress::keys(skipped.expired)));
+        note(format_args!(
+            "not restored, because the TTL of that moment has ended: {}",
+            progress::keys(skipped.expired)
+        ));
     }
     if skipped.added > 0 {
-        note(format_args!("added since that moment, and kept without --delete-added: {}", progress::keys(skipped.added)));
+        note(format_args!(
+            "added since that moment, and kept without --delete-added: {}",
+            progress::keys(skipped.added)
+        ));
     }
-    let replaced = changes.iter().filter(|change| change.deletes && change.writes).count() as u64;
+    let replaced = changes
+        .iter()
+        .filter(|change| change.deletes && change.writes)
+        .count() as u64;
     if replaced > 0 {
         note(format_args!(
             "created again with another uid, and deleted before the old object returns: {}",

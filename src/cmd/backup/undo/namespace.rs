@@ -7,7 +7,8 @@
 //! | `services/specs/NAMESPACE/NAME`, `services/endpoints/NAMESPACE/NAME` | services and their endpoints |
 //! | `GROUP/RESOURCE/NAMESPACE/NAME` | custom resources; a group has a dot |
 //!
-//! The keys of objects outside all namespaces lack `NAMESPACE`. No name has a slash. Observed with Kubernetes 1.34.3.
+//! The keys of objects outside all namespaces lack `NAMESPACE`. No name has a slash. Observed with
+//! Kubernetes 1.34.3.
 
 use std::ops::ControlFlow;
 
@@ -24,7 +25,8 @@ use crate::cmd::support::{
 };
 
 const NAME_BYTES_MAX: usize = 63;
-const NAME_A_MOMENT: &str = "Name a moment with --at or --rev. `quorate backup list` shows what can be restored.";
+const NAME_A_MOMENT: &str =
+    "Name a moment with --at or --rev. `quorate backup list` shows what can be restored.";
 
 pub(crate) struct Namespace {
     name: String,
@@ -40,10 +42,13 @@ pub(crate) fn parse_name(name: &str) -> Result<String, String> {
     if (1..=NAME_BYTES_MAX).contains(&name.len()) && name.bytes().all(is_allowed) {
         return Ok(name.into());
     }
-    Err(format!("the name of a namespace has 1 to {NAME_BYTES_MAX} lower-case letters, digits and hyphens"))
+    Err(format!(
+        "the name of a namespace has 1 to {NAME_BYTES_MAX} lower-case letters, digits and hyphens"
+    ))
 }
 
-/// Turns the API server's `--etcd-prefix` into the prefix of its keys. As there, slashes at its ends do not matter.
+/// Turns the API server's `--etcd-prefix` into the prefix of its keys. As there, slashes at its
+/// ends do not matter.
 pub(crate) fn parse_root(prefix: &str) -> Bytes {
     match prefix.trim_matches('/') {
         "" => "/".into(),
@@ -62,13 +67,23 @@ impl Namespace {
     }
 
     pub(super) fn contains(&self, key: &[u8]) -> bool {
-        key == self.key || self.folder_of(key).is_some_and(|folder| key.starts_with(&self.objects_in(folder)))
+        key == self.key
+            || self
+                .folder_of(key)
+                .is_some_and(|folder| key.starts_with(&self.objects_in(folder)))
     }
 
-    /// Returns a key above `key`, such that no key in between belongs to the namespace. `key` must not belong to it.
+    /// Returns a key above `key`, such that no key in between belongs to the namespace. `key` must
+    /// not belong to it.
     pub(super) fn next_candidate(&self, key: &[u8]) -> Bytes {
-        let Some(folder) = self.folder_of(key) else { return after(key) };
-        let first = if self.key.starts_with(folder) { self.key.clone() } else { self.objects_in(folder).into() };
+        let Some(folder) = self.folder_of(key) else {
+            return after(key);
+        };
+        let first = if self.key.starts_with(folder) {
+            self.key.clone()
+        } else {
+            self.objects_in(folder).into()
+        };
         // The character after the slash is `0`.
         let end = [&folder[..folder.len() - 1], b"0"].concat();
         if key < &first[..] { first } else { end.into() }
@@ -76,10 +91,16 @@ impl Namespace {
 
     /// Returns the beginning of a key that all objects of its resource share. It ends with a slash.
     fn folder_of<'k>(&self, key: &'k [u8]) -> Option<&'k [u8]> {
-        let mut parts = key.strip_prefix(&self.root[..])?.split_inclusive(|byte| *byte == b'/');
+        let mut parts = key
+            .strip_prefix(&self.root[..])?
+            .split_inclusive(|byte| *byte == b'/');
         let first = parts.next()?;
         let has_two_levels = first == b"services/" || first.contains(&b'.');
-        let length = if has_two_levels { first.len() + parts.next()?.len() } else { first.len() };
+        let length = if has_two_levels {
+            first.len() + parts.next()?.len()
+        } else {
+            first.len()
+        };
         Some(&key[..self.root.len() + length]).filter(|folder| folder.ends_with(b"/"))
     }
 
@@ -95,8 +116,14 @@ impl Namespace {
     pub(crate) async fn read_present(&self, client: &Client) -> Result<Option<KeyValue>, CliError> {
         let (present, _) = get(client, &self.key, 0).await?;
         if present.as_ref().is_some_and(is_terminating) {
-            let error = CliError::new(Kind::Unmet, format!("Kubernetes is still deleting the namespace {}", self.name));
-            return Err(error.hint(format!("Run the command again after `kubectl wait --for=delete namespace/{}`.", self.name)));
+            let error = CliError::new(
+                Kind::Unmet,
+                format!("Kubernetes is still deleting the namespace {}", self.name),
+            );
+            return Err(error.hint(format!(
+                "Run the command again after `kubectl wait --for=delete namespace/{}`.",
+                self.name
+            )));
         }
         Ok(present)
     }
@@ -115,19 +142,33 @@ impl Namespace {
     }
 
     /// Warns of the claims whose persistent volume no longer exists.
-    pub(super) async fn warn_of_lost_volumes(&self, client: &Client, keys: &BackupKeys) -> Result<(), CliError> {
+    pub(super) async fn warn_of_lost_volumes(
+        &self,
+        client: &Client,
+        keys: &BackupKeys,
+    ) -> Result<(), CliError> {
         for key in keys.names().filter(|key| objects::is_volume_claim(key)) {
-            let claim = keys.get(key)?.and_then(|saved| Object::decode(&saved.value));
-            let Some(volume) = claim.as_ref().and_then(Object::volume_name) else { continue };
-            let volume_key = [&self.root[..], b"persistentvolumes/", volume.as_bytes()].concat().into();
+            let claim = keys
+                .get(key)?
+                .and_then(|saved| Object::decode(&saved.value));
+            let Some(volume) = claim.as_ref().and_then(Object::volume_name) else {
+                continue;
+            };
+            let volume_key = [&self.root[..], b"persistentvolumes/", volume.as_bytes()]
+                .concat()
+                .into();
             if get(client, &volume_key, 0).await?.0.is_none() {
-                note(format_args!("Warning: the volume {volume} of {} is gone; this backup does not have its files", quote(key)));
+                note(format_args!(
+                    "Warning: the volume {volume} of {} is gone; this backup does not have its files",
+                    quote(key)
+                ));
             }
         }
         Ok(())
     }
 
-    /// Returns the last moment before the last deletion of the namespace began. `present` is its key in the cluster.
+    /// Returns the last moment before the last deletion of the namespace began. `present` is its
+    /// key in the cluster.
     ///
     /// If the backup ends before that deletion, it is the newest moment.
     ///
@@ -139,16 +180,27 @@ impl Namespace {
         present: Option<&KeyValue>,
     ) -> Result<Moment, CliError> {
         let history = backup.choose_only_history()?;
-        let has_present = present.is_some_and(|present| present.create_revision <= history.revisions[1]);
-        let mut search = DeletionSearch { has_present, first_revision: None, requested_at: None };
-        backup.search_backwards(&self.key, |began, events| search.visit(began, &events)).await?;
+        let has_present =
+            present.is_some_and(|present| present.create_revision <= history.revisions[1]);
+        let mut search = DeletionSearch {
+            has_present,
+            first_revision: None,
+            requested_at: None,
+        };
+        backup
+            .search_backwards(&self.key, |began, events| search.visit(began, &events))
+            .await?;
         let name = &self.name;
         let problem = match (search.first_revision, search.requested_at) {
             (Some(revision), Some(_)) => return Ok(Moment::Revision(revision - 1)),
             (None, _) if !has_present => return Ok(Moment::Newest),
-            (None, _) => format!("the namespace {name} exists, and the backup has no deletion of it"),
+            (None, _) => {
+                format!("the namespace {name} exists, and the backup has no deletion of it")
+            }
             (Some(revision), None) => {
-                format!("the namespace {name} was deleted at revision {revision}, but its objects may have been deleted earlier")
+                format!(
+                    "the namespace {name} was deleted at revision {revision}, but its objects may have been deleted earlier"
+                )
             }
         };
         Err(CliError::new(Kind::Unmet, problem).hint(NAME_A_MOMENT))
@@ -157,9 +209,11 @@ impl Namespace {
 
 /// Follows the changes of a namespace backwards.
 ///
-/// Kubernetes first sets its `deletionTimestamp`. Then it deletes its objects, and at last the namespace itself.
+/// Kubernetes first sets its `deletionTimestamp`. Then it deletes its objects, and at last the
+/// namespace itself.
 struct DeletionSearch {
-    /// Whether the namespace in the cluster was created before the backup ends. Its changes are passed over.
+    /// Whether the namespace in the cluster was created before the backup ends. Its changes are
+    /// passed over.
     has_present: bool,
     /// The earliest revision so far that belongs to the deletion.
     first_revision: Option<i64>,
@@ -179,9 +233,16 @@ impl DeletionSearch {
                 return ControlFlow::Break(());
             }
         }
-        // The last change before the deletion may be months old. The time of the request ends the search earlier.
-        let is_before_request = self.requested_at.is_some_and(|time| segment_began < time - CLOCK_SKEW_MILLIS_MAX);
-        if is_before_request { ControlFlow::Break(()) } else { ControlFlow::Continue(()) }
+        // The last change before the deletion may be months old. The time of the request ends the
+        // search earlier.
+        let is_before_request = self
+            .requested_at
+            .is_some_and(|time| segment_began < time - CLOCK_SKEW_MILLIS_MAX);
+        if is_before_request {
+            ControlFlow::Break(())
+        } else {
+            ControlFlow::Continue(())
+        }
     }
 }
 

@@ -6,8 +6,8 @@
 //! | Owners are written a second before their dependents. | The garbage collector deletes an object whose owner does not exist. |
 //! | A namespace is written last. | Until it exists, the API server refuses the objects that controllers would add to it. |
 //!
-//! The contents of an object are unknown if it is encrypted at rest, or of a kind that we cannot decode.
-//! Such an object is *opaque*, and its key decides.
+//! The contents of an object are unknown if it is encrypted at rest, or of a kind that we cannot
+//! decode. Such an object is *opaque*, and its key decides.
 
 use std::collections::{HashMap, HashSet};
 
@@ -23,10 +23,25 @@ use crate::cmd::support::{error::CliError, keys::backup_keys::BackupKeys, output
 /// How values begin that Kubernetes stores as protobuf, encrypted, and as CBOR.
 const BINARY_FORMATS: [&[u8]; 3] = [b"k8s\0", b"k8s:enc:", b"\xd9\xd9\xf7"];
 /// Resources whose objects usually have an owner, and own others.
-const OWNED_OWNERS: [&[u8]; 5] = [b"daemonsets", b"deployments", b"statefulsets", b"jobs", b"replicasets"];
-/// Resources whose objects often have an owner, and seldom own others. `specs` is the folder of services.
-const DEPENDENTS: [&[u8]; 8] =
-    [b"controllerrevisions", b"pods", b"specs", b"endpoints", b"endpointslices", b"configmaps", b"secrets", VOLUME_CLAIMS];
+const OWNED_OWNERS: [&[u8]; 5] = [
+    b"daemonsets",
+    b"deployments",
+    b"statefulsets",
+    b"jobs",
+    b"replicasets",
+];
+/// Resources whose objects often have an owner, and seldom own others. `specs` is the folder of
+/// services.
+const DEPENDENTS: [&[u8]; 8] = [
+    b"controllerrevisions",
+    b"pods",
+    b"specs",
+    b"endpoints",
+    b"endpointslices",
+    b"configmaps",
+    b"secrets",
+    VOLUME_CLAIMS,
+];
 const VOLUME_CLAIMS: &[u8] = b"persistentvolumeclaims";
 /// Longer chains of owners, and circles, are written in the order of their keys.
 const DEPTH_MAX: usize = 32;
@@ -37,13 +52,22 @@ pub(super) struct Object(Value);
 impl Object {
     /// Returns `None` for an opaque object, and for a value that is no object of Kubernetes.
     pub(super) fn decode(value: &[u8]) -> Option<Self> {
-        let contents = if value.starts_with(b"k8s\0") { Decode::K8s.data(value) } else { serde_json::from_slice(value).ok()? };
-        contents["metadata"]["uid"].is_string().then_some(Self(contents))
+        let contents = if value.starts_with(b"k8s\0") {
+            Decode::K8s.data(value)
+        } else {
+            serde_json::from_slice(value).ok()?
+        };
+        contents["metadata"]["uid"]
+            .is_string()
+            .then_some(Self(contents))
     }
 
     /// The time at which its deletion was requested, on the clock of the API server.
     pub(super) fn deleted_at(&self) -> Option<Millis> {
-        let time: Timestamp = self.0["metadata"]["deletionTimestamp"].as_str()?.parse().ok()?;
+        let time: Timestamp = self.0["metadata"]["deletionTimestamp"]
+            .as_str()?
+            .parse()
+            .ok()?;
         Some(time.as_millisecond())
     }
 
@@ -52,18 +76,31 @@ impl Object {
         self.0["spec"]["volumeName"].as_str()
     }
 
-    /// What a service holds that no other one may have, such as `address 10.0.0.7` and `node port 30080`.
+    /// What a service holds that no other one may have, such as `address 10.0.0.7` and
+    /// `node port 30080`.
     pub(super) fn addresses(&self) -> Vec<String> {
         let spec = &self.0["spec"];
-        let ips = elements(&spec["clusterIPs"]).filter_map(Value::as_str).filter(|ip| *ip != "None");
-        let ports = elements(&spec["ports"]).map(|port| &port["nodePort"]).chain([&spec["healthCheckNodePort"]]);
+        let ips = elements(&spec["clusterIPs"])
+            .filter_map(Value::as_str)
+            .filter(|ip| *ip != "None");
+        let ports = elements(&spec["ports"])
+            .map(|port| &port["nodePort"])
+            .chain([&spec["healthCheckNodePort"]]);
         let ports = ports.filter_map(Value::as_i64).filter(|port| *port != 0);
-        ips.map(|ip| format!("address {ip}")).chain(ports.map(|port| format!("node port {port}"))).collect()
+        ips.map(|ip| format!("address {ip}"))
+            .chain(ports.map(|port| format!("node port {port}")))
+            .collect()
     }
 
     pub(super) fn owned(&self, key: Bytes) -> Owned {
-        let owner_uids = elements(&self.0["metadata"]["ownerReferences"]).map(|owner| owner["uid"].to_string()).collect();
-        Owned { key, uid: self.uid(), owner_uids }
+        let owner_uids = elements(&self.0["metadata"]["ownerReferences"])
+            .map(|owner| owner["uid"].to_string())
+            .collect();
+        Owned {
+            key,
+            uid: self.uid(),
+            owner_uids,
+        }
     }
 
     fn uid(&self) -> String {
@@ -84,7 +121,10 @@ fn elements(list: &Value) -> impl Iterator<Item = &Value> {
 
 /// Whether a value is an object of Kubernetes, also an opaque one.
 pub(super) fn is_object(value: &[u8]) -> bool {
-    BINARY_FORMATS.iter().any(|format| value.starts_with(format)) || Object::decode(value).is_some()
+    BINARY_FORMATS
+        .iter()
+        .any(|format| value.starts_with(format))
+        || Object::decode(value).is_some()
 }
 
 pub(super) fn is_volume_claim(key: &[u8]) -> bool {
@@ -96,11 +136,16 @@ pub(super) fn may_own_others(key: &[u8]) -> bool {
     opaque_stage(key) != Stage::OpaqueDependent
 }
 
-/// Whether two versions of a key are different objects. An opaque one counts as different if its key was created again.
+/// Whether two versions of a key are different objects. An opaque one counts as different if its
+/// key was created again.
 pub(super) fn have_other_uids(one: &KeyValue, other: &KeyValue) -> bool {
     match Object::decode(&one.value).zip(Object::decode(&other.value)) {
         Some((one, other)) => one.uid() != other.uid(),
-        None => is_object(&one.value) && is_object(&other.value) && one.create_revision != other.create_revision,
+        None => {
+            is_object(&one.value)
+                && is_object(&other.value)
+                && one.create_revision != other.create_revision
+        }
     }
 }
 
@@ -123,12 +168,18 @@ impl Default for Stage {
     }
 }
 
-/// Sets the stages of the changes, and sorts them so that each owner precedes its dependents. Keys of other programs keep their order.
+/// Sets the stages of the changes, and sorts them so that each owner precedes its dependents. Keys
+/// of other programs keep their order.
 pub(super) fn sort_owners_first(changes: &mut [Change], keys: &BackupKeys) -> Result<(), CliError> {
     let mut stages = HashMap::new();
     let mut readable = Vec::new();
     for change in &*changes {
-        let Some(saved) = keys.get(&change.key)?.filter(|saved| is_object(&saved.value)) else { continue };
+        let Some(saved) = keys
+            .get(&change.key)?
+            .filter(|saved| is_object(&saved.value))
+        else {
+            continue;
+        };
         if namespace_of(&saved.key) == b"namespaces" {
             stages.insert(saved.key, Stage::Namespace);
         } else if let Some(object) = Object::decode(&saved.value) {
@@ -137,7 +188,11 @@ pub(super) fn sort_owners_first(changes: &mut [Change], keys: &BackupKeys) -> Re
             stages.insert(saved.key, opaque_stage(&change.key));
         }
     }
-    stages.extend(depths(readable).into_iter().map(|(key, depth)| (key, Stage::Depth(depth))));
+    stages.extend(
+        depths(readable)
+            .into_iter()
+            .map(|(key, depth)| (key, Stage::Depth(depth))),
+    );
     for change in &mut *changes {
         change.stage = stages.get(&change.key).copied().unwrap_or_default();
     }
@@ -150,8 +205,14 @@ fn depths(mut waiting: Vec<Owned>) -> Vec<(Bytes, usize)> {
     let mut depths = Vec::new();
     for depth in 0..=DEPTH_MAX {
         let uids: HashSet<_> = waiting.iter().map(|object| object.uid.clone()).collect();
-        let is_ready = |object: &mut Owned| depth == DEPTH_MAX || !object.owner_uids.iter().any(|owner| uids.contains(owner));
-        depths.extend(waiting.extract_if(.., is_ready).map(|object| (object.key, depth)));
+        let is_ready = |object: &mut Owned| {
+            depth == DEPTH_MAX || !object.owner_uids.iter().any(|owner| uids.contains(owner))
+        };
+        depths.extend(
+            waiting
+                .extract_if(.., is_ready)
+                .map(|object| (object.key, depth)),
+        );
     }
     depths
 }

@@ -1,4 +1,5 @@
-//! Deletes and writes keys in batches. Each key is changed only if it still has the revision that was compared.
+//! Deletes and writes keys in batches. Each key is changed only if it still has the revision that
+//! was compared.
 
 use std::{
     collections::{BTreeMap, HashMap, HashSet},
@@ -7,8 +8,8 @@ use std::{
 
 use bytes::Bytes;
 use quorate_proto::etcdserverpb::{
-    DeleteRangeRequest, LeaseGrantRequest, LeaseTimeToLiveRequest, PutRequest, RequestOp, TxnRequest, request_op::Request,
-    response_op::Response,
+    DeleteRangeRequest, LeaseGrantRequest, LeaseTimeToLiveRequest, PutRequest, RequestOp,
+    TxnRequest, request_op::Request, response_op::Response,
 };
 
 use super::{directories::TreeUndo, objects::Stage};
@@ -26,8 +27,9 @@ use crate::cmd::support::{
 
 /// The keys that changed meanwhile and are named. Further ones are only counted.
 const NAMED_CONFLICTS_MAX: u64 = 100;
-/// Kubernetes learns of each resource through a separate watch, and we cannot ask what it has seen. Without a pause,
-/// the garbage collector of 1.34.3 sometimes saw a pod before its owners, and deleted these.
+/// Kubernetes learns of each resource through a separate watch, and we cannot ask what it has seen.
+/// Without a pause, the garbage collector of 1.34.3 sometimes saw a pod before its owners, and
+/// deleted these.
 const STAGE_PAUSE: Duration = Duration::from_secs(1);
 
 /// A key that differs from the moment.
@@ -70,7 +72,12 @@ struct Operation {
 }
 
 impl<'c> Writer<'c> {
-    pub(super) fn new(client: &'c Client, keys: BackupKeys, tree: TreeUndo, ttls: BTreeMap<i64, i64>) -> Self {
+    pub(super) fn new(
+        client: &'c Client,
+        keys: BackupKeys,
+        tree: TreeUndo,
+        ttls: BTreeMap<i64, i64>,
+    ) -> Self {
         Self {
             client,
             keys,
@@ -90,9 +97,16 @@ impl<'c> Writer<'c> {
         let bar = progress::bar("Writing", Some(changes.len() as u64));
         self.tree.write_directories(self.client).await?;
 
-        let deletions: Vec<_> = changes.iter().rev().filter(|change| change.deletes).collect();
+        let deletions: Vec<_> = changes
+            .iter()
+            .rev()
+            .filter(|change| change.deletes)
+            .collect();
         let is_namespace = |change: &Change| change.stage == Stage::Namespace;
-        for (place, stage) in deletions.chunk_by(|one, other| is_namespace(one) == is_namespace(other)).enumerate() {
+        for (place, stage) in deletions
+            .chunk_by(|one, other| is_namespace(one) == is_namespace(other))
+            .enumerate()
+        {
             pause_unless_first(place).await;
             for change in stage {
                 self.delete(change).await?;
@@ -101,8 +115,14 @@ impl<'c> Writer<'c> {
             self.send().await?;
         }
 
-        let writes: Vec<_> = changes.iter().filter(|change| change.writes && !self.changed.contains(&change.key)).collect();
-        for (place, stage) in writes.chunk_by(|one, other| one.stage == other.stage).enumerate() {
+        let writes: Vec<_> = changes
+            .iter()
+            .filter(|change| change.writes && !self.changed.contains(&change.key))
+            .collect();
+        for (place, stage) in writes
+            .chunk_by(|one, other| one.stage == other.stage)
+            .enumerate()
+        {
             pause_unless_first(place).await;
             for change in stage {
                 self.put(change).await?;
@@ -114,16 +134,39 @@ impl<'c> Writer<'c> {
     }
 
     async fn delete(&mut self, change: &Change) -> Result<(), CliError> {
-        let request = Request::RequestDeleteRange(DeleteRangeRequest { key: change.key.clone(), ..Default::default() });
-        self.add(Operation { key: change.key.clone(), revision: change.revision, request, completes: !change.writes }).await
+        let request = Request::RequestDeleteRange(DeleteRangeRequest {
+            key: change.key.clone(),
+            ..Default::default()
+        });
+        self.add(Operation {
+            key: change.key.clone(),
+            revision: change.revision,
+            request,
+            completes: !change.writes,
+        })
+        .await
     }
 
     async fn put(&mut self, change: &Change) -> Result<(), CliError> {
-        let saved = self.keys.get(&change.key)?.expect("a key is written only if the moment has it");
+        let saved = self
+            .keys
+            .get(&change.key)?
+            .expect("a key is written only if the moment has it");
         let lease = self.lease(saved.lease).await?;
-        let request = Request::RequestPut(PutRequest { key: saved.key, value: saved.value, lease, ..PutRequest::default() });
+        let request = Request::RequestPut(PutRequest {
+            key: saved.key,
+            value: saved.value,
+            lease,
+            ..PutRequest::default()
+        });
         let revision = if change.deletes { 0 } else { change.revision };
-        self.add(Operation { key: change.key.clone(), revision, request, completes: true }).await
+        self.add(Operation {
+            key: change.key.clone(),
+            revision,
+            request,
+            completes: true,
+        })
+        .await
     }
 
     /// Adds an operation to the batch. A full batch is sent first.
@@ -144,9 +187,21 @@ impl<'c> Writer<'c> {
         }
         let batch = std::mem::take(&mut self.batch);
         self.batch_bytes = 0;
-        let puts = batch.iter().filter(|operation| matches!(operation.request, Request::RequestPut(_)));
-        let entries = self.tree.entries_for(&puts.map(|operation| operation.key.clone()).collect::<Vec<_>>());
-        let reply = run_if(self.client, Vec::new(), batch.iter().map(Operation::transaction).collect(), entries).await?;
+        let puts = batch
+            .iter()
+            .filter(|operation| matches!(operation.request, Request::RequestPut(_)));
+        let entries = self.tree.entries_for(
+            &puts
+                .map(|operation| operation.key.clone())
+                .collect::<Vec<_>>(),
+        );
+        let reply = run_if(
+            self.client,
+            Vec::new(),
+            batch.iter().map(Operation::transaction).collect(),
+            entries,
+        )
+        .await?;
         for (operation, answer) in batch.into_iter().zip(reply.responses) {
             if matches!(answer.response, Some(Response::ResponseTxn(txn)) if txn.succeeded) {
                 self.done += u64::from(operation.completes);
@@ -154,7 +209,10 @@ impl<'c> Writer<'c> {
             }
             self.conflicts += 1;
             if self.conflicts <= NAMED_CONFLICTS_MAX {
-                note(format_args!("{} has changed meanwhile", quote(&operation.key)));
+                note(format_args!(
+                    "{} has changed meanwhile",
+                    quote(&operation.key)
+                ));
             }
             self.changed.insert(operation.key);
         }
@@ -163,16 +221,24 @@ impl<'c> Writer<'c> {
 
     /// Returns the lease `id` if it still exists, or else a new one with its TTL.
     async fn lease(&mut self, id: i64) -> Result<i64, CliError> {
-        let Some(&ttl) = self.ttls.get(&id) else { return Ok(0) };
+        let Some(&ttl) = self.ttls.get(&id) else {
+            return Ok(0);
+        };
         if let Some(lease) = self.leases.get(&id) {
             return Ok(*lease);
         }
         let request = LeaseTimeToLiveRequest { id, keys: false };
-        let lease = if call!(self.client, Idempotent, lease.lease_time_to_live(request)).await?.ttl > 0 {
+        let lease = if call!(self.client, Idempotent, lease.lease_time_to_live(request))
+            .await?
+            .ttl
+            > 0
+        {
             id
         } else {
             let request = LeaseGrantRequest { id: 0, ttl };
-            call!(self.client, Idempotent, lease.lease_grant(request)).await?.id
+            call!(self.client, Idempotent, lease.lease_grant(request))
+                .await?
+                .id
         };
         self.leases.insert(id, lease);
         Ok(lease)
@@ -187,7 +253,13 @@ async fn pause_unless_first(place: usize) {
 
 impl Operation {
     fn transaction(&self) -> Request {
-        let success = vec![RequestOp { request: Some(self.request.clone()) }];
-        Request::RequestTxn(TxnRequest { compare: vec![modified_at(&self.key, self.revision)], success, failure: Vec::new() })
+        let success = vec![RequestOp {
+            request: Some(self.request.clone()),
+        }];
+        Request::RequestTxn(TxnRequest {
+            compare: vec![modified_at(&self.key, self.revision)],
+            success,
+            failure: Vec::new(),
+        })
     }
 }

@@ -55,29 +55,52 @@ pub(crate) fn text(report: &Report, flags: &Shared) -> anyhow::Result<String> {
 
 /// Writes a file for each summary. Returns lines with their paths.
 pub(crate) fn write_perfdash(report: &Report) -> anyhow::Result<String> {
-    let directory =
-        PathBuf::from(env::var_os("ARTIFACTS").filter(|name| !name.is_empty()).unwrap_or_else(|| "_artifacts".into()));
+    let directory = PathBuf::from(
+        env::var_os("ARTIFACTS")
+            .filter(|name| !name.is_empty())
+            .unwrap_or_else(|| "_artifacts".into()),
+    );
     let mut out = String::new();
     for Block { name, detail, .. } in blocks(report) {
-        let [_, _, p50, _, p90, _, p99, _] = percentiles(detail).map(|seconds| rounded(seconds * 1e3, 4));
+        let [_, _, p50, _, p90, _, p99, _] =
+            percentiles(detail).map(|seconds| rounded(seconds * 1e3, 4));
         let data = json!({ "Perc50": p50, "Perc90": p90, "Perc99": p99 });
-        let item = json!({ "data": data, "labels": { "Operation": name.to_uppercase() }, "unit": "ms" });
+        let item =
+            json!({ "data": data, "labels": { "Operation": name.to_uppercase() }, "unit": "ms" });
         let content = format!("{:#}", json!({ "version": "v1", "dataItems": [item] }));
-        let path = directory.join(format!("EtcdAPI_benchmark_{name}_{:.0}.json", jiff::Timestamp::now()));
+        let path = directory.join(format!(
+            "EtcdAPI_benchmark_{name}_{:.0}.json",
+            jiff::Timestamp::now()
+        ));
         let written = fs::create_dir_all(&directory).and_then(|()| fs::write(&path, content));
         written.with_context(|| format!("cannot write {}", path.display()))?;
-        out += &format!("Successfully created a JSON perf report at {}\n", path.display());
+        out += &format!(
+            "Successfully created a JSON perf report at {}\n",
+            path.display()
+        );
     }
     Ok(out)
 }
 
 fn blocks<'a>(report: &'a Report) -> Vec<Block<'a>> {
-    let block = |name: &'a str, heading: &str, detail: &'a Detail| Block { name, heading: heading.to_owned(), detail };
+    let block = |name: &'a str, heading: &str, detail: &'a Detail| Block {
+        name,
+        heading: heading.to_owned(),
+        detail,
+    };
     let whole = &report.detail;
     match (report.operation.as_str(), &report.parts[..]) {
         ("txn-mixed", [reads, writes]) => vec![
-            block("txn-mixed-read", &format!("Total Read Ops: {}\nDetails:", reads.figures.requests), &reads.detail),
-            block("txn-mixed-write", &format!("Total Write Ops: {}\nDetails:", writes.figures.requests), &writes.detail),
+            block(
+                "txn-mixed-read",
+                &format!("Total Read Ops: {}\nDetails:", reads.figures.requests),
+                &reads.detail,
+            ),
+            block(
+                "txn-mixed-write",
+                &format!("Total Write Ops: {}\nDetails:", writes.figures.requests),
+                &writes.detail,
+            ),
         ],
         ("watch", [creation, _]) => vec![
             block("watch-make", "Watch creation summary:\n", &creation.detail),
@@ -89,15 +112,25 @@ fn blocks<'a>(report: &'a Report) -> Vec<Block<'a>> {
         ],
         ("watch-get", _) => vec![block("watch-get", "Get during watch summary:\n", whole)],
         ("txn", _) => vec![block("txn-put", "", whole)],
-        ("lease", _) if report.variant == Some("keep-alive") => vec![block("lease-keepalive", "", whole)],
+        ("lease", _) if report.variant == Some("keep-alive") => {
+            vec![block("lease-keepalive", "", whole)]
+        }
         ("mvcc-put", _) => vec![block("put", "", whole)],
         (name, _) => vec![block(name, "", whole)],
     }
 }
 
 fn summary(detail: &Detail, precise: bool, sample: bool) -> String {
-    let Some(fastest) = detail.at(0) else { return errors(detail) };
-    let number = |number: f64| if precise { all_digits(number) } else { format!("{number:.4}") };
+    let Some(fastest) = detail.at(0) else {
+        return errors(detail);
+    };
+    let number = |number: f64| {
+        if precise {
+            all_digits(number)
+        } else {
+            format!("{number:.4}")
+        }
+    };
     let mut out = "\nSummary:\n".to_owned();
     for (name, seconds) in [
         ("Total", detail.elapsed.as_secs_f64()),
@@ -108,20 +141,39 @@ fn summary(detail: &Detail, precise: bool, sample: bool) -> String {
     ] {
         out += &format!("  {name}:\t{} secs.\n", number(seconds));
     }
-    out += &format!("  Requests/sec:\t{}\n\nResponse time histogram:\n", number(detail.per_second()));
+    out += &format!(
+        "  Requests/sec:\t{}\n\nResponse time histogram:\n",
+        number(detail.per_second())
+    );
     let step = (detail.slowest() - fastest) / HISTOGRAM_STEPS as f64;
-    let bound = |row: usize| if row == HISTOGRAM_STEPS { detail.slowest() } else { fastest + step * row as f64 };
+    let bound = |row: usize| {
+        if row == HISTOGRAM_STEPS {
+            detail.slowest()
+        } else {
+            fastest + step * row as f64
+        }
+    };
     let mut counts = [0; HISTOGRAM_STEPS + 1];
     for &(latency, count) in &detail.latencies {
-        counts[(0..HISTOGRAM_STEPS).take_while(|&row| bound(row) < latency).count()] += count;
+        counts[(0..HISTOGRAM_STEPS)
+            .take_while(|&row| bound(row) < latency)
+            .count()] += count;
     }
     let largest = counts.into_iter().fold(1, u64::max);
     for (row, count) in counts.into_iter().enumerate() {
-        out += &format!("  {} [{count}]\t|{}\n", number(bound(row)), "∎".repeat((count * BAR_MAX / largest) as usize));
+        out += &format!(
+            "  {} [{count}]\t|{}\n",
+            number(bound(row)),
+            "∎".repeat((count * BAR_MAX / largest) as usize)
+        );
     }
     out += "\nLatency distribution:\n";
     // A latency of zero is recorded as one nanosecond.
-    for (percent, seconds) in PERCENTILES.into_iter().zip(percentiles(detail)).filter(|&(_, seconds)| seconds > 1e-9) {
+    for (percent, seconds) in PERCENTILES
+        .into_iter()
+        .zip(percentiles(detail))
+        .filter(|&(_, seconds)| seconds > 1e-9)
+    {
         out += &format!("  {percent}% in {} secs.\n", number(seconds));
     }
     if sample {
@@ -135,7 +187,9 @@ fn summary(detail: &Detail, precise: bool, sample: bool) -> String {
 fn percentiles(detail: &Detail) -> [f64; 8] {
     let mut index = 0;
     PERCENTILES.map(|percent| {
-        index = (detail.count() * (percent * 10.0).round() as u64).div_ceil(1000).max(index + 1);
+        index = (detail.count() * (percent * 10.0).round() as u64)
+            .div_ceil(1000)
+            .max(index + 1);
         detail.at(index).unwrap_or(0.0)
     })
 }
@@ -144,15 +198,28 @@ fn samples(slots: &[Slot]) -> String {
     let mut out = "\nSample in one second (unix latency throughput):\n".to_owned();
     out += "UNIX-SECOND,MIN-LATENCY-MS,AVG-LATENCY-MS,MAX-LATENCY-MS,AVG-THROUGHPUT\n";
     let second = |slot: &Slot| slot.number / SLOTS_PER_SECOND;
-    for slot in slots.chunk_by(|a, b| second(a) == second(b)).map(Slot::join) {
-        let latencies = [slot.fastest, slot.sum.div_f64(slot.count.max(1) as f64), slot.slowest].map(format_duration);
+    for slot in slots
+        .chunk_by(|a, b| second(a) == second(b))
+        .map(Slot::join)
+    {
+        let latencies = [
+            slot.fastest,
+            slot.sum.div_f64(slot.count.max(1) as f64),
+            slot.slowest,
+        ]
+        .map(format_duration);
         out += &format!("{},{},{}\n", second(&slot), latencies.join(","), slot.count);
     }
     out + "\n"
 }
 
 fn errors(detail: &Detail) -> String {
-    let mut out = if detail.errors.is_empty() { "" } else { "\nError distribution:\n" }.to_owned();
+    let mut out = if detail.errors.is_empty() {
+        ""
+    } else {
+        "\nError distribution:\n"
+    }
+    .to_owned();
     for (text, count) in &detail.errors {
         out += &format!("  [{count}]\t{text}\n");
     }
@@ -162,8 +229,13 @@ fn errors(detail: &Detail) -> String {
 /// Formats a number as Go's `%g` does.
 fn all_digits(number: f64) -> String {
     let scientific = format!("{number:e}");
-    match scientific.split_once('e').map(|(digits, exponent)| (digits, exponent.parse::<i32>())) {
-        Some((digits, Ok(exponent))) if !(-4..6).contains(&exponent) => format!("{digits}e{exponent:+03}"),
+    match scientific
+        .split_once('e')
+        .map(|(digits, exponent)| (digits, exponent.parse::<i32>()))
+    {
+        Some((digits, Ok(exponent))) if !(-4..6).contains(&exponent) => {
+            format!("{digits}e{exponent:+03}")
+        }
         _ => number.to_string(),
     }
 }
@@ -185,22 +257,49 @@ mod tests {
     #[test]
     fn histogram_and_percentiles_follow_etcd() {
         let latencies = vec![(1.0, 1), (2.5, 2), (11.0, 1)];
-        let text = summary(&Detail { elapsed: Duration::from_secs(2), latencies, ..Detail::default() }, true, false);
+        let text = summary(
+            &Detail {
+                elapsed: Duration::from_secs(2),
+                latencies,
+                ..Detail::default()
+            },
+            true,
+            false,
+        );
         let half = "∎".repeat(20);
         assert!(
             text.contains(&format!("\t2\n\nResponse time histogram:\n  1 [1]\t|{half}\n  2 [0]\t|\n  3 [2]\t|{half}{half}\n")),
             "{text}"
         );
-        assert!(text.ends_with("distribution:\n  10% in 2.5 secs.\n  25% in 2.5 secs.\n  50% in 11 secs.\n"), "{text}");
+        assert!(
+            text.ends_with(
+                "distribution:\n  10% in 2.5 secs.\n  25% in 2.5 secs.\n  50% in 11 secs.\n"
+            ),
+            "{text}"
+        );
     }
 
     #[test]
     fn samples_join_the_slots_of_a_second() {
         let slot = |number, count, millis| {
             let latency = Duration::from_millis(millis);
-            Slot { number, count, fastest: latency, slowest: latency, sum: latency }
+            Slot {
+                number,
+                count,
+                fastest: latency,
+                slowest: latency,
+                sum: latency,
+            }
         };
-        let text = samples(&[slot(57, 1, 1), slot(58, 0, 0), slot(59, 1, 3), slot(60, 0, 0)]);
-        assert!(text.ends_with("THROUGHPUT\n5,1ms,2ms,3ms,2\n6,0s,0s,0s,0\n\n"), "{text}");
+        let text = samples(&[
+            slot(57, 1, 1),
+            slot(58, 0, 0),
+            slot(59, 1, 3),
+            slot(60, 0, 0),
+        ]);
+        assert!(
+            text.ends_with("THROUGHPUT\n5,1ms,2ms,3ms,2\n6,0s,0s,0s,0\n\n"),
+            "{text}"
+        );
     }
 }

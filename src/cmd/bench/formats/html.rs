@@ -24,8 +24,14 @@ pub(crate) fn page(results: &Results) -> String {
         include_str!("report.css")
     );
     let servers: Vec<String> = match results {
-        Results::Suite(suite) => [&suite.a, &suite.b].map(|server| format!("{server}, members: {}", suite.members)).into(),
-        _ => sections[0].sides.iter().map(|side| side.endpoints.join(", ")).collect(),
+        Results::Suite(suite) => [&suite.a, &suite.b]
+            .map(|server| format!("{server}, members: {}", suite.members))
+            .into(),
+        _ => sections[0]
+            .sides
+            .iter()
+            .map(|side| side.endpoints.join(", "))
+            .collect(),
     };
     for (server, side) in servers.iter().zip(SIDE_NAMES) {
         out += &format!("<p class='{side}'><b>{side}</b>: {}</p>\n", escape(server));
@@ -41,26 +47,50 @@ pub(crate) fn page(results: &Results) -> String {
     {
         out += &format!("<p><b>Incomplete:</b> {}</p>\n", escape(reason));
     }
-    let columns = ["Load", "", "Per second", "", "A/B", "p50 (ms)", "p99 (ms)", "Max (ms)", "CPU (µs)", "Memory (MB)", "Errors"];
-    let columns: Vec<_> = columns.into_iter().filter(|&name| name != "A/B" || servers.len() > 1).collect();
+    let columns = [
+        "Load",
+        "",
+        "Per second",
+        "",
+        "A/B",
+        "p50 (ms)",
+        "p99 (ms)",
+        "Max (ms)",
+        "CPU (µs)",
+        "Memory (MB)",
+        "Errors",
+    ];
+    let columns: Vec<_> = columns
+        .into_iter()
+        .filter(|&name| name != "A/B" || servers.len() > 1)
+        .collect();
     out += &table(&columns, &sections.iter().map(overview).collect::<String>());
     out.extend(sections.iter().map(details));
     out + "</html>\n"
 }
 
 fn overview(section: &Section<'_>) -> String {
-    let rates: Vec<f64> = section.sides.iter().map(|side| side.median.requests_per_second).collect();
+    let rates: Vec<f64> = section
+        .sides
+        .iter()
+        .map(|side| side.median.requests_per_second)
+        .collect();
     let fastest = rates.iter().copied().fold(f64::MIN_POSITIVE, f64::max);
     let mut out = String::new();
     for (side, name) in section.sides.iter().zip(SIDE_NAMES) {
         let median = &side.median;
         out += &row_start(&section.title, name);
         out += &cell(Some(median.requests_per_second));
-        out += &format!("<td class='bar {name}'><div style='width:{:.0}%'></div>", median.requests_per_second / fastest * 100.0);
+        out += &format!(
+            "<td class='bar {name}'><div style='width:{:.0}%'></div>",
+            median.requests_per_second / fastest * 100.0
+        );
         if let [a, b] = rates[..] {
             out += &cell((name == "A" && b > 0.0).then(|| a / b));
         }
-        out.extend([median.p50_us, median.p99_us, median.max_us].map(|micros| cell(Some(micros / 1e3))));
+        out.extend(
+            [median.p50_us, median.p99_us, median.max_us].map(|micros| cell(Some(micros / 1e3))),
+        );
         out.extend([median.server_cpu_us_per_request, median.server_memory_mb].map(cell));
         out += &format!("<td>{}\n", median.errors);
     }
@@ -75,20 +105,51 @@ fn details(section: &Section<'_>) -> String {
             return format!("{out}<p><code>benchmark {}</code></p>\n", escape(arguments));
         }
         Some(arguments) => format!("<p><code>quorate bench {}</code></p>\n", escape(arguments)),
-        None => format!("<p>Clients: {}. Connections: {}. Pace: {}.</p>\n", first.clients, first.connections, first.pace()),
+        None => format!(
+            "<p>Clients: {}. Connections: {}. Pace: {}.</p>\n",
+            first.clients,
+            first.connections,
+            first.pace()
+        ),
     };
-    let runs = || section.sides.iter().zip(SIDE_NAMES).flat_map(|(side, name)| side.runs.iter().map(move |run| (name, run)));
+    let runs = || {
+        section
+            .sides
+            .iter()
+            .zip(SIDE_NAMES)
+            .flat_map(|(side, name)| side.runs.iter().map(move |run| (name, run)))
+    };
     let lines = |points: fn(&Detail) -> Points| -> Vec<Curve> {
-        runs().map(|(side, run)| Curve { side, points: points(&run.detail) }).collect()
+        runs()
+            .map(|(side, run)| Curve {
+                side,
+                points: points(&run.detail),
+            })
+            .collect()
     };
-    let rate = if first.counts_events { "Events per second" } else { "Requests per second, by their start" };
+    let rate = if first.counts_events {
+        "Events per second"
+    } else {
+        "Requests per second, by their start"
+    };
     out += "<div class='plots'>\n";
-    out += &figure("Latency by percentile (ms)", Across::Nines, &lines(by_percentile));
+    out += &figure(
+        "Latency by percentile (ms)",
+        Across::Nines,
+        &lines(by_percentile),
+    );
     out += &figure(rate, Across::Seconds, &lines(rate_over_time));
-    out += &figure("Highest latency over time (ms)", Across::Seconds, &lines(slowest_over_time));
+    out += &figure(
+        "Highest latency over time (ms)",
+        Across::Seconds,
+        &lines(slowest_over_time),
+    );
     out += "</div>\n";
     if !first.parts.is_empty() {
-        out += &table(&["Part", "", "Per second", "p50 (ms)", "p99 (ms)", "Max (ms)"], &parts(section));
+        out += &table(
+            &["Part", "", "Per second", "p50 (ms)", "p99 (ms)", "Max (ms)"],
+            &parts(section),
+        );
     }
     for (side, run) in runs() {
         for remark in remarks(run) {
@@ -102,12 +163,24 @@ fn parts(section: &Section<'_>) -> String {
     let mut out = String::new();
     for (n, part) in section.sides[0].runs[0].parts.iter().enumerate() {
         let values = |run: &Report| {
-            let (rate, latency) = (run.parts[n].figures.requests_per_second, run.parts[n].figures.latency_us);
-            [rate, latency.p50 / 1e3, latency.p99 / 1e3, latency.max / 1e3]
+            let (rate, latency) = (
+                run.parts[n].figures.requests_per_second,
+                run.parts[n].figures.latency_us,
+            );
+            [
+                rate,
+                latency.p50 / 1e3,
+                latency.p99 / 1e3,
+                latency.max / 1e3,
+            ]
         };
         for (side, name) in section.sides.iter().zip(SIDE_NAMES) {
             out += &row_start(part.name, name);
-            out.extend((0..4).map(|column| cell(median(side.runs.iter().map(|run| values(run)[column]).collect()))));
+            out.extend((0..4).map(|column| {
+                cell(median(
+                    side.runs.iter().map(|run| values(run)[column]).collect(),
+                ))
+            }));
         }
     }
     out
@@ -115,9 +188,20 @@ fn parts(section: &Section<'_>) -> String {
 
 /// Returns what a reader must know to judge the figures of a round.
 fn remarks(run: &Report) -> Vec<String> {
-    let mut remarks: Vec<_> = run.error_distribution.iter().map(|(text, count)| format!("{count} × {text}")).collect();
-    remarks.extend(run.unsent.filter(|&count| count > 0).map(|count| format!("{count} requests were due but not sent")));
-    remarks.extend(run.interrupted.then(|| "the run was interrupted".to_owned()));
+    let mut remarks: Vec<_> = run
+        .error_distribution
+        .iter()
+        .map(|(text, count)| format!("{count} × {text}"))
+        .collect();
+    remarks.extend(
+        run.unsent
+            .filter(|&count| count > 0)
+            .map(|count| format!("{count} requests were due but not sent")),
+    );
+    remarks.extend(
+        run.interrupted
+            .then(|| "the run was interrupted".to_owned()),
+    );
     remarks.extend(run.server_not_measured.clone());
     remarks
 }
@@ -125,42 +209,69 @@ fn remarks(run: &Report) -> Vec<String> {
 /// Returns the latency in milliseconds by percentile, as far as the number of requests allows.
 fn by_percentile(detail: &Detail) -> Points {
     let count = detail.count();
-    let point = |nines: f64| Some((nines, detail.at(count - (count as f64 / 10f64.powf(nines)) as u64)? * 1e3));
-    (0..=80).map_while(|step| point(f64::from(step) / 20.0)).collect()
+    let point = |nines: f64| {
+        Some((
+            nines,
+            detail.at(count - (count as f64 / 10f64.powf(nines)) as u64)? * 1e3,
+        ))
+    };
+    (0..=80)
+        .map_while(|step| point(f64::from(step) / 20.0))
+        .collect()
 }
 
 /// Returns the rate over time. The first and last slot are left out, because they are incomplete.
 fn rate_over_time(detail: &Detail) -> Points {
-    let [_, whole @ .., _] = &detail.slots[..] else { return Vec::new() };
-    periods(detail, whole).map(|(at, seconds, slot)| (at, slot.count as f64 / seconds)).collect()
+    let [_, whole @ .., _] = &detail.slots[..] else {
+        return Vec::new();
+    };
+    periods(detail, whole)
+        .map(|(at, seconds, slot)| (at, slot.count as f64 / seconds))
+        .collect()
 }
 
 fn slowest_over_time(detail: &Detail) -> Points {
     let busy = periods(detail, &detail.slots).filter(|(_, _, slot)| slot.count > 0);
-    busy.map(|(at, _, slot)| (at, slot.slowest.as_secs_f64() * 1e3)).collect()
+    busy.map(|(at, _, slot)| (at, slot.slowest.as_secs_f64() * 1e3))
+        .collect()
 }
 
 /// Joins slots to periods, each with its start and its length in seconds.
 fn periods(detail: &Detail, slots: &[Slot]) -> impl Iterator<Item = (f64, f64, Slot)> {
     let seconds = |slots: u64| slots as f64 / SLOTS_PER_SECOND as f64;
     let chunks = slots.chunks(slots.len() / POINTS_MAX + 1);
-    chunks.map(move |chunk| (seconds(chunk[0].number - detail.slots[0].number), seconds(chunk.len() as u64), Slot::join(chunk)))
+    chunks.map(move |chunk| {
+        (
+            seconds(chunk[0].number - detail.slots[0].number),
+            seconds(chunk.len() as u64),
+            Slot::join(chunk),
+        )
+    })
 }
 
 fn table(columns: &[&str], rows: &str) -> String {
-    format!("<div class='table'><table><thead><tr><th>{}\n{rows}</table></div>\n", columns.join("<th>"))
+    format!(
+        "<div class='table'><table><thead><tr><th>{}\n{rows}</table></div>\n",
+        columns.join("<th>")
+    )
 }
 
 /// Returns the first cells of a table row. Only the row of side A has the title of the load.
 fn row_start(title: &str, side: &str) -> String {
-    let (group, title) = if side == "A" { ("<tbody>", title) } else { ("", "") };
+    let (group, title) = if side == "A" {
+        ("<tbody>", title)
+    } else {
+        ("", "")
+    };
     format!("{group}<tr><td>{}<td class='{side}'>{side}", escape(title))
 }
 
 fn cell(value: Option<f64>) -> String {
     match value {
         None => "<td>".to_owned(),
-        Some(value) if value >= 100.0 => format!("<td>{}", indicatif::HumanCount(value.round() as u64)),
+        Some(value) if value >= 100.0 => {
+            format!("<td>{}", indicatif::HumanCount(value.round() as u64))
+        }
         Some(value) if value >= 10.0 => format!("<td>{value:.1}"),
         Some(value) if value >= 0.1 => format!("<td>{value:.2}"),
         Some(value) => format!("<td>{value:.3}"),

@@ -30,7 +30,11 @@ const CSV_COLUMNS: &str = "load,side,round,part,endpoints,clients,connections,re
 impl Results {
     /// Returns all rounds.
     pub(crate) fn reports(&self) -> Vec<&Report> {
-        self.sections().into_iter().flat_map(|section| section.sides).flat_map(|side| &side.runs).collect()
+        self.sections()
+            .into_iter()
+            .flat_map(|section| section.sides)
+            .flat_map(|side| &side.runs)
+            .collect()
     }
 
     /// Returns the text for standard output. Writes the files for perfdash, which that text names.
@@ -44,19 +48,26 @@ impl Results {
             (ReportFormat::Text, Self::Single(side)) => side.runs[0].text(),
             (ReportFormat::Text, Self::Comparison(comparison)) => comparison.text(),
             (ReportFormat::Text, Self::Suite(suite)) => suite.text(),
-            (ReportFormat::Json, Self::Single(side)) => serde_json::to_string(&side.runs[0])? + "\n",
-            (ReportFormat::Json, Self::Comparison(comparison)) => serde_json::to_string(comparison)? + "\n",
+            (ReportFormat::Json, Self::Single(side)) => {
+                serde_json::to_string(&side.runs[0])? + "\n"
+            }
+            (ReportFormat::Json, Self::Comparison(comparison)) => {
+                serde_json::to_string(comparison)? + "\n"
+            }
             (ReportFormat::Json, Self::Suite(suite)) => serde_json::to_string(suite)? + "\n",
             (ReportFormat::Csv, _) => self.csv()?,
             (ReportFormat::Html, _) => html::page(self),
-            (ReportFormat::Benchmark, _) => {
-                self.reports().into_iter().map(|report| etcd::text(report, flags)).collect::<anyhow::Result<_>>()?
-            }
+            (ReportFormat::Benchmark, _) => self
+                .reports()
+                .into_iter()
+                .map(|report| etcd::text(report, flags))
+                .collect::<anyhow::Result<_>>()?,
         })
     }
 
     pub(crate) fn write_html(&self, path: &Path) -> anyhow::Result<()> {
-        fs::write(path, html::page(self)).with_context(|| format!("cannot write {}", path.display()))?;
+        fs::write(path, html::page(self))
+            .with_context(|| format!("cannot write {}", path.display()))?;
         note(format_args!("Report written to {}", path.display()));
         Ok(())
     }
@@ -68,10 +79,30 @@ impl Results {
             for (side, name) in section.sides.iter().zip(SIDE_NAMES) {
                 for (round, run) in side.runs.iter().enumerate() {
                     let mut row = |part: &str, figures: Figures, usage: [Option<f64>; 3]| {
-                        let Figures { requests, errors, seconds, requests_per_second, latency_us } = figures;
-                        let LatencyUs { p50, p90, p99, p999, max, mean } = latency_us;
-                        let setup =
-                            (&section.title, name, round + 1, part, run.endpoints.join(","), run.clients, run.connections);
+                        let Figures {
+                            requests,
+                            errors,
+                            seconds,
+                            requests_per_second,
+                            latency_us,
+                        } = figures;
+                        let LatencyUs {
+                            p50,
+                            p90,
+                            p99,
+                            p999,
+                            max,
+                            mean,
+                        } = latency_us;
+                        let setup = (
+                            &section.title,
+                            name,
+                            round + 1,
+                            part,
+                            run.endpoints.join(","),
+                            run.clients,
+                            run.connections,
+                        );
                         out.serialize((
                             setup,
                             requests,
@@ -81,8 +112,18 @@ impl Results {
                         ))
                     };
                     let memory = run.server_memory_bytes.map(|bytes| bytes as f64);
-                    row("", run.figures, [Some(run.generator_cpu_us_per_request), run.server_cpu_us_per_request, memory])?;
-                    run.parts.iter().try_for_each(|part| row(part.name, part.figures, [None; 3]))?;
+                    row(
+                        "",
+                        run.figures,
+                        [
+                            Some(run.generator_cpu_us_per_request),
+                            run.server_cpu_us_per_request,
+                            memory,
+                        ],
+                    )?;
+                    run.parts
+                        .iter()
+                        .try_for_each(|part| row(part.name, part.figures, [None; 3]))?;
                 }
             }
         }

@@ -24,9 +24,17 @@ impl Results {
     /// Returns one section for each load.
     pub(crate) fn sections(&self) -> Vec<Section<'_>> {
         match self {
-            Self::Single(side) => vec![Section { title: side.runs[0].title(), arguments: None, sides: vec![side] }],
+            Self::Single(side) => vec![Section {
+                title: side.runs[0].title(),
+                arguments: None,
+                sides: vec![side],
+            }],
             Self::Comparison(both) => {
-                vec![Section { title: both.a.runs[0].title(), arguments: None, sides: vec![&both.a, &both.b] }]
+                vec![Section {
+                    title: both.a.runs[0].title(),
+                    arguments: None,
+                    sides: vec![&both.a, &both.b],
+                }]
             }
             Self::Suite(suite) => suite
                 .loads

@@ -37,12 +37,23 @@ impl Fields {
     }
 
     pub(crate) fn micro_time(self, field: u32, time: Duration) -> Fields {
-        self.with(field, fields().number(1, time.as_secs()).number(2, u64::from(time.subsec_micros()) * 1000))
+        self.with(
+            field,
+            fields()
+                .number(1, time.as_secs())
+                .number(2, u64::from(time.subsec_micros()) * 1000),
+        )
     }
 
     /// Returns this object as it is stored.
     pub(crate) fn stored(self, api_version: &str, kind: &str) -> Bytes {
-        Fields(b"k8s\0".to_vec()).entry(1, api_version, kind).with(2, self).with(3, "").with(4, "").0.into()
+        Fields(b"k8s\0".to_vec())
+            .entry(1, api_version, kind)
+            .with(2, self)
+            .with(3, "")
+            .with(4, "")
+            .0
+            .into()
     }
 }
 

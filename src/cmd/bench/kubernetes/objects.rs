@@ -28,10 +28,17 @@ const AGE_SECONDS_MAX: u64 = 30 * 86_400;
 /// Above this number, the cached templates are dropped.
 const TEMPLATES_MAX: usize = 4096;
 const WORDS: [&str; 24] = [
-    "api", "audit", "billing", "cache", "cart", "catalog", "checkout", "export", "feed", "gateway", "identity", "index",
-    "ingest", "ledger", "mail", "media", "orders", "pricing", "queue", "ranking", "search", "session", "stock", "worker",
+    "api", "audit", "billing", "cache", "cart", "catalog", "checkout", "export", "feed", "gateway",
+    "identity", "index", "ingest", "ledger", "mail", "media", "orders", "pricing", "queue",
+    "ranking", "search", "session", "stock", "worker",
 ];
-const CONDITIONS: [&str; 5] = ["PodScheduled", "PodReadyToStartContainers", "Initialized", "ContainersReady", "Ready"];
+const CONDITIONS: [&str; 5] = [
+    "PodScheduled",
+    "PodReadyToStartContainers",
+    "Initialized",
+    "ContainersReady",
+    "Ready",
+];
 
 /// The stages in the life of a pod.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
@@ -72,11 +79,28 @@ impl Pod {
     /// Returns the pod after its next change. A deleted pod is replaced by a new one.
     pub(crate) fn next(self) -> Pod {
         match self.stage {
-            Stage::Pending => Pod { stage: Stage::Bound, ..self },
-            Stage::Bound => Pod { stage: Stage::Running, ..self },
-            Stage::Running => Pod { stage: Stage::Terminating, ..self },
-            Stage::Terminating => Pod { stage: Stage::Deleted, ..self },
-            Stage::Deleted => Pod { stage: Stage::Pending, own: draw(self.own, 99), created: now().as_secs(), ..self },
+            Stage::Pending => Pod {
+                stage: Stage::Bound,
+                ..self
+            },
+            Stage::Bound => Pod {
+                stage: Stage::Running,
+                ..self
+            },
+            Stage::Running => Pod {
+                stage: Stage::Terminating,
+                ..self
+            },
+            Stage::Terminating => Pod {
+                stage: Stage::Deleted,
+                ..self
+            },
+            Stage::Deleted => Pod {
+                stage: Stage::Pending,
+                own: draw(self.own, 99),
+                created: now().as_secs(),
+                ..self
+            },
         }
     }
 
@@ -100,24 +124,62 @@ impl Pod {
 
     /// Returns the path and the value of an event about this pod.
     pub(crate) fn event(&self, seed: u64) -> (String, Bytes) {
-        let (namespace, pod, node, time) = (self.namespace(), self.name(), node_name(self.node()), now().as_secs());
+        let (namespace, pod, node, time) = (
+            self.namespace(),
+            self.name(),
+            node_name(self.node()),
+            now().as_secs(),
+        );
         let container = &self.template().containers[0];
         let name = format!("{pod}.{seed:016x}");
         let (reason, message) = match self.stage {
-            Stage::Pending => ("Scheduled", format!("Successfully assigned {namespace}/{pod} to {node}")),
-            Stage::Bound => ("Pulled", format!("Successfully pulled image {:?} in {}ms", container.image, seed % 9000)),
+            Stage::Pending => (
+                "Scheduled",
+                format!("Successfully assigned {namespace}/{pod} to {node}"),
+            ),
+            Stage::Bound => (
+                "Pulled",
+                format!(
+                    "Successfully pulled image {:?} in {}ms",
+                    container.image,
+                    seed % 9000
+                ),
+            ),
             Stage::Running => ("Started", format!("Started container {}", container.name)),
-            Stage::Terminating | Stage::Deleted => ("Killing", format!("Stopping container {}", container.name)),
+            Stage::Terminating | Stage::Deleted => {
+                ("Killing", format!("Stopping container {}", container.name))
+            }
         };
-        let owned = field_set("count firstTimestamp involvedObject lastTimestamp message reason source type");
-        let metadata = metadata(&name, &namespace, seed, time).with(17, manager("kubelet", "v1", time, &owned));
-        let involved = fields().with(1, "Pod").with(2, &namespace).with(3, pod).with(4, uid(self.own)).with(5, "v1");
-        let event = fields().with(1, metadata).with(2, involved).with(3, reason).with(4, message).entry(5, "kubelet", node);
-        let event = event.time(6, time).time(7, time).number(8, 1).with(9, "Normal");
-        (format!("events/{namespace}/{name}"), event.stored("v1", "Event"))
+        let owned = field_set(
+            "count firstTimestamp involvedObject lastTimestamp message reason source type",
+        );
+        let metadata = metadata(&name, &namespace, seed, time)
+            .with(17, manager("kubelet", "v1", time, &owned));
+        let involved = fields()
+            .with(1, "Pod")
+            .with(2, &namespace)
+            .with(3, pod)
+            .with(4, uid(self.own))
+            .with(5, "v1");
+        let event = fields()
+            .with(1, metadata)
+            .with(2, involved)
+            .with(3, reason)
+            .with(4, message)
+            .entry(5, "kubelet", node);
+        let event = event
+            .time(6, time)
+            .time(7, time)
+            .number(8, 1)
+            .with(9, "Normal");
+        (
+            format!("events/{namespace}/{name}"),
+            event.stored("v1", "Event"),
+        )
     }
 
-    /// Returns the template of the pod's deployment. Making it each time would double the cost of a value.
+    /// Returns the template of the pod's deployment. Making it each time would double the cost of a
+    /// value.
     fn template(&self) -> Rc<Template> {
         thread_local!(static KNOWN: RefCell<HashMap<u64, Rc<Template>>> = RefCell::default());
         KNOWN.with_borrow_mut(|known| {
@@ -125,15 +187,23 @@ impl Pod {
                 known.clear();
             }
             Rc::clone(known.entry(self.deployment).or_insert_with(|| {
-                let containers: Vec<_> =
-                    (0..=self.deployment % 3 / 2).map(|n| Container::new(draw(self.deployment, 10 + n))).collect();
-                Rc::new(Template { managed_fields: self.controller_fields(&containers), containers })
+                let containers: Vec<_> = (0..=self.deployment % 3 / 2)
+                    .map(|n| Container::new(draw(self.deployment, 10 + n)))
+                    .collect();
+                Rc::new(Template {
+                    managed_fields: self.controller_fields(&containers),
+                    containers,
+                })
             }))
         })
     }
 
     fn app(&self) -> String {
-        format!("{}-{}", word(draw(self.deployment, 1)), word(draw(self.deployment, 2)))
+        format!(
+            "{}-{}",
+            word(draw(self.deployment, 1)),
+            word(draw(self.deployment, 2))
+        )
     }
 
     fn replica_set(&self) -> String {
@@ -155,18 +225,35 @@ impl Pod {
     }
 
     fn metadata(&self, managed_fields: &str) -> Fields {
-        let owner = fields().with(1, "ReplicaSet").with(3, self.replica_set()).with(4, uid(self.deployment)).with(5, "apps/v1");
+        let owner = fields()
+            .with(1, "ReplicaSet")
+            .with(3, self.replica_set())
+            .with(4, uid(self.deployment))
+            .with(5, "apps/v1");
         let mut metadata = metadata(&self.name(), &self.namespace(), self.own, self.created)
             .with(2, self.replica_set() + "-")
             .entry(11, "app.kubernetes.io/name", self.app())
             .entry(11, "pod-template-hash", suffix(self.deployment, 10))
             .entry(12, "checksum/config", digest(draw(self.deployment, 3)))
             .with(13, owner.number(6, 1).number(7, 1))
-            .with(17, manager("kube-controller-manager", "v1", self.created, managed_fields));
+            .with(
+                17,
+                manager(
+                    "kube-controller-manager",
+                    "v1",
+                    self.created,
+                    managed_fields,
+                ),
+            );
         if self.stage >= Stage::Running {
             static OWNED: LazyLock<String> = LazyLock::new(|| {
-                let conditions =
-                    CONDITIONS.map(|name| list_item("type", name, &field_set("lastProbeTime lastTransitionTime status type")));
+                let conditions = CONDITIONS.map(|name| {
+                    list_item(
+                        "type",
+                        name,
+                        &field_set("lastProbeTime lastTransitionTime status type"),
+                    )
+                });
                 format!(
                     r#""f:status":{{"f:conditions":{{{}}},{}}}"#,
                     conditions[1..].join(","),
@@ -176,7 +263,10 @@ impl Pod {
             metadata = metadata
                 .entry(12, "cni.example.com/containerID", digest(draw(self.own, 3)))
                 .entry(12, "cni.example.com/podIP", address(self.own) + "/32")
-                .with(17, manager("kubelet", "v1", self.started(), &OWNED).with(8, "status"));
+                .with(
+                    17,
+                    manager("kubelet", "v1", self.started(), &OWNED).with(8, "status"),
+                );
         }
         if self.stage == Stage::Terminating {
             metadata = metadata.time(9, now().as_secs() + 30).number(10, 30);
@@ -189,27 +279,53 @@ impl Pod {
             r#""f:metadata":{{"f:labels":{{{}}},"f:ownerReferences":{{{}}}}},"f:spec":{{"f:containers":{{{}}},{}}}"#,
             field_set("app.kubernetes.io/name pod-template-hash"),
             list_item("uid", &uid(self.deployment), &field_set("name")),
-            containers.iter().map(Container::managed_fields).collect::<Vec<_>>().join(","),
-            field_set("dnsPolicy enableServiceLinks restartPolicy schedulerName securityContext terminationGracePeriodSeconds"),
+            containers
+                .iter()
+                .map(Container::managed_fields)
+                .collect::<Vec<_>>()
+                .join(","),
+            field_set(
+                "dnsPolicy enableServiceLinks restartPolicy schedulerName securityContext terminationGracePeriodSeconds"
+            ),
         )
     }
 
     fn spec(&self, containers: &[Container]) -> Fields {
         let volume = format!("kube-api-access-{}", suffix(draw(self.own, 4), 5));
         let token = fields().with(4, fields().number(2, 3607).with(3, "token"));
-        let authority = fields().with(3, fields().with(1, fields().with(1, "kube-root-ca.crt")).entry(2, "ca.crt", "ca.crt"));
+        let authority = fields().with(
+            3,
+            fields()
+                .with(1, fields().with(1, "kube-root-ca.crt"))
+                .entry(2, "ca.crt", "ca.crt"),
+        );
         let projected = fields().with(1, token).with(1, authority).number(2, 420);
         let spec = fields().entry(1, &volume, fields().with(26, projected));
-        let toleration = |key: &str| fields().with(1, key).with(2, "Exists").with(4, "NoExecute").number(5, 300);
+        let toleration = |key: &str| {
+            fields()
+                .with(1, key)
+                .with(2, "Exists")
+                .with(4, "NoExecute")
+                .number(5, 300)
+        };
         containers
             .iter()
-            .fold(spec, |spec, container| spec.with(2, container.spec(&volume)))
+            .fold(spec, |spec, container| {
+                spec.with(2, container.spec(&volume))
+            })
             .with(3, "Always")
             .number(4, 30)
             .with(6, "ClusterFirst")
             .with(8, self.app())
             .with(9, self.app())
-            .with(10, if self.stage == Stage::Pending { String::new() } else { node_name(self.node()) })
+            .with(
+                10,
+                if self.stage == Stage::Pending {
+                    String::new()
+                } else {
+                    node_name(self.node())
+                },
+            )
             .with(19, "default-scheduler")
             .with(22, toleration("node.kubernetes.io/not-ready"))
             .with(22, toleration("node.kubernetes.io/unreachable"))
@@ -226,13 +342,24 @@ impl Pod {
         let mut status = fields().with(1, phase);
         for (n, name) in CONDITIONS[..reached].iter().enumerate() {
             let time = if n < 3 { self.created } else { self.started() };
-            status = status.with(2, fields().with(1, name).with(2, "True").with(3, "").time(4, time));
+            status = status.with(
+                2,
+                fields()
+                    .with(1, name)
+                    .with(2, "True")
+                    .with(3, "")
+                    .time(4, time),
+            );
         }
         if self.stage >= Stage::Running {
             let (host, own) = (node_address(self.node()), address(self.own));
             status = status.with(5, &host).with(6, &own).time(7, self.created);
-            status = containers.iter().fold(status, |status, container| status.with(8, container.status(self)));
-            status = status.with(12, fields().with(1, own)).with(16, fields().with(1, host));
+            status = containers.iter().fold(status, |status, container| {
+                status.with(8, container.status(self))
+            });
+            status = status
+                .with(12, fields().with(1, own))
+                .with(16, fields().with(1, host));
         }
         status.with(9, "Burstable")
     }
@@ -247,11 +374,29 @@ pub(crate) fn node_lease(node: u64) -> (String, Bytes) {
         list_item("uid", &node_uid, &field_set("name")),
         field_set("holderIdentity leaseDurationSeconds renewTime")
     );
-    let metadata = metadata(&name, "kube-node-lease", seed, 1_750_000_000 + seed % AGE_SECONDS_MAX)
-        .with(13, fields().with(1, "Node").with(3, &name).with(4, node_uid).with(5, "v1"))
-        .with(17, manager("kubelet", API_VERSION, now().as_secs(), &owned));
+    let metadata = metadata(
+        &name,
+        "kube-node-lease",
+        seed,
+        1_750_000_000 + seed % AGE_SECONDS_MAX,
+    )
+    .with(
+        13,
+        fields()
+            .with(1, "Node")
+            .with(3, &name)
+            .with(4, node_uid)
+            .with(5, "v1"),
+    )
+    .with(17, manager("kubelet", API_VERSION, now().as_secs(), &owned));
     let spec = fields().with(1, &name).number(2, 40).micro_time(4, now());
-    (format!("leases/kube-node-lease/{name}"), fields().with(1, metadata).with(2, spec).stored(API_VERSION, "Lease"))
+    (
+        format!("leases/kube-node-lease/{name}"),
+        fields()
+            .with(1, metadata)
+            .with(2, spec)
+            .stored(API_VERSION, "Lease"),
+    )
 }
 
 /// What the pods of a deployment share.
@@ -270,32 +415,83 @@ struct Container {
 impl Container {
     fn new(seed: u64) -> Container {
         let name = format!("{}-{}", word(draw(seed, 1)), word(draw(seed, 2)));
-        let image = format!("images.example.com/{name}:v{}.{}.{}-{:07x}", seed % 5, seed % 41, seed % 13, seed >> 36);
+        let image = format!(
+            "images.example.com/{name}:v{}.{}.{}-{:07x}",
+            seed % 5,
+            seed % 41,
+            seed % 13,
+            seed >> 36
+        );
         let variable = |seed: u64| {
             let service = word(draw(seed, 1));
             let (kind, value) = match seed % 3 {
-                0 => ("url", format!("http://{service}.{}.svc.cluster.local:{}", word(draw(seed, 2)), 1024 + seed % 9000)),
+                0 => (
+                    "url",
+                    format!(
+                        "http://{service}.{}.svc.cluster.local:{}",
+                        word(draw(seed, 2)),
+                        1024 + seed % 9000
+                    ),
+                ),
                 1 => ("id", uid(seed)),
                 _ => ("limit", (seed % 5000).to_string()),
             };
-            (format!("{service}_{}_{kind}", word(draw(seed, 3))).to_uppercase(), value)
+            (
+                format!("{service}_{}_{kind}", word(draw(seed, 3))).to_uppercase(),
+                value,
+            )
         };
-        Container { seed, name, image, environment: (0..2 + seed % 11).map(|n| variable(draw(seed, 10 + n))).collect() }
+        Container {
+            seed,
+            name,
+            image,
+            environment: (0..2 + seed % 11)
+                .map(|n| variable(draw(seed, 10 + n)))
+                .collect(),
+        }
     }
 
     fn spec(&self, volume: &str) -> Fields {
         let port = 1024 + self.seed % 9000;
         let memory = fields().with(1, format!("{}Mi", 64 * (1 + self.seed % 31)));
         let cpu = fields().with(1, format!("{}m", 50 * (1 + self.seed % 37)));
-        let probe = fields().with(2, fields().with(1, "/healthz").with(2, fields().number(2, port)).with(4, "HTTP"));
-        let spec =
-            fields().with(1, &self.name).with(2, &self.image).with(6, fields().with(1, "http").number(3, port).with(4, "TCP"));
+        let probe = fields().with(
+            2,
+            fields()
+                .with(1, "/healthz")
+                .with(2, fields().number(2, port))
+                .with(4, "HTTP"),
+        );
+        let spec = fields()
+            .with(1, &self.name)
+            .with(2, &self.image)
+            .with(6, fields().with(1, "http").number(3, port).with(4, "TCP"));
         self.environment
             .iter()
             .fold(spec, |spec, (name, value)| spec.entry(7, name, value))
-            .with(8, fields().entry(1, "memory", &memory).entry(2, "cpu", cpu).entry(2, "memory", &memory))
-            .with(9, fields().with(1, volume).number(2, 1).with(3, "/var/run/secrets/kubernetes.io/serviceaccount"))
-            .with(11, fields().with(1, probe).number(3, 1).number(4, 10).number(5, 1).number(6, 3))
+            .with(
+                8,
+                fields()
+                    .entry(1, "memory", &memory)
+                    .entry(2, "cpu", cpu)
+                    .entry(2, "memory", &memory),
+            )
+            .with(
+                9,
+                fields()
+                    .with(1, volume)
+                    .number(2, 1)
+                    .with(3, "/var/run/secrets/kubernetes.io/serviceaccount"),
+            )
+            .with(
+                11,
+                fields()
+                    .with(1, probe)
+                    .number(3, 1)
+                    .number(4, 10)
+                    .number(5, 1)
+                    .number(6, 3),
+            )
             .with(13, "/dev/termination-log")
             .with(14, "IfNotPresent")
             .with(20, "File")
@@ -308,27 +504,56 @@ impl Container {
             .number(4, 1)
             .number(5, 0)
             .with(6, &self.image)
-            .with(7, format!("images.example.com/{}@sha256:{}", self.name, digest(draw(self.seed, 3))))
+            .with(
+                7,
+                format!(
+                    "images.example.com/{}@sha256:{}",
+                    self.name,
+                    digest(draw(self.seed, 3))
+                ),
+            )
             .with(8, format!("containerd://{}", digest(self.seed ^ pod.own)))
             .number(9, 1)
     }
 
     fn managed_fields(&self) -> String {
-        let variables: Vec<_> =
-            self.environment.iter().map(|(name, _)| list_item("name", name, &field_set("name value"))).collect();
-        let others = field_set("image imagePullPolicy name ports readinessProbe resources terminationMessagePath");
-        list_item("name", &self.name, &format!(r#""f:env":{{{}}},{others}"#, variables.join(",")))
+        let variables: Vec<_> = self
+            .environment
+            .iter()
+            .map(|(name, _)| list_item("name", name, &field_set("name value")))
+            .collect();
+        let others = field_set(
+            "image imagePullPolicy name ports readinessProbe resources terminationMessagePath",
+        );
+        list_item(
+            "name",
+            &self.name,
+            &format!(r#""f:env":{{{}}},{others}"#, variables.join(",")),
+        )
     }
 }
 
 fn metadata(name: &str, namespace: &str, seed: u64, created: u64) -> Fields {
-    fields().with(1, name).with(3, namespace).with(4, "").with(5, uid(seed)).with(6, "").number(7, 0).time(8, created)
+    fields()
+        .with(1, name)
+        .with(3, namespace)
+        .with(4, "")
+        .with(5, uid(seed))
+        .with(6, "")
+        .number(7, 0)
+        .time(8, created)
 }
 
 /// Returns an entry of `managedFields`, which lists as JSON the fields that a program has set.
 fn manager(name: &str, api_version: &str, time: u64, owned: &str) -> Fields {
     let owned = fields().with(1, format!("{{{owned}}}"));
-    fields().with(1, name).with(2, "Update").with(3, api_version).time(4, time).with(6, "FieldsV1").with(7, owned)
+    fields()
+        .with(1, name)
+        .with(2, "Update")
+        .with(3, api_version)
+        .time(4, time)
+        .with(6, "FieldsV1")
+        .with(7, owned)
 }
 
 /// Returns fields in the notation of `managedFields`. The names are separated by spaces.
@@ -342,7 +567,10 @@ fn list_item(key: &str, value: &str, owned: &str) -> String {
 }
 
 fn node_name(node: u64) -> String {
-    format!("ip-{}.compute.internal", node_address(node).replace('.', "-"))
+    format!(
+        "ip-{}.compute.internal",
+        node_address(node).replace('.', "-")
+    )
 }
 
 /// Returns a node's IP address. Multiplying by an odd number scatters addresses without collisions.
@@ -362,7 +590,9 @@ fn word(number: u64) -> &'static str {
 /// Returns the random end of a generated name.
 fn suffix(seed: u64, length: u64) -> String {
     const LETTERS: &[u8] = b"bcdfghjklmnpqrstvwxz2456789";
-    (0..length).map(|n| char::from(LETTERS[draw(seed, n) as usize % LETTERS.len()])).collect()
+    (0..length)
+        .map(|n| char::from(LETTERS[draw(seed, n) as usize % LETTERS.len()]))
+        .collect()
 }
 
 fn digest(seed: u64) -> String {
@@ -372,7 +602,15 @@ fn digest(seed: u64) -> String {
 
 fn uid(seed: u64) -> String {
     let hex = digest(seed);
-    format!("{}-{}-4{}-{:x}{}-{}", &hex[..8], &hex[8..12], &hex[12..15], 8 + seed % 4, &hex[15..18], &hex[18..30])
+    format!(
+        "{}-{}-4{}-{:x}{}-{}",
+        &hex[..8],
+        &hex[8..12],
+        &hex[12..15],
+        8 + seed % 4,
+        &hex[15..18],
+        &hex[18..30]
+    )
 }
 
 fn now() -> Duration {

@@ -1,7 +1,7 @@
 //! `objects`: one operation on many stored objects, as a Kubernetes cluster runs it all day.
 //!
-//! The objects are in 100 folders. A run first writes those that are missing, which is not measured,
-//! and it leaves them for the next run.
+//! The objects are in 100 folders. A run first writes those that are missing, which is not
+//! measured, and it leaves them for the next run.
 
 use std::time::Duration;
 
@@ -9,7 +9,8 @@ use anyhow::{Context, bail, ensure};
 use bytes::Bytes;
 use clap::ValueEnum;
 use quorate_proto::etcdserverpb::{
-    CompactionRequest, HashKvRequest, RangeRequest, RangeResponse, TxnRequest, WatchCreateRequest, compare::CompareResult,
+    CompactionRequest, HashKvRequest, RangeRequest, RangeResponse, TxnRequest, WatchCreateRequest,
+    compare::CompareResult,
 };
 
 use super::{
@@ -44,8 +45,10 @@ const SETTLING: Duration = Duration::from_secs(2);
 
 /// Count, list, watch, compact or hash many Kubernetes objects
 #[derive(clap::Args, Clone, Debug)]
-#[command(after_help = "Examples:\n  quorate bench objects pages --objects 500000 --duration 10s\n\n\
-                        The objects stay below /quorate-objects/ for the next run.")]
+#[command(
+    after_help = "Examples:\n  quorate bench objects pages --objects 500000 --duration 10s\n\n\
+                        The objects stay below /quorate-objects/ for the next run."
+)]
 pub(crate) struct StoredArgs {
     /// What each request does
     #[arg(value_enum)]
@@ -99,7 +102,10 @@ enum Operation {
 impl StoredArgs {
     /// Whether a second round would have to write the objects again.
     pub(crate) fn is_run_once(&self) -> bool {
-        matches!(self.operation, Operation::Create | Operation::Compact | Operation::Deleted)
+        matches!(
+            self.operation,
+            Operation::Create | Operation::Compact | Operation::Deleted
+        )
     }
 
     pub(crate) async fn run(&self, pool: &Pool, load: &Load) -> anyhow::Result<Report> {
@@ -108,21 +114,49 @@ impl StoredArgs {
         check("--versions", objects.versions, OBJECTS_MAX)?;
         check_sizes(PREFIX.len(), objects.object_size)?;
         if operation != Operation::Create {
-            objects.write_missing(pool).await.context("cannot write the objects")?;
+            objects
+                .write_missing(pool)
+                .await
+                .context("cannot write the objects")?;
         }
         if matches!(operation, Operation::Create | Operation::Deleted) {
-            pool.send(0, method::DELETE, &requests::deletion(requests::with_prefix(PREFIX))).await?;
+            pool.send(
+                0,
+                method::DELETE,
+                &requests::deletion(requests::with_prefix(PREFIX)),
+            )
+            .await?;
             tokio::time::sleep(SETTLING).await;
         }
-        let name = format!("objects {}", operation.to_possible_value().expect("no operation is hidden").get_name());
+        let name = format!(
+            "objects {}",
+            operation
+                .to_possible_value()
+                .expect("no operation is hidden")
+                .get_name()
+        );
         let total = match operation {
             Operation::Create => objects.count as u64,
             Operation::Compact => 1,
-            _ => return measure_steps(&name, pool, load, &|n, at| Box::pin(self.send(pool, n, at.step as usize))).await,
+            _ => {
+                return measure_steps(&name, pool, load, &|n, at| {
+                    Box::pin(self.send(pool, n, at.step as usize))
+                })
+                .await;
+            }
         };
-        let (meter, pace) = (Meter::start(pool, load).await?, Pace { total: Some(total), duration: None, ..load.pace });
-        let run =
-            drive_steps(pace, load.clients, &load.progress, &|n, at| Box::pin(self.send(pool, n, at.step as usize))).await?;
+        let (meter, pace) = (
+            Meter::start(pool, load).await?,
+            Pace {
+                total: Some(total),
+                duration: None,
+                ..load.pace
+            },
+        );
+        let run = drive_steps(pace, load.clients, &load.progress, &|n, at| {
+            Box::pin(self.send(pool, n, at.step as usize))
+        })
+        .await?;
         tokio::time::sleep(SETTLING).await;
         Ok(Report::new(&name, pool, load, &run, meter.used().await?))
     }
@@ -130,34 +164,85 @@ impl StoredArgs {
     /// Sends request number `step`.
     async fn send(&self, pool: &Pool, client: usize, step: usize) -> Result<(), Failure> {
         let (objects, all) = (self.objects, requests::with_prefix(PREFIX));
-        let get = async |request: RangeRequest| pool.call::<RangeResponse>(client, method::RANGE, &request).await;
+        let get = async |request: RangeRequest| {
+            pool.call::<RangeResponse>(client, method::RANGE, &request)
+                .await
+        };
         let range = match self.operation {
             Operation::Create => {
                 let compare = vec![requests::modified(key(step), CompareResult::Equal, 0)];
                 let success = vec![requests::put(key(step), objects.value(step, 0), 0)];
-                return pool.send(client, method::TXN, &TxnRequest { compare, success, failure: Vec::new() }).await;
+                return pool
+                    .send(
+                        client,
+                        method::TXN,
+                        &TxnRequest {
+                            compare,
+                            success,
+                            failure: Vec::new(),
+                        },
+                    )
+                    .await;
             }
-            Operation::Count => RangeRequest { count_only: true, ..all },
+            Operation::Count => RangeRequest {
+                count_only: true,
+                ..all
+            },
             Operation::First => RangeRequest { limit: 1, ..all },
-            Operation::Page => RangeRequest { key: folder(step).key, limit: PAGE_KEYS, ..all },
-            Operation::Pages => return requests::list(pool, client, all, PAGE_KEYS).await.map(drop),
+            Operation::Page => RangeRequest {
+                key: folder(step).key,
+                limit: PAGE_KEYS,
+                ..all
+            },
+            Operation::Pages => {
+                return requests::list(pool, client, all, PAGE_KEYS).await.map(drop);
+            }
             Operation::Folder => folder(step),
-            Operation::Keys => RangeRequest { keys_only: true, ..all },
+            Operation::Keys => RangeRequest {
+                keys_only: true,
+                ..all
+            },
             Operation::Deleted => all,
             Operation::KeyHistory => {
-                let keys = (0..WATCHES).map(|n| requests::one_key(key(n * objects.count / WATCHES)));
-                let start = get(requests::one_key(key(0))).await?.kvs.first().map_or(1, |kv| kv.create_revision);
+                let keys =
+                    (0..WATCHES).map(|n| requests::one_key(key(n * objects.count / WATCHES)));
+                let start = get(requests::one_key(key(0)))
+                    .await?
+                    .kvs
+                    .first()
+                    .map_or(1, |kv| kv.create_revision);
                 return watch(pool, client, keys, start, WATCHES * objects.versions).await;
             }
             Operation::FolderHistory => {
-                let first = objects.count.saturating_sub(RECENT_OBJECTS) / objects.txn_keys() * objects.txn_keys();
+                let first = objects.count.saturating_sub(RECENT_OBJECTS) / objects.txn_keys()
+                    * objects.txn_keys();
                 let start = requests::mod_revision(&get(requests::one_key(key(first))).await?);
-                return watch(pool, client, (0..FOLDERS).map(folder), start, objects.count - first).await;
+                return watch(
+                    pool,
+                    client,
+                    (0..FOLDERS).map(folder),
+                    start,
+                    objects.count - first,
+                )
+                .await;
             }
-            Operation::Hash => return pool.send(client, method::HASH_KV, &HashKvRequest::default()).await,
+            Operation::Hash => {
+                return pool
+                    .send(client, method::HASH_KV, &HashKvRequest::default())
+                    .await;
+            }
             Operation::Compact => {
                 let revision = requests::revision(&get(requests::one_key(key(0))).await?.header);
-                return pool.send(client, method::COMPACT, &CompactionRequest { revision, physical: true }).await;
+                return pool
+                    .send(
+                        client,
+                        method::COMPACT,
+                        &CompactionRequest {
+                            revision,
+                            physical: true,
+                        },
+                    )
+                    .await;
             }
         };
         pool.send(client, method::RANGE, &range).await
@@ -167,20 +252,38 @@ impl StoredArgs {
 impl StoredObjects {
     /// Writes all objects in order, until the last one has all its versions.
     async fn write_missing(self, pool: &Pool) -> anyhow::Result<()> {
-        let last: RangeResponse = pool.call(0, method::RANGE, &requests::one_key(key(self.count - 1))).await?;
+        let last: RangeResponse = pool
+            .call(0, method::RANGE, &requests::one_key(key(self.count - 1)))
+            .await?;
         let versions = last.kvs.first().map_or(0, |kv| kv.version as usize)..self.versions;
         let txns = self.count.div_ceil(self.txn_keys());
         let write = &async |step: usize| {
             let numbers = (step % txns * self.txn_keys()..self.count).take(self.txn_keys());
-            let success = numbers.map(|n| requests::put(key(n), self.value(n, versions.start + step / txns), 0)).collect();
-            pool.send(0, method::TXN, &TxnRequest { success, ..TxnRequest::default() }).await
+            let success = numbers
+                .map(|n| requests::put(key(n), self.value(n, versions.start + step / txns), 0))
+                .collect();
+            pool.send(
+                0,
+                method::TXN,
+                &TxnRequest {
+                    success,
+                    ..TxnRequest::default()
+                },
+            )
+            .await
         };
         if versions.is_empty() {
             return Ok(());
         }
-        let pace = Pace { total: Some((versions.len() * txns) as u64), ..Pace::default() };
+        let pace = Pace {
+            total: Some((versions.len() * txns) as u64),
+            ..Pace::default()
+        };
         let progress = Progress::on_terminal("writing objects", &pace);
-        let run = drive_steps(pace, 1, &progress, &|_, ticket| Box::pin(write(ticket.step as usize))).await?;
+        let run = drive_steps(pace, 1, &progress, &|_, ticket| {
+            Box::pin(write(ticket.step as usize))
+        })
+        .await?;
         ensure!(!run.interrupted, "interrupted");
         if let Some(error) = run.tally.errors().keys().next() {
             bail!("{error}");
@@ -197,14 +300,21 @@ impl StoredObjects {
     fn value(self, n: usize, version: usize) -> Bytes {
         let mut value = Vec::new();
         while value.len() < self.object_size {
-            value.extend_from_slice(&Pod::running((version + value.len()) as u64, n as u64, 1000).value());
+            value.extend_from_slice(
+                &Pod::running((version + value.len()) as u64, n as u64, 1000).value(),
+            );
         }
         Bytes::from(value).slice(..self.object_size)
     }
 }
 
 fn key(n: usize) -> Bytes {
-    format!("{PREFIX}folder-{:02}/pod-{:08x}-{n}", n % FOLDERS, crc32c::crc32c(&n.to_le_bytes())).into()
+    format!(
+        "{PREFIX}folder-{:02}/pod-{:08x}-{n}",
+        n % FOLDERS,
+        crc32c::crc32c(&n.to_le_bytes())
+    )
+    .into()
 }
 
 fn folder(n: usize) -> RangeRequest {
@@ -221,7 +331,14 @@ async fn watch(
 ) -> Result<(), Failure> {
     let mut stream = WatchStream::open(pool, client).await?;
     for RangeRequest { key, range_end, .. } in ranges {
-        stream.create(WatchCreateRequest { key, range_end, start_revision, ..WatchCreateRequest::default() }).await?;
+        stream
+            .create(WatchCreateRequest {
+                key,
+                range_end,
+                start_revision,
+                ..WatchCreateRequest::default()
+            })
+            .await?;
     }
     stream.receive_events(events as u64).await
 }

@@ -1,8 +1,8 @@
 //! `suite`: compares Quorate with another server under each load of a table.
 //!
 //! Both sides get new [`servers`] for each load, so that no load inherits data or memory from an
-//! earlier one. Only the loads on stored objects share their servers, because writing those takes long.
-//! The rounds of a load alternate between the sides.
+//! earlier one. Only the loads on stored objects share their servers, because writing those takes
+//! long. The rounds of a load alternate between the sides.
 
 mod credentials;
 mod servers;
@@ -32,19 +32,49 @@ const LOADS: [(&str, &str); 30] = [
     ("put-1", "put --val-size 256"),
     ("put-100", "put --val-size 256 --clients 100 --conns 12"),
     ("put-1000", "put --val-size 256 --clients 1000 --conns 90"),
-    ("put-random", "put --val-size 256 --key-size 16 --key-space-size 1000000 --clients 1000 --conns 90"),
-    ("put-one-connection", "put --val-size 256 --key-space-size 100000 --clients 100"),
-    ("put-open-loop", "put --val-size 256 --key-space-size 100000 --rate 2000 --arrivals poisson --clients 1000 --conns 12"),
-    ("get", "range --key-space-size 1000 --clients 1000 --conns 90"),
-    ("get-serializable", "range --key-space-size 1000 --consistency s --clients 1000 --conns 90"),
-    ("get-one-connection", "range --key-space-size 1000 --clients 100"),
+    (
+        "put-random",
+        "put --val-size 256 --key-size 16 --key-space-size 1000000 --clients 1000 --conns 90",
+    ),
+    (
+        "put-one-connection",
+        "put --val-size 256 --key-space-size 100000 --clients 100",
+    ),
+    (
+        "put-open-loop",
+        "put --val-size 256 --key-space-size 100000 --rate 2000 --arrivals poisson --clients 1000 --conns 12",
+    ),
+    (
+        "get",
+        "range --key-space-size 1000 --clients 1000 --conns 90",
+    ),
+    (
+        "get-serializable",
+        "range --key-space-size 1000 --consistency s --clients 1000 --conns 90",
+    ),
+    (
+        "get-one-connection",
+        "range --key-space-size 1000 --clients 100",
+    ),
     ("list", "range --prefix --limit 500 --clients 12 --conns 12"),
-    ("txn", "txn --txn-ops 10 --val-size 256 --key-space-size 100000 --clients 100 --conns 12"),
-    ("stm", "stm --keys 1000 --keys-per-txn 4 --clients 100 --conns 12"),
+    (
+        "txn",
+        "txn --txn-ops 10 --val-size 256 --key-space-size 100000 --clients 100 --conns 12",
+    ),
+    (
+        "stm",
+        "stm --keys 1000 --keys-per-txn 4 --clients 100 --conns 12",
+    ),
     ("keep-alive", "lease --clients 1000 --conns 90"),
-    ("watch", "watch --streams 10 --watchers-per-stream 100 --total 2000 --clients 10 --conns 10"),
+    (
+        "watch",
+        "watch --streams 10 --watchers-per-stream 100 --total 2000 --clients 10 --conns 10",
+    ),
     ("kubernetes", "kubernetes --clients 100 --conns 3"),
-    ("go-put", "put --val-size 256 --key-space-size 100000 --clients 100"),
+    (
+        "go-put",
+        "put --val-size 256 --key-space-size 100000 --clients 100",
+    ),
     ("go-get", "range 00000000 --clients 100"),
     ("go-keep-alive", "lease-keepalive --clients 100"),
     ("objects-create", "objects create --clients 100"),
@@ -68,7 +98,9 @@ const FILL: &str = "load --total 1000 --val-size 256 --clients 100";
 /// COMMAND gets etcd's flags for name, data directory and URLs. Each round takes --duration, by
 /// default 3s. The HTML report is written to --report, by default bench-report.html.
 #[derive(clap::Args, Clone, Debug)]
-#[command(after_help = "Examples:\n  quorate bench suite --vs etcd\n  quorate bench suite --vs etcd --members 3 --only get")]
+#[command(
+    after_help = "Examples:\n  quorate bench suite --vs etcd\n  quorate bench suite --vs etcd --members 3 --only get"
+)]
 pub(crate) struct SuiteArgs {
     /// Members on each side
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=9))]
@@ -119,14 +151,27 @@ impl SuiteArgs {
         };
         let mut signals = Signals::listen().map_err(|error| anyhow!("{error}"))?;
         let a = format!("quorate {}", env!("CARGO_PKG_VERSION"));
-        let mut suite = Suite { a, b: String::new(), members: self.members, loads: Vec::new(), incomplete: None };
+        let mut suite = Suite {
+            a,
+            b: String::new(),
+            members: self.members,
+            loads: Vec::new(),
+            incomplete: None,
+        };
         let can_run = |name: &str| self.go_client.is_some() || !name.starts_with("go-");
         if let Some(name) = self.only.iter().find(|name| !can_run(name)) {
             bail!("the load {name} needs etcd's tool benchmark: give its path with --go-client");
         }
-        let is_wanted = |name: &str| can_run(name) && (self.only.is_empty() || self.only.iter().any(|only| only == name));
+        let is_wanted = |name: &str| {
+            can_run(name) && (self.only.is_empty() || self.only.iter().any(|only| only == name))
+        };
         let loads: Vec<_> = LOADS.iter().filter(|(name, _)| is_wanted(name)).collect();
-        let (credentials, mut kept) = (self.secure.then(|| Credentials::create(&self.dir)).transpose()?, None);
+        let (credentials, mut kept) = (
+            self.secure
+                .then(|| Credentials::create(&self.dir))
+                .transpose()?,
+            None,
+        );
         for (n, &&(name, arguments)) in loads.iter().enumerate() {
             note(format_args!("Load {} of {}: {name}", n + 1, loads.len()));
             let compared = tokio::select! {
@@ -137,17 +182,26 @@ impl SuiteArgs {
             match compared.with_context(|| format!("load {name}")) {
                 Ok((comparison, version)) => {
                     suite.b = format!("{command} (version {version})");
-                    suite.loads.push(LoadResult { name, arguments, comparison });
+                    suite.loads.push(LoadResult {
+                        name,
+                        arguments,
+                        comparison,
+                    });
                 }
                 Err(error) if suite.loads.is_empty() => return Err(error),
-                Err(error) => return Ok(Suite { incomplete: Some(format!("{error:#}")), ..suite }),
+                Err(error) => {
+                    return Ok(Suite {
+                        incomplete: Some(format!("{error:#}")),
+                        ..suite
+                    });
+                }
             }
         }
         Ok(suite)
     }
 
-    /// Runs one load. Also returns the version that the other server reports. `kept` are the servers that
-    /// have the stored objects.
+    /// Runs one load. Also returns the version that the other server reports. `kept` are the
+    /// servers that have the stored objects.
     async fn compare(
         &self,
         shared: &Shared,
@@ -170,7 +224,14 @@ impl SuiteArgs {
         if arguments.starts_with("range") {
             let fill = parse(FILL)?;
             for servers in [&ours, &theirs] {
-                let report = fill.operation.round(&servers.endpoints, fill.shared.load(&[], 0)?, "writing keys").await?;
+                let report = fill
+                    .operation
+                    .round(
+                        &servers.endpoints,
+                        fill.shared.load(&[], 0)?,
+                        "writing keys",
+                    )
+                    .await?;
                 if let Some(error) = report.error_distribution.keys().next() {
                     bail!("cannot write the keys to read: {error}");
                 }
@@ -197,7 +258,10 @@ impl SuiteArgs {
         if let Some(program) = self.go_client.clone().filter(|_| name.starts_with("go-")) {
             cli.operation = OperationArgs::GoClient(GoClient::new(program, arguments, &cli.shared));
         }
-        let compared = (versus::compare(&cli.shared, &cli.operation).await?, theirs.version.clone());
+        let compared = (
+            versus::compare(&cli.shared, &cli.operation).await?,
+            theirs.version.clone(),
+        );
         *kept = matches!(cli.operation, OperationArgs::Objects(_)).then_some((ours, theirs));
         Ok(compared)
     }
@@ -206,12 +270,24 @@ impl SuiteArgs {
 impl Suite {
     /// Returns the medians as a table.
     pub(crate) fn text(&self) -> String {
-        let mut out =
-            format!("A = {}\nB = {}\nMedians of alternating rounds; members on each side: {}\n\n", self.a, self.b, self.members);
+        let mut out = format!(
+            "A = {}\nB = {}\nMedians of alternating rounds; members on each side: {}\n\n",
+            self.a, self.b, self.members
+        );
         out += "Load                      per second    A/B   p99 (ms)  CPU (µs)  memory (MB)  errors\n";
-        let cell = |figure: Option<f64>, digits| figure.map_or(String::new(), |figure| format!("{figure:.digits$}"));
-        for LoadResult { name, comparison: Comparison { a, b, ratio, .. }, .. } in &self.loads {
-            for (name, side, median, ratio) in [(*name, 'A', &a.median, ratio.requests_per_second), ("", 'B', &b.median, None)] {
+        let cell = |figure: Option<f64>, digits| {
+            figure.map_or(String::new(), |figure| format!("{figure:.digits$}"))
+        };
+        for LoadResult {
+            name,
+            comparison: Comparison { a, b, ratio, .. },
+            ..
+        } in &self.loads
+        {
+            for (name, side, median, ratio) in [
+                (*name, 'A', &a.median, ratio.requests_per_second),
+                ("", 'B', &b.median, None),
+            ] {
                 out += &format!(
                     "{name:<23}{side}{:>12.0}{:>7}{:>11.2}{:>10}{:>13}{:>8}\n",
                     median.requests_per_second,
@@ -228,7 +304,8 @@ impl Suite {
 }
 
 fn parse(arguments: &str, credentials: Option<&Credentials>) -> anyhow::Result<Benchmark> {
-    let mut benchmark = Benchmark::try_parse_from(["bench"].into_iter().chain(arguments.split(' ')))?;
+    let mut benchmark =
+        Benchmark::try_parse_from(["bench"].into_iter().chain(arguments.split(' ')))?;
     credentials.inspect(|credentials| credentials.add_to(&mut benchmark.shared));
     Ok(benchmark)
 }

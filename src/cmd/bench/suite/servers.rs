@@ -13,7 +13,9 @@ use std::{
 };
 
 use anyhow::{Context, bail, ensure};
-use quorate_proto::etcdserverpb::{MemberListRequest, MemberListResponse, StatusRequest, StatusResponse};
+use quorate_proto::etcdserverpb::{
+    MemberListRequest, MemberListResponse, StatusRequest, StatusResponse,
+};
 use rustix::process::{Pid, Signal, kill_process_group};
 use tempfile::TempDir;
 
@@ -38,7 +40,8 @@ pub(crate) struct Servers {
     /// The version that the members report.
     pub version: String,
     members: Vec<Member>,
-    /// The data of the members. Fields are dropped in order, so it is removed after they have ended.
+    /// The data of the members. Fields are dropped in order, so it is removed after they have
+    /// ended.
     directory: TempDir,
 }
 
@@ -49,7 +52,8 @@ struct Member {
 }
 
 impl Servers {
-    /// Starts members with a shell `command`, or else with this program, and waits until they serve.
+    /// Starts members with a shell `command`, or else with this program, and waits until they
+    /// serve.
     pub(crate) async fn start(
         command: Option<&str>,
         members: u32,
@@ -60,36 +64,72 @@ impl Servers {
         let context = || format!("cannot start {}", command.unwrap_or("quorate"));
         let mut starts = 1;
         loop {
-            let mut servers = Servers::spawn(command, members as usize, parent, credentials).with_context(context)?;
+            let mut servers = Servers::spawn(command, members as usize, parent, credentials)
+                .with_context(context)?;
             match Box::pin(servers.wait_until_ready(tls)).await {
                 Ok(()) => {
                     if let Some(credentials) = credentials {
-                        Box::pin(credentials.enable_users(&servers.endpoints[0], tls)).await.with_context(context)?;
+                        Box::pin(credentials.enable_users(&servers.endpoints[0], tls))
+                            .await
+                            .with_context(context)?;
                     }
                     return Ok(servers);
                 }
-                Err(error) if starts < STARTS_MAX && error.to_string().contains("in use") => starts += 1,
+                Err(error) if starts < STARTS_MAX && error.to_string().contains("in use") => {
+                    starts += 1
+                }
                 Err(error) => return Err(error.context(context())),
             }
         }
     }
 
-    fn spawn(command: Option<&str>, members: usize, parent: &Path, credentials: Option<&Credentials>) -> anyhow::Result<Servers> {
+    fn spawn(
+        command: Option<&str>,
+        members: usize,
+        parent: &Path,
+        credentials: Option<&Credentials>,
+    ) -> anyhow::Result<Servers> {
         let directory = TempDir::with_prefix_in("quorate-bench-", parent)?;
-        let mut servers = Servers { endpoints: Vec::new(), version: String::new(), members: Vec::new(), directory };
-        let urls = free_urls(2 * members, if credentials.is_some() { "https" } else { "http" })?;
+        let mut servers = Servers {
+            endpoints: Vec::new(),
+            version: String::new(),
+            members: Vec::new(),
+            directory,
+        };
+        let urls = free_urls(
+            2 * members,
+            if credentials.is_some() {
+                "https"
+            } else {
+                "http"
+            },
+        )?;
         let (clients, peers) = urls.split_at(members);
         let id: u32 = rand::random();
         let name = |n: usize| format!("bench-{id:x}-{n}");
-        let cluster: Vec<_> = peers.iter().enumerate().map(|(n, peer)| format!("{}={peer}", name(n))).collect();
+        let cluster: Vec<_> = peers
+            .iter()
+            .enumerate()
+            .map(|(n, peer)| format!("{}={peer}", name(n)))
+            .collect();
         for (n, (client, peer)) in clients.iter().zip(peers).enumerate() {
             let data = servers.directory.path().join(name(n));
             let log = data.with_extension("log");
             let output = File::create(&log)?;
             let process = program(command)?
                 .args(["--name", &name(n), "--initial-cluster", &cluster.join(",")])
-                .args(["--listen-client-urls", client, "--advertise-client-urls", client])
-                .args(["--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer])
+                .args([
+                    "--listen-client-urls",
+                    client,
+                    "--advertise-client-urls",
+                    client,
+                ])
+                .args([
+                    "--listen-peer-urls",
+                    peer,
+                    "--initial-advertise-peer-urls",
+                    peer,
+                ])
                 .args(credentials.into_iter().flat_map(Credentials::server_flags))
                 .arg("--data-dir")
                 .arg(data)
@@ -98,7 +138,11 @@ impl Servers {
                 .stderr(output)
                 .process_group(0)
                 .spawn()?;
-            servers.members.push(Member { process, name: name(n), log });
+            servers.members.push(Member {
+                process,
+                name: name(n),
+                log,
+            });
             servers.endpoints.push(client.parse()?);
         }
         Ok(servers)
@@ -115,14 +159,20 @@ impl Servers {
             let member = &self.members[ready];
             match probe(&self.endpoints[ready], &member.name, tls).await {
                 Ok(status) => {
-                    if status.header.is_some_and(|header| header.member_id == status.leader) {
+                    if status
+                        .header
+                        .is_some_and(|header| header.member_id == status.leader)
+                    {
                         leader = ready;
                     }
                     self.version = status.version;
                     ready += 1;
                 }
                 Err(_) if started.elapsed() < READY_WITHIN => tokio::time::sleep(PROBE_PAUSE).await,
-                Err(error) => bail!("not ready after {READY_WITHIN:?}: {error:#}{}", member.last_lines()?),
+                Err(error) => bail!(
+                    "not ready after {READY_WITHIN:?}: {error:#}{}",
+                    member.last_lines()?
+                ),
             }
         }
         self.endpoints.swap(0, leader);
@@ -133,7 +183,11 @@ impl Servers {
 impl Member {
     fn last_lines(&self) -> io::Result<String> {
         let log = String::from_utf8_lossy(&fs::read(&self.log)?).into_owned();
-        Ok(log.lines().skip(log.lines().count().saturating_sub(LOG_LINES)).flat_map(|line| ["\n  ", line]).collect())
+        Ok(log
+            .lines()
+            .skip(log.lines().count().saturating_sub(LOG_LINES))
+            .flat_map(|line| ["\n  ", line])
+            .collect())
     }
 }
 
@@ -147,14 +201,21 @@ impl Drop for Member {
 }
 
 fn program(command: Option<&str>) -> io::Result<Command> {
-    let mut program = Command::new(if command.is_some() { "sh".into() } else { env::current_exe()? });
+    let mut program = Command::new(if command.is_some() {
+        "sh".into()
+    } else {
+        env::current_exe()?
+    });
     match command {
         Some(command) => program.args(["-c", &format!("exec env {command} \"$@\""), "sh"]),
         None => program.arg0("quorate").arg("serve"),
     };
     // These variables could point to the files of a real member.
     for (name, _) in env::vars_os() {
-        if ["ETCD_", "QUORATE_"].iter().any(|prefix| name.to_string_lossy().starts_with(prefix)) {
+        if ["ETCD_", "QUORATE_"]
+            .iter()
+            .any(|prefix| name.to_string_lossy().starts_with(prefix))
+        {
             program.env_remove(name);
         }
     }
@@ -162,16 +223,34 @@ fn program(command: Option<&str>) -> io::Result<Command> {
 }
 
 fn free_urls(count: usize, scheme: &str) -> io::Result<Vec<String>> {
-    let listeners = (0..count).map(|_| TcpListener::bind("127.0.0.1:0")).collect::<io::Result<Vec<_>>>()?;
-    listeners.iter().map(|listener| Ok(format!("{scheme}://{}", listener.local_addr()?))).collect()
+    let listeners = (0..count)
+        .map(|_| TcpListener::bind("127.0.0.1:0"))
+        .collect::<io::Result<Vec<_>>>()?;
+    listeners
+        .iter()
+        .map(|listener| Ok(format!("{scheme}://{}", listener.local_addr()?)))
+        .collect()
 }
 
 /// Checks that the cluster of the member `name` serves reads at `endpoint`. Returns its status.
-async fn probe(endpoint: &Endpoint, name: &str, tls: Option<&Arc<ClientTls>>) -> anyhow::Result<StatusResponse> {
+async fn probe(
+    endpoint: &Endpoint,
+    name: &str,
+    tls: Option<&Arc<ClientTls>>,
+) -> anyhow::Result<StatusResponse> {
     let link = Http2Connection::connect(endpoint, PROBE_TIMEOUT, tls).await?;
     let caller = |path| link.caller(path, PROBE_TIMEOUT, None);
-    caller(method::RANGE).call(frame(&requests::one_key("health".into()))).await?;
-    let list: MemberListResponse = caller(method::MEMBER_LIST).call_for(frame(&MemberListRequest::default())).await?;
-    ensure!(list.members.iter().any(|member| member.name == name), "{endpoint} is in use by another server");
-    Ok(caller(method::STATUS).call_for(frame(&StatusRequest {})).await?)
+    caller(method::RANGE)
+        .call(frame(&requests::one_key("health".into())))
+        .await?;
+    let list: MemberListResponse = caller(method::MEMBER_LIST)
+        .call_for(frame(&MemberListRequest::default()))
+        .await?;
+    ensure!(
+        list.members.iter().any(|member| member.name == name),
+        "{endpoint} is in use by another server"
+    );
+    Ok(caller(method::STATUS)
+        .call_for(frame(&StatusRequest {}))
+        .await?)
 }

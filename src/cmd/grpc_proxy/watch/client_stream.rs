@@ -22,6 +22,9 @@ pub(crate) struct ClientStream {
 
 impl ClientStream {
     pub(crate) async fn send(&self, response: &WatchResponse) -> Result<(), Status> {
-        self.responses.send(Ok(encode(response))).await.map_err(|_| Status::cancelled("the client is gone"))
+        self.responses
+            .send(Ok(encode(response)))
+            .await
+            .map_err(|_| Status::cancelled("the client is gone"))
     }
 }

@@ -1,4 +1,5 @@
-//! Feeds: the proxy's watches at the member. Each feed passes its responses to one or more watchers.
+//! Feeds: the proxy's watches at the member. Each feed passes its responses to one or more
+//! watchers.
 
 use std::{
     collections::HashMap,
@@ -11,7 +12,9 @@ use std::{
 use bytes::Bytes;
 use parking_lot::Mutex;
 use prost::Message;
-use quorate_proto::etcdserverpb::{WatchProgressRequest, WatchRequest, WatchResponse, watch_request::RequestUnion};
+use quorate_proto::etcdserverpb::{
+    WatchProgressRequest, WatchRequest, WatchResponse, watch_request::RequestUnion,
+};
 use tokio::{
     sync::{OwnedSemaphorePermit, Semaphore, mpsc},
     task::AbortHandle,
@@ -58,7 +61,10 @@ pub(crate) struct Position {
 
 impl Position {
     pub(crate) fn new(next: i64, response: &WatchResponse) -> Self {
-        Self { next, is_current: next > response.header.unwrap_or_default().revision }
+        Self {
+            next,
+            is_current: next > response.header.unwrap_or_default().revision,
+        }
     }
 
     /// Whether the watchers of another feed can move here, without a gap and without a long wait.
@@ -105,19 +111,38 @@ impl Feeds {
     ) -> Subscription {
         let id = self.next_id.fetch_add(1, Ordering::Relaxed);
         let (sender, receiver) = mpsc::unbounded_channel();
-        let queues = [(id, Queue { sender, free_bytes: Arc::new(Semaphore::new(QUEUE_BYTES_MAX)) })].into();
+        let queues = [(
+            id,
+            Queue {
+                sender,
+                free_bytes: Arc::new(Semaphore::new(QUEUE_BYTES_MAX)),
+            },
+        )]
+        .into();
         self.change(&topic, |feeds| {
             // The lock is held, so that the reader cannot publish a response before its feed is
             // registered.
-            let reader = tokio::spawn(Arc::clone(self).read(topic.clone(), id, responses)).abort_handle();
-            feeds.push(Feed { id, position, queues, requests, reader });
+            let reader =
+                tokio::spawn(Arc::clone(self).read(topic.clone(), id, responses)).abort_handle();
+            feeds.push(Feed {
+                id,
+                position,
+                queues,
+                requests,
+                reader,
+            });
             // The member may still cancel a watch that begins in the past, because of a compaction.
             if position.is_current {
                 let last = feeds.len() - 1;
                 merge(feeds, last);
             }
         });
-        Subscription { feeds: Arc::clone(self), topic, id, receiver }
+        Subscription {
+            feeds: Arc::clone(self),
+            topic,
+            id,
+            receiver,
+        }
     }
 
     /// Ends the feeds from other members, so that their watchers resume at this member. A member
@@ -126,9 +151,16 @@ impl Feeds {
         self.topics.lock().retain(|topic, _| topic.member == member);
     }
 
-    /// Returns the numbers of watches (now) and of responses (in total) that merging saves the cluster.
+    /// Returns the numbers of watches (now) and of responses (in total) that merging saves the
+    /// cluster.
     pub(crate) fn savings(&self) -> (u64, u64) {
-        let watches = self.topics.lock().values().flatten().map(|feed| feed.queues.len() as u64 - 1).sum();
+        let watches = self
+            .topics
+            .lock()
+            .values()
+            .flatten()
+            .map(|feed| feed.queues.len() as u64 - 1)
+            .sum();
         (watches, self.responses_saved.load(Ordering::Relaxed))
     }
 
@@ -146,17 +178,28 @@ impl Feeds {
     }
 
     fn publish(&self, feeds: &mut Vec<Feed>, id: u64, received: &Received) {
-        let Some(at) = feeds.iter().position(|feed| feed.id == id) else { return };
+        let Some(at) = feeds.iter().position(|feed| feed.id == id) else {
+            return;
+        };
         let feed = &mut feeds[at];
-        self.responses_saved.fetch_add(feed.queues.len() as u64 - 1, Ordering::Relaxed);
-        let bytes = received.as_ref().map_or(0, |response| response.encoded_len() + RESPONSE_OVERHEAD_BYTES).min(QUEUE_BYTES_MAX);
+        self.responses_saved
+            .fetch_add(feed.queues.len() as u64 - 1, Ordering::Relaxed);
+        let bytes = received
+            .as_ref()
+            .map_or(0, |response| {
+                response.encoded_len() + RESPONSE_OVERHEAD_BYTES
+            })
+            .min(QUEUE_BYTES_MAX);
         feed.queues.retain(|_, queue| {
             let space = Arc::clone(&queue.free_bytes).try_acquire_many_owned(bytes as u32);
             space.is_ok_and(|space| queue.sender.send((received.clone(), space)).is_ok())
         });
         match received {
             Ok(response) if !response.canceled => {
-                feed.position = Position::new(feed.position.next.max(last_revision(response) + 1), response);
+                feed.position = Position::new(
+                    feed.position.next.max(last_revision(response) + 1),
+                    response,
+                );
                 merge(feeds, at);
             }
             _ => drop(feeds.remove(at)),
@@ -166,7 +209,9 @@ impl Feeds {
     /// Changes the feeds of a topic, and then ends those without watchers.
     fn change(&self, topic: &Topic, change: impl FnOnce(&mut Vec<Feed>)) {
         let mut topics = self.topics.lock();
-        let (topic, mut feeds) = topics.remove_entry(topic).unwrap_or_else(|| (topic.clone(), Vec::new()));
+        let (topic, mut feeds) = topics
+            .remove_entry(topic)
+            .unwrap_or_else(|| (topic.clone(), Vec::new()));
         change(&mut feeds);
         feeds.retain(|feed| !feed.queues.is_empty());
         if !feeds.is_empty() {
@@ -177,7 +222,9 @@ impl Feeds {
 
 /// Moves the watchers of a feed to another one, if one can replace it.
 fn merge(feeds: &mut [Feed], from: usize) {
-    if let Some(to) = (0..feeds.len()).find(|to| *to != from && feeds[*to].position.can_replace(feeds[from].position)) {
+    if let Some(to) = (0..feeds.len())
+        .find(|to| *to != from && feeds[*to].position.can_replace(feeds[from].position))
+    {
         let queues = std::mem::take(&mut feeds[from].queues);
         feeds[to].queues.extend(queues);
     }
@@ -186,26 +233,41 @@ fn merge(feeds: &mut [Feed], from: usize) {
 impl Subscription {
     /// Returns the next response. Cancel-safe.
     pub(crate) async fn next(&mut self) -> Received {
-        self.receiver.recv().await.map_or_else(|| Err(Status::unavailable("the feed has ended")), |(received, _)| received)
+        self.receiver.recv().await.map_or_else(
+            || Err(Status::unavailable("the feed has ended")),
+            |(received, _)| received,
+        )
     }
 
     /// Asks the member for a progress notification.
     pub(crate) fn ask_progress(&self) {
-        let request = encode(&WatchRequest { request_union: Some(RequestUnion::ProgressRequest(WatchProgressRequest {})) });
+        let request = encode(&WatchRequest {
+            request_union: Some(RequestUnion::ProgressRequest(WatchProgressRequest {})),
+        });
         // Every feed of the topic asks, because the watcher may move to another one. If a channel
         // is full, it already holds such a request.
-        self.feeds.change(&self.topic, |feeds| feeds.iter().for_each(|feed| drop(feed.requests.try_send(request.clone()))));
+        self.feeds.change(&self.topic, |feeds| {
+            feeds
+                .iter()
+                .for_each(|feed| drop(feed.requests.try_send(request.clone())))
+        });
     }
 }
 
 impl Drop for Subscription {
     fn drop(&mut self) {
-        self.feeds.change(&self.topic, |feeds| feeds.iter_mut().for_each(|feed| drop(feed.queues.remove(&self.id))));
+        self.feeds.change(&self.topic, |feeds| {
+            feeds
+                .iter_mut()
+                .for_each(|feed| drop(feed.queues.remove(&self.id)))
+        });
     }
 }
 
 /// Returns the revision up to which this response has delivered all events.
 pub(crate) fn last_revision(response: &WatchResponse) -> i64 {
     let last = response.events.last().and_then(|event| event.kv.as_ref());
-    last.map_or(response.header.unwrap_or_default().revision, |pair| pair.mod_revision)
+    last.map_or(response.header.unwrap_or_default().revision, |pair| {
+        pair.mod_revision
+    })
 }

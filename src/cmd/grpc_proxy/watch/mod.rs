@@ -22,7 +22,9 @@ use std::{collections::HashMap, sync::Arc};
 
 use bytes::Bytes;
 use futures_util::StreamExt;
-use quorate_proto::etcdserverpb::{WatchCreateRequest, WatchRequest, WatchResponse, watch_request::RequestUnion};
+use quorate_proto::etcdserverpb::{
+    WatchCreateRequest, WatchRequest, WatchResponse, watch_request::RequestUnion,
+};
 use tokio::{sync::mpsc, task::JoinSet};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Status, Streaming};
@@ -45,9 +47,18 @@ pub(crate) fn serve(proxy: Arc<Proxy>, mut call: Call, requests: Streaming<Bytes
     // A feed may outlive the client that opened it.
     call.metadata.remove("grpc-timeout");
     let (responses, receiver) = mpsc::channel(RESPONSES_MAX);
-    let client = Arc::new(ClientStream { proxy, call, responses });
+    let client = Arc::new(ClientStream {
+        proxy,
+        call,
+        responses,
+    });
     tokio::spawn(async move {
-        let session = WatchSession { client: Arc::clone(&client), watches: HashMap::new(), tasks: JoinSet::new(), next_id: 0 };
+        let session = WatchSession {
+            client: Arc::clone(&client),
+            watches: HashMap::new(),
+            tasks: JoinSet::new(),
+            next_id: 0,
+        };
         tokio::select! {
             // Sending fails only if the client is gone.
             Err(status) = session.run(requests) => drop(client.responses.send(Err(status)).await),
@@ -59,7 +70,8 @@ pub(crate) fn serve(proxy: Arc<Proxy>, mut call: Call, requests: Streaming<Bytes
 
 struct WatchSession {
     client: Arc<ClientStream>,
-    /// A channel to each watcher, by watch id. A message asks for progress; closing cancels the watch.
+    /// A channel to each watcher, by watch id. A message asks for progress; closing cancels the
+    /// watch.
     watches: HashMap<i64, mpsc::Sender<()>>,
     /// Each task returns the last response of its watch.
     tasks: JoinSet<Result<WatchResponse, Status>>,
@@ -83,7 +95,10 @@ impl WatchSession {
             Some(RequestUnion::CreateRequest(create)) => self.create(create).await?,
             Some(RequestUnion::CancelRequest(cancel)) => self.cancel(cancel.watch_id).await?,
             // If a channel is full, it already holds a request for progress.
-            Some(RequestUnion::ProgressRequest(_)) => self.watches.values().for_each(|watch| _ = watch.try_send(())),
+            Some(RequestUnion::ProgressRequest(_)) => self
+                .watches
+                .values()
+                .for_each(|watch| _ = watch.try_send(())),
             None => {}
         }
         Ok(())
@@ -102,10 +117,19 @@ impl WatchSession {
         let (created, subscription) = watcher.subscribe().await?;
         let refusal = match subscription {
             None => created.cancel_reason.clone(),
-            Some(_) if self.watches.contains_key(&watch_id) => "mvcc: duplicate watch ID provided on the WatchStream".to_owned(),
-            Some(_) if self.watches.len() >= WATCHES_MAX => format!("the proxy allows {WATCHES_MAX} watches on a stream"),
+            Some(_) if self.watches.contains_key(&watch_id) => {
+                "mvcc: duplicate watch ID provided on the WatchStream".to_owned()
+            }
+            Some(_) if self.watches.len() >= WATCHES_MAX => {
+                format!("the proxy allows {WATCHES_MAX} watches on a stream")
+            }
             Some(subscription) => {
-                self.client.send(&WatchResponse { watch_id, ..created }).await?;
+                self.client
+                    .send(&WatchResponse {
+                        watch_id,
+                        ..created
+                    })
+                    .await?;
                 let (sender, receiver) = mpsc::channel(1);
                 self.watches.insert(watch_id, sender);
                 self.tasks.spawn(watcher.run(subscription, receiver));
@@ -113,7 +137,14 @@ impl WatchSession {
                 return Ok(());
             }
         };
-        self.client.send(&WatchResponse { watch_id: NO_WATCH, canceled: true, cancel_reason: refusal, ..created }).await
+        self.client
+            .send(&WatchResponse {
+                watch_id: NO_WATCH,
+                canceled: true,
+                cancel_reason: refusal,
+                ..created
+            })
+            .await
     }
 
     /// Cancels a watch and waits for its end, because the next request may use its id again.
@@ -126,7 +157,10 @@ impl WatchSession {
     }
 
     /// Sends the last response of a watch, and returns its id.
-    async fn finish(&mut self, ended: Result<Result<WatchResponse, Status>, tokio::task::JoinError>) -> Result<i64, Status> {
+    async fn finish(
+        &mut self,
+        ended: Result<Result<WatchResponse, Status>, tokio::task::JoinError>,
+    ) -> Result<i64, Status> {
         let last = ended.map_err(|error| Status::internal(error.to_string()))??;
         self.watches.remove(&last.watch_id);
         self.client.send(&last).await?;

@@ -4,7 +4,9 @@ use std::sync::Arc;
 
 use futures_util::{StreamExt, stream};
 use prost::Message;
-use quorate_proto::etcdserverpb::{ResponseHeader, WatchCreateRequest, WatchRequest, WatchResponse, watch_request::RequestUnion};
+use quorate_proto::etcdserverpb::{
+    ResponseHeader, WatchCreateRequest, WatchRequest, WatchResponse, watch_request::RequestUnion,
+};
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Code, Status};
@@ -32,24 +34,43 @@ pub(crate) struct ProxyWatcher {
 
 impl ProxyWatcher {
     pub(crate) fn new(client: Arc<ClientStream>, mut request: WatchCreateRequest) -> Self {
-        client.proxy.namespace.add_to_range(&mut request.key, &mut request.range_end);
-        Self { client, request, header: None, awaits_progress: false }
+        client
+            .proxy
+            .namespace
+            .add_to_range(&mut request.key, &mut request.range_end);
+        Self {
+            client,
+            request,
+            header: None,
+            awaits_progress: false,
+        }
     }
 
     /// Creates the watch at the member. Returns its response, and a subscription unless it refuses.
-    pub(crate) async fn subscribe(&mut self) -> Result<(WatchResponse, Option<Subscription>), Status> {
+    pub(crate) async fn subscribe(
+        &mut self,
+    ) -> Result<(WatchResponse, Option<Subscription>), Status> {
         let ClientStream { proxy, call, .. } = &*self.client;
-        let create = WatchCreateRequest { watch_id: 0, fragment: false, ..self.request.clone() };
-        let first = encode(&WatchRequest { request_union: Some(RequestUnion::CreateRequest(create.clone())) });
+        let create = WatchCreateRequest {
+            watch_id: 0,
+            fragment: false,
+            ..self.request.clone()
+        };
+        let first = encode(&WatchRequest {
+            request_union: Some(RequestUnion::CreateRequest(create.clone())),
+        });
         let mut requests = None;
         let mut new_stream = || {
             let (sender, receiver) = mpsc::channel(1);
             requests = Some(sender);
-            stream::iter([first.clone()]).chain(ReceiverStream::new(receiver)).boxed()
+            stream::iter([first.clone()])
+                .chain(ReceiverStream::new(receiver))
+                .boxed()
         };
         let (link, mut responses) = proxy.upstream.open(call, &mut new_stream).await?;
         let created = responses.message().await.map_err(for_client)?;
-        let created: WatchResponse = decode(&created.ok_or_else(|| Status::unavailable("the member has ended the watch"))?)?;
+        let created: WatchResponse =
+            decode(&created.ok_or_else(|| Status::unavailable("the member has ended the watch"))?)?;
         if created.canceled {
             return Ok((created, None));
         }
@@ -57,10 +78,25 @@ impl ProxyWatcher {
         if self.request.start_revision == 0 {
             self.request.start_revision = last_revision(&created) + 1;
         }
-        let request = encode(&WatchCreateRequest { start_revision: 0, ..create });
-        let topic = Topic { member: link.url.clone(), caller: call.caller(), request };
+        let request = encode(&WatchCreateRequest {
+            start_revision: 0,
+            ..create
+        });
+        let topic = Topic {
+            member: link.url.clone(),
+            caller: call.caller(),
+            request,
+        };
         let position = Position::new(self.request.start_revision, &created);
-        Ok((created, Some(proxy.feeds.add(topic, position, requests.expect("an open call has requests"), responses))))
+        Ok((
+            created,
+            Some(proxy.feeds.add(
+                topic,
+                position,
+                requests.expect("an open call has requests"),
+                responses,
+            )),
+        ))
     }
 
     /// Delivers responses until the watch is cancelled. Returns the response that reports this.
@@ -85,11 +121,20 @@ impl ProxyWatcher {
             match received {
                 Ok(response) if !response.canceled => self.deliver(&response).await?,
                 // The feed was behind this watcher, which needs none of the compacted revisions.
-                Ok(response) if (1..=self.request.start_revision).contains(&response.compact_revision) => {
+                Ok(response)
+                    if (1..=self.request.start_revision).contains(&response.compact_revision) =>
+                {
                     subscription = self.resume().await?;
                 }
-                Ok(response) => return Ok(WatchResponse { watch_id, ..(*response).clone() }),
-                Err(status) if status.code() == Code::Unavailable => subscription = self.resume().await?,
+                Ok(response) => {
+                    return Ok(WatchResponse {
+                        watch_id,
+                        ..(*response).clone()
+                    });
+                }
+                Err(status) if status.code() == Code::Unavailable => {
+                    subscription = self.resume().await?
+                }
                 Err(status) => return Err(status),
             }
         }
@@ -99,25 +144,55 @@ impl ProxyWatcher {
         tokio::time::sleep(RETRY_PAUSE).await;
         let (created, subscription) = self.subscribe().await?;
         // The token may have expired. With this code, the client opens a new stream.
-        subscription.ok_or_else(|| Status::unavailable(format!("the proxy cannot resume a watch: {}", created.cancel_reason)))
+        subscription.ok_or_else(|| {
+            Status::unavailable(format!(
+                "the proxy cannot resume a watch: {}",
+                created.cancel_reason
+            ))
+        })
     }
 
     async fn deliver(&mut self, from: &WatchResponse) -> Result<(), Status> {
         let (next, last) = (self.request.start_revision, last_revision(from));
-        let is_old = if from.events.is_empty() { last + 1 < next } else { last < next };
+        let is_old = if from.events.is_empty() {
+            last + 1 < next
+        } else {
+            last < next
+        };
         if is_old || (from.watch_id == NO_WATCH && !std::mem::take(&mut self.awaits_progress)) {
             return Ok(());
         }
         (self.header, self.request.start_revision) = (from.header, last + 1);
-        let mut response = WatchResponse { header: from.header, watch_id: self.request.watch_id, ..WatchResponse::default() };
+        let mut response = WatchResponse {
+            header: from.header,
+            watch_id: self.request.watch_id,
+            ..WatchResponse::default()
+        };
         let mut bytes = 0;
-        for mut event in
-            from.events.iter().filter(|event| event.kv.as_ref().is_some_and(|pair| pair.mod_revision >= next)).cloned()
+        for mut event in from
+            .events
+            .iter()
+            .filter(|event| {
+                event
+                    .kv
+                    .as_ref()
+                    .is_some_and(|pair| pair.mod_revision >= next)
+            })
+            .cloned()
         {
-            self.client.proxy.namespace.remove_from(event.kv.iter_mut().chain(&mut event.prev_kv));
+            self.client
+                .proxy
+                .namespace
+                .remove_from(event.kv.iter_mut().chain(&mut event.prev_kv));
             if self.request.fragment && bytes > 0 && bytes + event.encoded_len() > FRAGMENT_BYTES {
                 let events = std::mem::take(&mut response.events);
-                self.client.send(&WatchResponse { fragment: true, events, ..response.clone() }).await?;
+                self.client
+                    .send(&WatchResponse {
+                        fragment: true,
+                        events,
+                        ..response.clone()
+                    })
+                    .await?;
                 bytes = 0;
             }
             bytes += event.encoded_len();

@@ -50,7 +50,13 @@ enum Event {
     LeaderMoves,
 }
 
-const EVENTS: [Event; 5] = [Event::Restart, Event::AnswerLost, Event::RequestLost, Event::Unhealthy, Event::LeaderMoves];
+const EVENTS: [Event; 5] = [
+    Event::Restart,
+    Event::AnswerLost,
+    Event::RequestLost,
+    Event::Unhealthy,
+    Event::LeaderMoves,
+];
 
 impl Model {
     /// `size` voters, except for `down` all running. The running one with the highest id leads.
@@ -64,8 +70,18 @@ impl Model {
             applied: 10_000,
         };
         let members: Vec<_> = (1..=size).map(member).collect();
-        let leader = members.iter().filter(|member| member.runs).map(|member| member.id).max().unwrap();
-        Self { members, leader, added: 0, failed_checks: 0 }
+        let leader = members
+            .iter()
+            .filter(|member| member.runs)
+            .map(|member| member.id)
+            .max()
+            .unwrap();
+        Self {
+            members,
+            leader,
+            added: 0,
+            failed_checks: 0,
+        }
     }
 
     fn voters(&self) -> impl Iterator<Item = &ModelMember> {
@@ -73,7 +89,10 @@ impl Model {
     }
 
     fn tally(&self) -> VoteCount {
-        VoteCount { voters: self.voters().count(), healthy: self.voters().filter(|voter| voter.runs).count() }
+        VoteCount {
+            voters: self.voters().count(),
+            healthy: self.voters().filter(|voter| voter.runs).count(),
+        }
     }
 
     fn view(&mut self) -> View {
@@ -96,7 +115,9 @@ impl Model {
             },
             failed_checks: if member.runs { 0 } else { self.failed_checks },
         };
-        View { members: self.members.iter().map(seen).collect() }
+        View {
+            members: self.members.iter().map(seen).collect(),
+        }
     }
 
     /// Time passes between two rounds: added members start, and started members catch up.
@@ -116,10 +137,16 @@ impl Model {
         match step {
             Step::AddLearner => {
                 let url = new.unwrap().peer_urls[0].clone();
-                let taken = self.members.iter().any(|member| member.url == url || member.is_learner);
+                let taken = self
+                    .members
+                    .iter()
+                    .any(|member| member.url == url || member.is_learner);
                 // Servers check this before they add a member.
                 let well = self.tally().healthy > self.tally().voters.div_ceil(2);
-                assert!(well || self.tally().voters == 1, "a learner is added to a cluster that is not well");
+                assert!(
+                    well || self.tally().voters == 1,
+                    "a learner is added to a cluster that is not well"
+                );
                 if taken {
                     return false;
                 }
@@ -134,8 +161,13 @@ impl Model {
                 });
             }
             Step::Promote(id) => {
-                let Some(member) = self.members.iter_mut().find(|member| member.id == id) else { return false };
-                assert!(member.runs && member.applied > 4_000, "a learner is promoted before it is level");
+                let Some(member) = self.members.iter_mut().find(|member| member.id == id) else {
+                    return false;
+                };
+                assert!(
+                    member.runs && member.applied > 4_000,
+                    "a learner is promoted before it is level"
+                );
                 member.is_learner = false;
             }
             Step::Remove(id) => {
@@ -157,31 +189,48 @@ impl Model {
     }
 
     fn elect(&mut self, may: impl Fn(&ModelMember) -> bool) {
-        let next = self.voters().find(|voter| voter.runs && may(voter)).map(|voter| voter.id);
+        let next = self
+            .voters()
+            .find(|voter| voter.runs && may(voter))
+            .map(|voter| voter.id);
         self.leader = next.unwrap_or(0);
     }
 }
 
 fn changes(step: Step) -> bool {
-    matches!(step, Step::AddLearner | Step::Promote(_) | Step::Remove(_) | Step::MoveLeader { .. })
+    matches!(
+        step,
+        Step::AddLearner | Step::Promote(_) | Step::Remove(_) | Step::MoveLeader { .. }
+    )
 }
 
 /// The goal that the command derives from the cluster after a restart. If neither the old member
 /// nor the new one exists, the command is refused; then the walk continues with the command that
 /// the message suggests.
 fn after_restart(view: &View, goal: &Goal) -> Goal {
-    let Goal::Replace { old, new } = goal else { return goal.clone() };
+    let Goal::Replace { old, new } = goal else {
+        return goal.clone();
+    };
     if view.get(*old).is_some() {
         return goal.clone();
     }
-    let is_there = view.members.iter().any(|member| member.peer_urls == new.peer_urls);
+    let is_there = view
+        .members
+        .iter()
+        .any(|member| member.peer_urls == new.peer_urls);
     match resume_replacement(view, &format!("{old:x}"), new.clone(), false) {
         Ok(resumed) => {
-            assert!(is_there, "an old member that is not there is taken to be removed: {view:?}");
+            assert!(
+                is_there,
+                "an old member that is not there is taken to be removed: {view:?}"
+            );
             resumed
         }
         Err(Obstacle::UnknownOld { new, .. }) => {
-            assert!(!is_there, "the new member is there, and the old one is called unknown: {view:?}");
+            assert!(
+                !is_there,
+                "the new member is there, and the old one is called unknown: {view:?}"
+            );
             assert_eq!(
                 resume_replacement(view, &format!("{old:x}"), new.clone(), true),
                 Ok(Goal::Add(new.clone())),
@@ -202,7 +251,13 @@ fn walk(model: &mut Model, goal: &Goal, events: &[(usize, Event)]) -> Result<Vec
         Goal::Add(new) | Goal::Replace { new, .. } => Some(new),
         Goal::Remove { .. } => None,
     };
-    let forced = matches!(goal, Goal::Remove { even_if_quorum_is_lost: true, .. });
+    let forced = matches!(
+        goal,
+        Goal::Remove {
+            even_if_quorum_is_lost: true,
+            ..
+        }
+    );
     let mut steps = Vec::new();
     let mut leader_moves = 0;
     for round in 0..ROUNDS_MAX {
@@ -212,7 +267,10 @@ fn walk(model: &mut Model, goal: &Goal, events: &[(usize, Event)]) -> Result<Vec
         if step == Step::Done {
             return Ok(steps);
         }
-        let event = events.iter().find(|(at, _)| *at == round).map_or(Event::Nothing, |(_, event)| *event);
+        let event = events
+            .iter()
+            .find(|(at, _)| *at == round)
+            .map_or(Event::Nothing, |(_, event)| *event);
         if matches!(step, Step::MoveLeader { .. }) {
             leader_moves += 1;
         }
@@ -227,7 +285,10 @@ fn walk(model: &mut Model, goal: &Goal, events: &[(usize, Event)]) -> Result<Vec
             Event::LeaderMoves => model.elect(|_| true),
             _ => {}
         }
-        assert!(forced || model.tally().has_quorum(), "no quorum after {steps:?} with {events:?}: {model:?}");
+        assert!(
+            forced || model.tally().has_quorum(),
+            "no quorum after {steps:?} with {events:?}: {model:?}"
+        );
         model.pass_time(new);
     }
     panic!("no end with {events:?}: {steps:?}");
@@ -237,13 +298,20 @@ fn walk(model: &mut Model, goal: &Goal, events: &[(usize, Event)]) -> Result<Vec
 /// cluster.
 fn walk_all(model: &Model, goal: &Goal, check: impl Fn(&Model)) {
     let quiet = walk(&mut model.clone(), goal, &[]).unwrap().len();
-    let spots: Vec<(usize, Event)> = (0..quiet + 4).flat_map(|at| EVENTS.map(|event| (at, event))).collect();
+    let spots: Vec<(usize, Event)> = (0..quiet + 4)
+        .flat_map(|at| EVENTS.map(|event| (at, event)))
+        .collect();
     let run = |events: &[(usize, Event)]| {
         let mut model = model.clone();
-        walk(&mut model, goal, events).unwrap_or_else(|refusal| panic!("{refusal} with {events:?}: {model:?}"));
+        walk(&mut model, goal, events)
+            .unwrap_or_else(|refusal| panic!("{refusal} with {events:?}: {model:?}"));
         check(&model);
         // Another run finds nothing to do.
-        assert_eq!(walk(&mut model, goal, &[]), Ok(vec![Step::Done]), "{events:?}");
+        assert_eq!(
+            walk(&mut model, goal, &[]),
+            Ok(vec![Step::Done]),
+            "{events:?}"
+        );
     };
     run(&[]);
     for (i, first) in spots.iter().enumerate() {
@@ -255,7 +323,11 @@ fn walk_all(model: &Model, goal: &Goal, check: impl Fn(&Model)) {
 }
 
 fn new_member(url: &str) -> NewMember {
-    NewMember { name: "new".to_owned(), peer_urls: vec![url.to_owned()], votes: true }
+    NewMember {
+        name: "new".to_owned(),
+        peer_urls: vec![url.to_owned()],
+        votes: true,
+    }
 }
 
 #[test]
@@ -264,7 +336,10 @@ fn adding_survives_every_interruption() {
         let goal = Goal::Add(new_member(NEW_URL));
         walk_all(&Model::new(size, &[]), &goal, |model| {
             let voters: Vec<&str> = model.voters().map(|voter| voter.url.as_str()).collect();
-            assert_eq!((voters.len() as u64, voters.contains(&NEW_URL)), (size + 1, true));
+            assert_eq!(
+                (voters.len() as u64, voters.contains(&NEW_URL)),
+                (size + 1, true)
+            );
         });
     }
 }
@@ -279,12 +354,33 @@ fn replacing_survives_every_interruption() {
                 if size == 1 && (down || takes_over) || size == 2 && down {
                     continue;
                 }
-                let model = Model::new(size, if down { std::slice::from_ref(&old) } else { &[] });
-                let url = if takes_over { format!("http://h{old}:1") } else { NEW_URL.to_owned() };
-                let goal = Goal::Replace { old, new: new_member(&url) };
+                let model = Model::new(
+                    size,
+                    if down {
+                        std::slice::from_ref(&old)
+                    } else {
+                        &[]
+                    },
+                );
+                let url = if takes_over {
+                    format!("http://h{old}:1")
+                } else {
+                    NEW_URL.to_owned()
+                };
+                let goal = Goal::Replace {
+                    old,
+                    new: new_member(&url),
+                };
                 walk_all(&model, &goal, |model| {
                     let voters: Vec<u64> = model.voters().map(|voter| voter.id).collect();
-                    assert_eq!((voters.len() as u64, voters.contains(&old), model.members.len()), (size, false, voters.len()));
+                    assert_eq!(
+                        (
+                            voters.len() as u64,
+                            voters.contains(&old),
+                            model.members.len()
+                        ),
+                        (size, false, voters.len())
+                    );
                     assert!(model.voters().any(|voter| voter.url == url));
                 });
             }
@@ -301,11 +397,22 @@ fn removing_survives_every_interruption_or_is_refused() {
                 if !model.tally().has_quorum() {
                     continue;
                 }
-                let goal = Goal::Remove { id: target, even_if_quorum_is_lost: false };
-                let healthy = model.voters().filter(|voter| voter.runs && voter.id != target).count();
-                let rest = VoteCount { voters: size as usize - 1, healthy };
+                let goal = Goal::Remove {
+                    id: target,
+                    even_if_quorum_is_lost: false,
+                };
+                let healthy = model
+                    .voters()
+                    .filter(|voter| voter.runs && voter.id != target)
+                    .count();
+                let rest = VoteCount {
+                    voters: size as usize - 1,
+                    healthy,
+                };
                 if rest.has_quorum() {
-                    walk_all(&model, &goal, |model| assert_eq!(model.members.len() as u64, size - 1));
+                    walk_all(&model, &goal, |model| {
+                        assert_eq!(model.members.len() as u64, size - 1)
+                    });
                 } else {
                     let refused = walk(&mut model.clone(), &goal, &[]).unwrap_err();
                     assert!(matches!(refused, Obstacle::QuorumLost { .. }), "{refused}");
@@ -318,29 +425,70 @@ fn removing_survives_every_interruption_or_is_refused() {
 #[test]
 fn removal_that_loses_quorum_needs_the_flag() {
     let mut model = Model::new(3, &[2]);
-    let refused = walk(&mut model, &Goal::Remove { id: 1, even_if_quorum_is_lost: false }, &[]).unwrap_err();
+    let refused = walk(
+        &mut model,
+        &Goal::Remove {
+            id: 1,
+            even_if_quorum_is_lost: false,
+        },
+        &[],
+    )
+    .unwrap_err();
     assert_eq!(
         refused.to_string(),
         "removing m1 (1) would lose the quorum: now voters 3, quorum 2, healthy 2; then voters 2, quorum 2, healthy 1"
     );
     assert_eq!(model.members.len(), 3);
-    walk(&mut model, &Goal::Remove { id: 1, even_if_quorum_is_lost: true }, &[]).unwrap();
+    walk(
+        &mut model,
+        &Goal::Remove {
+            id: 1,
+            even_if_quorum_is_lost: true,
+        },
+        &[],
+    )
+    .unwrap();
     assert_eq!(model.members.len(), 2);
-    let last = walk(&mut Model::new(1, &[]), &Goal::Remove { id: 1, even_if_quorum_is_lost: false }, &[]).unwrap_err();
+    let last = walk(
+        &mut Model::new(1, &[]),
+        &Goal::Remove {
+            id: 1,
+            even_if_quorum_is_lost: false,
+        },
+        &[],
+    )
+    .unwrap_err();
     assert!(matches!(last, Obstacle::LastVoter { .. }), "{last}");
 }
 
 #[test]
 fn healthy_member_is_removed_last_and_dead_one_first() {
-    let goal = Goal::Replace { old: 3, new: new_member(NEW_URL) };
+    let goal = Goal::Replace {
+        old: 3,
+        new: new_member(NEW_URL),
+    };
     let new = NEW_ID_BASE + 1;
     let lives = walk(&mut Model::new(3, &[]), &goal, &[]).unwrap();
     let order: Vec<Step> = lives.into_iter().filter(|step| changes(*step)).collect();
-    assert_eq!(order, [Step::AddLearner, Step::Promote(new), Step::MoveLeader { from: 3, to: 1 }, Step::Remove(3)]);
+    assert_eq!(
+        order,
+        [
+            Step::AddLearner,
+            Step::Promote(new),
+            Step::MoveLeader { from: 3, to: 1 },
+            Step::Remove(3)
+        ]
+    );
     let dead = walk(&mut Model::new(3, &[3]), &goal, &[]).unwrap();
-    assert_eq!(dead[..3], [Step::ConfirmDown(3), Step::ConfirmDown(3), Step::Remove(3)]);
+    assert_eq!(
+        dead[..3],
+        [Step::ConfirmDown(3), Step::ConfirmDown(3), Step::Remove(3)]
+    );
     let order: Vec<Step> = dead.into_iter().filter(|step| changes(*step)).collect();
-    assert_eq!(order, [Step::Remove(3), Step::AddLearner, Step::Promote(new)]);
+    assert_eq!(
+        order,
+        [Step::Remove(3), Step::AddLearner, Step::Promote(new)]
+    );
 }
 
 #[test]
@@ -357,32 +505,53 @@ fn replacing_unknown_member_is_refused() {
 /// Only in this state can an interrupted replacement not be distinguished from a wrong name.
 #[test]
 fn interruption_after_removal_is_continued_by_member_add() {
-    let goal = Goal::Replace { old: 3, new: new_member(NEW_URL) };
+    let goal = Goal::Replace {
+        old: 3,
+        new: new_member(NEW_URL),
+    };
     let quiet = walk(&mut Model::new(3, &[3]), &goal, &[]).unwrap();
-    let removal = quiet.iter().position(|step| *step == Step::Remove(3)).unwrap();
+    let removal = quiet
+        .iter()
+        .position(|step| *step == Step::Remove(3))
+        .unwrap();
     let mut between = Model::new(3, &[3]);
     for step in &quiet[..=removal] {
         between.take(*step, None);
     }
     let view = between.view();
-    assert!(matches!(resume_replacement(&view, "m3", new_member(NEW_URL), false), Err(Obstacle::UnknownOld { .. })));
+    assert!(matches!(
+        resume_replacement(&view, "m3", new_member(NEW_URL), false),
+        Err(Obstacle::UnknownOld { .. })
+    ));
     walk(&mut between, &after_restart(&view, &goal), &[]).unwrap();
     let voters: Vec<&str> = between.voters().map(|voter| voter.url.as_str()).collect();
     assert_eq!(voters, ["http://h1:1", "http://h2:1", NEW_URL]);
     // After that, the same command finds that its work is done.
-    assert_eq!(resume_replacement(&between.view(), "m3", new_member(NEW_URL), false), Ok(Goal::Add(new_member(NEW_URL))));
+    assert_eq!(
+        resume_replacement(&between.view(), "m3", new_member(NEW_URL), false),
+        Ok(Goal::Add(new_member(NEW_URL)))
+    );
 }
 
 #[test]
 fn old_member_may_die_during_replacement() {
-    let goal = Goal::Replace { old: 1, new: new_member(NEW_URL) };
+    let goal = Goal::Replace {
+        old: 1,
+        new: new_member(NEW_URL),
+    };
     let quiet = walk(&mut Model::new(3, &[]), &goal, &[]).unwrap().len();
     for death in 0..quiet {
         let mut model = Model::new(3, &[]);
-        let Goal::Replace { new, .. } = &goal else { unreachable!() };
+        let Goal::Replace { new, .. } = &goal else {
+            unreachable!()
+        };
         for round in 0..ROUNDS_MAX {
             if round == death {
-                model.members.iter_mut().filter(|member| member.id == 1).for_each(|member| member.runs = false);
+                model
+                    .members
+                    .iter_mut()
+                    .filter(|member| member.id == 1)
+                    .for_each(|member| member.runs = false);
                 model.failed_checks = 0;
             }
             let step = plan(&model.view(), &goal, true).unwrap();
@@ -402,8 +571,14 @@ fn old_member_may_die_during_replacement() {
 fn replacement_that_loses_quorum_is_refused_at_once() {
     // Another member is down, and the new member wants the peer URLs of a healthy one.
     let mut model = Model::new(3, &[2]);
-    let goal = Goal::Replace { old: 1, new: new_member("http://h1:1") };
-    assert!(matches!(walk(&mut model, &goal, &[]), Err(Obstacle::QuorumLost { .. })));
+    let goal = Goal::Replace {
+        old: 1,
+        new: new_member("http://h1:1"),
+    };
+    assert!(matches!(
+        walk(&mut model, &goal, &[]),
+        Err(Obstacle::QuorumLost { .. })
+    ));
     assert_eq!(model.members.len(), 3);
 }
 
@@ -413,22 +588,56 @@ fn names_and_peer_urls_in_use_are_refused() {
     let view = model.view();
     let add = |name: &str, urls: &[&str]| {
         let peer_urls = urls.iter().map(|&url| url.to_owned()).collect();
-        plan(&view, &Goal::Add(NewMember { name: name.to_owned(), peer_urls, votes: true }), true)
+        plan(
+            &view,
+            &Goal::Add(NewMember {
+                name: name.to_owned(),
+                peer_urls,
+                votes: true,
+            }),
+            true,
+        )
     };
     assert_eq!(add("m1", &["http://h1:1"]), Ok(Step::Done));
-    assert!(matches!(add("m1", &[NEW_URL]), Err(Obstacle::NameTaken { id: 1, .. })));
-    assert!(matches!(add("new", &["http://h1:1"]), Err(Obstacle::OtherName { .. })));
-    assert!(matches!(add("new", &["http://h1:1", NEW_URL]), Err(Obstacle::UrlTaken { .. })));
+    assert!(matches!(
+        add("m1", &[NEW_URL]),
+        Err(Obstacle::NameTaken { id: 1, .. })
+    ));
+    assert!(matches!(
+        add("new", &["http://h1:1"]),
+        Err(Obstacle::OtherName { .. })
+    ));
+    assert!(matches!(
+        add("new", &["http://h1:1", NEW_URL]),
+        Err(Obstacle::UrlTaken { .. })
+    ));
 }
 
 #[test]
 fn permanent_learner_is_not_promoted() {
     let mut model = Model::new(3, &[]);
-    let goal = Goal::Add(NewMember { votes: false, ..new_member(NEW_URL) });
+    let goal = Goal::Add(NewMember {
+        votes: false,
+        ..new_member(NEW_URL)
+    });
     let steps = walk(&mut model, &goal, &[]).unwrap();
-    assert!(!steps.iter().any(|step| matches!(step, Step::Promote(_))), "{steps:?}");
-    assert!(steps.iter().any(|step| matches!(step, Step::AwaitCatchUp { .. })), "{steps:?}");
-    assert_eq!(model.members.last().map(|member| (member.is_learner, member.applied > 4_000)), Some((true, true)));
+    assert!(
+        !steps.iter().any(|step| matches!(step, Step::Promote(_))),
+        "{steps:?}"
+    );
+    assert!(
+        steps
+            .iter()
+            .any(|step| matches!(step, Step::AwaitCatchUp { .. })),
+        "{steps:?}"
+    );
+    assert_eq!(
+        model
+            .members
+            .last()
+            .map(|member| (member.is_learner, member.applied > 4_000)),
+        Some((true, true))
+    );
 }
 
 #[test]
@@ -441,7 +650,9 @@ fn promotion_waits_for_healthy_voters() {
     }
     let mut view = model.view();
     for at in [0, 1] {
-        let Answer::Status(status) = &mut view.members[at].answer else { panic!("{view:?}") };
+        let Answer::Status(status) = &mut view.members[at].answer else {
+            panic!("{view:?}")
+        };
         status.read_error = Some("does not serve".to_owned());
     }
     assert_eq!(plan(&view, &goal, true), Ok(Step::AwaitQuorum));
@@ -451,7 +662,10 @@ fn promotion_waits_for_healthy_voters() {
 fn foreseen_steps_match_executed_steps() {
     for (size, down) in [(1, &[][..]), (3, &[][..]), (3, &[3][..]), (5, &[5][..])] {
         let mut model = Model::new(size, down);
-        let goal = Goal::Replace { old: size, new: new_member(NEW_URL) };
+        let goal = Goal::Replace {
+            old: size,
+            new: new_member(NEW_URL),
+        };
         let mut view = model.view();
         let mut foreseen = Vec::new();
         for _ in 0..ROUNDS_MAX {
@@ -463,8 +677,15 @@ fn foreseen_steps_match_executed_steps() {
             foreseen.push(std::mem::discriminant(&step));
         }
         let walked = walk(&mut model, &goal, &[]).unwrap();
-        let walked: Vec<_> = walked.into_iter().filter(|step| changes(*step)).map(|step| std::mem::discriminant(&step)).collect();
-        let changing: Vec<_> = foreseen.into_iter().filter(|step| walked.contains(step)).collect();
+        let walked: Vec<_> = walked
+            .into_iter()
+            .filter(|step| changes(*step))
+            .map(|step| std::mem::discriminant(&step))
+            .collect();
+        let changing: Vec<_> = foreseen
+            .into_iter()
+            .filter(|step| walked.contains(step))
+            .collect();
         assert_eq!(changing, walked, "{size} {down:?}");
     }
 }
@@ -473,6 +694,16 @@ fn foreseen_steps_match_executed_steps() {
 fn old_member_stays_if_another_learner_may_block_the_new_one() {
     let mut model = Model::new(4, &[1]);
     (model.members[1].is_learner, model.failed_checks) = (true, DOWN_AFTER_CHECKS);
-    let goal = Goal::Replace { old: 1, new: NewMember { name: "new".into(), peer_urls: vec![NEW_URL.into()], votes: true } };
-    assert!(matches!(plan(&model.view(), &goal, true), Err(Obstacle::OtherLearner { .. })));
+    let goal = Goal::Replace {
+        old: 1,
+        new: NewMember {
+            name: "new".into(),
+            peer_urls: vec![NEW_URL.into()],
+            votes: true,
+        },
+    };
+    assert!(matches!(
+        plan(&model.view(), &goal, true),
+        Err(Obstacle::OtherLearner { .. })
+    ));
 }

@@ -8,8 +8,8 @@
 //! - any unambiguous beginning of a command's name
 //! - the last value of a repeated flag; `-1` is an unknown flag, not a number; `--` ends the flags
 //!
-//! The server's flags differ, as in etcd: one dash is as good as two, and the first argument that is
-//! not a flag ends them.
+//! The server's flags differ, as in etcd: one dash is as good as two, and the first argument that
+//! is not a flag ends them.
 //!
 //! The result is passed to clap in one canonical form: command names, `--name=value`, `--`,
 //! positional arguments. clap would read none of these differently.
@@ -55,7 +55,9 @@ impl Line {
     /// A value that its flag refuses, or a missing argument: exit code 1.
     pub(crate) fn fill<C: FromArgMatches>(&self, root: &Command) -> Result<C, CliError> {
         let matches = root.clone().try_get_matches_from(self.canonical(root));
-        matches.and_then(|matches| C::from_arg_matches(&matches)).map_err(|error| mistake(&error))
+        matches
+            .and_then(|matches| C::from_arg_matches(&matches))
+            .map_err(|error| mistake(&error))
     }
 
     /// The line in canonical form for clap.
@@ -65,15 +67,23 @@ impl Line {
         out.extend(self.path.iter().map(OsString::from));
         let mut last: BTreeMap<&str, &OsStr> = BTreeMap::new();
         for (name, value) in &self.flags {
-            if find_long(command, name).is_some_and(|arg| matches!(arg.get_action(), ArgAction::Append)) {
+            if find_long(command, name)
+                .is_some_and(|arg| matches!(arg.get_action(), ArgAction::Append))
+            {
                 out.push(flag_with_value(name, value));
             } else {
                 last.insert(name, value);
             }
         }
         for (name, value) in last {
-            let switch = find_long(command, name).is_some_and(|arg| matches!(arg.get_action(), ArgAction::SetTrue));
-            match (switch, value.to_str().is_some_and(|value| parse_bool(value) == Ok(true))) {
+            let switch = find_long(command, name)
+                .is_some_and(|arg| matches!(arg.get_action(), ArgAction::SetTrue));
+            match (
+                switch,
+                value
+                    .to_str()
+                    .is_some_and(|value| parse_bool(value) == Ok(true)),
+            ) {
                 (true, true) => out.push(format!("--{name}").into()),
                 (true, false) => {}
                 (false, _) => out.push(flag_with_value(name, value)),
@@ -110,12 +120,18 @@ pub(crate) fn parse<C: Parser>(words: &[OsString]) -> Result<(Command, Line, C),
 /// # Errors
 /// An unknown command or flag, a flag without its value, or a switch with an invalid truth value:
 /// exit code 1.
-pub(crate) fn read(root: &Command, personality: Personality, args: &[OsString]) -> Result<Line, CliError> {
+pub(crate) fn read(
+    root: &Command,
+    personality: Personality,
+    args: &[OsString],
+) -> Result<Line, CliError> {
     let mut path = Vec::new();
     let mut command = root;
     let mut args = args.to_vec();
     while command.has_subcommands() {
-        let Some(at) = first_positional(command, &args) else { break };
+        let Some(at) = first_positional(command, &args) else {
+            break;
+        };
         let name = args[at].to_string_lossy().into_owned();
         match find_subcommand(command, &name) {
             Some(found) => {
@@ -124,7 +140,11 @@ pub(crate) fn read(root: &Command, personality: Personality, args: &[OsString]) 
                 args.remove(at);
                 // Hidden commands have no definitions by which their arguments could be read.
                 if command.is_hide_set() {
-                    return Ok(Line { path, args, ..Line::default() });
+                    return Ok(Line {
+                        path,
+                        args,
+                        ..Line::default()
+                    });
                 }
             }
             // Below the root, etcdctl responds to a wrong name with help and success.
@@ -132,7 +152,10 @@ pub(crate) fn read(root: &Command, personality: Personality, args: &[OsString]) 
             None => return Err(unknown_command(command, &name)),
         }
     }
-    let mut line = Line { path, ..Line::default() };
+    let mut line = Line {
+        path,
+        ..Line::default()
+    };
     let mut words = args.into_iter();
     while let Some(word) = words.next() {
         let bytes = word.as_bytes();
@@ -145,7 +168,9 @@ pub(crate) fn read(root: &Command, personality: Personality, args: &[OsString]) 
         } else if bytes.len() > 1 && bytes[0] == b'-' {
             line.before_last_flag = line.args.len();
             match personality {
-                Personality::Etcd => read_long(command, personality, &bytes[1..], &mut words, &mut line)?,
+                Personality::Etcd => {
+                    read_long(command, personality, &bytes[1..], &mut words, &mut line)?
+                }
                 _ => read_short(command, &bytes[1..], &mut words, &mut line)?,
             }
         } else {
@@ -160,19 +185,35 @@ pub(crate) fn read(root: &Command, personality: Personality, args: &[OsString]) 
 
 /// The command at a path.
 pub(crate) fn command_at<'c>(root: &'c Command, path: &[String]) -> &'c Command {
-    path.iter().fold(root, |command, name| command.find_subcommand(name).expect("the path was read from these definitions"))
+    path.iter().fold(root, |command, name| {
+        command
+            .find_subcommand(name)
+            .expect("the path was read from these definitions")
+    })
 }
 
 /// Converts the errors that clap still reports: values refused by their parsers.
 fn mistake(error: &clap::Error) -> CliError {
     let context = |kind| error.get(kind).map(ToString::to_string);
-    let (Some(flag), Some(value), Some(reason)) =
-        (context(ContextKind::InvalidArg), context(ContextKind::InvalidValue), error.source())
-    else {
-        return CliError::new(Kind::General, error.to_string().trim_start_matches("error: ").trim_end().to_owned());
+    let (Some(flag), Some(value), Some(reason)) = (
+        context(ContextKind::InvalidArg),
+        context(ContextKind::InvalidValue),
+        error.source(),
+    ) else {
+        return CliError::new(
+            Kind::General,
+            error
+                .to_string()
+                .trim_start_matches("error: ")
+                .trim_end()
+                .to_owned(),
+        );
     };
     let flag = flag.split([' ', '=']).next().unwrap_or_default().to_owned();
-    CliError::new(Kind::General, format!("invalid argument \"{value}\" for \"{flag}\" flag: {reason}"))
+    CliError::new(
+        Kind::General,
+        format!("invalid argument \"{value}\" for \"{flag}\" flag: {reason}"),
+    )
 }
 
 fn read_long(
@@ -183,12 +224,18 @@ fn read_long(
     line: &mut Line,
 ) -> Result<(), CliError> {
     let (name, value) = match flag.iter().position(|b| *b == b'=') {
-        Some(at) => (&flag[..at], Some(OsString::from_vec(flag[at + 1..].to_vec()))),
+        Some(at) => (
+            &flag[..at],
+            Some(OsString::from_vec(flag[at + 1..].to_vec())),
+        ),
         None => (flag, None),
     };
     let name = String::from_utf8_lossy(name).into_owned();
     if name.is_empty() || name.starts_with('-') {
-        return Err(usage(format!("bad flag syntax: --{}", String::from_utf8_lossy(flag))));
+        return Err(usage(format!(
+            "bad flag syntax: --{}",
+            String::from_utf8_lossy(flag)
+        )));
     }
     let is_etcd = personality == Personality::Etcd;
     let Some(arg) = find_long(command, &name) else {
@@ -196,11 +243,18 @@ fn read_long(
             line.help = Some(true);
             return Ok(());
         }
-        let known = command.get_arguments().filter(|arg| !arg.is_hide_set()).filter_map(Arg::get_long);
+        let known = command
+            .get_arguments()
+            .filter(|arg| !arg.is_hide_set())
+            .filter_map(Arg::get_long);
         return Err(match nearest(&name, known) {
-            Some(near) if is_etcd => usage(format!("unknown flag --{name}; did you mean --{near}?")),
+            Some(near) if is_etcd => {
+                usage(format!("unknown flag --{name}; did you mean --{near}?"))
+            }
             None if is_etcd => usage(format!("unknown flag --{name}")),
-            Some(near) => usage(format!("unknown flag: --{name}")).hint(format!("Did you mean --{near}?")),
+            Some(near) => {
+                usage(format!("unknown flag: --{name}")).hint(format!("Did you mean --{near}?"))
+            }
             None => usage(format!("unknown flag: --{name}")),
         });
     };
@@ -208,7 +262,11 @@ fn read_long(
         Some(value) => value,
         None if is_switch(arg) => "true".into(),
         None => words.next().ok_or_else(|| {
-            usage(if is_etcd { format!("--{name} needs a value") } else { format!("flag needs an argument: --{name}") })
+            usage(if is_etcd {
+                format!("--{name} needs a value")
+            } else {
+                format!("flag needs an argument: --{name}")
+            })
         })?,
     };
     if is_etcd {
@@ -229,10 +287,9 @@ fn read_short(
     while let Some((letter, tail)) = rest.split_first() {
         let name = char::from(*letter);
         let shown = String::from_utf8_lossy(rest).into_owned();
-        let Some(arg) = command
-            .get_arguments()
-            .find(|arg| arg.get_short() == Some(name) && arg.get_long() != Some("help") && !arg.is_hide_set())
-        else {
+        let Some(arg) = command.get_arguments().find(|arg| {
+            arg.get_short() == Some(name) && arg.get_long() != Some("help") && !arg.is_hide_set()
+        }) else {
             if name == 'h' {
                 line.help.get_or_insert(false);
                 rest = tail;
@@ -240,7 +297,11 @@ fn read_short(
             }
             let error = usage(format!("unknown shorthand flag: '{name}' in -{shown}"));
             let number = name.is_ascii_digit() || name == '.';
-            return Err(if number { error.hint("Put -- before arguments that begin with a dash") } else { error });
+            return Err(if number {
+                error.hint("Put -- before arguments that begin with a dash")
+            } else {
+                error
+            });
         };
         if is_switch(arg) && tail.first() != Some(&b'=') {
             push_flag(arg, "true".into(), line)?;
@@ -249,7 +310,9 @@ fn read_short(
         }
         let value = match tail {
             [b'=', value @ ..] => OsString::from_vec(value.to_vec()),
-            [] => words.next().ok_or_else(|| usage(format!("flag needs an argument: '{name}' in -{shown}")))?,
+            [] => words
+                .next()
+                .ok_or_else(|| usage(format!("flag needs an argument: '{name}' in -{shown}")))?,
             value => OsString::from_vec(value.to_vec()),
         };
         return push_flag(arg, value, line);
@@ -258,13 +321,21 @@ fn read_short(
 }
 
 fn push_flag(arg: &Arg, value: OsString, line: &mut Line) -> Result<(), CliError> {
-    let name = arg.get_long().expect("every flag of ours has a long name").to_owned();
+    let name = arg
+        .get_long()
+        .expect("every flag of ours has a long name")
+        .to_owned();
     if is_switch(arg)
         && let Err(error) = parse_bool(&value.to_string_lossy())
     {
-        let short = arg.get_short().map(|c| format!("-{c}, ")).unwrap_or_default();
+        let short = arg
+            .get_short()
+            .map(|c| format!("-{c}, "))
+            .unwrap_or_default();
         let value = value.to_string_lossy();
-        return Err(usage(format!("invalid argument \"{value}\" for \"{short}--{name}\" flag: {error}")));
+        return Err(usage(format!(
+            "invalid argument \"{value}\" for \"{short}--{name}\" flag: {error}"
+        )));
     }
     line.flags.push((name, value));
     Ok(())
@@ -276,15 +347,22 @@ fn usage(text: String) -> CliError {
 
 /// The flag of that name. Flags that are hidden for this program do not exist.
 pub(super) fn find_long<'c>(command: &'c Command, name: &str) -> Option<&'c Arg> {
-    let is_named =
-        |arg: &Arg| arg.get_long() == Some(name) || arg.get_all_aliases().is_some_and(|aliases| aliases.contains(&name));
-    command.get_arguments().find(|arg| is_named(arg) && name != "help" && !arg.is_hide_set())
+    let is_named = |arg: &Arg| {
+        arg.get_long() == Some(name)
+            || arg
+                .get_all_aliases()
+                .is_some_and(|aliases| aliases.contains(&name))
+    };
+    command
+        .get_arguments()
+        .find(|arg| is_named(arg) && name != "help" && !arg.is_hide_set())
 }
 
 /// Whether a flag needs no value: without one it means true, and a value can only follow a `=`.
 pub(super) fn is_switch(arg: &Arg) -> bool {
     matches!(arg.get_action(), ArgAction::SetTrue)
-        || (matches!(arg.get_action(), ArgAction::Set) && arg.get_num_args().is_some_and(|n| n.min_values() == 0))
+        || (matches!(arg.get_action(), ArgAction::Set)
+            && arg.get_num_args().is_some_and(|n| n.min_values() == 0))
 }
 
 /// The position of the first argument that is neither a flag nor a flag's value.
@@ -298,7 +376,11 @@ fn first_positional(command: &Command, args: &[OsString]) -> Option<usize> {
         if bytes.len() < 2 || bytes[0] != b'-' {
             return Some(at);
         }
-        at += if takes_next_word(command, bytes) { 2 } else { 1 };
+        at += if takes_next_word(command, bytes) {
+            2
+        } else {
+            1
+        };
     }
     None
 }
@@ -314,7 +396,9 @@ fn takes_next_word(command: &Command, flag: &[u8]) -> bool {
         }
         None => {
             let letter = char::from(flag[1]);
-            let arg = command.get_arguments().find(|arg| arg.get_short() == Some(letter));
+            let arg = command
+                .get_arguments()
+                .find(|arg| arg.get_short() == Some(letter));
             flag.len() == 2 && letter != 'h' && arg.is_none_or(|arg| !is_switch(arg))
         }
     }
@@ -325,14 +409,19 @@ fn find_subcommand<'c>(command: &'c Command, name: &str) -> Option<&'c Command> 
     if let Some(found) = command.find_subcommand(name) {
         return Some(found);
     }
-    let mut starting = command.get_subcommands().filter(|sub| !name.is_empty() && sub.get_name().starts_with(name));
+    let mut starting = command
+        .get_subcommands()
+        .filter(|sub| !name.is_empty() && sub.get_name().starts_with(name));
     starting.next().filter(|_| starting.next().is_none())
 }
 
 fn unknown_command(command: &Command, name: &str) -> CliError {
     let program = command.get_bin_name().unwrap_or(command.get_name());
     let error = usage(format!("unknown command \"{name}\" for \"{program}\""));
-    let known = command.get_subcommands().filter(|sub| !sub.is_hide_set()).map(Command::get_name);
+    let known = command
+        .get_subcommands()
+        .filter(|sub| !sub.is_hide_set())
+        .map(Command::get_name);
     match nearest(name, known) {
         Some(near) => error.hint(format!("Did you mean {near}?")),
         None => error.hint(format!("Run '{program} --help' for usage")),
@@ -345,7 +434,11 @@ fn nearest<'n>(name: &str, known: impl Iterator<Item = &'n str>) -> Option<&'n s
     known
         .map(|candidate| {
             (
-                if strsim::osa_distance(name, candidate) == 1 { 1.0 } else { 0.0 } + strsim::jaro_winkler(name, candidate),
+                if strsim::osa_distance(name, candidate) == 1 {
+                    1.0
+                } else {
+                    0.0
+                } + strsim::jaro_winkler(name, candidate),
                 candidate,
             )
         })
@@ -360,8 +453,15 @@ mod tests {
     use clap::{arg, value_parser};
 
     fn definitions() -> Command {
-        let endpoints = Arg::new("endpoints").long("endpoints").global(true).action(ArgAction::Append);
-        let transport = Arg::new("insecure").long("insecure").global(true).action(ArgAction::Set).num_args(0..=1);
+        let endpoints = Arg::new("endpoints")
+            .long("endpoints")
+            .global(true)
+            .action(ArgAction::Append);
+        let transport = Arg::new("insecure")
+            .long("insecure")
+            .global(true)
+            .action(ArgAction::Set)
+            .num_args(0..=1);
         let mut root = Command::new("quorate")
             .disable_help_subcommand(true)
             .arg(arg!(-w --"write-out" <FORMAT>).global(true).required(false))
@@ -371,12 +471,20 @@ mod tests {
                 Command::new("get")
                     .arg(arg!(--prefix))
                     .arg(arg!(-i - -interactive))
-                    .arg(arg!(--limit <N>).required(false).value_parser(value_parser!(i64)))
+                    .arg(
+                        arg!(--limit <N>)
+                            .required(false)
+                            .value_parser(value_parser!(i64)),
+                    )
                     .arg(arg!([args]...)),
             )
             .subcommand(Command::new("compaction"))
             .subcommand(Command::new("completion"))
-            .subcommand(Command::new("member").subcommand(Command::new("list")).subcommand(Command::new("add")));
+            .subcommand(
+                Command::new("member")
+                    .subcommand(Command::new("list"))
+                    .subcommand(Command::new("add")),
+            );
         root.build();
         root
     }
@@ -390,18 +498,35 @@ mod tests {
     }
 
     fn canonical(words: &str) -> String {
-        let words = read_as(Personality::Etcdctl, words).unwrap().canonical(&definitions());
+        let words = read_as(Personality::Etcdctl, words)
+            .unwrap()
+            .canonical(&definitions());
         words.join(OsStr::new(" ")).into_string().unwrap()
     }
 
     #[test]
     fn flags_are_accepted_anywhere() {
         assert_eq!(canonical("get a --prefix b"), "quorate get --prefix -- a b");
-        assert_eq!(canonical("-w json get a"), "quorate get --write-out=json -- a");
-        assert_eq!(canonical("get a -wjson"), "quorate get --write-out=json -- a");
-        assert_eq!(canonical("get a -w=json"), "quorate get --write-out=json -- a");
-        assert_eq!(canonical("get -iw json a"), "quorate get --interactive --write-out=json -- a");
-        assert_eq!(canonical("get --limit 5 -- -a --prefix"), "quorate get --limit=5 -- -a --prefix");
+        assert_eq!(
+            canonical("-w json get a"),
+            "quorate get --write-out=json -- a"
+        );
+        assert_eq!(
+            canonical("get a -wjson"),
+            "quorate get --write-out=json -- a"
+        );
+        assert_eq!(
+            canonical("get a -w=json"),
+            "quorate get --write-out=json -- a"
+        );
+        assert_eq!(
+            canonical("get -iw json a"),
+            "quorate get --interactive --write-out=json -- a"
+        );
+        assert_eq!(
+            canonical("get --limit 5 -- -a --prefix"),
+            "quorate get --limit=5 -- -a --prefix"
+        );
         assert_eq!(canonical("get -"), "quorate get -- -");
     }
 
@@ -409,16 +534,31 @@ mod tests {
     fn switches_take_a_value_only_after_an_equals_sign() {
         assert_eq!(canonical("get --prefix=false true"), "quorate get -- true");
         assert_eq!(canonical("get --prefix=1 a"), "quorate get --prefix -- a");
-        assert_eq!(canonical("get --insecure=false a"), "quorate get --insecure=false -- a");
-        assert_eq!(canonical("get --insecure a"), "quorate get --insecure=true -- a");
+        assert_eq!(
+            canonical("get --insecure=false a"),
+            "quorate get --insecure=false -- a"
+        );
+        assert_eq!(
+            canonical("get --insecure a"),
+            "quorate get --insecure=true -- a"
+        );
         let refused = r#"invalid argument "x" for "--prefix" flag: strconv.ParseBool: parsing "x": invalid syntax"#;
-        assert_eq!(read_as(Personality::Etcdctl, "get --prefix=x a"), Err(refused.to_owned()));
+        assert_eq!(
+            read_as(Personality::Etcdctl, "get --prefix=x a"),
+            Err(refused.to_owned())
+        );
     }
 
     #[test]
     fn last_of_repeated_flags_wins_except_for_lists() {
-        assert_eq!(canonical("get --limit=1 --limit 2"), "quorate get --limit=2 --");
-        assert_eq!(canonical("get --endpoints=a --endpoints=b"), "quorate get --endpoints=a --endpoints=b --");
+        assert_eq!(
+            canonical("get --limit=1 --limit 2"),
+            "quorate get --limit=2 --"
+        );
+        assert_eq!(
+            canonical("get --endpoints=a --endpoints=b"),
+            "quorate get --endpoints=a --endpoints=b --"
+        );
     }
 
     #[test]
@@ -442,28 +582,44 @@ mod tests {
             ("get --=x", "bad flag syntax: --=x"),
         ];
         for (words, text) in cases {
-            assert_eq!(read_as(Personality::Etcdctl, words), Err(text.to_owned()), "{words}");
+            assert_eq!(
+                read_as(Personality::Etcdctl, words),
+                Err(text.to_owned()),
+                "{words}"
+            );
         }
     }
 
     #[test]
     fn wrong_subcommand_prints_help_as_etcdctl_and_fails_as_quorate() {
         let line = read_as(Personality::Etcdctl, "member nosuch").unwrap();
-        assert_eq!((line.path, line.args), (vec!["member".to_owned()], vec!["nosuch".into()]));
+        assert_eq!(
+            (line.path, line.args),
+            (vec!["member".to_owned()], vec!["nosuch".into()])
+        );
         let refused = read_as(Personality::Quorate, "member lits").unwrap_err();
         assert_eq!(refused, "unknown command \"lits\" for \"quorate member\"");
     }
 
     #[test]
     fn similar_name_is_suggested() {
-        assert_eq!(nearest("prefx", ["prefix", "limit"].into_iter()), Some("prefix"));
+        assert_eq!(
+            nearest("prefx", ["prefix", "limit"].into_iter()),
+            Some("prefix")
+        );
         assert_eq!(nearest("frobnicate", ["prefix", "limit"].into_iter()), None);
     }
 
     #[test]
     fn help_needs_valid_flags() {
-        assert_eq!(read_as(Personality::Etcdctl, "get --help").unwrap().help, Some(true));
-        assert_eq!(read_as(Personality::Etcdctl, "get -h a").unwrap().help, Some(false));
+        assert_eq!(
+            read_as(Personality::Etcdctl, "get --help").unwrap().help,
+            Some(true)
+        );
+        assert_eq!(
+            read_as(Personality::Etcdctl, "get -h a").unwrap().help,
+            Some(false)
+        );
         assert!(read_as(Personality::Etcdctl, "get --help --nosuch").is_err());
     }
 
@@ -472,21 +628,46 @@ mod tests {
         let root = definitions();
         let read = |words: &str| {
             let args: Vec<OsString> = words.split(' ').map(Into::into).collect();
-            read(command_at(&root, &["get".to_owned()]), Personality::Etcd, &args).map_err(|error| error.to_string())
+            read(
+                command_at(&root, &["get".to_owned()]),
+                Personality::Etcd,
+                &args,
+            )
+            .map_err(|error| error.to_string())
         };
         let line = read("-limit=5 --prefix -limit 6 a --limit=7").unwrap();
-        let flags: Vec<_> = line.flags.iter().map(|(name, value)| format!("{name}={}", value.display())).collect();
+        let flags: Vec<_> = line
+            .flags
+            .iter()
+            .map(|(name, value)| format!("{name}={}", value.display()))
+            .collect();
         assert_eq!(
             (flags.join(" "), line.args),
-            ("limit=5 prefix=true limit=6".to_owned(), vec!["a".into(), "--limit=7".into()])
+            (
+                "limit=5 prefix=true limit=6".to_owned(),
+                vec!["a".into(), "--limit=7".into()]
+            )
         );
         assert_eq!(read("-h --nosuch").unwrap().help, Some(true));
-        assert_eq!(read("-prefx"), Err("unknown flag --prefx; did you mean --prefix?".to_owned()));
+        assert_eq!(
+            read("-prefx"),
+            Err("unknown flag --prefx; did you mean --prefix?".to_owned())
+        );
     }
 
     #[test]
     fn position_of_double_dash_is_kept() {
-        assert_eq!(read_as(Personality::Etcdctl, "get a -- b c").unwrap().before_dashes, Some(1));
-        assert_eq!(read_as(Personality::Etcdctl, "get a b").unwrap().before_dashes, None);
+        assert_eq!(
+            read_as(Personality::Etcdctl, "get a -- b c")
+                .unwrap()
+                .before_dashes,
+            Some(1)
+        );
+        assert_eq!(
+            read_as(Personality::Etcdctl, "get a b")
+                .unwrap()
+                .before_dashes,
+            None
+        );
     }
 }

@@ -9,23 +9,35 @@ pub(crate) const HEADING: &str = "Beyond etcdctl";
 /// The command as etcdctl has it: without the subcommands in `beyond`, and with these flags hidden,
 /// which makes them unknown.
 pub(crate) fn as_etcdctl(command: &Command, beyond: &[&str]) -> Command {
-    let verbs = command.get_subcommands().filter(|verb| !beyond.contains(&verb.get_name()));
-    let mut plain = Command::new(command.get_name().to_owned()).subcommands(verbs.cloned().map(hide_flags));
+    let verbs = command
+        .get_subcommands()
+        .filter(|verb| !beyond.contains(&verb.get_name()));
+    let mut plain =
+        Command::new(command.get_name().to_owned()).subcommands(verbs.cloned().map(hide_flags));
     if let Some(about) = command.get_about() {
         plain = plain.about(about.clone());
     }
     plain
 }
 
-/// The program without some commands. If they were only hidden, abbreviations would still match them.
+/// The program without some commands. If they were only hidden, abbreviations would still match
+/// them.
 pub(crate) fn without_commands(root: &Command, is_removed: fn(&str) -> bool) -> Command {
-    let commands = root.get_subcommands().filter(|command| !is_removed(command.get_name())).cloned();
-    Command::new(root.get_name().to_owned()).disable_help_subcommand(true).args(root.get_arguments()).subcommands(commands)
+    let commands = root
+        .get_subcommands()
+        .filter(|command| !is_removed(command.get_name()))
+        .cloned();
+    Command::new(root.get_name().to_owned())
+        .disable_help_subcommand(true)
+        .args(root.get_arguments())
+        .subcommands(commands)
 }
 
 /// The command with these flags hidden, and without the closing text of its long help, which is
 /// about them.
 pub(crate) fn hide_flags(command: Command) -> Command {
     let is_beyond = |arg: &Arg| arg.get_help_heading() == Some(HEADING);
-    command.after_long_help(None).mut_args(|arg| if is_beyond(&arg) { arg.hide(true) } else { arg })
+    command
+        .after_long_help(None)
+        .mut_args(|arg| if is_beyond(&arg) { arg.hide(true) } else { arg })
 }

@@ -24,7 +24,8 @@ const RESPONSE_BYTES_MAX: usize = i32::MAX as usize;
 #[derive(Args, Clone, Debug)]
 #[command(next_help_heading = HEADING)]
 pub(crate) struct Global {
-    /// Addresses of the members, separated by commas; the next one is tried when one does not answer
+    /// Addresses of the members, separated by commas; the next one is tried when one does not
+    /// answer
     #[arg(long, value_name = "LIST", action = ArgAction::Append, value_delimiter = ',', default_value = "127.0.0.1:2379")]
     pub endpoints: Vec<String>,
 
@@ -87,36 +88,81 @@ pub(crate) struct Global {
     pub insecure_skip_tls_verify: bool,
 
     /// Certificate file that identifies this client
-    #[arg(long, value_name = "FILE", default_value = "", hide_default_value = true)]
+    #[arg(
+        long,
+        value_name = "FILE",
+        default_value = "",
+        hide_default_value = true
+    )]
     pub cert: String,
 
     /// Key file of the certificate
-    #[arg(long, value_name = "FILE", default_value = "", hide_default_value = true)]
+    #[arg(
+        long,
+        value_name = "FILE",
+        default_value = "",
+        hide_default_value = true
+    )]
     pub key: String,
 
     /// CA bundle that verifies the server's certificate
-    #[arg(long, value_name = "FILE", default_value = "", hide_default_value = true)]
+    #[arg(
+        long,
+        value_name = "FILE",
+        default_value = "",
+        hide_default_value = true
+    )]
     pub cacert: String,
 
     /// JSON web token to authenticate with
-    #[arg(long, value_name = "TOKEN", default_value = "", hide_default_value = true)]
+    #[arg(
+        long,
+        value_name = "TOKEN",
+        default_value = "",
+        hide_default_value = true
+    )]
     pub auth_jwt_token: String,
 
     /// User to authenticate as, with or without the password: name[:password]
-    #[expect(rustdoc::broken_intra_doc_links, reason = "the brackets are part of the help text")]
-    #[arg(long, value_name = "NAME", default_value = "", hide_default_value = true)]
+    #[expect(
+        rustdoc::broken_intra_doc_links,
+        reason = "the brackets are part of the help text"
+    )]
+    #[arg(
+        long,
+        value_name = "NAME",
+        default_value = "",
+        hide_default_value = true
+    )]
     pub user: String,
 
     /// Password of the user
-    #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
+    #[arg(
+        long,
+        value_name = "TEXT",
+        default_value = "",
+        hide_default_value = true
+    )]
     pub password: String,
 
-    /// Domain whose DNS records name the endpoints; QUORATE_RESOLVER=ADDRESS:PORT in the environment names the server to ask
-    #[arg(short = 'd', long, value_name = "DOMAIN", default_value = "", hide_default_value = true)]
+    /// Domain whose DNS records name the endpoints; QUORATE_RESOLVER=ADDRESS:PORT in the
+    /// environment names the server to ask
+    #[arg(
+        short = 'd',
+        long,
+        value_name = "DOMAIN",
+        default_value = "",
+        hide_default_value = true
+    )]
     pub discovery_srv: String,
 
     /// Service name to ask DNS for
-    #[arg(long, value_name = "NAME", default_value = "", hide_default_value = true)]
+    #[arg(
+        long,
+        value_name = "NAME",
+        default_value = "",
+        hide_default_value = true
+    )]
     pub discovery_srv_name: String,
 
     /// Whether a command fails at once if no endpoint accepts its first connection.
@@ -134,7 +180,11 @@ impl Global {
     /// # Errors
     /// As [`Line::fill`].
     pub(crate) fn of_line(line: &Line) -> Result<Self, CliError> {
-        Line { flags: flags_of(line), ..Line::default() }.fill(&Self::augment_args(Command::new("quorate")))
+        Line {
+            flags: flags_of(line),
+            ..Line::default()
+        }
+        .fill(&Self::augment_args(Command::new("quorate")))
     }
 
     /// Whether a user is given without a password.
@@ -148,18 +198,25 @@ impl Global {
     /// An unknown name: exit code 4.
     pub(crate) fn format(&self) -> Result<Format, CliError> {
         Format::by_name(&self.write_out).ok_or_else(|| {
-            CliError::new(Kind::Unsupported, "unsupported output format").hint("Choose fields, json, protobuf, simple or table")
+            CliError::new(Kind::Unsupported, "unsupported output format")
+                .hint("Choose fields, json, protobuf, simple or table")
         })
     }
 
     /// Largest request to send, in bytes.
     pub(crate) fn request_bytes_max(&self) -> usize {
-        usize::try_from(self.max_request_bytes).ok().filter(|bytes| *bytes > 0).unwrap_or(REQUEST_BYTES_MAX)
+        usize::try_from(self.max_request_bytes)
+            .ok()
+            .filter(|bytes| *bytes > 0)
+            .unwrap_or(REQUEST_BYTES_MAX)
     }
 
     /// Largest response to accept, in bytes.
     pub(crate) fn response_bytes_max(&self) -> usize {
-        usize::try_from(self.max_recv_bytes).ok().filter(|bytes| *bytes > 0).unwrap_or(RESPONSE_BYTES_MAX)
+        usize::try_from(self.max_recv_bytes)
+            .ok()
+            .filter(|bytes| *bytes > 0)
+            .unwrap_or(RESPONSE_BYTES_MAX)
     }
 
     /// Asks for the user's password if it is missing, so that clients made from these flags do not.
@@ -169,7 +226,9 @@ impl Global {
     pub(crate) fn with_password(mut self, prompt: &str) -> Result<Self, CliError> {
         if self.asks_for_password() {
             let asked = crate::cmd::support::terminal::ask_password(prompt);
-            let password = asked.map_err(|error| CliError::bad_args(format!("failed to ask for the password: {error}")))?;
+            let password = asked.map_err(|error| {
+                CliError::bad_args(format!("failed to ask for the password: {error}"))
+            })?;
             self.user = format!("{}:{password}", self.user);
         }
         Ok(self)
@@ -177,20 +236,28 @@ impl Global {
 
     /// Whether endpoints without a scheme use TLS. Source: etcd 3.7, `client/v3/client.go`.
     pub(crate) fn tls_by_default(&self) -> bool {
-        let has_files = [&self.cert, &self.key, &self.cacert].iter().any(|path| !path.is_empty());
+        let has_files = [&self.cert, &self.key, &self.cacert]
+            .iter()
+            .any(|path| !path.is_empty());
         has_files || !self.insecure_transport || self.tls_domain().is_some()
     }
 
-    /// Returns the TLS settings for connections: the client's certificate and the trusted authorities.
+    /// Returns the TLS settings for connections: the client's certificate and the trusted
+    /// authorities.
     ///
     /// # Errors
     /// A file that cannot be read or used, or a certificate without its key: exit code 128.
     pub(crate) fn tls(&self) -> Result<ClientTls, CliError> {
-        let path = |text: &String| Some(PathBuf::from(text)).filter(|path| !path.as_os_str().is_empty());
+        let path =
+            |text: &String| Some(PathBuf::from(text)).filter(|path| !path.as_os_str().is_empty());
         let identity = match (path(&self.cert), path(&self.key)) {
             (Some(cert), Some(key)) => Some(IdentityFiles { cert, key }),
             (None, None) => None,
-            _ => return Err(CliError::bad_args("--cert and --key must both be given, or neither")),
+            _ => {
+                return Err(CliError::bad_args(
+                    "--cert and --key must both be given, or neither",
+                ));
+            }
         };
         let settings = ClientTlsSettings {
             identity,
@@ -201,14 +268,22 @@ impl Global {
         };
         ClientTls::new(&settings).map_err(|error| {
             let is_of_machine = matches!(error, TlsError::NoSystemAuthorities(_));
-            CliError::caused(if is_of_machine { Kind::General } else { Kind::BadArgs }, error)
+            CliError::caused(
+                if is_of_machine {
+                    Kind::General
+                } else {
+                    Kind::BadArgs
+                },
+                error,
+            )
         })
     }
 
     /// The domain that certificates of discovered endpoints must be issued for, unless insecure
     /// endpoints are accepted.
     fn tls_domain(&self) -> Option<&str> {
-        Some(self.discovery_srv.as_str()).filter(|domain| !domain.is_empty() && !self.insecure_discovery)
+        Some(self.discovery_srv.as_str())
+            .filter(|domain| !domain.is_empty() && !self.insecure_discovery)
     }
 
     /// Refuses a certificate flag with an empty value.
@@ -216,9 +291,15 @@ impl Global {
     /// # Errors
     /// Exit code 128.
     pub(crate) fn refuse_empty_files(&self, line: &Line) -> Result<(), CliError> {
-        for (flag, value) in [("cert", &self.cert), ("key", &self.key), ("cacert", &self.cacert)] {
+        for (flag, value) in [
+            ("cert", &self.cert),
+            ("key", &self.key),
+            ("cacert", &self.cacert),
+        ] {
             if value.is_empty() && line.has(flag) {
-                return Err(CliError::bad_args(format!("empty string is passed to --{flag} option")));
+                return Err(CliError::bad_args(format!(
+                    "empty string is passed to --{flag} option"
+                )));
             }
         }
         Ok(())
@@ -227,19 +308,30 @@ impl Global {
 
 /// The definitions of the flags. Only the long help shows them.
 pub(crate) fn definitions() -> Vec<Arg> {
-    Global::augment_args(Command::new("")).get_arguments().map(|arg| arg.clone().hide_short_help(true)).collect()
+    Global::augment_args(Command::new(""))
+        .get_arguments()
+        .map(|arg| arg.clone().hide_short_help(true))
+        .collect()
 }
 
 /// The global flags among those of a line.
 pub(crate) fn flags_of(line: &Line) -> Vec<(String, OsString)> {
     let definitions = definitions();
-    line.flags.iter().filter(|(name, _)| definitions.iter().any(|arg| arg.get_long() == Some(name))).cloned().collect()
+    line.flags
+        .iter()
+        .filter(|(name, _)| definitions.iter().any(|arg| arg.get_long() == Some(name)))
+        .cloned()
+        .collect()
 }
 
 /// Hides a global flag if the program does not have it.
 pub(crate) fn for_program(personality: Personality, arg: Arg) -> Arg {
     let is_ours = matches!(arg.get_long(), Some("output" | "decode"));
-    if is_ours && personality != Personality::Quorate { arg.hide(true) } else { arg }
+    if is_ours && personality != Personality::Quorate {
+        arg.hide(true)
+    } else {
+        arg
+    }
 }
 
 /// Adds the `ETCDCTL_` variables to a line as if their flags had been given. Returns the names of
@@ -255,16 +347,25 @@ pub(crate) fn add_environment(
     let mut unknown = Vec::new();
     for (name, value) in variables {
         let name = name.to_string_lossy();
-        let Some(rest) = name.strip_prefix(PREFIX) else { continue };
+        let Some(rest) = name.strip_prefix(PREFIX) else {
+            continue;
+        };
         let flag = rest.to_ascii_lowercase().replace('_', "-");
         if WATCH_VARIABLES.contains(&&*name) {
             continue;
         }
-        if !definitions.iter().any(|arg| arg.get_long() == Some(flag.as_str())) || rest.chars().any(|c| c.is_ascii_lowercase()) {
+        if !definitions
+            .iter()
+            .any(|arg| arg.get_long() == Some(flag.as_str()))
+            || rest.chars().any(|c| c.is_ascii_lowercase())
+        {
             unknown.push(name.into_owned());
         } else if line.has(&flag) {
-            return Err(CliError::new(Kind::General, format!("{name} in the environment and --{flag} are both set"))
-                .hint(format!("Leave out --{flag} or unset {name}")));
+            return Err(CliError::new(
+                Kind::General,
+                format!("{name} in the environment and --{flag} are both set"),
+            )
+            .hint(format!("Leave out --{flag} or unset {name}")));
         } else if !value.is_empty() {
             line.flags.push((flag, value));
         }
@@ -285,12 +386,21 @@ mod tests {
     }
 
     fn line(flags: &[(&str, &str)]) -> Line {
-        let flags = flags.iter().map(|(name, value)| ((*name).to_owned(), OsString::from(value))).collect();
-        Line { flags, ..Line::default() }
+        let flags = flags
+            .iter()
+            .map(|(name, value)| ((*name).to_owned(), OsString::from(value)))
+            .collect();
+        Line {
+            flags,
+            ..Line::default()
+        }
     }
 
     fn variables(list: &[(&str, &str)]) -> impl Iterator<Item = (OsString, OsString)> {
-        list.iter().map(|(name, value)| (name.into(), value.into())).collect::<Vec<_>>().into_iter()
+        list.iter()
+            .map(|(name, value)| (name.into(), value.into()))
+            .collect::<Vec<_>>()
+            .into_iter()
     }
 
     #[test]
@@ -307,20 +417,31 @@ mod tests {
             ]),
         );
         assert_eq!(unknown.unwrap(), ["ETCDCTL_API"]);
-        assert_eq!(line.flags[1..], [("endpoints".to_owned(), OsString::from("a:1,b:2"))]);
+        assert_eq!(
+            line.flags[1..],
+            [("endpoints".to_owned(), OsString::from("a:1,b:2"))]
+        );
     }
 
     #[test]
     fn flag_and_variable_together_are_refused() {
         let mut line = line(&[("endpoints", "a")]);
-        let refused = add_environment(&mut line, variables(&[("ETCDCTL_ENDPOINTS", "b")])).unwrap_err();
+        let refused =
+            add_environment(&mut line, variables(&[("ETCDCTL_ENDPOINTS", "b")])).unwrap_err();
         assert_eq!(refused.kind(), Kind::General);
-        assert!(refused.to_string().contains("ETCDCTL_ENDPOINTS"), "{refused}");
+        assert!(
+            refused.to_string().contains("ETCDCTL_ENDPOINTS"),
+            "{refused}"
+        );
     }
 
     #[test]
     fn tls_flags_make_tls_the_default() {
-        let global = |words: &[&str]| Probe::try_parse_from([&["quorate"], words].concat()).unwrap().global;
+        let global = |words: &[&str]| {
+            Probe::try_parse_from([&["quorate"], words].concat())
+                .unwrap()
+                .global
+        };
         assert!(!global(&[]).tls_by_default());
         assert!(!global(&["--insecure-skip-tls-verify"]).tls_by_default());
         assert!(global(&["--cacert=ca.pem"]).tls_by_default());
@@ -328,12 +449,23 @@ mod tests {
         // Without trust in DNS, certificates must be issued for the domain itself.
         assert_eq!(global(&["--discovery-srv=example.test"]).tls_domain(), None);
         let strict = global(&["--discovery-srv=example.test", "--insecure-discovery=false"]);
-        assert_eq!((strict.tls_domain(), strict.tls_by_default()), (Some("example.test"), true));
+        assert_eq!(
+            (strict.tls_domain(), strict.tls_by_default()),
+            (Some("example.test"), true)
+        );
         let half = global(&["--cert=c.pem"]).tls().unwrap_err();
-        assert_eq!(half.to_string(), "--cert and --key must both be given, or neither");
+        assert_eq!(
+            half.to_string(),
+            "--cert and --key must both be given, or neither"
+        );
         assert_eq!(half.kind(), Kind::BadArgs);
         let missing = global(&["--cacert=/nonexistent/ca.pem"]).tls().unwrap_err();
-        assert!(missing.to_string().contains("can't read the authorities /nonexistent/ca.pem"), "{missing}");
+        assert!(
+            missing
+                .to_string()
+                .contains("can't read the authorities /nonexistent/ca.pem"),
+            "{missing}"
+        );
         assert_eq!(missing.kind(), Kind::BadArgs);
     }
 
@@ -341,8 +473,14 @@ mod tests {
     fn empty_certificate_flag_is_refused() {
         let check = |words: &[&str]| {
             let probe = Probe::try_parse_from([&["quorate"], words].concat()).unwrap();
-            let given: Vec<_> = words.iter().map(|word| word.trim_start_matches('-').split_once('=').unwrap()).collect();
-            probe.global.refuse_empty_files(&line(&given)).map_err(|error| (error.kind(), error.to_string()))
+            let given: Vec<_> = words
+                .iter()
+                .map(|word| word.trim_start_matches('-').split_once('=').unwrap())
+                .collect();
+            probe
+                .global
+                .refuse_empty_files(&line(&given))
+                .map_err(|error| (error.kind(), error.to_string()))
         };
         assert_eq!(check(&["--insecure-transport=true"]), Ok(()));
         assert_eq!(check(&["--cert="]).unwrap_err().0, Kind::BadArgs);

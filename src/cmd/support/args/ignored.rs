@@ -57,9 +57,26 @@ const RULES: &[(&str, Rule)] = &[
     ("gateway", Needs(&["trusted-ca-file"], "discovery-srv")),
     ("get", ArgumentsMax(2)),
     ("get", OverriddenBy(&["print-value-only"], "keys-only")),
-    ("get", OverriddenBy(&["limit", "order", "sort-by"], "count-only")),
-    ("get", OverriddenBy(&["min-create-rev", "max-create-rev", "min-mod-rev", "max-mod-rev"], "count-only")),
-    ("grpc-proxy", Needs(&["self-signed-cert-validity"], "auto-tls")),
+    (
+        "get",
+        OverriddenBy(&["limit", "order", "sort-by"], "count-only"),
+    ),
+    (
+        "get",
+        OverriddenBy(
+            &[
+                "min-create-rev",
+                "max-create-rev",
+                "min-mod-rev",
+                "max-mod-rev",
+            ],
+            "count-only",
+        ),
+    ),
+    (
+        "grpc-proxy",
+        Needs(&["self-signed-cert-validity"], "auto-tls"),
+    ),
     ("lease list", ArgumentsMax(0)),
     ("make-mirror", Needs(&["dest-password"], "dest-user")),
     ("member add", Needs(&["timeout"], "wait")),
@@ -69,10 +86,19 @@ const RULES: &[(&str, Rule)] = &[
     ("role grant-permission", ArgumentsMax(4)),
     ("role revoke-permission", ArgumentsMax(3)),
     ("status", Needs(&["interval"], "watch")),
-    ("user add", OverriddenBy(&["new-user-password"], "no-password")),
+    (
+        "user add",
+        OverriddenBy(&["new-user-password"], "no-password"),
+    ),
     ("version", ArgumentsMax(0)),
     ("watch", ArgumentsMaxWith("interactive", 0)),
-    ("watch", OverriddenBy(&["prefix", "rev", "prev-kv", "progress-notify"], "interactive")),
+    (
+        "watch",
+        OverriddenBy(
+            &["prefix", "rev", "prev-kv", "progress-notify"],
+            "interactive",
+        ),
+    ),
 ];
 
 /// Flags of `get` that have no effect in a transaction.
@@ -82,7 +108,11 @@ const NOT_IN_TRANSACTIONS: [&str; 2] = ["print-value-only", "stream"];
 ///
 /// # Errors
 /// Under the name `quorate`: exit code 128.
-pub(crate) fn report(personality: Personality, problem: &str, remedy: &str) -> Result<(), CliError> {
+pub(crate) fn report(
+    personality: Personality,
+    problem: &str,
+    remedy: &str,
+) -> Result<(), CliError> {
     if personality == Personality::Quorate {
         return Err(CliError::bad_args(problem).hint(remedy));
     }
@@ -97,23 +127,58 @@ pub(crate) fn report(personality: Personality, problem: &str, remedy: &str) -> R
 ///
 /// # Errors
 /// As [`report`].
-pub(crate) fn check(personality: Personality, root: &Command, given: &Line, complete: &Line) -> Result<(), CliError> {
+pub(crate) fn check(
+    personality: Personality,
+    root: &Command,
+    given: &Line,
+    complete: &Line,
+) -> Result<(), CliError> {
     // Client commands are named without their program, and those of tools such as `bench` with it.
     let tool = Some(root.get_name()).filter(|name| *name != personality.program());
-    let name = tool.into_iter().chain(given.path.iter().map(String::as_str)).collect::<Vec<_>>().join(" ");
-    Checker { personality, name: &name, command: command_at(root, &given.path), given, complete }.run()
+    let name = tool
+        .into_iter()
+        .chain(given.path.iter().map(String::as_str))
+        .collect::<Vec<_>>()
+        .join(" ");
+    Checker {
+        personality,
+        name: &name,
+        command: command_at(root, &given.path),
+        given,
+        complete,
+    }
+    .run()
 }
 
 /// Like [`check`], for an operation in a transaction.
 ///
 /// # Errors
 /// As [`report`].
-pub(crate) fn check_operation(personality: Personality, root: &Command, line: &Line) -> Result<(), CliError> {
+pub(crate) fn check_operation(
+    personality: Personality,
+    root: &Command,
+    line: &Line,
+) -> Result<(), CliError> {
     let help = line.help.map(|_| "help");
-    for flag in NOT_IN_TRANSACTIONS.into_iter().filter(|flag| line.has(flag)).chain(help) {
-        report(personality, &format!("--{flag} has no effect in a transaction"), "Leave it out")?;
+    for flag in NOT_IN_TRANSACTIONS
+        .into_iter()
+        .filter(|flag| line.has(flag))
+        .chain(help)
+    {
+        report(
+            personality,
+            &format!("--{flag} has no effect in a transaction"),
+            "Leave it out",
+        )?;
     }
-    Checker { personality, name: &line.path.join(" "), command: command_at(root, &line.path), given: line, complete: line }.run()
+    Checker {
+        personality,
+        name: &line.path.join(" "),
+        command: command_at(root, &line.path),
+        given: line,
+        complete: line,
+    }
+    .run()
 }
 
 /// Reports flags in the command of `lock`, which that command would not get. It must be called
@@ -124,7 +189,11 @@ pub(crate) fn check_operation(personality: Personality, root: &Command, line: &L
 pub(crate) fn check_lock(personality: Personality, line: &Line) -> Result<(), CliError> {
     if line.path == ["lock"] && line.before_last_flag > 1 {
         let remedy = "Put the flags of lock first, and then -- before the command";
-        report(personality, "flags after the command are not passed to it", remedy)?;
+        report(
+            personality,
+            "flags after the command are not passed to it",
+            remedy,
+        )?;
     }
     Ok(())
 }
@@ -140,26 +209,51 @@ struct Checker<'a> {
 
 impl Checker<'_> {
     fn run(&self) -> Result<(), CliError> {
-        let own_rules = RULES.iter().filter(|(group, _)| format!("{} ", self.name).starts_with(&format!("{group} ")));
-        own_rules.map(|(_, rule)| rule).chain(COMMON_RULES).try_for_each(|rule| self.apply(rule))?;
+        let own_rules = RULES
+            .iter()
+            .filter(|(group, _)| format!("{} ", self.name).starts_with(&format!("{group} ")));
+        own_rules
+            .map(|(_, rule)| rule)
+            .chain(COMMON_RULES)
+            .try_for_each(|rule| self.apply(rule))?;
         self.check_repeated_flags()
     }
 
     fn apply(&self, rule: &Rule) -> Result<(), CliError> {
         match *rule {
             ArgumentsMax(max) => self.check_arguments(self.name, max),
-            ArgumentsMaxWith(flag, max) if self.is_set(flag) => self.check_arguments(&format!("{} --{flag}", self.name), max),
-            Needs(flags, other) if !self.is_set(other) => self.given_among(flags).try_for_each(|(flag, _)| {
-                let problem = format!("--{flag} has no effect without --{other}");
-                report(self.personality, &problem, &format!("Add --{other}, or leave out --{flag}"))
-            }),
-            OverriddenBy(flags, other) if self.is_set(other) => self.given_among(flags).try_for_each(|(flag, _)| {
-                report(self.personality, &format!("--{flag} has no effect with --{other}"), "Leave out one of them")
-            }),
+            ArgumentsMaxWith(flag, max) if self.is_set(flag) => {
+                self.check_arguments(&format!("{} --{flag}", self.name), max)
+            }
+            Needs(flags, other) if !self.is_set(other) => {
+                self.given_among(flags).try_for_each(|(flag, _)| {
+                    let problem = format!("--{flag} has no effect without --{other}");
+                    report(
+                        self.personality,
+                        &problem,
+                        &format!("Add --{other}, or leave out --{flag}"),
+                    )
+                })
+            }
+            OverriddenBy(flags, other) if self.is_set(other) => {
+                self.given_among(flags).try_for_each(|(flag, _)| {
+                    report(
+                        self.personality,
+                        &format!("--{flag} has no effect with --{other}"),
+                        "Leave out one of them",
+                    )
+                })
+            }
             NotNegative(flags) => {
-                let mut negative = self.given_among(flags).filter(|(_, value)| value.as_encoded_bytes().starts_with(b"-"));
+                let mut negative = self
+                    .given_among(flags)
+                    .filter(|(_, value)| value.as_encoded_bytes().starts_with(b"-"));
                 negative.try_for_each(|(flag, _)| {
-                    report(self.personality, &format!("a negative --{flag} has no meaning"), "Give a positive number")
+                    report(
+                        self.personality,
+                        &format!("a negative --{flag} has no meaning"),
+                        "Give a positive number",
+                    )
                 })
             }
             ArgumentsMaxWith(..) | Needs(..) | OverriddenBy(..) => Ok(()),
@@ -170,10 +264,18 @@ impl Checker<'_> {
     fn check_arguments(&self, name: &str, max: usize) -> Result<(), CliError> {
         match self.given.args.len() {
             count if count <= max => Ok(()),
-            _ if max == 0 => report(self.personality, &format!("{name} uses no arguments"), "Leave them out"),
+            _ if max == 0 => report(
+                self.personality,
+                &format!("{name} uses no arguments"),
+                "Leave them out",
+            ),
             count => {
                 let problem = format!("{name} uses only {max} of its {count} arguments");
-                report(self.personality, &problem, "Leave out the others, or put an argument with spaces in quotes")
+                report(
+                    self.personality,
+                    &problem,
+                    "Leave out the others, or put an argument with spaces in quotes",
+                )
             }
         }
     }
@@ -183,24 +285,46 @@ impl Checker<'_> {
     fn check_repeated_flags(&self) -> Result<(), CliError> {
         for arg in self.command.get_arguments() {
             let Some(flag) = arg.get_long() else { continue };
-            let may_repeat = arg.is_global_set() || is_switch(arg) || matches!(arg.get_action(), ArgAction::Append);
-            let mut values = self.given.flags.iter().filter(|(name, _)| name == flag).map(|(_, value)| value);
-            if !may_repeat && values.next().is_some_and(|first| values.any(|value| value != first)) {
-                report(self.personality, &format!("--{flag} has several values, and only the last one counts"), "Give it once")?;
+            let may_repeat = arg.is_global_set()
+                || is_switch(arg)
+                || matches!(arg.get_action(), ArgAction::Append);
+            let mut values = self
+                .given
+                .flags
+                .iter()
+                .filter(|(name, _)| name == flag)
+                .map(|(_, value)| value);
+            if !may_repeat
+                && values
+                    .next()
+                    .is_some_and(|first| values.any(|value| value != first))
+            {
+                report(
+                    self.personality,
+                    &format!("--{flag} has several values, and only the last one counts"),
+                    "Give it once",
+                )?;
             }
         }
         Ok(())
     }
 
     /// Returns those of the flags that were typed, with their values.
-    fn given_among(&self, flags: &'static [&'static str]) -> impl Iterator<Item = (&'static str, &OsStr)> {
-        flags.iter().filter_map(|flag| Some((*flag, value_of(self.command, self.given, flag)?)))
+    fn given_among(
+        &self,
+        flags: &'static [&'static str],
+    ) -> impl Iterator<Item = (&'static str, &OsStr)> {
+        flags
+            .iter()
+            .filter_map(|flag| Some((*flag, value_of(self.command, self.given, flag)?)))
     }
 
     /// Whether a flag is set, from any source. For `name=value`, it must have that value.
     fn is_set(&self, flag: &str) -> bool {
         match flag.split_once('=') {
-            Some((name, wanted)) => value_of(self.command, self.complete, name).is_some_and(|value| value == wanted),
+            Some((name, wanted)) => {
+                value_of(self.command, self.complete, name).is_some_and(|value| value == wanted)
+            }
             None => value_of(self.command, self.complete, flag).is_some(),
         }
     }
@@ -213,7 +337,11 @@ fn value_of<'l>(command: &Command, line: &'l Line, flag: &str) -> Option<&'l OsS
     let is_set = if is_switch(arg) {
         parse_bool(&value.to_string_lossy()) == Ok(true)
     } else {
-        !value.is_empty() && arg.get_default_values().iter().all(|default| default.as_os_str() != value)
+        !value.is_empty()
+            && arg
+                .get_default_values()
+                .iter()
+                .all(|default| default.as_os_str() != value)
     };
     is_set.then_some(value)
 }

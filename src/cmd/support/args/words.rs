@@ -14,20 +14,34 @@ use std::{ffi::OsString, os::unix::ffi::OsStringExt};
 /// # Errors
 /// A double-quoted word with a wrong escape: exit code 3. For a quote that is not closed, see
 /// [`ignored::report`].
-pub(crate) fn words(line: impl AsRef<[u8]>, personality: Personality) -> Result<Vec<OsString>, CliError> {
+pub(crate) fn words(
+    line: impl AsRef<[u8]>,
+    personality: Personality,
+) -> Result<Vec<OsString>, CliError> {
     let mut words = Vec::new();
     let mut rest = line.as_ref().trim_ascii_start();
     while let Some(first) = rest.first() {
         let (word, tail) = match first {
             b'"' if has_closing_quote(rest) => unquote(rest).ok_or_else(|| {
-                CliError::new(Kind::InvalidInput, format!("invalid quoted string in: {}", String::from_utf8_lossy(line.as_ref())))
+                CliError::new(
+                    Kind::InvalidInput,
+                    format!(
+                        "invalid quoted string in: {}",
+                        String::from_utf8_lossy(line.as_ref())
+                    ),
+                )
             })?,
             b'\'' if rest[1..].contains(&b'\'') => {
-                let (word, tail) = split_once(&rest[1..], |&byte| byte == b'\'').expect("a closing quote was found");
+                let (word, tail) = split_once(&rest[1..], |&byte| byte == b'\'')
+                    .expect("a closing quote was found");
                 (word.into(), tail)
             }
             b'"' | b'\'' => {
-                ignored::report(personality, "a quote that is not closed has no effect", "Close it on the same line")?;
+                ignored::report(
+                    personality,
+                    "a quote that is not closed has no effect",
+                    "Close it on the same line",
+                )?;
                 rest = rest[1..].trim_ascii_start();
                 continue;
             }
@@ -43,7 +57,9 @@ pub(crate) fn words(line: impl AsRef<[u8]>, personality: Personality) -> Result<
 }
 
 pub(crate) fn split_once(text: &[u8], is_separator: fn(&u8) -> bool) -> Option<(&[u8], &[u8])> {
-    text.iter().position(is_separator).map(|at| (&text[..at], &text[at + 1..]))
+    text.iter()
+        .position(is_separator)
+        .map(|at| (&text[..at], &text[at + 1..]))
 }
 
 /// Whether the double quote at the start of `text` has a closing quote.
@@ -63,11 +79,23 @@ mod tests {
     #[test]
     fn words_are_split_outside_quotes() {
         let of = |line| {
-            words(line, Personality::Etcdctl).unwrap().into_iter().map(|word| word.into_string().unwrap()).collect::<Vec<_>>()
+            words(line, Personality::Etcdctl)
+                .unwrap()
+                .into_iter()
+                .map(|word| word.into_string().unwrap())
+                .collect::<Vec<_>>()
         };
-        assert_eq!(of(r#"  put a "b \"c\"\n" 'd "e' f"#), ["put", "a", "b \"c\"\n", "d \"e", "f"]);
+        assert_eq!(
+            of(r#"  put a "b \"c\"\n" 'd "e' f"#),
+            ["put", "a", "b \"c\"\n", "d \"e", "f"]
+        );
         assert_eq!(of(r#"a"b c"#), ["a\"b", "c"]);
         assert_eq!(of(r#"put "a"#), ["put", "a"]);
-        assert_eq!(words(r#"put "\q""#, Personality::Etcdctl).unwrap_err().kind(), Kind::InvalidInput);
+        assert_eq!(
+            words(r#"put "\q""#, Personality::Etcdctl)
+                .unwrap_err()
+                .kind(),
+            Kind::InvalidInput
+        );
     }
 }

@@ -21,7 +21,9 @@ pub(crate) async fn discover_endpoints(global: &mut Global) -> Result<(), CliErr
         service_name: global.discovery_srv_name.clone(),
         name_server: name_server().map_err(|error| CliError::caused(Kind::General, error))?,
     };
-    let found = discovery::client_endpoints(&from).await.map_err(|error| CliError::caused(Kind::General, error))?;
+    let found = discovery::client_endpoints(&from)
+        .await
+        .map_err(|error| CliError::caused(Kind::General, error))?;
     let found = usable(found, global.insecure_discovery);
     if !found.is_empty() {
         global.endpoints = found;
@@ -32,9 +34,13 @@ pub(crate) async fn discover_endpoints(global: &mut Global) -> Result<(), CliErr
 /// Removes endpoints without TLS, unless they are accepted. Otherwise forged DNS records could
 /// redirect the client.
 fn usable(found: Vec<String>, insecure: bool) -> Vec<String> {
-    let (usable, ignored): (Vec<_>, Vec<_>) = found.into_iter().partition(|url| insecure || url.starts_with("https://"));
+    let (usable, ignored): (Vec<_>, Vec<_>) = found
+        .into_iter()
+        .partition(|url| insecure || url.starts_with("https://"));
     for url in ignored {
-        note(format_args!("ignoring discovered insecure endpoint {url:?}"));
+        note(format_args!(
+            "ignoring discovered insecure endpoint {url:?}"
+        ));
     }
     usable
 }
@@ -54,8 +60,13 @@ pub(crate) fn address(endpoint: &str, by_default: bool) -> Result<String, CliErr
     };
     let host = host.strip_suffix('/').unwrap_or(host);
     if host.is_empty() || host.contains(['/', ' ', '@']) {
-        let error = CliError::new(Kind::General, format!("endpoint {endpoint:?} is not a valid address"));
-        return Err(error.hint("Write host:port, http://host:port, https://host:port, unix:///path or unixs:///path"));
+        let error = CliError::new(
+            Kind::General,
+            format!("endpoint {endpoint:?} is not a valid address"),
+        );
+        return Err(error.hint(
+            "Write host:port, http://host:port, https://host:port, unix:///path or unixs:///path",
+        ));
     }
     Ok(format!("{scheme}://{host}"))
 }
@@ -69,7 +80,10 @@ mod tests {
         let plain = |endpoint| address(endpoint, false).unwrap();
         assert_eq!(plain("127.0.0.1:2379"), "http://127.0.0.1:2379");
         assert_eq!(plain("http://[::1]:2379/"), "http://[::1]:2379");
-        assert_eq!(plain("unix:///run/quorate.sock"), "unix:///run/quorate.sock");
+        assert_eq!(
+            plain("unix:///run/quorate.sock"),
+            "unix:///run/quorate.sock"
+        );
         assert_eq!(plain("https://a:1"), "https://a:1");
         assert_eq!(address("a:1", true).unwrap(), "https://a:1");
         assert_eq!(address("http://a:1", true).unwrap(), "http://a:1");
@@ -85,7 +99,11 @@ mod tests {
     #[test]
     fn malformed_endpoints_are_refused() {
         for bad in ["", "nourl://", "ftp://a:1", "a:1/path"] {
-            assert_eq!(address(bad, false).unwrap_err().kind(), Kind::General, "{bad}");
+            assert_eq!(
+                address(bad, false).unwrap_err().kind(),
+                Kind::General,
+                "{bad}"
+            );
         }
     }
 }

@@ -6,7 +6,8 @@ use super::{
 };
 use crate::cmd::support::gotext::format_duration;
 
-const START: &str = "Is the server running? Start one with `quorate serve`, or name another with --endpoints.";
+const START: &str =
+    "Is the server running? Start one with `quorate serve`, or name another with --endpoints.";
 const TLS: &str = "Check the scheme of the endpoint, --cacert, --cert and --key. `quorate cert check` explains certificates.";
 /// Parts of error texts, with their remedies.
 const REMEDIES: [(&str, &str); 6] = [
@@ -43,21 +44,40 @@ impl Client {
             return Ok(());
         }
         let problems = errors.iter().map(|(at, error)| match &self.endpoints[*at] {
-            endpoint if error.contains("Connection refused") => format!("connection refused by {endpoint}"),
+            endpoint if error.contains("Connection refused") => {
+                format!("connection refused by {endpoint}")
+            }
             endpoint => format!("cannot connect to {endpoint}: {error}"),
         });
         let problem = problems.collect::<Vec<_>>().join("; ");
         let remedy = remedy(&problem).unwrap_or("Check --endpoints and the network.");
-        Err(RpcError::Deadline { last: self.last_error(), advice: Some(Advice { problem, remedy }) })
+        Err(RpcError::Deadline {
+            last: self.last_error(),
+            advice: Some(Advice { problem, remedy }),
+        })
     }
 
     /// Explains that the command's timeout has passed.
     pub(super) fn timeout_advice(&self) -> Advice {
-        let (state, limit) = (self.state.lock(), format_duration(self.global.command_timeout));
-        let reason = state.last_error.as_ref().map(|error| format!("; last error: {error}")).unwrap_or_default();
+        let (state, limit) = (
+            self.state.lock(),
+            format_duration(self.global.command_timeout),
+        );
+        let reason = state
+            .last_error
+            .as_ref()
+            .map(|error| format!("; last error: {error}"))
+            .unwrap_or_default();
         if state.open.is_none() {
-            let remedy = remedy(&reason).unwrap_or("Check --endpoints, the server and the network.");
-            return Advice { problem: format!("no connection to {} within {limit}{reason}", self.endpoints.join(", ")), remedy };
+            let remedy =
+                remedy(&reason).unwrap_or("Check --endpoints, the server and the network.");
+            return Advice {
+                problem: format!(
+                    "no connection to {} within {limit}{reason}",
+                    self.endpoints.join(", ")
+                ),
+                remedy,
+            };
         }
         let endpoint = &self.endpoints[state.next % self.endpoints.len()];
         Advice {
@@ -68,5 +88,8 @@ impl Client {
 }
 
 fn remedy(problem: &str) -> Option<&'static str> {
-    REMEDIES.iter().find(|(part, _)| problem.contains(part)).map(|(_, remedy)| *remedy)
+    REMEDIES
+        .iter()
+        .find(|(part, _)| problem.contains(part))
+        .map(|(_, remedy)| *remedy)
 }

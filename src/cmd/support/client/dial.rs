@@ -48,14 +48,18 @@ impl Client {
         Some(connection)
     }
 
-    /// Connects to this cluster if one of its members has a leader. Otherwise the next connection may lead to any cluster.
+    /// Connects to this cluster if one of its members has a leader. Otherwise the next connection
+    /// may lead to any cluster.
     pub(crate) async fn prefer_cluster(&self, cluster: u64) {
         if !self.has_other_endpoints() {
             return;
         }
         self.state.lock().cluster = Some(cluster);
         let is_usable = match self.connect_once().await {
-            Some(connection) => matches!(timeout(SILENCE_MAX, connection.check_leader()).await, Ok(Ok(_))),
+            Some(connection) => matches!(
+                timeout(SILENCE_MAX, connection.check_leader()).await,
+                Ok(Ok(_))
+            ),
             None => false,
         };
         if !is_usable {
@@ -77,7 +81,8 @@ impl Client {
 
     /// Returns a connector to an endpoint, with this client's TLS settings.
     pub(crate) fn connector(&self, endpoint: &str) -> Result<Connector, String> {
-        let address = address(endpoint, self.global.tls_by_default()).map_err(|error| error.to_string())?;
+        let address =
+            address(endpoint, self.global.tls_by_default()).map_err(|error| error.to_string())?;
         Connector::new(&address, self.tls.as_ref()).map_err(|error| error.to_string())
     }
 
@@ -88,13 +93,17 @@ impl Client {
         let mut leaderless = None;
         loop {
             if let Some(at) = untried.next() {
-                let record = move |error: &String| drop(self.state.lock().dial_errors.insert(at, error.clone()));
+                let record = move |error: &String| {
+                    drop(self.state.lock().dial_errors.insert(at, error.clone()))
+                };
                 let dial = async move { self.dial(&self.endpoints[at]).await.inspect_err(record) };
                 attempts.push(async move { (at, self.attempt(at, dial).await) });
             }
             match timeout(NEXT_ENDPOINT_AFTER, attempts.next()).await {
                 Ok(Some((at, Some(Dialed::Usable(connection))))) => return Some((at, connection)),
-                Ok(Some((at, Some(Dialed::Leaderless(connection))))) => leaderless = leaderless.or(Some((at, connection))),
+                Ok(Some((at, Some(Dialed::Leaderless(connection))))) => {
+                    leaderless = leaderless.or(Some((at, connection)))
+                }
                 Ok(Some((_, None))) | Err(_) => {}
                 Ok(None) => return leaderless,
             }
@@ -102,10 +111,16 @@ impl Client {
     }
 
     /// Runs a step of connecting to an endpoint within the dial timeout, and records its error.
-    async fn attempt<T>(&self, at: usize, step: impl Future<Output = Result<T, String>>) -> Option<T> {
+    async fn attempt<T>(
+        &self,
+        at: usize,
+        step: impl Future<Output = Result<T, String>>,
+    ) -> Option<T> {
         let done = match self.global.dial_timeout {
             Duration::ZERO => step.await,
-            limit => timeout(limit, step).await.unwrap_or_else(|_| Err("no answer in time".to_owned())),
+            limit => timeout(limit, step)
+                .await
+                .unwrap_or_else(|_| Err("no answer in time".to_owned())),
         };
         if let Err(error) = &done {
             let error = format!("{}: {error}", self.endpoints[at]);
@@ -136,13 +151,17 @@ impl Client {
         match connection.check_leader().await {
             Err(status) if rpc_error::is_connection_error(&status) => Err(rpc_error::text(&status)),
             Err(status) if status.message() == NO_LEADER => Ok(Dialed::Leaderless(connection)),
-            Ok(cluster) => self.check_cluster(cluster).map(|()| Dialed::Usable(connection)),
-            // Servers check the leader first. So a refusal for a missing login also proves a leader.
+            Ok(cluster) => self
+                .check_cluster(cluster)
+                .map(|()| Dialed::Usable(connection)),
+            // Servers check the leader first. So a refusal for a missing login also proves a
+            // leader.
             _ => Ok(Dialed::Usable(connection)),
         }
     }
 
-    /// Refuses an endpoint whose cluster differs from that of the first one. etcdctl has no such check.
+    /// Refuses an endpoint whose cluster differs from that of the first one. etcdctl has no such
+    /// check.
     fn check_cluster(&self, cluster: u64) -> Result<(), String> {
         if self.global.explains_timeouts
             && self.has_other_endpoints()
@@ -156,7 +175,10 @@ impl Client {
     /// Logs in. Returns the server's refusal, if there is one.
     async fn log_in(&self, connection: &Connection) -> Result<Option<Status>, String> {
         match self.login.log_in(connection.channel.clone()).await {
-            Err(status) if rpc_error::is_connection_error(&status) || status.code() == Code::Unavailable => {
+            Err(status)
+                if rpc_error::is_connection_error(&status)
+                    || status.code() == Code::Unavailable =>
+            {
                 Err(rpc_error::text(&status))
             }
             Err(status) if self.can_leave_learner(&status) => Err(rpc_error::text(&status)),
@@ -189,6 +211,10 @@ impl Connection {
     async fn check_leader(&self) -> Result<u64, Status> {
         let mut request = Request::new(StatusRequest {});
         require_leader(&mut request);
-        self.clone().maintenance().status(request).await.map(|status| status.get_ref().header.unwrap_or_default().cluster_id)
+        self.clone()
+            .maintenance()
+            .status(request)
+            .await
+            .map(|status| status.get_ref().header.unwrap_or_default().cluster_id)
     }
 }

@@ -12,7 +12,10 @@ pub(crate) enum RpcError {
     /// The deadline has passed, or no endpoint is reachable and the command does not wait. `last`
     /// is the last connection error. If there is `advice`, it replaces etcdctl's text.
     #[error("{}", .advice.as_ref().map_or("context deadline exceeded", |advice| &advice.problem))]
-    Deadline { last: Option<String>, advice: Option<Advice> },
+    Deadline {
+        last: Option<String>,
+        advice: Option<Advice>,
+    },
     /// The server refused the request, or the connection was lost.
     #[error("{}", rpc_error::text(.0))]
     Status(Box<Status>),
@@ -34,11 +37,20 @@ impl RpcError {
 impl From<RpcError> for CliError {
     fn from(error: RpcError) -> Self {
         // In etcdctl, a refused login means that no client is created.
-        let kind = if matches!(error, RpcError::Login(_)) { Kind::Connection } else { Kind::General };
+        let kind = if matches!(error, RpcError::Login(_)) {
+            Kind::Connection
+        } else {
+            Kind::General
+        };
         let cli = CliError::new(kind, error.to_string());
         match error {
-            RpcError::Deadline { advice: Some(advice), .. } => cli.hint(advice.remedy),
-            RpcError::Deadline { last: Some(last), .. } => cli.hint(format!("Last connection error: {last}")),
+            RpcError::Deadline {
+                advice: Some(advice),
+                ..
+            } => cli.hint(advice.remedy),
+            RpcError::Deadline {
+                last: Some(last), ..
+            } => cli.hint(format!("Last connection error: {last}")),
             _ => cli,
         }
     }
@@ -54,7 +66,10 @@ pub(crate) struct Advice {
 /// Converts the error of a call that etcd does not have.
 pub(crate) fn own_call_error(error: RpcError) -> CliError {
     if error.code() == Code::Unimplemented {
-        return CliError::new(Kind::Unsupported, "this command needs a current quorate server; etcd does not support it");
+        return CliError::new(
+            Kind::Unsupported,
+            "this command needs a current quorate server; etcd does not support it",
+        );
     }
     error.into()
 }

@@ -20,16 +20,29 @@ const PAGE_BYTES_MAX: usize = 32 * 1024 * 1024;
 /// # Errors
 /// No complete and successful response arrives in time. The error of an unsuccessful response
 /// contains its [`http::StatusCode`].
-pub(crate) async fn fetch_page(connector: &Connector, path: &str, within: Duration) -> anyhow::Result<Response<String>> {
+pub(crate) async fn fetch_page(
+    connector: &Connector,
+    path: &str,
+    within: Duration,
+) -> anyhow::Result<Response<String>> {
     let fetching = async {
         let (head, body) = send(connector, path).await?.into_parts();
         if !head.status.is_success() {
             return Err(anyhow::Error::msg(head.status).context(path.to_owned()));
         }
-        let body = Limited::new(body, PAGE_BYTES_MAX).collect().await.map_err(|error| anyhow!(error))?;
-        Ok(Response::from_parts(head, String::from_utf8_lossy(&body.to_bytes()).into_owned()))
+        let body = Limited::new(body, PAGE_BYTES_MAX)
+            .collect()
+            .await
+            .map_err(|error| anyhow!(error))?;
+        Ok(Response::from_parts(
+            head,
+            String::from_utf8_lossy(&body.to_bytes()).into_owned(),
+        ))
     };
-    tokio::time::timeout(within, Box::pin(fetching)).await.ok().context("no answer in time")?
+    tokio::time::timeout(within, Box::pin(fetching))
+        .await
+        .ok()
+        .context("no answer in time")?
 }
 
 async fn send(connector: &Connector, path: &str) -> anyhow::Result<Response<Body>> {
@@ -37,13 +50,23 @@ async fn send(connector: &Connector, path: &str) -> anyhow::Result<Response<Body
     // Our TLS handshake asks for HTTP/2. Without TLS we use HTTP/1, because etcd would treat any
     // HTTP/2 request as gRPC.
     if uri.scheme_str() == Some("https") {
-        let mut channel = http_limits::endpoint(uri, Windows::CLIENT).connect_with_connector(connector.clone()).await?;
+        let mut channel = http_limits::endpoint(uri, Windows::CLIENT)
+            .connect_with_connector(connector.clone())
+            .await?;
         poll_fn(|context| channel.poll_ready(context)).await?;
-        return Ok(channel.call(Request::get(path).body(Body::empty())?).await?);
+        return Ok(channel
+            .call(Request::get(path).body(Body::empty())?)
+            .await?);
     }
-    let (mut sender, connection) = hyper::client::conn::http1::handshake(TokioIo::new(connector.connect().await?)).await?;
+    let (mut sender, connection) =
+        hyper::client::conn::http1::handshake(TokioIo::new(connector.connect().await?)).await?;
     // A failure of the connection also fails the request.
     tokio::spawn(connection);
-    let request = Request::get(path).header(HOST, uri.authority().context("the URL has no host")?.as_str()).body(Body::empty())?;
+    let request = Request::get(path)
+        .header(
+            HOST,
+            uri.authority().context("the URL has no host")?.as_str(),
+        )
+        .body(Body::empty())?;
     Ok(sender.send_request(request).await?.map(Body::new))
 }

@@ -23,13 +23,20 @@ use crate::cmd::support::{args::global::Global, error::CliError, terminal};
 const TOKEN: &str = "token";
 /// Errors after which the same request may succeed with a new token.
 /// Source: etcd 3.7, `client/v3/retry_interceptor.go`.
-const REFRESH: [&str; 3] = ["etcdserver: invalid auth token", OLD_REVISION, "etcdserver: user name is empty"];
+const REFRESH: [&str; 3] = [
+    "etcdserver: invalid auth token",
+    OLD_REVISION,
+    "etcdserver: user name is empty",
+];
 /// Users or roles have changed while the request was on its way. It had no effect.
 const OLD_REVISION: &str = "etcdserver: revision of auth store is old";
 
 /// Further such errors if no token was sent: the server has taken the user from the client's
 /// certificate.
-const REFRESH_WITHOUT_TOKEN: [&str; 2] = ["etcdserver: user name not found", "etcdserver: permission denied"];
+const REFRESH_WITHOUT_TOKEN: [&str; 2] = [
+    "etcdserver: user name not found",
+    "etcdserver: permission denied",
+];
 
 /// The token that all requests of a client carry, and the user to get a new one for.
 #[derive(Clone, Debug, Default)]
@@ -48,10 +55,19 @@ impl Login {
         // A login needs both a name and a password. Source: etcd 3.7, `client/v3/client.go`.
         let user = user(global)?.filter(|user| !user.name.is_empty() && !user.password.is_empty());
         if global.auth_jwt_token.is_empty() {
-            return Ok(Self { user, token: Arc::default() });
+            return Ok(Self {
+                user,
+                token: Arc::default(),
+            });
         }
-        let token = global.auth_jwt_token.parse().map_err(|_| CliError::bad_args("--auth-jwt-token is not a valid token"))?;
-        Ok(Self { user: None, token: Arc::new(RwLock::new(Some(token))) })
+        let token = global
+            .auth_jwt_token
+            .parse()
+            .map_err(|_| CliError::bad_args("--auth-jwt-token is not a valid token"))?;
+        Ok(Self {
+            user: None,
+            token: Arc::new(RwLock::new(Some(token))),
+        })
     }
 
     /// Logs in, if there is a user, and stores the token.
@@ -60,7 +76,9 @@ impl Login {
     /// # Errors
     /// The server refuses the login. Disabled authentication is no error.
     pub(crate) async fn log_in(&self, channel: Channel) -> Result<Option<u64>, Status> {
-        let Some(UserPassword { name, password }) = self.user.clone() else { return Ok(None) };
+        let Some(UserPassword { name, password }) = self.user.clone() else {
+            return Ok(None);
+        };
         let request = AuthenticateRequest { name, password };
         let answer = match AuthClient::new(channel).authenticate(request).await {
             Ok(answer) => answer.into_inner(),
@@ -70,13 +88,16 @@ impl Login {
             }
             Err(status) => return Err(status),
         };
-        let token = answer.token.parse().map_err(|_| Status::internal("the server's token cannot be sent"))?;
+        let token = answer
+            .token
+            .parse()
+            .map_err(|_| Status::internal("the server's token cannot be sent"))?;
         *self.token.write() = Some(token);
         Ok(answer.header.map(|header| header.cluster_id))
     }
 
-    /// Whether the request was refused only because users or roles have changed meanwhile. That never
-    /// ends for a token from the command line.
+    /// Whether the request was refused only because users or roles have changed meanwhile. That
+    /// never ends for a token from the command line.
     pub(crate) fn was_overtaken(&self, status: &Status) -> bool {
         status.message() == OLD_REVISION && (self.user.is_some() || self.token.read().is_none())
     }
@@ -84,7 +105,8 @@ impl Login {
     /// Whether a new token may help after this refusal.
     pub(crate) fn can_refresh_token(&self, status: &Status) -> bool {
         let text = status.message();
-        let may_help = REFRESH.contains(&text) || (REFRESH_WITHOUT_TOKEN.contains(&text) && self.token.read().is_none());
+        let may_help = REFRESH.contains(&text)
+            || (REFRESH_WITHOUT_TOKEN.contains(&text) && self.token.read().is_none());
         self.user.is_some() && may_help
     }
 }
@@ -96,11 +118,16 @@ fn user(global: &Global) -> Result<Option<UserPassword>, CliError> {
         Some((name, password)) => (name, password.to_owned()),
         None => {
             let asked = terminal::ask_password("Password: ");
-            let asked = asked.map_err(|error| CliError::bad_args(format!("failed to ask for the password: {error}")))?;
+            let asked = asked.map_err(|error| {
+                CliError::bad_args(format!("failed to ask for the password: {error}"))
+            })?;
             (global.user.as_str(), asked)
         }
     };
-    Ok(Some(UserPassword { name: name.to_owned(), password }))
+    Ok(Some(UserPassword {
+        name: name.to_owned(),
+        password,
+    }))
 }
 
 impl Interceptor for Login {
@@ -126,8 +153,14 @@ mod tests {
 
     #[test]
     fn users_log_in_after_authentication_was_enabled() {
-        let user = UserPassword { name: "root".to_owned(), password: "secret".to_owned() };
-        let login = Login { user: Some(user), token: Arc::default() };
+        let user = UserPassword {
+            name: "root".to_owned(),
+            password: "secret".to_owned(),
+        };
+        let login = Login {
+            user: Some(user),
+            token: Arc::default(),
+        };
         let denied = Status::permission_denied("etcdserver: permission denied");
         // The name in the client's certificate is that of a user.
         assert!(login.can_refresh_token(&denied));

@@ -35,16 +35,18 @@ use login::Login;
 use parking_lot::Mutex;
 use quorate_core::security::tls::{ClientTls, connect::root_cause};
 use quorate_proto::etcdserverpb::{
-    auth_client::AuthClient, cluster_client::ClusterClient, kv_client::KvClient, lease_client::LeaseClient,
-    maintenance_client::MaintenanceClient, watch_client::WatchClient,
+    auth_client::AuthClient, cluster_client::ClusterClient, kv_client::KvClient,
+    lease_client::LeaseClient, maintenance_client::MaintenanceClient, watch_client::WatchClient,
 };
 use quorate_proto::{
-    storage::storage_client::StorageClient, v3electionpb::election_client::ElectionClient, v3lockpb::lock_client::LockClient,
+    storage::storage_client::StorageClient, v3electionpb::election_client::ElectionClient,
+    v3lockpb::lock_client::LockClient,
 };
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 use tokio::time::{Instant, sleep, timeout_at};
 use tonic::{
-    Code, Request, Response, Status, metadata::MetadataValue, service::interceptor::InterceptedService, transport::Channel,
+    Code, Request, Response, Status, metadata::MetadataValue,
+    service::interceptor::InterceptedService, transport::Channel,
 };
 
 /// Limit of attempts for an idempotent request. Source: etcd 3.7, `client/v3/options.go`.
@@ -107,11 +109,15 @@ pub(crate) struct Connection {
 macro_rules! call {
     ($client:expr, $retry:ident, $service:ident.$method:ident($message:expr)) => {{
         use $crate::cmd::support::client::Retry;
-        $client.call(Retry::$retry, $message, async |to, request| to.$service().$method(request).await)
+        $client.call(Retry::$retry, $message, async |to, request| {
+            to.$service().$method(request).await
+        })
     }};
     ($client:expr, $retry:ident, $service:ident.$method:ident($message:expr), until = $deadline:expr) => {{
         use $crate::cmd::support::client::Retry;
-        $client.call_until($deadline, Retry::$retry, $message, async |to, request| to.$service().$method(request).await)
+        $client.call_until($deadline, Retry::$retry, $message, async |to, request| {
+            to.$service().$method(request).await
+        })
     }};
 }
 pub(crate) use call;
@@ -168,8 +174,18 @@ impl Client {
             let url = address(endpoint, global.tls_by_default())?;
             needs_tls |= url.starts_with("https:") || url.starts_with("unixs:");
         }
-        let tls = if needs_tls { Some(Arc::new(global.tls()?)) } else { None };
-        Ok(Self { endpoints, tls, global: global.clone(), login: Login::new(global)?, state: Arc::default() })
+        let tls = if needs_tls {
+            Some(Arc::new(global.tls()?))
+        } else {
+            None
+        };
+        Ok(Self {
+            endpoints,
+            tls,
+            global: global.clone(),
+            login: Login::new(global)?,
+            state: Arc::default(),
+        })
     }
 
     pub(crate) fn has_other_endpoints(&self) -> bool {
@@ -182,14 +198,20 @@ impl Client {
     }
 
     /// Sends a request and waits for its response, at most for the command's timeout.
-    pub(crate) async fn call<Q, A, F, Fut>(&self, retry: Retry, message: Q, rpc: F) -> Result<A, RpcError>
+    pub(crate) async fn call<Q, A, F, Fut>(
+        &self,
+        retry: Retry,
+        message: Q,
+        rpc: F,
+    ) -> Result<A, RpcError>
     where
         Q: Clone + Sync,
         A: Send,
         F: Fn(Connection, Request<Q>) -> Fut + Sync,
         Fut: Future<Output = Result<Response<A>, Status>> + Send,
     {
-        self.call_until(Some(self.deadline()), retry, message, rpc).await
+        self.call_until(Some(self.deadline()), retry, message, rpc)
+            .await
     }
 
     /// Sends a request and waits for its response until `deadline`. Without a deadline, only
@@ -212,14 +234,21 @@ impl Client {
         let response = &Mutex::new(None);
         let send = |connection, request: Request<()>| {
             let sent = rpc(connection, request.map(|()| message.clone()));
-            Box::pin(async move { sent.await.map(|received| *response.lock() = Some(received.into_inner())) }) as BoxFuture<'_, _>
+            Box::pin(async move {
+                sent.await
+                    .map(|received| *response.lock() = Some(received.into_inner()))
+            }) as BoxFuture<'_, _>
         };
         let sending: BoxFuture<'_, _> = Box::pin(self.send_with_retries(deadline, retry, &send));
         sending.await?;
-        Ok(response.lock().take().expect("a successful attempt stores its response"))
+        Ok(response
+            .lock()
+            .take()
+            .expect("a successful attempt stores its response"))
     }
 
-    /// Calls `rpc` until it succeeds or must not be repeated. `rpc` adds the message to the request.
+    /// Calls `rpc` until it succeeds or must not be repeated. `rpc` adds the message to the
+    /// request.
     async fn send_with_retries<'a>(
         &self,
         deadline: Option<Instant>,
@@ -244,9 +273,12 @@ impl Client {
             };
             let answer = match deadline {
                 Some(deadline) => {
-                    let may_leave = retry == Retry::Idempotent && attempt == 1 && self.has_other_endpoints();
+                    let may_leave =
+                        retry == Retry::Idempotent && attempt == 1 && self.has_other_endpoints();
                     // The first request continues, because its member may only be slow.
-                    let elsewhere = Box::pin(async { send(Box::pin(self.replace_if_unusable(&connection)).await).await });
+                    let elsewhere = Box::pin(async {
+                        send(Box::pin(self.replace_if_unusable(&connection)).await).await
+                    });
                     tokio::select! {
                         answer = timeout_at(deadline, send(connection.clone())) => answer.map_err(|_| self.deadline_error())?,
                         answer = elsewhere, if may_leave => answer,
@@ -265,7 +297,9 @@ impl Client {
                 return Err(self.deadline_error());
             }
             let was_overtaken = self.login.was_overtaken(&status);
-            if attempt < ATTEMPTS_MAX && (was_overtaken || logins < LOGINS_MAX && self.login.can_refresh_token(&status)) {
+            if attempt < ATTEMPTS_MAX
+                && (was_overtaken || logins < LOGINS_MAX && self.login.can_refresh_token(&status))
+            {
                 logins += u32::from(!was_overtaken);
                 self.debug(|| format!("logging in again after: {}", rpc_error::text(&status)));
                 self.reconnect(&rpc_error::text(&status));
@@ -282,13 +316,18 @@ impl Client {
 
     fn may_send_again(&self, retry: Retry, status: &Status) -> bool {
         // A timeout before our deadline is that of the server, or of a proxy in front of it.
-        let lost = status.code() == Code::Unavailable || is_timeout(status) || rpc_error::is_connection_error(status);
-        self.can_leave_learner(status) || (lost && retry == Retry::Idempotent) || rpc_error::was_not_processed(status)
+        let lost = status.code() == Code::Unavailable
+            || is_timeout(status)
+            || rpc_error::is_connection_error(status);
+        self.can_leave_learner(status)
+            || (lost && retry == Retry::Idempotent)
+            || rpc_error::was_not_processed(status)
     }
 
     /// Whether a learner has refused the request, and another endpoint may serve it.
     pub(crate) fn can_leave_learner(&self, status: &Status) -> bool {
-        status.message() == "etcdserver: rpc not supported for learner" && self.has_other_endpoints()
+        status.message() == "etcdserver: rpc not supported for learner"
+            && self.has_other_endpoints()
     }
 
     /// Returns the open connection, or connects to the first endpoint that responds, in rounds
@@ -301,7 +340,9 @@ impl Client {
             self.check_reachable().await?;
             Ok(self.connection_without_deadline().await)
         };
-        timeout_at(deadline, Box::pin(connecting)).await.map_err(|_| self.deadline_error())?
+        timeout_at(deadline, Box::pin(connecting))
+            .await
+            .map_err(|_| self.deadline_error())?
     }
 
     /// As [`Client::connection`], without a deadline.
@@ -353,7 +394,10 @@ impl Client {
     }
 
     fn deadline_error(&self) -> RpcError {
-        RpcError::Deadline { last: self.last_error(), advice: self.global.explains_timeouts.then(|| self.timeout_advice()) }
+        RpcError::Deadline {
+            last: self.last_error(),
+            advice: self.global.explains_timeouts.then(|| self.timeout_advice()),
+        }
     }
 
     fn debug(&self, text: impl FnOnce() -> String) {
@@ -365,20 +409,29 @@ impl Client {
 
 /// Adds the API version, which every request carries.
 fn announce_version<T>(request: &mut Request<T>) {
-    request.metadata_mut().insert("client-api-version", MetadataValue::from_static(API_VERSION));
+    request.metadata_mut().insert(
+        "client-api-version",
+        MetadataValue::from_static(API_VERSION),
+    );
 }
 
 /// Makes the server refuse the stream while it has no leader. So a stream to a partitioned member
 /// ends instead of going silent.
 pub(crate) fn require_leader<T>(request: &mut Request<T>) {
     announce_version(request);
-    request.metadata_mut().insert("hasleader", MetadataValue::from_static("true"));
+    request
+        .metadata_mut()
+        .insert("hasleader", MetadataValue::from_static("true"));
 }
 
 /// The text of a failed call. tonic's own text is vague, so the root cause is added.
 fn failure_text(status: &Status) -> String {
     let (text, cause) = (rpc_error::text(status), root_cause(status).to_string());
-    if rpc_error::is_connection_error(status) && !text.contains(&cause) { format!("{text}: {cause}") } else { text }
+    if rpc_error::is_connection_error(status) && !text.contains(&cause) {
+        format!("{text}: {cause}")
+    } else {
+        text
+    }
 }
 
 fn is_timeout(status: &Status) -> bool {

@@ -3,8 +3,8 @@
 use super::*;
 use clap::Parser;
 use quorate_proto::etcdserverpb::{
-    CompactionRequest, CompactionResponse, DeleteRangeRequest, DeleteRangeResponse, PutRequest, PutResponse, RangeRequest,
-    RangeResponse, RangeStreamResponse, TxnRequest, TxnResponse,
+    CompactionRequest, CompactionResponse, DeleteRangeRequest, DeleteRangeResponse, PutRequest,
+    PutResponse, RangeRequest, RangeResponse, RangeStreamResponse, TxnRequest, TxnResponse,
     kv_server::{Kv, KvServer},
 };
 use std::{pin::Pin, sync::Arc, time::Duration};
@@ -23,7 +23,10 @@ struct Flags {
 }
 
 fn client(endpoints: &[&Fake], flags: &[&str]) -> Client {
-    let endpoints: Vec<&str> = endpoints.iter().map(|fake| fake.endpoint.as_str()).collect();
+    let endpoints: Vec<&str> = endpoints
+        .iter()
+        .map(|fake| fake.endpoint.as_str())
+        .collect();
     let endpoints = format!("--endpoints={}", endpoints.join(","));
     let words = [&["quorate", &endpoints, "--dial-timeout=500ms"], flags].concat();
     Client::new(&Flags::try_parse_from(words).unwrap().global).unwrap()
@@ -50,11 +53,19 @@ impl Fake {
     async fn start(failures: Vec<Status>) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let endpoint = listener.local_addr().unwrap().to_string();
-        let state = Arc::new(Mutex::new(FakeState { failures, ..FakeState::default() }));
+        let state = Arc::new(Mutex::new(FakeState {
+            failures,
+            ..FakeState::default()
+        }));
         let service = KvServer::new(FakeKv(state.clone()));
-        let serving = Server::builder().serve_with_incoming(service, TcpListenerStream::new(listener));
+        let serving =
+            Server::builder().serve_with_incoming(service, TcpListenerStream::new(listener));
         let task = tokio::spawn(async { serving.await.unwrap() });
-        Self { endpoint, state, task }
+        Self {
+            endpoint,
+            state,
+            task,
+        }
     }
 
     /// An address without a listener.
@@ -86,48 +97,78 @@ impl FakeKv {
         let silent = {
             let mut state = self.0.lock();
             state.requests += 1;
-            state.deadline = request.metadata().get("grpc-timeout").map(|value| value.to_str().unwrap().to_owned());
+            state.deadline = request
+                .metadata()
+                .get("grpc-timeout")
+                .map(|value| value.to_str().unwrap().to_owned());
             state.silent
         };
         if silent {
             std::future::pending::<()>().await;
         }
-        self.0.lock().failures.pop().map_or(Ok(Response::new(A::default())), Err)
+        self.0
+            .lock()
+            .failures
+            .pop()
+            .map_or(Ok(Response::new(A::default())), Err)
     }
 }
 
 #[tonic::async_trait]
 impl Kv for FakeKv {
-    type RangeStreamStream = Pin<Box<dyn Stream<Item = Result<RangeStreamResponse, Status>> + Send>>;
+    type RangeStreamStream =
+        Pin<Box<dyn Stream<Item = Result<RangeStreamResponse, Status>> + Send>>;
 
-    async fn range(&self, request: Request<RangeRequest>) -> Result<Response<RangeResponse>, Status> {
+    async fn range(
+        &self,
+        request: Request<RangeRequest>,
+    ) -> Result<Response<RangeResponse>, Status> {
         self.answer(request).await
     }
-    async fn range_stream(&self, _: Request<RangeRequest>) -> Result<Response<Self::RangeStreamStream>, Status> {
+    async fn range_stream(
+        &self,
+        _: Request<RangeRequest>,
+    ) -> Result<Response<Self::RangeStreamStream>, Status> {
         Err(Status::unimplemented(""))
     }
     async fn put(&self, request: Request<PutRequest>) -> Result<Response<PutResponse>, Status> {
         self.answer(request).await
     }
-    async fn delete_range(&self, request: Request<DeleteRangeRequest>) -> Result<Response<DeleteRangeResponse>, Status> {
+    async fn delete_range(
+        &self,
+        request: Request<DeleteRangeRequest>,
+    ) -> Result<Response<DeleteRangeResponse>, Status> {
         self.answer(request).await
     }
     async fn txn(&self, request: Request<TxnRequest>) -> Result<Response<TxnResponse>, Status> {
         self.answer(request).await
     }
-    async fn compact(&self, request: Request<CompactionRequest>) -> Result<Response<CompactionResponse>, Status> {
+    async fn compact(
+        &self,
+        request: Request<CompactionRequest>,
+    ) -> Result<Response<CompactionResponse>, Status> {
         self.answer(request).await
     }
 }
 
 async fn get(client: &Client) -> Result<RangeResponse, RpcError> {
     client
-        .call(Retry::Idempotent, RangeRequest::default(), async |connection, request| connection.kv().range(request).await)
+        .call(
+            Retry::Idempotent,
+            RangeRequest::default(),
+            async |connection, request| connection.kv().range(request).await,
+        )
         .await
 }
 
 async fn put(client: &Client) -> Result<PutResponse, RpcError> {
-    client.call(Retry::AtMostOnce, PutRequest::default(), async |connection, request| connection.kv().put(request).await).await
+    client
+        .call(
+            Retry::AtMostOnce,
+            PutRequest::default(),
+            async |connection, request| connection.kv().put(request).await,
+        )
+        .await
 }
 
 #[tokio::test]
@@ -139,28 +180,44 @@ async fn read_is_repeated_while_server_is_unavailable() {
 
 #[tokio::test]
 async fn write_is_sent_once() {
-    let fake = Fake::start(vec![Status::unavailable("etcdserver: request timed out"); 3]).await;
+    let fake = Fake::start(vec![
+        Status::unavailable("etcdserver: request timed out");
+        3
+    ])
+    .await;
     let error = put(&client(&[&fake], &[])).await.unwrap_err();
-    assert_eq!((error.code(), error.to_string().as_str()), (Code::Unavailable, "etcdserver: request timed out"));
+    assert_eq!(
+        (error.code(), error.to_string().as_str()),
+        (Code::Unavailable, "etcdserver: request timed out")
+    );
     assert_eq!(fake.requests(), 1);
 }
 
 #[tokio::test]
 async fn refused_read_is_not_repeated() {
     let fake = Fake::start(vec![Status::out_of_range(rpc_error::REQUIRED_FUTURE)]).await;
-    assert_eq!(get(&client(&[&fake], &[])).await.unwrap_err().to_string(), rpc_error::REQUIRED_FUTURE);
+    assert_eq!(
+        get(&client(&[&fake], &[])).await.unwrap_err().to_string(),
+        rpc_error::REQUIRED_FUTURE
+    );
     assert_eq!(fake.requests(), 1);
 }
 
 #[tokio::test]
 async fn request_refused_by_learner_goes_to_next_endpoint() {
     let refusal = Status::failed_precondition("etcdserver: rpc not supported for learner");
-    let (learner, voter) = (Fake::start(vec![refusal.clone()]).await, Fake::start(Vec::new()).await);
+    let (learner, voter) = (
+        Fake::start(vec![refusal.clone()]).await,
+        Fake::start(Vec::new()).await,
+    );
     put(&client(&[&learner, &voter], &[])).await.unwrap();
     assert_eq!((learner.requests(), voter.requests()), (1, 1));
 
     let alone = Fake::start(vec![refusal]).await;
-    assert_eq!(put(&client(&[&alone], &[])).await.unwrap_err().code(), Code::FailedPrecondition);
+    assert_eq!(
+        put(&client(&[&alone], &[])).await.unwrap_err().code(),
+        Code::FailedPrecondition
+    );
 }
 
 #[tokio::test]
@@ -176,9 +233,15 @@ async fn write_goes_to_the_next_endpoint_if_its_connection_cannot_be_restored() 
     let (stopped, fake) = (Fake::stopped().await, Fake::start(Vec::new()).await);
     let client = client(&[&stopped, &fake], &[]);
     // Like a channel whose member has stopped: it connects again at the next request.
-    let channel = Endpoint::try_from(format!("http://{}", stopped.endpoint)).unwrap().connect_lazy();
-    client.state.lock().open =
-        Some(Connection { channel, login: Login::default(), request_bytes_max: 100, response_bytes_max: 100 });
+    let channel = Endpoint::try_from(format!("http://{}", stopped.endpoint))
+        .unwrap()
+        .connect_lazy();
+    client.state.lock().open = Some(Connection {
+        channel,
+        login: Login::default(),
+        request_bytes_max: 100,
+        response_bytes_max: 100,
+    });
     put(&client).await.unwrap();
     assert_eq!(fake.requests(), 1);
 }
@@ -187,11 +250,15 @@ async fn write_goes_to_the_next_endpoint_if_its_connection_cannot_be_restored() 
 async fn deadline_is_sent_and_enforced() {
     let fake = Fake::start(Vec::new()).await;
     fake.state.lock().silent = true;
-    let error = get(&client(&[&fake], &["--command-timeout=200ms"])).await.unwrap_err();
+    let error = get(&client(&[&fake], &["--command-timeout=200ms"]))
+        .await
+        .unwrap_err();
     assert!(matches!(error, RpcError::Deadline { .. }), "{error:?}");
     // That request may not have arrived in time.
     let answering = Fake::start(Vec::new()).await;
-    get(&client(&[&answering], &["--command-timeout=1h"])).await.unwrap();
+    get(&client(&[&answering], &["--command-timeout=1h"]))
+        .await
+        .unwrap();
     assert!(answering.state.lock().deadline.is_some());
 }
 
@@ -199,9 +266,16 @@ async fn deadline_is_sent_and_enforced() {
 async fn deadline_error_names_last_connection_error() {
     let stopped = Fake::stopped().await;
     let start = Instant::now();
-    let error = get(&client(&[&stopped], &["--command-timeout=2s"])).await.unwrap_err();
+    let error = get(&client(&[&stopped], &["--command-timeout=2s"]))
+        .await
+        .unwrap_err();
     assert!(start.elapsed() >= Duration::from_secs(2));
-    let RpcError::Deadline { last: Some(last), .. } = error else { panic!("{error:?}") };
+    let RpcError::Deadline {
+        last: Some(last), ..
+    } = error
+    else {
+        panic!("{error:?}")
+    };
     assert!(last.starts_with(&stopped.endpoint), "{last}");
 }
 
@@ -209,9 +283,12 @@ async fn deadline_error_names_last_connection_error() {
 async fn connecting_has_a_deadline_even_if_the_call_has_none() {
     let stopped = Fake::stopped().await;
     let client = client(&[&stopped], &["--command-timeout=200ms"]);
-    let rpc = client.call_until(None, Retry::AtMostOnce, TxnRequest::default(), async |connection, request| {
-        connection.kv().txn(request).await
-    });
+    let rpc = client.call_until(
+        None,
+        Retry::AtMostOnce,
+        TxnRequest::default(),
+        async |connection, request| connection.kv().txn(request).await,
+    );
     assert!(matches!(rpc.await.unwrap_err(), RpcError::Deadline { .. }));
 }
 
@@ -219,8 +296,13 @@ async fn connecting_has_a_deadline_even_if_the_call_has_none() {
 async fn too_large_request_is_not_sent() {
     let fake = Fake::start(Vec::new()).await;
     let client = client(&[&fake], &["--max-request-bytes=100"]);
-    let request = PutRequest { value: vec![0; 200].into(), ..Default::default() };
-    let rpc = client.call(Retry::AtMostOnce, request, async |connection, request| connection.kv().put(request).await);
+    let request = PutRequest {
+        value: vec![0; 200].into(),
+        ..Default::default()
+    };
+    let rpc = client.call(Retry::AtMostOnce, request, async |connection, request| {
+        connection.kv().put(request).await
+    });
     assert!(rpc.await.is_err());
     assert_eq!(fake.requests(), 0);
 }
@@ -229,7 +311,10 @@ async fn too_large_request_is_not_sent() {
 /// arrived, and forwards later connections.
 async fn closing_proxy(fake: &Fake, last_frame: &'static [u8]) -> (String, JoinHandle<()>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let (address, behind) = (listener.local_addr().unwrap().to_string(), fake.endpoint.clone());
+    let (address, behind) = (
+        listener.local_addr().unwrap().to_string(),
+        fake.endpoint.clone(),
+    );
     let task = tokio::spawn(async move {
         let (mut first, _) = listener.accept().await.unwrap();
         first.write_all(SETTINGS).await.unwrap();
@@ -239,7 +324,9 @@ async fn closing_proxy(fake: &Fake, last_frame: &'static [u8]) -> (String, JoinH
         loop {
             let (mut client, _) = listener.accept().await.unwrap();
             let mut server = TcpStream::connect(&behind).await.unwrap();
-            tokio::spawn(async move { tokio::io::copy_bidirectional(&mut client, &mut server).await });
+            tokio::spawn(
+                async move { tokio::io::copy_bidirectional(&mut client, &mut server).await },
+            );
         }
     });
     (address, task)
@@ -262,7 +349,10 @@ async fn until_request(stream: &mut TcpStream) {
         let mut head = [0; 9];
         stream.read_exact(&mut head).await.unwrap();
         let length = u32::from_be_bytes([0, head[0], head[1], head[2]]);
-        stream.read_exact(&mut vec![0; length as usize]).await.unwrap();
+        stream
+            .read_exact(&mut vec![0; length as usize])
+            .await
+            .unwrap();
         if head[3] == 1 {
             return;
         }
@@ -272,7 +362,11 @@ async fn until_request(stream: &mut TcpStream) {
 async fn put_through(last_frame: &'static [u8]) -> (Result<PutResponse, RpcError>, usize) {
     let fake = Fake::start(Vec::new()).await;
     let (address, task) = closing_proxy(&fake, last_frame).await;
-    let words = ["quorate", "--dial-timeout=500ms", &format!("--endpoints={address}")];
+    let words = [
+        "quorate",
+        "--dial-timeout=500ms",
+        &format!("--endpoints={address}"),
+    ];
     let answer = put(&Client::new(&Flags::try_parse_from(words).unwrap().global).unwrap()).await;
     task.abort();
     (answer, fake.requests())

@@ -24,19 +24,36 @@ pub(crate) struct Endpoints {
 }
 
 /// Like [`endpoints`], and also returns whether a member is left out.
-pub(crate) async fn find_endpoints(context: &Context, cluster: bool) -> Result<Endpoints, CliError> {
+pub(crate) async fn find_endpoints(
+    context: &Context,
+    cluster: bool,
+) -> Result<Endpoints, CliError> {
     if !cluster {
-        return Ok(Endpoints { urls: context.global.endpoints.clone(), is_complete: true });
+        return Ok(Endpoints {
+            urls: context.global.endpoints.clone(),
+            is_complete: true,
+        });
     }
     let request = MemberListRequest { linearizable: true };
     let client = Client::new(&context.global)?;
-    let list = call!(client, Idempotent, cluster.member_list(request)).await.map_err(|error| {
-        CliError::new(Kind::General, format!("failed to fetch endpoints from etcd cluster member list: {error}"))
-    })?;
-    let mut found = Endpoints { urls: Vec::new(), is_complete: true };
+    let list = call!(client, Idempotent, cluster.member_list(request))
+        .await
+        .map_err(|error| {
+            CliError::new(
+                Kind::General,
+                format!("failed to fetch endpoints from etcd cluster member list: {error}"),
+            )
+        })?;
+    let mut found = Endpoints {
+        urls: Vec::new(),
+        is_complete: true,
+    };
     for member in list.members {
         if member.client_ur_ls.is_empty() {
-            note(format_args!("Warning: member {:x} is left out, because it has not published a client URL", member.id));
+            note(format_args!(
+                "Warning: member {:x} is left out, because it has not published a client URL",
+                member.id
+            ));
             found.is_complete = false;
         }
         found.urls.extend(member.client_ur_ls);

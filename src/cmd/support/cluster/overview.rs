@@ -15,16 +15,30 @@ use crate::cmd::support::error::{CliError, Kind};
 pub(crate) async fn view(collector: &mut StatusCollector) -> Result<View, CliError> {
     let status = collector.fetch(false).await?;
     let mut view = Box::pin(collector.with_given_endpoints(status)).await?;
-    let is_refusal =
-        |problem: &String| problem.ends_with("user name is empty") || problem.ends_with("etcdserver: permission denied");
-    if let Some(problem) = view.members.iter().filter_map(|member| view.problem(member)).find(is_refusal) {
-        return Err(CliError::new(Kind::General, problem).hint("Give a user with the role root: --user=root"));
+    let is_refusal = |problem: &String| {
+        problem.ends_with("user name is empty")
+            || problem.ends_with("etcdserver: permission denied")
+    };
+    if let Some(problem) = view
+        .members
+        .iter()
+        .filter_map(|member| view.problem(member))
+        .find(is_refusal)
+    {
+        return Err(CliError::new(Kind::General, problem)
+            .hint("Give a user with the role root: --user=root"));
     }
     if view.members.iter().all(|member| member.id == 0) {
-        return Err(CliError::new(Kind::General, "the endpoint is a gRPC proxy").hint("Give the address of a member"));
+        return Err(CliError::new(Kind::General, "the endpoint is a gRPC proxy")
+            .hint("Give the address of a member"));
     }
     // Earlier builds look like etcd. But outside etcd mode, no member runs that.
-    if view.members.iter().filter_map(MemberView::status).any(|status| status.is_quorate && status.etcd_mode.is_none()) {
+    if view
+        .members
+        .iter()
+        .filter_map(MemberView::status)
+        .any(|status| status.is_quorate && status.etcd_mode.is_none())
+    {
         for member in &mut view.members {
             if let Answer::Status(status) = &mut member.answer {
                 status.is_quorate = true;
@@ -37,28 +51,58 @@ pub(crate) async fn view(collector: &mut StatusCollector) -> Result<View, CliErr
 /// Whether a voter has served a linearizable read. That proves a quorum, even if the other members
 /// cannot be reached from here.
 pub(crate) fn has_quorum(view: &View) -> bool {
-    let mut voters = view.members.iter().filter(|member| !member.is_learner).filter_map(|member| member.status());
+    let mut voters = view
+        .members
+        .iter()
+        .filter(|member| !member.is_learner)
+        .filter_map(|member| member.status());
     voters.any(|status| status.read_error.is_none())
 }
 
 /// Returns the active alarms as `(kind, member)`. They come from the members' status, because
 /// listing them needs a quorum.
 pub(crate) fn alarms(view: &View) -> BTreeSet<(String, String)> {
-    let errors = view.members.iter().filter_map(|member| member.status()).flat_map(|status| &status.errors);
+    let errors = view
+        .members
+        .iter()
+        .filter_map(|member| member.status())
+        .flat_map(|status| &status.errors);
     let alarms = errors.filter_map(|error| {
-        let field = |name| error.split_whitespace().find_map(|word| word.strip_prefix(name));
-        let id: u64 = field("memberID:").and_then(|id| id.parse().ok()).unwrap_or(0);
-        Some((field("alarm:")?.to_owned(), view.get(id).map_or_else(|| format!("{id:x}"), |member| member.title())))
+        let field = |name| {
+            error
+                .split_whitespace()
+                .find_map(|word| word.strip_prefix(name))
+        };
+        let id: u64 = field("memberID:")
+            .and_then(|id| id.parse().ok())
+            .unwrap_or(0);
+        Some((
+            field("alarm:")?.to_owned(),
+            view.get(id)
+                .map_or_else(|| format!("{id:x}"), |member| member.title()),
+        ))
     });
     alarms.collect()
 }
 
 /// Describes etcd mode, if a member is in it.
 pub(crate) fn etcd_mode(view: &View) -> Option<String> {
-    let version = view.members.iter().find_map(|member| member.status()?.etcd_mode.as_ref())?;
-    let on_etcd = view.members.iter().filter(|member| member.status().is_some_and(|status| !status.is_quorate));
+    let version = view
+        .members
+        .iter()
+        .find_map(|member| member.status()?.etcd_mode.as_ref())?;
+    let on_etcd = view
+        .members
+        .iter()
+        .filter(|member| member.status().is_some_and(|status| !status.is_quorate));
     let mut names: Vec<_> = on_etcd.map(|member| member.name.as_str()).collect();
     names.sort_unstable();
-    let mixed = if names.is_empty() { String::new() } else { format!(", and etcd on {}", names.join(", ")) };
-    Some(format!("etcd mode with cluster version {version}{mixed}; the way back to etcd is open until `quorate migrate finish`"))
+    let mixed = if names.is_empty() {
+        String::new()
+    } else {
+        format!(", and etcd on {}", names.join(", "))
+    };
+    Some(format!(
+        "etcd mode with cluster version {version}{mixed}; the way back to etcd is open until `quorate migrate finish`"
+    ))
 }

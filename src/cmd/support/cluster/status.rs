@@ -51,7 +51,13 @@ impl StatusCollector {
     pub(crate) fn new(context: &Context) -> Result<Self, CliError> {
         let global = context.global.clone();
         let client = Client::new(&global)?;
-        Ok(Self { endpoints: global.endpoints.clone(), global, client, failed_checks: BTreeMap::new(), possibly_removed: None })
+        Ok(Self {
+            endpoints: global.endpoints.clone(),
+            global,
+            client,
+            failed_checks: BTreeMap::new(),
+            possibly_removed: None,
+        })
     }
 
     /// Also asks the server each time whether this member was removed: its id in hexadecimal, or
@@ -83,15 +89,24 @@ impl StatusCollector {
         let was_removed = Mutex::new(None);
         let list = self
             .client
-            .call(Retry::Idempotent, request, async |connection, mut request| {
-                if let Some(member) = &self.possibly_removed {
-                    request.metadata_mut().insert_bin(WAS_REMOVED, MetadataValue::from_bytes(member.as_bytes()));
-                }
-                let reply = connection.cluster().member_list(request).await?;
-                let answer = reply.metadata().get_bin(WAS_REMOVED).and_then(|answer| answer.to_bytes().ok());
-                *was_removed.lock() = answer.map(|answer| *answer == *b"true");
-                Ok(reply)
-            })
+            .call(
+                Retry::Idempotent,
+                request,
+                async |connection, mut request| {
+                    if let Some(member) = &self.possibly_removed {
+                        request
+                            .metadata_mut()
+                            .insert_bin(WAS_REMOVED, MetadataValue::from_bytes(member.as_bytes()));
+                    }
+                    let reply = connection.cluster().member_list(request).await?;
+                    let answer = reply
+                        .metadata()
+                        .get_bin(WAS_REMOVED)
+                        .and_then(|answer| answer.to_bytes().ok());
+                    *was_removed.lock() = answer.map(|answer| *answer == *b"true");
+                    Ok(reply)
+                },
+            )
             .await;
         // The next attempt goes to another member, in case this one never answers.
         let reply = list.inspect_err(|error| self.client.fail_over(&error.to_string()))?;
@@ -105,10 +120,20 @@ impl StatusCollector {
         }
         let mut answers = probes.join_all().await;
         answers.sort_by_key(|(at, _)| *at);
-        let members = reply.members.iter().zip(answers).map(|(member, (_, answer))| member_view(member, answer));
-        let mut view = View { members: members.collect() };
+        let members = reply
+            .members
+            .iter()
+            .zip(answers)
+            .map(|(member, (_, answer))| member_view(member, answer));
+        let mut view = View {
+            members: members.collect(),
+        };
         self.count_failed_checks(&mut view);
-        Ok(ClusterStatus { reply, view, was_removed: was_removed.into_inner() })
+        Ok(ClusterStatus {
+            reply,
+            view,
+            was_removed: was_removed.into_inner(),
+        })
     }
 
     /// Adds the answers of given endpoints that no member advertises, such as tunnels.
@@ -117,17 +142,37 @@ impl StatusCollector {
     /// One of them belongs to another cluster.
     pub(crate) async fn with_given_endpoints(
         &self,
-        ClusterStatus { reply, mut view, .. }: ClusterStatus,
+        ClusterStatus {
+            reply, mut view, ..
+        }: ClusterStatus,
     ) -> Result<View, CliError> {
         let urls = reply.members.iter().flat_map(|member| &member.client_ur_ls);
-        let others = self.global.endpoints.iter().filter(|endpoint| !urls.clone().any(|url| names_url(endpoint, url)));
-        let answers = join_all(others.map(|endpoint| fetch_status(&self.global, endpoint, false, self.client.deadline()))).await;
+        let others = self
+            .global
+            .endpoints
+            .iter()
+            .filter(|endpoint| !urls.clone().any(|url| names_url(endpoint, url)));
+        let answers =
+            join_all(others.map(|endpoint| {
+                fetch_status(&self.global, endpoint, false, self.client.deadline())
+            }))
+            .await;
         for ((cluster, id), status) in answers.into_iter().flatten() {
-            if reply.header.is_some_and(|header| header.cluster_id != cluster) {
-                let text = format!("{} belongs to another cluster than the other endpoints", status.endpoint);
+            if reply
+                .header
+                .is_some_and(|header| header.cluster_id != cluster)
+            {
+                let text = format!(
+                    "{} belongs to another cluster than the other endpoints",
+                    status.endpoint
+                );
                 return Err(CliError::new(Kind::General, text));
             }
-            if let Some(member) = view.members.iter_mut().find(|member| member.id == id && member.status().is_none()) {
+            if let Some(member) = view
+                .members
+                .iter_mut()
+                .find(|member| member.id == id && member.status().is_none())
+            {
                 member.answer = Answer::Status(status);
             }
         }
@@ -136,25 +181,41 @@ impl StatusCollector {
 
     fn learn_endpoints(&mut self, members: &[Member]) {
         let mut endpoints = self.global.endpoints.clone();
-        for url in members.iter().filter(|member| !member.is_learner).flat_map(|member| &member.client_ur_ls) {
+        for url in members
+            .iter()
+            .filter(|member| !member.is_learner)
+            .flat_map(|member| &member.client_ur_ls)
+        {
             let known = endpoints.iter().any(|endpoint| names_url(endpoint, url));
             if !known && Client::for_endpoint(&self.global, url).is_ok() {
                 endpoints.push(url.clone());
             }
         }
         if endpoints != self.endpoints
-            && let Ok(client) = Client::new(&Global { endpoints: endpoints.clone(), ..self.global.clone() })
+            && let Ok(client) = Client::new(&Global {
+                endpoints: endpoints.clone(),
+                ..self.global.clone()
+            })
         {
             (self.client, self.endpoints) = (client, endpoints);
         }
     }
 
     fn count_failed_checks(&mut self, view: &mut View) {
-        let healthy: Vec<bool> = view.members.iter().map(|member| view.is_healthy(member)).collect();
+        let healthy: Vec<bool> = view
+            .members
+            .iter()
+            .map(|member| view.is_healthy(member))
+            .collect();
         let mut counts = BTreeMap::new();
         for (member, healthy) in view.members.iter_mut().zip(healthy) {
             if !healthy {
-                member.failed_checks = self.failed_checks.get(&member.id).copied().unwrap_or(0).saturating_add(1);
+                member.failed_checks = self
+                    .failed_checks
+                    .get(&member.id)
+                    .copied()
+                    .unwrap_or(0)
+                    .saturating_add(1);
                 counts.insert(member.id, member.failed_checks);
             }
         }
@@ -163,13 +224,23 @@ impl StatusCollector {
 }
 
 fn names_url(endpoint: &str, url: &str) -> bool {
-    endpoint == url || url.split_once("://").is_some_and(|(_, bare)| endpoint == bare)
+    endpoint == url
+        || url
+            .split_once("://")
+            .is_some_and(|(_, bare)| endpoint == bare)
 }
 
 fn member_view(member: &Member, answer: Answer) -> MemberView {
     let mut peer_urls = member.peer_ur_ls.clone();
     peer_urls.sort();
-    MemberView { id: member.id, name: member.name.clone(), peer_urls, is_learner: member.is_learner, answer, failed_checks: 0 }
+    MemberView {
+        id: member.id,
+        name: member.name.clone(),
+        peer_urls,
+        is_learner: member.is_learner,
+        answer,
+        failed_checks: 0,
+    }
 }
 
 /// Asks one member at all its client URLs. The first successful response counts.
@@ -190,7 +261,10 @@ async fn probe(global: &Global, member: &Member, cluster: u64, deadline: Instant
         match answer {
             Ok(Ok((ids, status))) if ids == (cluster, member.id) => return Answer::Status(status),
             Ok(Ok(((cluster, id), status))) => {
-                reasons.push(format!("{}: another member answers there, {id:x} of cluster {cluster:x}", status.endpoint));
+                reasons.push(format!(
+                    "{}: another member answers there, {id:x} of cluster {cluster:x}",
+                    status.endpoint
+                ));
             }
             Ok(Err(reason)) => reasons.push(reason),
             Err(error) => reasons.push(error.to_string()),
@@ -208,20 +282,35 @@ async fn fetch_status(
     deadline: Instant,
 ) -> Result<((u64, u64), MemberStatus), String> {
     let client = Client::for_endpoint(global, url).map_err(|error| error.to_string())?;
-    let connected = tokio::time::timeout_at(deadline, client.connect_once()).await.ok().flatten();
+    let connected = tokio::time::timeout_at(deadline, client.connect_once())
+        .await
+        .ok()
+        .flatten();
     if connected.is_none() {
-        return Err(client.last_error().unwrap_or_else(|| format!("{url}: no answer in time")));
+        return Err(client
+            .last_error()
+            .unwrap_or_else(|| format!("{url}: no answer in time")));
     }
     let (is_etcd_mode, is_quorate) = (AtomicBool::new(false), AtomicBool::new(false));
     // Not repeated: each fetch sends one request.
     let status = client
-        .call_until(Some(deadline), Retry::AtMostOnce, StatusRequest {}, async |connection, request| {
-            let status = connection.maintenance().status(request).await?;
-            is_etcd_mode.store(status.metadata().contains_key(ETCD_MODE), Ordering::Relaxed);
-            // Earlier builds have only the first mark.
-            is_quorate.store([ETCD_MODE, QUORATE].iter().any(|mark| status.metadata().contains_key(*mark)), Ordering::Relaxed);
-            Ok(status)
-        })
+        .call_until(
+            Some(deadline),
+            Retry::AtMostOnce,
+            StatusRequest {},
+            async |connection, request| {
+                let status = connection.maintenance().status(request).await?;
+                is_etcd_mode.store(status.metadata().contains_key(ETCD_MODE), Ordering::Relaxed);
+                // Earlier builds have only the first mark.
+                is_quorate.store(
+                    [ETCD_MODE, QUORATE]
+                        .iter()
+                        .any(|mark| status.metadata().contains_key(*mark)),
+                    Ordering::Relaxed,
+                );
+                Ok(status)
+            },
+        )
         .await
         .map_err(|error| format!("{url}: {}", reason(&error)))?;
     let header = status.header.unwrap_or_default();
@@ -242,18 +331,33 @@ async fn fetch_status(
             is_quorate: is_quorate.into_inner(),
             etcd_mode: is_etcd_mode.into_inner().then_some(status.storage_version),
             // A learner does not serve linearizable reads.
-            read_error: if is_learner { None } else { check_read(&client, deadline).await },
+            read_error: if is_learner {
+                None
+            } else {
+                check_read(&client, deadline).await
+            },
         },
     ))
 }
 
 /// Tries a linearizable read of any key. Returns the reason of a failure.
 async fn check_read(client: &Client, deadline: Instant) -> Option<String> {
-    let request = RangeRequest { key: "health".into(), ..Default::default() };
-    let read = call!(client, AtMostOnce, kv.range(request), until = Some(deadline)).await;
+    let request = RangeRequest {
+        key: "health".into(),
+        ..Default::default()
+    };
+    let read = call!(
+        client,
+        AtMostOnce,
+        kv.range(request),
+        until = Some(deadline)
+    )
+    .await;
     match read {
         // A refusal for lack of permission also needs the quorum.
-        Err(error) if error.code() != Code::PermissionDenied => Some(format!("does not serve: {}", reason(&error))),
+        Err(error) if error.code() != Code::PermissionDenied => {
+            Some(format!("does not serve: {}", reason(&error)))
+        }
         _ => None,
     }
 }

@@ -68,7 +68,11 @@ pub(crate) struct MemberStatus {
 impl MemberStatus {
     /// `quorate`, or `etcd` with its version.
     pub(crate) fn program(&self) -> String {
-        if self.is_quorate { "quorate".to_owned() } else { format!("etcd {}", self.version) }
+        if self.is_quorate {
+            "quorate".to_owned()
+        } else {
+            format!("etcd {}", self.version)
+        }
     }
 }
 
@@ -93,7 +97,13 @@ impl VoteCount {
 
 impl fmt::Display for VoteCount {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        write!(f, "voters {}, quorum {}, healthy {}", self.voters, self.quorum(), self.healthy)
+        write!(
+            f,
+            "voters {}, quorum {}, healthy {}",
+            self.voters,
+            self.quorum(),
+            self.healthy
+        )
     }
 }
 
@@ -112,7 +122,8 @@ impl MemberView {
         !self.name.is_empty()
     }
 
-    /// Whether it runs, but has refused the login because it is a learner. Its status is unknown then.
+    /// Whether it runs, but has refused the login because it is a learner. Its status is unknown
+    /// then.
     pub(crate) fn refuses_login_as_learner(&self) -> bool {
         matches!(&self.answer, Answer::Unreachable(reason) if reason.ends_with("rpc not supported for learner"))
     }
@@ -127,7 +138,11 @@ impl MemberView {
 
     /// Name and id for messages.
     pub(crate) fn title(&self) -> String {
-        if self.is_started() { format!("{} ({:x})", self.name, self.id) } else { format!("{:x}", self.id) }
+        if self.is_started() {
+            format!("{} ({:x})", self.name, self.id)
+        } else {
+            format!("{:x}", self.id)
+        }
     }
 }
 
@@ -158,7 +173,9 @@ impl View {
             *count += 1;
             *term = status.term.max(*term);
         }
-        let named = votes.into_iter().filter(|(id, _)| self.voters().any(|voter| voter.id == *id));
+        let named = votes
+            .into_iter()
+            .filter(|(id, _)| self.voters().any(|voter| voter.id == *id));
         named.max_by_key(|(_, votes)| *votes).map(|(id, _)| id)
     }
 
@@ -170,18 +187,25 @@ impl View {
     pub(crate) fn problem(&self, member: &MemberView) -> Option<String> {
         match &member.answer {
             Answer::Unreachable(reason) => Some(reason.clone()),
-            Answer::Status(MemberStatus { read_error: Some(read_error), .. }) => Some(read_error.clone()),
+            Answer::Status(MemberStatus {
+                read_error: Some(read_error),
+                ..
+            }) => Some(read_error.clone()),
             Answer::Status(status) if status.leader == 0 => Some("sees no leader".to_owned()),
-            Answer::Status(status) if Some(status.leader) != self.leader() => {
-                Some(format!("follows {:x}, which the others do not", status.leader))
-            }
+            Answer::Status(status) if Some(status.leader) != self.leader() => Some(format!(
+                "follows {:x}, which the others do not",
+                status.leader
+            )),
             Answer::Status(_) => None,
         }
     }
 
     /// The votes of the present members.
     pub(crate) fn tally(&self) -> VoteCount {
-        VoteCount { voters: self.voters().count(), healthy: self.voters().filter(|voter| self.is_healthy(voter)).count() }
+        VoteCount {
+            voters: self.voters().count(),
+            healthy: self.voters().filter(|voter| self.is_healthy(voter)).count(),
+        }
     }
 
     /// The votes after the removal of `member`.
@@ -190,29 +214,42 @@ impl View {
         if member.is_learner {
             return VoteCount { voters, healthy };
         }
-        VoteCount { voters: voters - 1, healthy: healthy - usize::from(self.is_healthy(member)) }
+        VoteCount {
+            voters: voters - 1,
+            healthy: healthy - usize::from(self.is_healthy(member)),
+        }
     }
 
     /// The votes after the promotion of the learner `member`.
     pub(crate) fn tally_with(&self, member: &MemberView) -> VoteCount {
         let VoteCount { voters, healthy } = self.tally();
         let will_vote = self.is_healthy(member) || member.refuses_login_as_learner();
-        VoteCount { voters: voters + 1, healthy: healthy + usize::from(will_vote) }
+        VoteCount {
+            voters: voters + 1,
+            healthy: healthy + usize::from(will_vote),
+        }
     }
 
     /// The votes after adding a voter that has not been started.
     pub(crate) fn tally_with_unstarted(&self) -> VoteCount {
         let VoteCount { voters, healthy } = self.tally();
-        VoteCount { voters: voters + 1, healthy }
+        VoteCount {
+            voters: voters + 1,
+            healthy,
+        }
     }
 
     /// Index of the last committed entry: as the leader reports it, or else the highest that any
     /// member reports.
     pub(crate) fn committed(&self) -> Option<u64> {
         let leader = self.leader().and_then(|id| self.get(id)?.status());
-        leader
-            .map(|status| status.committed)
-            .or_else(|| self.members.iter().filter_map(MemberView::status).map(|f| f.committed).max())
+        leader.map(|status| status.committed).or_else(|| {
+            self.members
+                .iter()
+                .filter_map(MemberView::status)
+                .map(|f| f.committed)
+                .max()
+        })
     }
 
     /// Number of committed entries that a member has yet to apply, if it answered.
@@ -227,7 +264,10 @@ impl View {
         {
             return Found::One(id);
         }
-        let mut named = self.members.iter().filter(|member| member.is_started() && member.name == text);
+        let mut named = self
+            .members
+            .iter()
+            .filter(|member| member.is_started() && member.name == text);
         match (named.next(), named.next()) {
             (Some(member), None) => Found::One(member.id),
             (Some(_), Some(_)) => Found::Several,
@@ -252,44 +292,116 @@ mod tests {
     }
 
     fn follows(leader: u64, term: u64) -> Answer {
-        Answer::Status(MemberStatus { leader, term, committed: 9, applied: 7, ..MemberStatus::default() })
+        Answer::Status(MemberStatus {
+            leader,
+            term,
+            committed: 9,
+            applied: 7,
+            ..MemberStatus::default()
+        })
     }
 
     #[test]
     fn leader_is_followed_by_most_voters() {
-        let lone = View { members: vec![voter(1, follows(1, 2)), voter(2, follows(3, 5)), voter(3, follows(3, 5))] };
+        let lone = View {
+            members: vec![
+                voter(1, follows(1, 2)),
+                voter(2, follows(3, 5)),
+                voter(3, follows(3, 5)),
+            ],
+        };
         assert_eq!(lone.leader(), Some(3));
-        assert_eq!(lone.tally(), VoteCount { voters: 3, healthy: 2 });
-        assert_eq!(lone.problem(&lone.members[0]).unwrap(), "follows 1, which the others do not");
-        let candidate = View { members: vec![voter(1, follows(0, 50)), voter(2, follows(3, 5)), voter(3, follows(3, 5))] };
+        assert_eq!(
+            lone.tally(),
+            VoteCount {
+                voters: 3,
+                healthy: 2
+            }
+        );
+        assert_eq!(
+            lone.problem(&lone.members[0]).unwrap(),
+            "follows 1, which the others do not"
+        );
+        let candidate = View {
+            members: vec![
+                voter(1, follows(0, 50)),
+                voter(2, follows(3, 5)),
+                voter(3, follows(3, 5)),
+            ],
+        };
         assert_eq!(candidate.leader(), Some(3));
-        assert_eq!(View { members: vec![voter(1, follows(0, 2))] }.leader(), None);
+        assert_eq!(
+            View {
+                members: vec![voter(1, follows(0, 2))]
+            }
+            .leader(),
+            None
+        );
         // A leader that is no member any more does not count.
-        assert_eq!(View { members: vec![voter(1, follows(7, 2))] }.leader(), None);
+        assert_eq!(
+            View {
+                members: vec![voter(1, follows(7, 2))]
+            }
+            .leader(),
+            None
+        );
     }
 
     #[test]
     fn member_with_read_error_or_no_answer_is_unhealthy() {
-        let slow =
-            Answer::Status(MemberStatus { leader: 3, read_error: Some("read timed out".to_owned()), ..MemberStatus::default() });
-        let view =
-            View { members: vec![voter(1, Answer::Unreachable("refused".to_owned())), voter(2, slow), voter(3, follows(3, 5))] };
-        assert_eq!(view.tally(), VoteCount { voters: 3, healthy: 1 });
+        let slow = Answer::Status(MemberStatus {
+            leader: 3,
+            read_error: Some("read timed out".to_owned()),
+            ..MemberStatus::default()
+        });
+        let view = View {
+            members: vec![
+                voter(1, Answer::Unreachable("refused".to_owned())),
+                voter(2, slow),
+                voter(3, follows(3, 5)),
+            ],
+        };
+        assert_eq!(
+            view.tally(),
+            VoteCount {
+                voters: 3,
+                healthy: 1
+            }
+        );
         assert!(!view.tally().has_quorum());
-        assert_eq!(view.tally_without(&view.members[0]), VoteCount { voters: 2, healthy: 1 });
-        assert_eq!(view.tally_without(&view.members[2]), VoteCount { voters: 2, healthy: 0 });
+        assert_eq!(
+            view.tally_without(&view.members[0]),
+            VoteCount {
+                voters: 2,
+                healthy: 1
+            }
+        );
+        assert_eq!(
+            view.tally_without(&view.members[2]),
+            VoteCount {
+                voters: 2,
+                healthy: 0
+            }
+        );
     }
 
     #[test]
     fn lag_is_relative_to_committed_index_of_leader() {
-        let view = View { members: vec![voter(1, follows(1, 2)), voter(2, Answer::Unreachable(String::new()))] };
+        let view = View {
+            members: vec![
+                voter(1, follows(1, 2)),
+                voter(2, Answer::Unreachable(String::new())),
+            ],
+        };
         assert_eq!(view.lag(&view.members[0]), Some(2));
         assert_eq!(view.lag(&view.members[1]), None);
     }
 
     #[test]
     fn members_are_found_by_id_and_by_name() {
-        let mut view = View { members: vec![voter(0xab, follows(1, 1)), voter(2, follows(1, 1))] };
+        let mut view = View {
+            members: vec![voter(0xab, follows(1, 1)), voter(2, follows(1, 1))],
+        };
         assert_eq!(view.find("AB"), Found::One(0xab));
         assert_eq!(view.find("m2"), Found::One(2));
         assert_eq!(view.find("m3"), Found::Missing);

@@ -34,7 +34,10 @@ pub(crate) fn from_nanos(nanos: i64) -> Duration {
 /// Go's text for what is wrong.
 pub(crate) fn parse_nanos(text: &str) -> Result<i64, String> {
     let invalid = || format!("time: invalid duration {}", quote(text.as_bytes()));
-    let (negative, mut rest) = (text.starts_with('-'), text.strip_prefix(['-', '+']).unwrap_or(text));
+    let (negative, mut rest) = (
+        text.starts_with('-'),
+        text.strip_prefix(['-', '+']).unwrap_or(text),
+    );
     if rest == "0" {
         return Ok(0);
     }
@@ -43,16 +46,32 @@ pub(crate) fn parse_nanos(text: &str) -> Result<i64, String> {
     }
     let mut total: i128 = 0;
     while !rest.is_empty() {
-        let (number, after) = rest.split_at(rest.find(|c: char| !c.is_ascii_digit() && c != '.').unwrap_or(rest.len()));
-        let (name, next) = after.split_at(after.find(|c: char| c.is_ascii_digit() || c == '.').unwrap_or(after.len()));
+        let (number, after) = rest.split_at(
+            rest.find(|c: char| !c.is_ascii_digit() && c != '.')
+                .unwrap_or(rest.len()),
+        );
+        let (name, next) = after.split_at(
+            after
+                .find(|c: char| c.is_ascii_digit() || c == '.')
+                .unwrap_or(after.len()),
+        );
         let (whole, fraction, scale) = split_number(number).ok_or_else(invalid)?;
         if name.is_empty() {
-            return Err(format!("time: missing unit in duration {}", quote(text.as_bytes())));
+            return Err(format!(
+                "time: missing unit in duration {}",
+                quote(text.as_bytes())
+            ));
         }
         let Some((_, unit)) = UNITS.iter().find(|(unit, _)| *unit == name) else {
-            return Err(format!("time: unknown unit {} in duration {}", quote(name.as_bytes()), quote(text.as_bytes())));
+            return Err(format!(
+                "time: unknown unit {} in duration {}",
+                quote(name.as_bytes()),
+                quote(text.as_bytes())
+            ));
         };
-        total = total.checked_add(whole * unit + fraction * unit / scale).ok_or_else(invalid)?;
+        total = total
+            .checked_add(whole * unit + fraction * unit / scale)
+            .ok_or_else(invalid)?;
         rest = next;
     }
     i64::try_from(if negative { -total } else { total }).map_err(|_| invalid())
@@ -66,8 +85,18 @@ fn split_number(number: &str) -> Option<(i128, i128, i128)> {
     }
     // An hour has fewer than 10^13 nanoseconds, so digits after the eighteenth have no effect.
     let fraction = &fraction[..fraction.len().min(18)];
-    let parse = |digits: &str| if digits.is_empty() { Some(0) } else { digits.parse::<u64>().ok().map(i128::from) };
-    Some((parse(whole)?, parse(fraction)?, 10_i128.pow(fraction.len() as u32)))
+    let parse = |digits: &str| {
+        if digits.is_empty() {
+            Some(0)
+        } else {
+            digits.parse::<u64>().ok().map(i128::from)
+        }
+    };
+    Some((
+        parse(whole)?,
+        parse(fraction)?,
+        10_i128.pow(fraction.len() as u32),
+    ))
 }
 
 /// Formats a duration in the largest unit in which it is at least one: `1.5ms`, `2m0.25s`.
@@ -102,9 +131,20 @@ mod tests {
 
     #[test]
     fn durations_are_read_in_all_units() {
-        let cases = [("5s", 5_000), ("500ms", 500), ("1h2m3.5s", 3_723_500), ("1.5h", 5_400_000), ("0", 0), ("+1m", 60_000)];
+        let cases = [
+            ("5s", 5_000),
+            ("500ms", 500),
+            ("1h2m3.5s", 3_723_500),
+            ("1.5h", 5_400_000),
+            ("0", 0),
+            ("+1m", 60_000),
+        ];
         for (text, millis) in cases {
-            assert_eq!(parse_duration(text), Ok(Duration::from_millis(millis)), "{text}");
+            assert_eq!(
+                parse_duration(text),
+                Ok(Duration::from_millis(millis)),
+                "{text}"
+            );
         }
         assert_eq!(parse_duration("1µs"), Ok(Duration::from_micros(1)));
         assert_eq!(parse_duration("-5s"), Ok(Duration::ZERO));
@@ -125,17 +165,41 @@ mod tests {
         for (text, nanos) in cases {
             assert_eq!(parse_nanos(text), Ok(nanos), "{text}");
         }
-        for text in ["-", "s", ".s", ".", "1.2.3s", "1 s", " 1s", "1s ", "1e3s", "1s-1ms", "9223372036854775808ns"] {
+        for text in [
+            "-",
+            "s",
+            ".s",
+            ".",
+            "1.2.3s",
+            "1 s",
+            " 1s",
+            "1s ",
+            "1e3s",
+            "1s-1ms",
+            "9223372036854775808ns",
+        ] {
             assert!(parse_nanos(text).is_err(), "{text:?}");
         }
     }
 
     #[test]
     fn error_texts_match_go() {
-        assert_eq!(parse_duration("x"), Err(r#"time: invalid duration "x""#.to_owned()));
-        assert_eq!(parse_duration(""), Err(r#"time: invalid duration """#.to_owned()));
-        assert_eq!(parse_duration("5"), Err(r#"time: missing unit in duration "5""#.to_owned()));
-        assert_eq!(parse_duration("5d"), Err(r#"time: unknown unit "d" in duration "5d""#.to_owned()));
+        assert_eq!(
+            parse_duration("x"),
+            Err(r#"time: invalid duration "x""#.to_owned())
+        );
+        assert_eq!(
+            parse_duration(""),
+            Err(r#"time: invalid duration """#.to_owned())
+        );
+        assert_eq!(
+            parse_duration("5"),
+            Err(r#"time: missing unit in duration "5""#.to_owned())
+        );
+        assert_eq!(
+            parse_duration("5d"),
+            Err(r#"time: unknown unit "d" in duration "5d""#.to_owned())
+        );
     }
 
     #[test]
@@ -156,10 +220,17 @@ mod tests {
 
     #[test]
     fn printed_durations_can_be_parsed() {
-        quorate_testing::mangle::never_panics_on_text(&["1h15m30.918s", "100ms", "-1.5h", "0"], |text| {
-            if let Ok(duration) = parse_duration(text) {
-                assert_eq!(parse_duration(&format_duration(duration)), Ok(duration), "{text}");
-            }
-        });
+        quorate_testing::mangle::never_panics_on_text(
+            &["1h15m30.918s", "100ms", "-1.5h", "0"],
+            |text| {
+                if let Ok(duration) = parse_duration(text) {
+                    assert_eq!(
+                        parse_duration(&format_duration(duration)),
+                        Ok(duration),
+                        "{text}"
+                    );
+                }
+            },
+        );
     }
 }

@@ -26,8 +26,15 @@ pub(crate) fn flag_int(text: &str) -> Result<i64, NumberError> {
 /// # Errors
 /// [`NumberError`] if the text is malformed or the value does not fit into 64 bits.
 pub(crate) fn parse_int(text: &str, base: u32) -> Result<i64, NumberError> {
-    let fail = |reason| NumberError { function: "ParseInt", input: text.to_owned(), reason };
-    let (negative, digits) = (text.starts_with('-'), text.strip_prefix(['-', '+']).unwrap_or(text));
+    let fail = |reason| NumberError {
+        function: "ParseInt",
+        input: text.to_owned(),
+        reason,
+    };
+    let (negative, digits) = (
+        text.starts_with('-'),
+        text.strip_prefix(['-', '+']).unwrap_or(text),
+    );
     let magnitude = magnitude(digits, base).map_err(fail)?;
     let value = i128::from(magnitude) * if negative { -1 } else { 1 };
     i64::try_from(value).map_err(|_| fail(RANGE))
@@ -38,7 +45,11 @@ pub(crate) fn parse_int(text: &str, base: u32) -> Result<i64, NumberError> {
 /// # Errors
 /// [`NumberError`] if the text is malformed or the value does not fit into 64 bits.
 pub(crate) fn parse_uint(text: &str, base: u32) -> Result<u64, NumberError> {
-    magnitude(text, base).map_err(|reason| NumberError { function: "ParseUint", input: text.to_owned(), reason })
+    magnitude(text, base).map_err(|reason| NumberError {
+        function: "ParseUint",
+        input: text.to_owned(),
+        reason,
+    })
 }
 
 /// A lease id as Go's `%016x` prints it: sixteen characters, including the sign of a negative id.
@@ -47,7 +58,11 @@ pub(crate) struct Hex16(pub i64);
 impl fmt::Display for Hex16 {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
         let digits = self.0.unsigned_abs();
-        if self.0 < 0 { write!(f, "-{digits:015x}") } else { write!(f, "{digits:016x}") }
+        if self.0 < 0 {
+            write!(f, "-{digits:015x}")
+        } else {
+            write!(f, "{digits:016x}")
+        }
     }
 }
 
@@ -59,7 +74,11 @@ pub(crate) fn parse_bool(text: &str) -> Result<bool, NumberError> {
     match text {
         "1" | "t" | "T" | "TRUE" | "true" | "True" => Ok(true),
         "0" | "f" | "F" | "FALSE" | "false" | "False" => Ok(false),
-        _ => Err(NumberError { function: "ParseBool", input: text.to_owned(), reason: SYNTAX }),
+        _ => Err(NumberError {
+            function: "ParseBool",
+            input: text.to_owned(),
+            reason: SYNTAX,
+        }),
     }
 }
 
@@ -77,7 +96,10 @@ fn magnitude(text: &str, base: u32) -> Result<u64, &'static str> {
             _ => (10, text),
         };
         if digits.contains('_') {
-            if digits.ends_with('_') || digits.contains("__") || (digits.len() == text.len() && digits.starts_with('_')) {
+            if digits.ends_with('_')
+                || digits.contains("__")
+                || (digits.len() == text.len() && digits.starts_with('_'))
+            {
                 return Err(SYNTAX);
             }
             joined.extend(digits.chars().filter(|c| *c != '_'));
@@ -109,7 +131,14 @@ mod tests {
 
     #[test]
     fn integers_are_read_in_the_bases_of_go() {
-        let cases = [("12", 10, 12), ("-12", 10, -12), ("+7", 0, 7), ("0x1F", 0, 31), ("017", 0, 15), ("0b101", 0, 5)];
+        let cases = [
+            ("12", 10, 12),
+            ("-12", 10, -12),
+            ("+7", 0, 7),
+            ("0x1F", 0, 31),
+            ("017", 0, 15),
+            ("0b101", 0, 5),
+        ];
         for (text, base, value) in cases {
             assert_eq!(parse_int(text, base), Ok(value), "{text}");
         }
@@ -123,16 +152,34 @@ mod tests {
     #[test]
     fn error_texts_match_go() {
         let text = |result: Result<i64, NumberError>| result.unwrap_err().to_string();
-        assert_eq!(text(parse_int("x", 10)), r#"strconv.ParseInt: parsing "x": invalid syntax"#);
-        assert_eq!(text(parse_int("", 10)), r#"strconv.ParseInt: parsing "": invalid syntax"#);
-        assert_eq!(text(parse_int("1__0", 0)), r#"strconv.ParseInt: parsing "1__0": invalid syntax"#);
-        assert_eq!(text(parse_int("1_0", 10)), r#"strconv.ParseInt: parsing "1_0": invalid syntax"#);
+        assert_eq!(
+            text(parse_int("x", 10)),
+            r#"strconv.ParseInt: parsing "x": invalid syntax"#
+        );
+        assert_eq!(
+            text(parse_int("", 10)),
+            r#"strconv.ParseInt: parsing "": invalid syntax"#
+        );
+        assert_eq!(
+            text(parse_int("1__0", 0)),
+            r#"strconv.ParseInt: parsing "1__0": invalid syntax"#
+        );
+        assert_eq!(
+            text(parse_int("1_0", 10)),
+            r#"strconv.ParseInt: parsing "1_0": invalid syntax"#
+        );
         assert_eq!(
             text(parse_int("9223372036854775808", 10)),
             r#"strconv.ParseInt: parsing "9223372036854775808": value out of range"#
         );
-        assert_eq!(parse_uint("-1", 16).unwrap_err().to_string(), r#"strconv.ParseUint: parsing "-1": invalid syntax"#);
-        assert_eq!(parse_bool("yes").unwrap_err().to_string(), r#"strconv.ParseBool: parsing "yes": invalid syntax"#);
+        assert_eq!(
+            parse_uint("-1", 16).unwrap_err().to_string(),
+            r#"strconv.ParseUint: parsing "-1": invalid syntax"#
+        );
+        assert_eq!(
+            parse_bool("yes").unwrap_err().to_string(),
+            r#"strconv.ParseBool: parsing "yes": invalid syntax"#
+        );
     }
 
     /// With a given base, Go and Rust read the same numbers, except that Go takes no sign before an
@@ -140,11 +187,23 @@ mod tests {
     #[test]
     fn mangled_numbers_are_read_as_rust_reads_them() {
         quorate_testing::mangle::never_panics_on_text(
-            &["-9223372036854775808", "0x_1f", "0b101", "18446744073709551615", "1__0"],
+            &[
+                "-9223372036854775808",
+                "0x_1f",
+                "0b101",
+                "18446744073709551615",
+                "1__0",
+            ],
             |text| {
                 for base in [2, 10, 16, 36] {
-                    assert_eq!(parse_int(text, base).ok(), i64::from_str_radix(text, base).ok(), "{text}");
-                    let unsigned = u64::from_str_radix(text, base).ok().filter(|_| !text.starts_with('+'));
+                    assert_eq!(
+                        parse_int(text, base).ok(),
+                        i64::from_str_radix(text, base).ok(),
+                        "{text}"
+                    );
+                    let unsigned = u64::from_str_radix(text, base)
+                        .ok()
+                        .filter(|_| !text.starts_with('+'));
                     assert_eq!(parse_uint(text, base).ok(), unsigned, "{text}");
                 }
                 if let Ok(number) = parse_int(text, 0) {

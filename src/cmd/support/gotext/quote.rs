@@ -50,7 +50,14 @@ fn is_printable(c: char) -> bool {
 pub(crate) fn unquote(text: &[u8]) -> Option<(Vec<u8>, &[u8])> {
     if let Some(raw) = text.strip_prefix(b"`") {
         let end = raw.iter().position(|&byte| byte == b'`')?;
-        return Some((raw[..end].iter().copied().filter(|&byte| byte != b'\r').collect(), &raw[end + 1..]));
+        return Some((
+            raw[..end]
+                .iter()
+                .copied()
+                .filter(|&byte| byte != b'\r')
+                .collect(),
+            &raw[end + 1..],
+        ));
     }
     let mut rest = text.strip_prefix(b"\"")?;
     let mut out = Vec::new();
@@ -91,7 +98,9 @@ fn unescape<'t>(out: &mut Vec<u8>, text: &'t [u8]) -> Option<&'t [u8]> {
 
 fn number(text: &[u8], digits: usize, base: u32) -> Option<(u32, &[u8])> {
     let (head, rest) = text.split_at_checked(digits)?;
-    let value = head.iter().try_fold(0, |value, &digit| Some(value * base + char::from(digit).to_digit(base)?))?;
+    let value = head.iter().try_fold(0, |value, &digit| {
+        Some(value * base + char::from(digit).to_digit(base)?)
+    })?;
     Some((value, rest))
 }
 
@@ -128,9 +137,21 @@ mod tests {
 
     #[test]
     fn unquoting_returns_the_rest_and_refuses_broken_strings() {
-        assert_eq!(unquote(r#""a\101\x41") = "0""#), Some((b"aAA".to_vec(), r#") = "0""#)));
+        assert_eq!(
+            unquote(r#""a\101\x41") = "0""#),
+            Some((b"aAA".to_vec(), r#") = "0""#))
+        );
         assert_eq!(unquote("`a\\n` x"), Some((b"a\\n".to_vec(), " x")));
-        for broken in ["x", "\"", "\"a", r#""\q""#, r#""\x4""#, r#""\400""#, "\"a\nb\"", r#""\ud800""#] {
+        for broken in [
+            "x",
+            "\"",
+            "\"a",
+            r#""\q""#,
+            r#""\x4""#,
+            r#""\400""#,
+            "\"a\nb\"",
+            r#""\ud800""#,
+        ] {
             assert_eq!(unquote(broken), None, "{broken}");
         }
     }
@@ -141,7 +162,11 @@ mod tests {
         quorate_testing::mangle::never_panics_on_text(&good, |text| {
             drop(unquote(text));
             let quoted = quote(text.as_bytes());
-            assert_eq!(unquote(&quoted), Some((text.as_bytes().to_vec(), "")), "{quoted}");
+            assert_eq!(
+                unquote(&quoted),
+                Some((text.as_bytes().to_vec(), "")),
+                "{quoted}"
+            );
         });
     }
 }

@@ -10,7 +10,11 @@ pub(crate) fn human_bytes(bytes: u64) -> String {
     let power = (bytes.ilog10() / 3) as usize;
     let value = bytes as f64 / 1000_f64.powi(power as i32);
     let value = (value * 10.0 + 0.5).floor() / 10.0;
-    if value < 10.0 { format!("{value:.1} {}", UNITS[power]) } else { format!("{value:.0} {}", UNITS[power]) }
+    if value < 10.0 {
+        format!("{value:.1} {}", UNITS[power])
+    } else {
+        format!("{value:.0} {}", UNITS[power])
+    }
 }
 
 #[cfg(test)]

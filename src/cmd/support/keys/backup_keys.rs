@@ -35,7 +35,10 @@ impl BackupKeys {
     }
 
     /// Like [`BackupKeys::read`], for the keys that `is_wanted` accepts.
-    pub(crate) fn read_matching(path: &Path, is_wanted: &dyn Fn(&[u8]) -> bool) -> Result<Self, CliError> {
+    pub(crate) fn read_matching(
+        path: &Path,
+        is_wanted: &dyn Fn(&[u8]) -> bool,
+    ) -> Result<Self, CliError> {
         backup::status(path).map_err(failure)?;
         let mut keys = Self {
             index: BTreeMap::new(),
@@ -56,10 +59,24 @@ impl BackupKeys {
 
     /// Returns a key with its value, lease and create revision.
     pub(crate) fn get(&self, key: &Bytes) -> Result<Option<KeyValue>, CliError> {
-        let Some(&Entry { offset, length, lease, create_revision }) = self.index.get(key) else { return Ok(None) };
+        let Some(&Entry {
+            offset,
+            length,
+            lease,
+            create_revision,
+        }) = self.index.get(key)
+        else {
+            return Ok(None);
+        };
         let mut value = vec![0; length];
         self.values.read_exact_at(&mut value, offset)?;
-        Ok(Some(KeyValue { key: key.clone(), value: value.into(), lease, create_revision, ..Default::default() }))
+        Ok(Some(KeyValue {
+            key: key.clone(),
+            value: value.into(),
+            lease,
+            create_revision,
+            ..Default::default()
+        }))
     }
 
     /// Removes and returns the first key.
@@ -70,14 +87,19 @@ impl BackupKeys {
     }
 
     fn add(&mut self, record: &[u8], is_wanted: &dyn Fn(&[u8]) -> bool) -> Result<(), CliError> {
-        let kv = KeyValue::decode(record).map_err(|error| CliError::caused(Kind::General, error))?;
+        let kv =
+            KeyValue::decode(record).map_err(|error| CliError::caused(Kind::General, error))?;
         // The record of a deletion has only the key.
         if kv.version == 0 {
             self.index.remove(&kv.key);
         } else if !kv.key.is_empty() && is_wanted(&kv.key) {
             self.values.write_all_at(&kv.value, self.length)?;
-            let entry =
-                Entry { offset: self.length, length: kv.value.len(), lease: kv.lease, create_revision: kv.create_revision };
+            let entry = Entry {
+                offset: self.length,
+                length: kv.value.len(),
+                lease: kv.lease,
+                create_revision: kv.create_revision,
+            };
             self.index.insert(kv.key, entry);
             self.length += kv.value.len() as u64;
         }

@@ -3,7 +3,8 @@
 //! A first pass checks that no target exists, so that a refusal usually changes nothing. The second
 //! pass writes, and each of its transactions checks again.
 //!
-//! A copy expires when its original would. [`copy_tree`](super::copy_tree) plans the directories and TTLs for that.
+//! A copy expires when its original would. [`copy_tree`](super::copy_tree) plans the directories
+//! and TTLs for that.
 
 use super::{
     children::directory,
@@ -60,23 +61,72 @@ pub(crate) enum Mode {
 }
 
 impl CopyArgs {
-    pub(crate) async fn run(self, Session { client, output }: &Session, mode: Mode) -> Result<(), CliError> {
-        let [source, mut target] =
-            [self.source, self.target].map(key::bytes).map(|name| if self.recursive { directory(&name) } else { name });
+    pub(crate) async fn run(
+        self,
+        Session { client, output }: &Session,
+        mode: Mode,
+    ) -> Result<(), CliError> {
+        let [source, mut target] = [self.source, self.target].map(key::bytes).map(|name| {
+            if self.recursive {
+                directory(&name)
+            } else {
+                name
+            }
+        });
         if !self.recursive && target.ends_with(b"/") {
-            target = [&target[..], source.rsplit(|byte| *byte == b'/').next().unwrap_or_default()].concat().into();
+            target = [
+                &target[..],
+                source
+                    .rsplit(|byte| *byte == b'/')
+                    .next()
+                    .unwrap_or_default(),
+            ]
+            .concat()
+            .into();
         }
-        if source == target || self.recursive && (source.starts_with(&target) || target.starts_with(&source)) {
-            return Err(CliError::bad_args(format!("{} and {} overlap", quote(&source), quote(&target))));
+        if source == target
+            || self.recursive && (source.starts_with(&target) || target.starts_with(&source))
+        {
+            return Err(CliError::bad_args(format!(
+                "{} and {} overlap",
+                quote(&source),
+                quote(&target)
+            )));
         }
         let (key, range_end) = key::open_range(source.clone(), self.recursive, false);
-        let range = RangeRequest { key, range_end, ..Default::default() };
-        let mut names = Scan::start(client, RangeRequest { keys_only: true, ..range.clone() }).await?;
-        let mut job = CopyJob { client, source, target, mode, overwrite: self.overwrite, permanent: self.permanent, done: 0 };
+        let range = RangeRequest {
+            key,
+            range_end,
+            ..Default::default()
+        };
+        let mut names = Scan::start(
+            client,
+            RangeRequest {
+                keys_only: true,
+                ..range.clone()
+            },
+        )
+        .await?;
+        let mut job = CopyJob {
+            client,
+            source,
+            target,
+            mode,
+            overwrite: self.overwrite,
+            permanent: self.permanent,
+            done: 0,
+        };
         let tree = job.plan_tree(&range, &names).await?;
         if names.count == 0 && tree.sources.is_empty() {
-            let error = CliError::new(Kind::General, format!("{} does not exist", quote(&job.source)));
-            return Err(if self.recursive { error } else { error.hint("For a directory, use --recursive.") });
+            let error = CliError::new(
+                Kind::General,
+                format!("{} does not exist", quote(&job.source)),
+            );
+            return Err(if self.recursive {
+                error
+            } else {
+                error.hint("For a directory, use --recursive.")
+            });
         }
         let mut plan = output.list();
         for source in tree.sources.iter().filter(|_| self.dry_run) {
@@ -90,24 +140,37 @@ impl CopyArgs {
             }
         }
         if tree.loses_directories {
-            note("Warning: the new names are no paths of the HTTP keys API, so empty directories are left out");
+            note(
+                "Warning: the new names are no paths of the HTTP keys API, so empty directories are left out",
+            );
         }
         if let Some(directory) = &tree.inherited_from {
-            note(format_args!("Warning: the new keys get the TTL of {}, unless --permanent is given", quote(directory)));
+            note(format_args!(
+                "Warning: the new keys get the TTL of {}, unless --permanent is given",
+                quote(directory)
+            ));
         }
         if self.dry_run {
             return plan.end();
         }
-        let (verb, advice) = if mode == Mode::Move { ("Moved", "") } else { ("Copied", " with --overwrite") };
+        let (verb, advice) = if mode == Mode::Move {
+            ("Moved", "")
+        } else {
+            ("Copied", " with --overwrite")
+        };
         match progress::until_signal(Box::pin(job.write(range))).await {
             Ok(directories) => {
                 let what = progress::keys_and_directories(job.done, directories);
-                output.result(&format!("{verb} {what}"), row!["keys" => job.done, "directories" => directories])
+                output.result(
+                    &format!("{verb} {what}"),
+                    row!["keys" => job.done, "directories" => directories],
+                )
             }
             Err(error) if job.done == 0 => Err(error),
-            Err(error) => {
-                Err(error.hint(format!("{verb} at least {}. Run the command again{advice} to finish.", progress::keys(job.done))))
-            }
+            Err(error) => Err(error.hint(format!(
+                "{verb} at least {}. Run the command again{advice} to finish.",
+                progress::keys(job.done)
+            ))),
         }
     }
 }
@@ -127,7 +190,9 @@ struct CopyJob<'c> {
 
 impl CopyJob<'_> {
     fn renamed(&self, key: &[u8]) -> Bytes {
-        [&self.target[..], &key[self.source.len()..]].concat().into()
+        [&self.target[..], &key[self.source.len()..]]
+            .concat()
+            .into()
     }
 
     /// Plans the directories and TTLs of the revision that `scan` reads.
@@ -138,7 +203,11 @@ impl CopyJob<'_> {
         } else {
             tree::Tree::of_keys(self.client, vec![self.source.clone()], scan.revision()).await?
         };
-        let names = Names { source: &self.source, target: &self.target, is_recursive };
+        let names = Names {
+            source: &self.source,
+            target: &self.target,
+            is_recursive,
+        };
         TreeCopy::plan(self.client, tree, names, self.permanent).await
     }
 
@@ -156,14 +225,22 @@ impl CopyJob<'_> {
     }
 
     async fn check_targets(&self, batch: &Batch) -> Result<(), CliError> {
-        let absent = batch.iter().map(|(_, target)| requests::modified_at(target, 0)).collect();
-        if self.overwrite || requests::run_if(self.client, absent, Vec::new()).await?.succeeded {
+        let absent = batch
+            .iter()
+            .map(|(_, target)| requests::modified_at(target, 0))
+            .collect();
+        if self.overwrite
+            || requests::run_if(self.client, absent, Vec::new())
+                .await?
+                .succeeded
+        {
             return Ok(());
         }
         for (_, target) in batch {
             if requests::get(self.client, target, 0).await?.0.is_some() {
                 return Err(
-                    CliError::new(Kind::Unmet, format!("{} exists", quote(target))).hint("Use --overwrite to replace it.")
+                    CliError::new(Kind::Unmet, format!("{} exists", quote(target)))
+                        .hint("Use --overwrite to replace it."),
                 );
             }
         }
@@ -191,19 +268,40 @@ impl CopyJob<'_> {
                 }));
                 if self.mode == Mode::Move {
                     compares.push(requests::modified_at(&kv.key, kv.mod_revision));
-                    writes.push(Request::RequestDeleteRange(DeleteRangeRequest { key: kv.key, ..Default::default() }));
+                    writes.push(Request::RequestDeleteRange(DeleteRangeRequest {
+                        key: kv.key,
+                        ..Default::default()
+                    }));
                 }
             }
-            if !tree::run_if(self.client, compares, writes, entries).await?.succeeded {
-                return Err(CliError::new(Kind::Unmet, "another client has changed one of the keys"));
+            if !tree::run_if(self.client, compares, writes, entries)
+                .await?
+                .succeeded
+            {
+                return Err(CliError::new(
+                    Kind::Unmet,
+                    "another client has changed one of the keys",
+                ));
             }
             self.done += count;
             bar.inc(count);
         }
         if self.mode == Mode::Move && !range.range_end.is_empty() {
-            let left = requests::range(self.client, RangeRequest { count_only: true, ..range }).await?.count;
+            let left = requests::range(
+                self.client,
+                RangeRequest {
+                    count_only: true,
+                    ..range
+                },
+            )
+            .await?
+            .count;
             if left > 0 {
-                let text = format!("another client has created {} below {}", progress::keys(left as u64), quote(&self.source));
+                let text = format!(
+                    "another client has created {} below {}",
+                    progress::keys(left as u64),
+                    quote(&self.source)
+                );
                 return Err(CliError::new(Kind::Unmet, text));
             }
             tree.remove_sources(self.client, &self.source).await?;

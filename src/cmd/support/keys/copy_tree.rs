@@ -50,12 +50,28 @@ pub(super) struct TreeCopy {
 
 impl TreeCopy {
     /// Plans the copy of `tree`, and changes nothing. With `permanent`, all TTLs are dropped.
-    pub(super) async fn plan(client: &Client, mut tree: Tree, names: Names<'_>, permanent: bool) -> Result<Self, CliError> {
+    pub(super) async fn plan(
+        client: &Client,
+        mut tree: Tree,
+        names: Names<'_>,
+        permanent: bool,
+    ) -> Result<Self, CliError> {
         let mut plan = Self::default();
         for (source, ttl) in std::mem::take(&mut tree.directories) {
             let ttl = ttl.filter(|_| !permanent);
-            match source.strip_prefix(&names.source[..]).filter(|_| names.is_recursive) {
-                Some(rest) => plan.add_directory(client, &source, [&names.target[..], rest].concat().into(), ttl).await?,
+            match source
+                .strip_prefix(&names.source[..])
+                .filter(|_| names.is_recursive)
+            {
+                Some(rest) => {
+                    plan.add_directory(
+                        client,
+                        &source,
+                        [&names.target[..], rest].concat().into(),
+                        ttl,
+                    )
+                    .await?
+                }
                 None if ttl.is_some() && !names.target.starts_with(&source) => {
                     plan.from_above = plan.from_above.into_iter().chain(ttl).min();
                     plan.inherited_from = Some(source);
@@ -73,7 +89,10 @@ impl TreeCopy {
     ///
     /// # Errors
     /// If a new name cannot have the TTL that it needs.
-    pub(super) fn entries_for(&self, batch: &[(KeyValue, Bytes)]) -> Result<Vec<TreeEntry>, CliError> {
+    pub(super) fn entries_for(
+        &self,
+        batch: &[(KeyValue, Bytes)],
+    ) -> Result<Vec<TreeEntry>, CliError> {
         let mut entries = self.expiring.guards(batch.iter().map(|(_, target)| target));
         for (kv, target) in batch {
             let ttl = self.ttl(target, self.tree.ttl(kv));
@@ -92,19 +111,42 @@ impl TreeCopy {
         Ok(())
     }
 
-    /// Removes the directories of the source, the inner ones first, while no key has the prefix `source`.
-    pub(super) async fn remove_sources(&self, client: &Client, source: &Bytes) -> Result<(), CliError> {
-        let is_empty = Compare { range_end: key::prefix_end(source), ..requests::modified_at(source, 0) };
+    /// Removes the directories of the source, the inner ones first, while no key has the prefix
+    /// `source`.
+    pub(super) async fn remove_sources(
+        &self,
+        client: &Client,
+        source: &Bytes,
+    ) -> Result<(), CliError> {
+        let is_empty = Compare {
+            range_end: key::prefix_end(source),
+            ..requests::modified_at(source, 0)
+        };
         for keys in self.sources.rchunks(BATCH_KEYS_MAX) {
-            let entries = keys.iter().map(|key| tree::entry(Action::Remove, key.clone(), None)).collect();
-            if !tree::run_if(client, vec![is_empty.clone()], Vec::new(), entries).await?.succeeded {
-                return Err(CliError::new(Kind::Unmet, format!("another client has created a key below {}", quote(source))));
+            let entries = keys
+                .iter()
+                .map(|key| tree::entry(Action::Remove, key.clone(), None))
+                .collect();
+            if !tree::run_if(client, vec![is_empty.clone()], Vec::new(), entries)
+                .await?
+                .succeeded
+            {
+                return Err(CliError::new(
+                    Kind::Unmet,
+                    format!("another client has created a key below {}", quote(source)),
+                ));
             }
         }
         Ok(())
     }
 
-    async fn add_directory(&mut self, client: &Client, source: &Bytes, target: Bytes, own: Option<u64>) -> Result<(), CliError> {
+    async fn add_directory(
+        &mut self,
+        client: &Client,
+        source: &Bytes,
+        target: Bytes,
+        own: Option<u64>,
+    ) -> Result<(), CliError> {
         self.sources.push(source.clone());
         let ttl = self.ttl(&target, own);
         let is_path = quorate_core::is_entry_key(&target);
@@ -120,19 +162,36 @@ impl TreeCopy {
     }
 
     fn ttl(&self, target: &Bytes, own: Option<u64>) -> Option<u64> {
-        self.expiring.ttl(target, own).into_iter().chain(self.from_above).min()
+        self.expiring
+            .ttl(target, own)
+            .into_iter()
+            .chain(self.from_above)
+            .min()
     }
 }
 
 /// Whether a directory is missing, or has this TTL already.
-async fn accepts_ttl(client: &Client, directory: &Bytes, ttl: Option<u64>) -> Result<bool, CliError> {
-    match Tree::of_keys(client, vec![directory.clone()], 0).await?.directories.get(directory) {
+async fn accepts_ttl(
+    client: &Client,
+    directory: &Bytes,
+    ttl: Option<u64>,
+) -> Result<bool, CliError> {
+    match Tree::of_keys(client, vec![directory.clone()], 0)
+        .await?
+        .directories
+        .get(directory)
+    {
         Some(present) => Ok(*present == ttl),
         None => Ok(!tree::has_keys(client, directory).await?),
     }
 }
 
 fn no_path(source: &[u8], target: &[u8]) -> CliError {
-    let text = format!("{} expires, but {} cannot have a TTL of the HTTP keys API", quote(source), quote(target));
-    CliError::new(Kind::Unmet, text).hint("Choose a path such as /a/b as the new name, or use --permanent.")
+    let text = format!(
+        "{} expires, but {} cannot have a TTL of the HTTP keys API",
+        quote(source),
+        quote(target)
+    );
+    CliError::new(Kind::Unmet, text)
+        .hint("Choose a path such as /a/b as the new name, or use --permanent.")
 }

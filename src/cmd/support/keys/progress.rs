@@ -10,10 +10,15 @@ use tokio::time::{Instant, sleep_until};
 
 /// Returns a bar that is drawn if standard error is a terminal, and erased when it is dropped.
 pub(crate) fn bar(title: &'static str, keys: Option<u64>) -> ProgressBar {
-    let template =
-        if keys.is_some() { "{msg} {wide_bar} {human_pos}/{human_len} keys, {eta} left" } else { "{msg} {human_pos} keys" };
+    let template = if keys.is_some() {
+        "{msg} {wide_bar} {human_pos}/{human_len} keys, {eta} left"
+    } else {
+        "{msg} {human_pos} keys"
+    };
     ProgressBar::with_draw_target(keys, ProgressDrawTarget::stderr())
-        .with_style(ProgressStyle::with_template(template).expect("the templates are constants that parse"))
+        .with_style(
+            ProgressStyle::with_template(template).expect("the templates are constants that parse"),
+        )
         .with_message(title)
         .with_finish(ProgressFinish::AndClear)
 }
@@ -26,12 +31,16 @@ pub(crate) struct RateLimit {
 
 impl RateLimit {
     pub(crate) fn new(rate: Option<NonZeroU32>) -> Self {
-        Self { rate, next: Instant::now() }
+        Self {
+            rate,
+            next: Instant::now(),
+        }
     }
 
     /// The number of keys in one step: those of a tenth of a second.
     pub(crate) fn step(&self) -> usize {
-        self.rate.map_or(usize::MAX, |rate| rate.get().div_ceil(10) as usize)
+        self.rate
+            .map_or(usize::MAX, |rate| rate.get().div_ceil(10) as usize)
     }
 
     /// Waits until a step with that many keys may begin.
@@ -45,7 +54,9 @@ impl RateLimit {
 }
 
 /// Runs work until SIGINT or SIGTERM. Then the work is dropped, so that it can clean up.
-pub(crate) async fn until_signal<T>(work: impl Future<Output = Result<T, CliError>>) -> Result<T, CliError> {
+pub(crate) async fn until_signal<T>(
+    work: impl Future<Output = Result<T, CliError>>,
+) -> Result<T, CliError> {
     let mut signals = Signals::listen()?;
     tokio::select! {
         biased;

@@ -21,13 +21,28 @@ pub(crate) const BATCH_KEYS_MAX: usize = 64;
 /// Bytes in one transaction, unless a single key is larger. Servers allow 1.5 MiB by default.
 pub(crate) const BATCH_BYTES_MAX: usize = 1_000_000;
 
-pub(crate) async fn range(client: &Client, request: RangeRequest) -> Result<RangeResponse, CliError> {
+pub(crate) async fn range(
+    client: &Client,
+    request: RangeRequest,
+) -> Result<RangeResponse, CliError> {
     Ok(Box::pin(call!(client, Idempotent, kv.range(request))).await?)
 }
 
 /// Reads a key at a revision, or the newest for 0. Also returns the store's current revision.
-pub(crate) async fn get(client: &Client, key: &Bytes, revision: i64) -> Result<(Option<KeyValue>, i64), CliError> {
-    let mut reply = range(client, RangeRequest { key: key.clone(), revision, ..Default::default() }).await?;
+pub(crate) async fn get(
+    client: &Client,
+    key: &Bytes,
+    revision: i64,
+) -> Result<(Option<KeyValue>, i64), CliError> {
+    let mut reply = range(
+        client,
+        RangeRequest {
+            key: key.clone(),
+            revision,
+            ..Default::default()
+        },
+    )
+    .await?;
     Ok((reply.kvs.pop(), reply.header.unwrap_or_default().revision))
 }
 
@@ -37,26 +52,58 @@ pub(crate) async fn txn(client: &Client, request: TxnRequest) -> Result<TxnRespo
 }
 
 /// Runs the operations if all compares hold.
-pub(crate) async fn run_if(client: &Client, compare: Vec<Compare>, operations: Vec<Request>) -> Result<TxnResponse, CliError> {
-    let success = operations.into_iter().map(|request| RequestOp { request: Some(request) }).collect();
-    txn(client, TxnRequest { compare, success, failure: Vec::new() }).await
+pub(crate) async fn run_if(
+    client: &Client,
+    compare: Vec<Compare>,
+    operations: Vec<Request>,
+) -> Result<TxnResponse, CliError> {
+    let success = operations
+        .into_iter()
+        .map(|request| RequestOp {
+            request: Some(request),
+        })
+        .collect();
+    txn(
+        client,
+        TxnRequest {
+            compare,
+            success,
+            failure: Vec::new(),
+        },
+    )
+    .await
 }
 
 /// The request for all keys with a prefix.
 pub(crate) fn with_prefix(prefix: &Bytes, revision: i64) -> RangeRequest {
     let (key, range_end) = key::open_range(prefix.clone(), true, false);
-    RangeRequest { key, range_end, revision, ..Default::default() }
+    RangeRequest {
+        key,
+        range_end,
+        revision,
+        ..Default::default()
+    }
 }
 
 /// Holds if the key was last changed at this revision. For 0, it holds if the key does not exist.
 pub(crate) fn modified_at(key: &Bytes, revision: i64) -> Compare {
     let target_union = Some(TargetUnion::ModRevision(revision));
-    Compare { key: key.clone(), target: CompareTarget::Mod.into(), target_union, ..Default::default() }
+    Compare {
+        key: key.clone(),
+        target: CompareTarget::Mod.into(),
+        target_union,
+        ..Default::default()
+    }
 }
 
 /// Writes a value. A key that exists keeps its lease.
 pub(crate) fn set_value(key: &Bytes, value: Bytes, exists: bool) -> Request {
-    Request::RequestPut(PutRequest { key: key.clone(), value, ignore_lease: exists, ..Default::default() })
+    Request::RequestPut(PutRequest {
+        key: key.clone(),
+        value,
+        ignore_lease: exists,
+        ..Default::default()
+    })
 }
 
 /// The error for a failed condition, with the present state of the key.
@@ -66,5 +113,8 @@ pub(crate) async fn conflict(client: &Client, key: &Bytes) -> CliError {
         Ok((None, _)) => "does not exist".to_owned(),
         Err(error) => format!("cannot be read ({error})"),
     };
-    CliError::new(Kind::Unmet, format!("the condition does not hold: {} {state}", quote(key)))
+    CliError::new(
+        Kind::Unmet,
+        format!("the condition does not hold: {} {state}", quote(key)),
+    )
 }

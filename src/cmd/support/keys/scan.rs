@@ -33,9 +33,23 @@ pub(crate) struct Scan<'c> {
 impl<'c> Scan<'c> {
     /// Reads the first page. The request must not have a sort order.
     pub(crate) async fn start(client: &'c Client, request: RangeRequest) -> Result<Self, CliError> {
-        let remaining = if request.limit > 0 { request.limit } else { i64::MAX };
-        let request = RangeRequest { limit: FIRST_PAGE_KEYS, ..request };
-        let mut scan = Self { client, request, remaining, buffer: VecDeque::new(), count: 0, cluster_id: 0 };
+        let remaining = if request.limit > 0 {
+            request.limit
+        } else {
+            i64::MAX
+        };
+        let request = RangeRequest {
+            limit: FIRST_PAGE_KEYS,
+            ..request
+        };
+        let mut scan = Self {
+            client,
+            request,
+            remaining,
+            buffer: VecDeque::new(),
+            count: 0,
+            cluster_id: 0,
+        };
         scan.peek().await?;
         Ok(scan)
     }
@@ -81,13 +95,26 @@ impl<'c> Scan<'c> {
 
     async fn fetch(&mut self) -> Result<(), CliError> {
         let limit = self.request.limit.min(self.remaining);
-        let rpc = self.client.call(Retry::Idempotent, RangeRequest { limit, ..self.request.clone() }, async |to, request| {
-            let mut kv = if request.get_ref().limit > 1 { to.kv().max_decoding_message_size(PAGE_BYTES_MAX) } else { to.kv() };
-            kv.range(request).await
-        });
+        let rpc = self.client.call(
+            Retry::Idempotent,
+            RangeRequest {
+                limit,
+                ..self.request.clone()
+            },
+            async |to, request| {
+                let mut kv = if request.get_ref().limit > 1 {
+                    to.kv().max_decoding_message_size(PAGE_BYTES_MAX)
+                } else {
+                    to.kv()
+                };
+                kv.range(request).await
+            },
+        );
         let reply = match rpc.await {
             Err(error)
-                if limit > 1 && (error.code() == tonic::Code::ResourceExhausted || error.to_string().contains("too large")) =>
+                if limit > 1
+                    && (error.code() == tonic::Code::ResourceExhausted
+                        || error.to_string().contains("too large")) =>
             {
                 self.request.limit = (limit / 16).max(1);
                 return Ok(());
@@ -101,7 +128,8 @@ impl<'c> Scan<'c> {
         };
         let header = reply.header.unwrap_or_default();
         if self.cluster_id != 0 && self.cluster_id != header.cluster_id {
-            return Err(CliError::new(Kind::General, "another cluster has answered").hint("Check --endpoints."));
+            return Err(CliError::new(Kind::General, "another cluster has answered")
+                .hint("Check --endpoints."));
         }
         if self.request.revision <= 0 {
             self.request.revision = header.revision;

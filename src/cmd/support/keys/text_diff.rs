@@ -28,31 +28,56 @@ pub(crate) fn print_change(
         _ => (Color::Magenta, "changed"),
     };
     if output.has_layout() || keys_only {
-        let mut row = row!["change" => Cell::Coloured(colour, change.into()), "key" => Cell::Key(key)];
+        let mut row =
+            row!["change" => Cell::Coloured(colour, change.into()), "key" => Cell::Key(key)];
         if !keys_only {
-            row.extend(["old", "new"].into_iter().zip(values.map(|value| value.map_or(Value::Null.into(), Cell::Value))));
+            row.extend(
+                ["old", "new"]
+                    .into_iter()
+                    .zip(values.map(|value| value.map_or(Value::Null.into(), Cell::Value))),
+            );
         }
         return list.push(row);
     }
     let [old, new] = values.map(Option::unwrap_or_default);
-    let title = style(format!("{change} {}", Cell::Key(key).display(output.decode()))).bold();
+    let title = style(format!(
+        "{change} {}",
+        Cell::Key(key).display(output.decode())
+    ))
+    .bold();
     let lines = lines(&old, &new, output.decode(), console::colors_enabled());
     output::line(format!("{title}\n{lines}").trim_end_matches('\n'))
 }
 
 /// Returns removed lines after `-` and added lines after `+`, with the lines around them.
 pub(crate) fn lines(old: &[u8], new: &[u8], decode: Decode, has_colour: bool) -> String {
-    let [old, new] = [old, new].map(|value| if value.is_empty() { String::new() } else { decode.display(value) + "\n" });
-    let diff = TextDiff::configure().timeout(SEARCH_TIME_MAX).diff_lines(&old, &new);
+    let [old, new] = [old, new].map(|value| {
+        if value.is_empty() {
+            String::new()
+        } else {
+            decode.display(value) + "\n"
+        }
+    });
+    let diff = TextDiff::configure()
+        .timeout(SEARCH_TIME_MAX)
+        .diff_lines(&old, &new);
     let groups = diff.grouped_ops(CONTEXT_LINES).into_iter().map(|group| {
-        let lines = group.iter().flat_map(|op| diff.iter_changes(op)).map(|change| {
-            let line = style(format!("{}{}", change.tag(), change.value().trim_end_matches('\n'))).force_styling(has_colour);
-            match change.tag() {
-                ChangeTag::Delete => line.red().to_string(),
-                ChangeTag::Insert => line.green().to_string(),
-                ChangeTag::Equal => line.to_string(),
-            }
-        });
+        let lines = group
+            .iter()
+            .flat_map(|op| diff.iter_changes(op))
+            .map(|change| {
+                let line = style(format!(
+                    "{}{}",
+                    change.tag(),
+                    change.value().trim_end_matches('\n')
+                ))
+                .force_styling(has_colour);
+                match change.tag() {
+                    ChangeTag::Delete => line.red().to_string(),
+                    ChangeTag::Insert => line.green().to_string(),
+                    ChangeTag::Equal => line.to_string(),
+                }
+            });
         lines.collect::<Vec<_>>().join("\n")
     });
     groups.collect::<Vec<_>>().join("\n...\n")

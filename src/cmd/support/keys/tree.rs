@@ -8,10 +8,13 @@ use std::collections::{BTreeMap, HashMap, VecDeque};
 use bytes::Bytes;
 use quorate_core::clock;
 use quorate_proto::{
-    etcdserverpb::{Compare, RangeRequest, RequestOp, TxnRequest, TxnResponse, request_op::Request},
+    etcdserverpb::{
+        Compare, RangeRequest, RequestOp, TxnRequest, TxnResponse, request_op::Request,
+    },
     mvccpb::KeyValue,
     storage::{
-        ReadTreeRequest, TreeChangesRequest, TreeChangesResponse, TreeEntry, TreeRevision, WriteTreeRequest, tree_entry::Action,
+        ReadTreeRequest, TreeChangesRequest, TreeChangesResponse, TreeEntry, TreeRevision,
+        WriteTreeRequest, tree_entry::Action,
     },
 };
 use tonic::Code;
@@ -24,7 +27,8 @@ use crate::cmd::support::{
     rpc_error::REQUIRED_COMPACTED,
 };
 
-/// The directories and TTLs of some keys at one revision. It also has the directories above them that have a TTL.
+/// The directories and TTLs of some keys at one revision. It also has the directories above them
+/// that have a TTL.
 #[derive(Default)]
 pub(crate) struct Tree {
     /// The TTL of each directory. A directory comes before those in it.
@@ -36,16 +40,40 @@ pub(crate) struct Tree {
 
 impl Tree {
     /// Reads the entries below a prefix at a revision, or the newest for 0.
-    pub(crate) async fn of_prefix(client: &Client, prefix: &Bytes, revision: i64) -> Result<Self, CliError> {
-        Self::read(client, ReadTreeRequest { prefix: prefix.clone(), revision, ..Default::default() }).await
+    pub(crate) async fn of_prefix(
+        client: &Client,
+        prefix: &Bytes,
+        revision: i64,
+    ) -> Result<Self, CliError> {
+        Self::read(
+            client,
+            ReadTreeRequest {
+                prefix: prefix.clone(),
+                revision,
+                ..Default::default()
+            },
+        )
+        .await
     }
 
     /// Reads the entries with exactly these keys at a revision, or the newest for 0.
-    pub(crate) async fn of_keys(client: &Client, keys: Vec<Bytes>, revision: i64) -> Result<Self, CliError> {
+    pub(crate) async fn of_keys(
+        client: &Client,
+        keys: Vec<Bytes>,
+        revision: i64,
+    ) -> Result<Self, CliError> {
         if keys.is_empty() {
             return Ok(Self::default());
         }
-        Self::read(client, ReadTreeRequest { keys, revision, ..Default::default() }).await
+        Self::read(
+            client,
+            ReadTreeRequest {
+                keys,
+                revision,
+                ..Default::default()
+            },
+        )
+        .await
     }
 
     pub(crate) fn add(&mut self, entries: Vec<TreeEntry>) {
@@ -60,15 +88,27 @@ impl Tree {
 
     /// Returns the TTL of a version of a key.
     pub(crate) fn ttl(&self, kv: &KeyValue) -> Option<u64> {
-        self.files.get(&kv.key).filter(|file| file.revision == kv.mod_revision)?.expires_millis
+        self.files
+            .get(&kv.key)
+            .filter(|file| file.revision == kv.mod_revision)?
+            .expires_millis
     }
 
     async fn read(client: &Client, mut request: ReadTreeRequest) -> Result<Self, CliError> {
         let mut tree = Self::default();
         loop {
-            let page = match Box::pin(call!(client, Idempotent, storage.read_tree(request.clone()))).await {
+            let page = match Box::pin(call!(
+                client,
+                Idempotent,
+                storage.read_tree(request.clone())
+            ))
+            .await
+            {
                 Err(error) if is_unsupported(&error) && request.page.is_empty() => {
-                    return Ok(Self { is_unsupported: true, ..tree });
+                    return Ok(Self {
+                        is_unsupported: true,
+                        ..tree
+                    });
                 }
                 Err(error) if is_forgotten(&error) => {
                     let hint = "The directories and TTLs of that revision are no longer kept. Use a later revision.";
@@ -101,24 +141,35 @@ impl ExpiringDirectories {
     }
 
     pub(crate) fn add_inherited(&mut self, directory: &Bytes, ttl: Option<u64>) {
-        self.inherited.extend(ttl.map(|ttl| (directory.clone(), ttl)));
+        self.inherited
+            .extend(ttl.map(|ttl| (directory.clone(), ttl)));
     }
 
     /// Returns the TTL for the copy of a node that has the TTL `own`.
     pub(crate) fn ttl(&self, key: &Bytes, own: Option<u64>) -> Option<u64> {
-        above(&self.inherited, key).map(|(_, ttl)| ttl).chain(own).min()
+        above(&self.inherited, key)
+            .map(|(_, ttl)| ttl)
+            .chain(own)
+            .min()
     }
 
-    /// Whether a node with the TTL `own`, or a directory above it, has expired by this machine's clock.
+    /// Whether a node with the TTL `own`, or a directory above it, has expired by this machine's
+    /// clock.
     pub(crate) fn has_expired(&self, key: &Bytes, own: Option<u64>) -> bool {
-        above(&self.copied, key).map(|(_, ttl)| ttl).chain(self.ttl(key, own)).any(has_passed)
+        above(&self.copied, key)
+            .map(|(_, ttl)| ttl)
+            .chain(self.ttl(key, own))
+            .any(has_passed)
     }
 
     /// Returns the entries to write together with these nodes. If a copied directory has expired
     /// meanwhile, they create it again, so that it takes the nodes with it.
     pub(crate) fn guards<'k>(&self, keys: impl Iterator<Item = &'k Bytes>) -> Vec<TreeEntry> {
         let directories: BTreeMap<_, _> = keys.flat_map(|key| above(&self.copied, key)).collect();
-        directories.into_iter().map(|(key, ttl)| entry(Action::Keep, key, Some(ttl))).collect()
+        directories
+            .into_iter()
+            .map(|(key, ttl)| entry(Action::Keep, key, Some(ttl)))
+            .collect()
     }
 }
 
@@ -132,12 +183,19 @@ pub(crate) struct TreeChanges {
 
 impl TreeChanges {
     pub(crate) fn new(request: TreeChangesRequest) -> Self {
-        Self { request, queue: VecDeque::new() }
+        Self {
+            request,
+            queue: VecDeque::new(),
+        }
     }
 
-    /// Returns the request that must be answered before [`Self::pop`] is called for this revision of the watch.
+    /// Returns the request that must be answered before [`Self::pop`] is called for this revision
+    /// of the watch.
     pub(crate) fn request(&self, seen: i64) -> Option<TreeChangesRequest> {
-        (self.queue.is_empty() && self.request.after < seen).then(|| TreeChangesRequest { seen, ..self.request.clone() })
+        (self.queue.is_empty() && self.request.after < seen).then(|| TreeChangesRequest {
+            seen,
+            ..self.request.clone()
+        })
     }
 
     pub(crate) fn add(&mut self, response: TreeChangesResponse) {
@@ -152,7 +210,12 @@ impl TreeChanges {
 }
 
 pub(crate) fn entry(action: Action, key: Bytes, expires_millis: Option<u64>) -> TreeEntry {
-    TreeEntry { key, expires_millis, action: action.into(), ..TreeEntry::default() }
+    TreeEntry {
+        key,
+        expires_millis,
+        action: action.into(),
+        ..TreeEntry::default()
+    }
 }
 
 /// Returns the entry that gives a file a TTL, if it is to have one.
@@ -186,29 +249,53 @@ pub(crate) fn is_forgotten(error: &RpcError) -> bool {
 
 /// The error for a TTL that the cluster cannot keep.
 pub(crate) fn unsupported(key: &[u8]) -> CliError {
-    let text = format!("{} has a TTL of the HTTP keys API, which etcd and a cluster in etcd mode cannot keep", quote(key));
+    let text = format!(
+        "{} has a TTL of the HTTP keys API, which etcd and a cluster in etcd mode cannot keep",
+        quote(key)
+    );
     CliError::new(Kind::Unsupported, text)
 }
 
 /// Whether a directory has a key. Then it exists, even without an entry.
 pub(crate) async fn has_keys(client: &Client, directory: &Bytes) -> Result<bool, CliError> {
-    let request = RangeRequest { count_only: true, ..requests::with_prefix(directory, 0) };
+    let request = RangeRequest {
+        count_only: true,
+        ..requests::with_prefix(directory, 0)
+    };
     Ok(requests::range(client, request).await?.count > 0)
 }
 
-/// Runs the operations and writes the entries in one revision, if all compares hold. It is sent at most once.
+/// Runs the operations and writes the entries in one revision, if all compares hold. It is sent at
+/// most once.
 pub(crate) async fn run_if(
     client: &Client,
     compare: Vec<Compare>,
     operations: Vec<Request>,
     entries: Vec<TreeEntry>,
 ) -> Result<TxnResponse, RpcError> {
-    let success = operations.into_iter().map(|request| RequestOp { request: Some(request) }).collect();
-    let txn = TxnRequest { compare, success, failure: Vec::new() };
+    let success = operations
+        .into_iter()
+        .map(|request| RequestOp {
+            request: Some(request),
+        })
+        .collect();
+    let txn = TxnRequest {
+        compare,
+        success,
+        failure: Vec::new(),
+    };
     if entries.is_empty() {
         return Box::pin(call!(client, AtMostOnce, kv.txn(txn))).await;
     }
-    Box::pin(call!(client, AtMostOnce, storage.write_tree(WriteTreeRequest { txn: Some(txn), entries }))).await
+    Box::pin(call!(
+        client,
+        AtMostOnce,
+        storage.write_tree(WriteTreeRequest {
+            txn: Some(txn),
+            entries
+        })
+    ))
+    .await
 }
 
 /// Writes a value if the compare holds. A key that exists keeps its lease and its TTL.
@@ -219,7 +306,14 @@ pub(crate) async fn set_value_if(
     value: Bytes,
     exists: bool,
 ) -> Result<TxnResponse, RpcError> {
-    let write = |entries| run_if(client, vec![compare.clone()], vec![requests::set_value(key, value.clone(), exists)], entries);
+    let write = |entries| {
+        run_if(
+            client,
+            vec![compare.clone()],
+            vec![requests::set_value(key, value.clone(), exists)],
+            entries,
+        )
+    };
     if exists && !is_directory(key) {
         match write(vec![entry(Action::Keep, key.clone(), None)]).await {
             Err(error) if is_unsupported(&error) => {}
@@ -232,5 +326,6 @@ pub(crate) async fn set_value_if(
 /// Returns those of `directories` that contain a key, or have that key.
 fn above(directories: &HashMap<Bytes, u64>, key: &Bytes) -> impl Iterator<Item = (Bytes, u64)> {
     let ends = (0..key.len()).filter(|at| key[*at] == b'/');
-    ends.filter_map(|at| directories.get_key_value(&key[..=at])).map(|(directory, ttl)| (directory.clone(), *ttl))
+    ends.filter_map(|at| directories.get_key_value(&key[..=at]))
+        .map(|(directory, ttl)| (directory.clone(), *ttl))
 }

@@ -47,6 +47,9 @@ mod tests {
             log::warn!(target: "raft_engine::engine", "a {} tail", "torn");
         });
         assert_eq!(text.lines().count(), 1, "{text}");
-        assert!(text.contains("a torn tail\t{\"module\": \"raft_engine::engine\"}"), "{text}");
+        assert!(
+            text.contains("a torn tail\t{\"module\": \"raft_engine::engine\"}"),
+            "{text}"
+        );
     }
 }

@@ -50,6 +50,11 @@ pub(crate) struct LogConfig {
 
 impl Default for LogConfig {
     fn default() -> Self {
-        Self { level: Level::Info, format: LogFormat::Json, outputs: vec![LogOutput::Stderr], rotation: None }
+        Self {
+            level: Level::Info,
+            format: LogFormat::Json,
+            outputs: vec![LogOutput::Stderr],
+            rotation: None,
+        }
     }
 }

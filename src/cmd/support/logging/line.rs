@@ -32,7 +32,10 @@ impl Stamp {
         let offset = zone.to_offset(time);
         let local = offset.to_datetime(time);
         let mut text = String::with_capacity(32);
-        push(&mut text, format_args!("{}", local.strftime("%Y-%m-%dT%H:%M:%S")));
+        push(
+            &mut text,
+            format_args!("{}", local.strftime("%Y-%m-%dT%H:%M:%S")),
+        );
         let micros = local.subsec_nanosecond() / 1000;
         if micros != 0 {
             push(&mut text, format_args!(".{micros:06}"));
@@ -44,7 +47,10 @@ impl Stamp {
         } else {
             let sign = if seconds < 0 { '-' } else { '+' };
             let minutes = seconds.unsigned_abs() / 60;
-            push(&mut text, format_args!("{sign}{:02}{:02}", minutes / 60, minutes % 60));
+            push(
+                &mut text,
+                format_args!("{sign}{:02}{:02}", minutes / 60, minutes % 60),
+            );
         }
         Self(text)
     }
@@ -79,7 +85,14 @@ impl LogLine {
 
     fn fill_json(&mut self, stamp: &Stamp, metadata: &Metadata<'_>) {
         let text = &mut self.text;
-        push(text, format_args!("{{\"level\":\"{}\",\"ts\":\"{}\",\"caller\":\"", level(metadata), stamp.0));
+        push(
+            text,
+            format_args!(
+                "{{\"level\":\"{}\",\"ts\":\"{}\",\"caller\":\"",
+                level(metadata),
+                stamp.0
+            ),
+        );
         push_caller(text, metadata);
         text.push_str("\",\"msg\":");
         push_quoted(text, &self.fields.message);
@@ -94,10 +107,19 @@ impl LogLine {
             Level::INFO => "\x1b[32m",
             Level::DEBUG | Level::TRACE => "",
         };
-        let [of_level, dim, reset] = if colour { [of_level, "\x1b[2m", "\x1b[0m"] } else { [""; 3] };
+        let [of_level, dim, reset] = if colour {
+            [of_level, "\x1b[2m", "\x1b[0m"]
+        } else {
+            [""; 3]
+        };
         let (time, level, fields) = (stamp.time_of_day(), level(metadata), &self.fields.rest);
         let message = self.fields.message.replace(char::is_control, " ");
-        push(&mut self.text, format_args!("{dim}{time}{reset} {of_level}{level:<5}{reset} {message}{dim}{fields}{reset}"));
+        push(
+            &mut self.text,
+            format_args!(
+                "{dim}{time}{reset} {of_level}{level:<5}{reset} {message}{dim}{fields}{reset}"
+            ),
+        );
     }
 
     fn fill_console(&mut self, stamp: &Stamp, metadata: &Metadata<'_>) {
@@ -126,8 +148,14 @@ fn level(metadata: &Metadata<'_>) -> &'static str {
 /// Appends folder, file and line, such as `consensus/node_loop.rs:42`.
 fn push_caller(text: &mut String, metadata: &Metadata<'_>) {
     let path = metadata.file().unwrap_or("unknown");
-    let start = path.rmatch_indices('/').nth(1).map_or(0, |(index, _)| index + 1);
-    push(text, format_args!("{}:{}", &path[start..], metadata.line().unwrap_or(0)));
+    let start = path
+        .rmatch_indices('/')
+        .nth(1)
+        .map_or(0, |(index, _)| index + 1);
+    push(
+        text,
+        format_args!("{}:{}", &path[start..], metadata.line().unwrap_or(0)),
+    );
 }
 
 /// The fields of an event: its message, and the others in the format of the line, each after a
@@ -151,7 +179,9 @@ impl Fields {
         let (comma, colon) = match self.format {
             LogFormat::Json => (",", ":"),
             LogFormat::Console => (", ", ": "),
-            LogFormat::Terminal { .. } => return push(&mut self.rest, format_args!(" {}=", field.name())),
+            LogFormat::Terminal { .. } => {
+                return push(&mut self.rest, format_args!(" {}=", field.name()));
+            }
         };
         self.rest.push_str(comma);
         push_quoted(&mut self.rest, field.name());
@@ -246,12 +276,24 @@ mod tests {
     #[test]
     fn stamp_omits_trailing_zeros_and_writes_utc_as_z() {
         let stamp = |text: &str, zone: TimeZone| Stamp::at(text.parse().unwrap(), &zone).0;
-        assert_eq!(stamp("2026-01-02T03:04:05.1200009Z", TimeZone::UTC), "2026-01-02T03:04:05.12Z");
-        assert_eq!(stamp("2026-01-02T03:04:05.0000009Z", TimeZone::UTC), "2026-01-02T03:04:05Z");
+        assert_eq!(
+            stamp("2026-01-02T03:04:05.1200009Z", TimeZone::UTC),
+            "2026-01-02T03:04:05.12Z"
+        );
+        assert_eq!(
+            stamp("2026-01-02T03:04:05.0000009Z", TimeZone::UTC),
+            "2026-01-02T03:04:05Z"
+        );
         let east = TimeZone::fixed(jiff::tz::offset(5));
-        assert_eq!(stamp("2026-01-02T23:04:05.123456Z", east), "2026-01-03T04:04:05.123456+0500");
+        assert_eq!(
+            stamp("2026-01-02T23:04:05.123456Z", east),
+            "2026-01-03T04:04:05.123456+0500"
+        );
         let west = TimeZone::fixed(jiff::tz::Offset::from_seconds(-12_600).unwrap());
-        assert_eq!(stamp("2026-01-02T03:04:05.5Z", west), "2026-01-01T23:34:05.5-0330");
+        assert_eq!(
+            stamp("2026-01-02T03:04:05.5Z", west),
+            "2026-01-01T23:34:05.5-0330"
+        );
     }
 
     #[test]

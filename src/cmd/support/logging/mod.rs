@@ -30,10 +30,17 @@ use sink::Sink;
 
 /// The log targets that follow `--log-level`: our crates, and the consensus library, which reports
 /// elections. Other crates are logged from level error upwards.
-const OWN_TARGETS: [&str; 6] = ["quorate", "quorate_core", "quorate_raft", "quorate_state", "quorate_storage", "raft"];
+const OWN_TARGETS: [&str; 6] = [
+    "quorate",
+    "quorate_core",
+    "quorate_raft",
+    "quorate_state",
+    "quorate_storage",
+    "raft",
+];
 
-/// Installs the logger for the whole process. Can be called once. Returns a function that changes its
-/// level.
+/// Installs the logger for the whole process. Can be called once. Returns a function that changes
+/// its level.
 ///
 /// # Errors
 /// A file can't be opened.
@@ -60,7 +67,12 @@ impl LogLayer {
     fn new(config: &LogConfig) -> anyhow::Result<Self> {
         let mut sink = Sink::open(&config.outputs, config.rotation.as_ref())?;
         let queue = Queue::start(move |line, lines_lost| sink.write(line, lines_lost))?;
-        Ok(Self { level: Arc::new(RwLock::new(config.level)), format: config.format, queue, zone: TimeZone::system() })
+        Ok(Self {
+            level: Arc::new(RwLock::new(config.level)),
+            format: config.format,
+            queue,
+            zone: TimeZone::system(),
+        })
     }
 
     fn shows(&self, metadata: &Metadata<'_>) -> bool {
@@ -71,7 +83,11 @@ impl LogLayer {
         if target.starts_with(EXIT) {
             return true;
         }
-        let is_below = |own: &str| target.strip_prefix(own).is_some_and(|rest| rest.is_empty() || rest.starts_with("::"));
+        let is_below = |own: &str| {
+            target
+                .strip_prefix(own)
+                .is_some_and(|rest| rest.is_empty() || rest.starts_with("::"))
+        };
         // Most warnings of libraries are about data from a connection, one for each frame. So a
         // client could fill the disk with them.
         let is_own = OWN_TARGETS.iter().any(|own| is_below(own));
@@ -96,7 +112,11 @@ thread_local! {
 
 impl<S: Subscriber> Layer<S> for LogLayer {
     fn register_callsite(&self, metadata: &'static Metadata<'static>) -> Interest {
-        if self.shows(metadata) { Interest::always() } else { Interest::never() }
+        if self.shows(metadata) {
+            Interest::always()
+        } else {
+            Interest::never()
+        }
     }
 
     fn enabled(&self, metadata: &Metadata<'_>, _: Context<'_, S>) -> bool {
@@ -111,7 +131,8 @@ impl<S: Subscriber> Layer<S> for LogLayer {
         let stamp = Stamp::now(&self.zone);
         let write = |line: &mut LogLine| {
             line.fill(self.format, &stamp, event);
-            self.queue.write(line.bytes(), event.metadata().target().starts_with(EXIT));
+            self.queue
+                .write(line.bytes(), event.metadata().target().starts_with(EXIT));
         };
         LINE.with(|shared| match shared.try_borrow_mut() {
             Ok(mut line) => write(&mut line),
@@ -133,7 +154,12 @@ mod tests {
     pub(crate) fn logged(level: Level, format: LogFormat, emit: impl FnOnce()) -> String {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("log");
-        let config = LogConfig { level, format, outputs: vec![LogOutput::File(path.clone())], rotation: None };
+        let config = LogConfig {
+            level,
+            format,
+            outputs: vec![LogOutput::File(path.clone())],
+            rotation: None,
+        };
         let subscriber = Registry::default().with(LogLayer::new(&config).unwrap());
         tracing::subscriber::with_default(subscriber, emit);
         fs::read_to_string(path).unwrap()
@@ -145,9 +171,15 @@ mod tests {
             tracing::info!("local-member-id" = "8e9e05c52164694d", term = 7_u64, ok = true, ratio = 0.5, error = %"a \"b\"\n", "elected leader");
         });
         assert!(line.ends_with("}\n") && line.lines().count() == 1);
-        let order: Vec<usize> = ["{\"level\":", ",\"ts\":", ",\"caller\":", ",\"msg\":", ",\"local-member-id\":"]
-            .map(|key| line.find(key).unwrap())
-            .into();
+        let order: Vec<usize> = [
+            "{\"level\":",
+            ",\"ts\":",
+            ",\"caller\":",
+            ",\"msg\":",
+            ",\"local-member-id\":",
+        ]
+        .map(|key| line.find(key).unwrap())
+        .into();
         assert!(order.is_sorted());
         let object: Value = serde_json::from_str(&line).unwrap();
         assert_eq!(object["level"], "info");
@@ -167,7 +199,10 @@ mod tests {
             tracing::warn!(count = 2, name = "a", "one");
             tracing::info!("two");
         });
-        let lines: Vec<Vec<&str>> = text.lines().map(|line| line.split('\t').collect()).collect();
+        let lines: Vec<Vec<&str>> = text
+            .lines()
+            .map(|line| line.split('\t').collect())
+            .collect();
         assert_eq!(lines[0][1], "warn");
         assert_eq!(lines[0][3..], ["one", "{\"count\": 2, \"name\": \"a\"}"]);
         assert_eq!(lines[1][1], "info");
@@ -185,7 +220,9 @@ mod tests {
         };
         let messages = |level| {
             let text = logged(level, LogFormat::Console, emit);
-            text.lines().map(|line| line.split('\t').nth(3).unwrap().to_owned()).collect::<String>()
+            text.lines()
+                .map(|line| line.split('\t').nth(3).unwrap().to_owned())
+                .collect::<String>()
         };
         assert_eq!(messages(Level::Debug), "diwef");
         assert_eq!(messages(Level::Info), "iwef");
@@ -210,8 +247,15 @@ mod tests {
 
     #[test]
     fn fatal_events_have_level_fatal() {
-        let line = logged(Level::Error, LogFormat::Json, || tracing::error!(target: FATAL, "the end"));
-        assert_eq!(serde_json::from_str::<Value>(&line).unwrap()["level"], "fatal");
+        let line = logged(
+            Level::Error,
+            LogFormat::Json,
+            || tracing::error!(target: FATAL, "the end"),
+        );
+        assert_eq!(
+            serde_json::from_str::<Value>(&line).unwrap()["level"],
+            "fatal"
+        );
     }
 
     #[test]
@@ -223,15 +267,33 @@ mod tests {
                 f.write_str("outer")
             }
         }
-        let text = logged(Level::Info, LogFormat::Json, || tracing::info!(value = %Chatty, "with a value"));
-        assert!(text.contains("with a value") || text.contains("inner"), "{text}");
-        assert!(text.lines().all(|line| serde_json::from_str::<Value>(line).is_ok()));
+        let text = logged(
+            Level::Info,
+            LogFormat::Json,
+            || tracing::info!(value = %Chatty, "with a value"),
+        );
+        assert!(
+            text.contains("with a value") || text.contains("inner"),
+            "{text}"
+        );
+        assert!(
+            text.lines()
+                .all(|line| serde_json::from_str::<Value>(line).is_ok())
+        );
     }
 
     #[test]
     fn a_file_that_cannot_be_opened_is_named() {
-        let config = LogConfig { outputs: vec![LogOutput::File("/nonexistent/log".into())], ..LogConfig::default() };
+        let config = LogConfig {
+            outputs: vec![LogOutput::File("/nonexistent/log".into())],
+            ..LogConfig::default()
+        };
         let error = LogLayer::new(&config).err().unwrap();
-        assert!(error.to_string().starts_with("can't open the log file /nonexistent/log: "), "{error}");
+        assert!(
+            error
+                .to_string()
+                .starts_with("can't open the log file /nonexistent/log: "),
+            "{error}"
+        );
     }
 }

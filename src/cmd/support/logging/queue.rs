@@ -1,8 +1,8 @@
 //! Passes lines to the thread that writes them, so that a blocked output cannot stop the server.
 //!
-//! Normally the caller waits until its line is written, so a crash loses none. If that takes too long,
-//! the output is *stalled*: no thread waits until the queue is empty again. Lines that do not fit into
-//! the queue are counted as lost.
+//! Normally the caller waits until its line is written, so a crash loses none. If that takes too
+//! long, the output is *stalled*: no thread waits until the queue is empty again. Lines that do not
+//! fit into the queue are counted as lost.
 
 use std::{
     io,
@@ -34,22 +34,27 @@ struct State {
 }
 
 impl Queue {
-    /// Starts the thread. It calls `write` with each line, and with the number of lines that were lost
-    /// since the last call.
+    /// Starts the thread. It calls `write` with each line, and with the number of lines that were
+    /// lost since the last call.
     pub(crate) fn start(mut write: impl FnMut(&[u8], u64) + Send + 'static) -> io::Result<Self> {
         let (lines, queued) = bounded(LINES_MAX);
-        let queue = Self { lines, state: Arc::default() };
+        let queue = Self {
+            lines,
+            state: Arc::default(),
+        };
         let state = Arc::clone(&queue.state);
-        thread::Builder::new().name("log".to_owned()).spawn(move || {
-            for (line, written) in &queued {
-                write(&line, state.lines_lost.swap(0, Relaxed));
-                if queued.is_empty() {
-                    state.is_stalled.store(false, Relaxed);
+        thread::Builder::new()
+            .name("log".to_owned())
+            .spawn(move || {
+                for (line, written) in &queued {
+                    write(&line, state.lines_lost.swap(0, Relaxed));
+                    if queued.is_empty() {
+                        state.is_stalled.store(false, Relaxed);
+                    }
+                    // The caller may have stopped waiting.
+                    let _ = written.send(());
                 }
-                // The caller may have stopped waiting.
-                let _ = written.send(());
-            }
-        })?;
+            })?;
         Ok(queue)
     }
 
@@ -59,7 +64,13 @@ impl Queue {
         if self.lines.try_send((line.to_vec(), written)).is_err() {
             self.state.lines_lost.fetch_add(1, Relaxed);
         } else if (is_last || !self.state.is_stalled.load(Relaxed))
-            && done.recv_timeout(if is_last { LAST_LINE_WITHIN } else { STALLED_AFTER }).is_err()
+            && done
+                .recv_timeout(if is_last {
+                    LAST_LINE_WITHIN
+                } else {
+                    STALLED_AFTER
+                })
+                .is_err()
         {
             self.state.is_stalled.store(true, Relaxed);
         }
@@ -78,7 +89,9 @@ mod tests {
             queue.write(b"line\n", false);
         }
         drop(queue);
-        let (written, lost) = reader.iter().fold((0, 0), |(written, all), lost| (written + 1, all + lost as usize));
+        let (written, lost) = reader.iter().fold((0, 0), |(written, all), lost| {
+            (written + 1, all + lost as usize)
+        });
         assert!(written <= LINES_MAX + 1, "{written}");
         assert_eq!(written + lost, 2 * LINES_MAX);
     }

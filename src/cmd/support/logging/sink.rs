@@ -28,13 +28,20 @@ impl Sink {
                 LogOutput::Stderr => Destination::Stderr,
                 LogOutput::Stdout => Destination::Stdout,
                 LogOutput::File(path) => {
-                    let failed = |error: io::Error| anyhow::anyhow!("can't open the log file {}: {error}", path.display());
+                    let failed = |error: io::Error| {
+                        anyhow::anyhow!("can't open the log file {}: {error}", path.display())
+                    };
                     Destination::File(LogFile::open(path, rotation.cloned()).map_err(failed)?)
                 }
             };
-            Ok(Writer { target, lines_lost: 0 })
+            Ok(Writer {
+                target,
+                lines_lost: 0,
+            })
         });
-        Ok(Self { outputs: writers.collect::<anyhow::Result<_>>()? })
+        Ok(Self {
+            outputs: writers.collect::<anyhow::Result<_>>()?,
+        })
     }
 
     /// Writes a line with its line break to every output. `lines_lost` counts earlier lines that
@@ -55,8 +62,10 @@ struct Writer {
 impl Writer {
     fn write(&mut self, line: &[u8]) {
         if self.lines_lost > 0 {
-            let notice =
-                format!("{{\"level\":\"warn\",\"msg\":\"log lines could not be written\",\"lines\":{}}}\n", self.lines_lost);
+            let notice = format!(
+                "{{\"level\":\"warn\",\"msg\":\"log lines could not be written\",\"lines\":{}}}\n",
+                self.lines_lost
+            );
             if self.target.write(notice.as_bytes()).is_ok() {
                 self.lines_lost = 0;
             }
@@ -99,14 +108,25 @@ impl LogFile {
     fn open(path: &Path, rotation: Option<Rotation>) -> io::Result<Self> {
         let file = OpenOptions::new().create(true).append(true).open(path)?;
         let len_bytes = file.metadata()?.len();
-        Ok(Self { path: path.to_owned(), file, len_bytes, rotation })
+        Ok(Self {
+            path: path.to_owned(),
+            file,
+            len_bytes,
+            rotation,
+        })
     }
 
     fn write(&mut self, line: &[u8]) -> io::Result<()> {
         let len = line.len() as u64;
-        let is_full = |rotation: &Rotation| self.len_bytes > 0 && self.len_bytes + len > rotation.file_bytes_max;
+        let is_full = |rotation: &Rotation| {
+            self.len_bytes > 0 && self.len_bytes + len > rotation.file_bytes_max
+        };
         // If rotation fails, the full file keeps growing: a long log is better than none.
-        let rotated = if self.rotation.as_ref().is_some_and(is_full) { self.rotate() } else { Ok(()) };
+        let rotated = if self.rotation.as_ref().is_some_and(is_full) {
+            self.rotate()
+        } else {
+            Ok(())
+        };
         self.file.write_all(line)?;
         self.len_bytes += len;
         rotated
@@ -115,8 +135,14 @@ impl LogFile {
     /// Renames the full file and opens a new one. If that fails, lines are still written to the old
     /// one.
     fn rotate(&mut self) -> io::Result<()> {
-        let Some(rotation) = self.rotation.clone() else { return Ok(()) };
-        let zone = if rotation.local_time { TimeZone::system() } else { TimeZone::UTC };
+        let Some(rotation) = self.rotation.clone() else {
+            return Ok(());
+        };
+        let zone = if rotation.local_time {
+            TimeZone::system()
+        } else {
+            TimeZone::UTC
+        };
         fs::rename(&self.path, self.backup_path(&zone))?;
         let fresh = Self::open(&self.path, Some(rotation.clone()))?;
         *self = fresh;
@@ -125,21 +151,35 @@ impl LogFile {
 
     /// `name-2006-01-02T15-04-05.000.ext`. If that name is taken, `_01` and so on are added, so
     /// that names sort by age.
-    #[expect(clippy::disallowed_methods, reason = "rotated files bear the time of day")]
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "rotated files bear the time of day"
+    )]
     fn backup_path(&self, zone: &TimeZone) -> PathBuf {
         let time = zone.to_datetime(Timestamp::now());
         let (stem, extension) = self.name_parts();
         let stamp = time.strftime("%Y-%m-%dT%H-%M-%S");
         let millis = time.subsec_nanosecond() / 1_000_000;
         let name = |number: u32| {
-            let more = if number == 0 { String::new() } else { format!("_{number:02}") };
-            self.path.with_file_name(format!("{stem}-{stamp}.{millis:03}{more}{extension}"))
+            let more = if number == 0 {
+                String::new()
+            } else {
+                format!("_{number:02}")
+            };
+            self.path
+                .with_file_name(format!("{stem}-{stamp}.{millis:03}{more}{extension}"))
         };
-        (0..=u32::MAX).map(name).find(|path| !path.exists()).expect("one of four billion names is free")
+        (0..=u32::MAX)
+            .map(name)
+            .find(|path| !path.exists())
+            .expect("one of four billion names is free")
     }
 
     /// Removes old log files above the limits of number and age.
-    #[expect(clippy::disallowed_methods, reason = "the age of a file is told by the wall clock")]
+    #[expect(
+        clippy::disallowed_methods,
+        reason = "the age of a file is told by the wall clock"
+    )]
     fn prune(&self, rotation: &Rotation) -> io::Result<()> {
         let (stem, extension) = self.name_parts();
         let folder = match self.path.parent() {
@@ -150,7 +190,9 @@ impl LogFile {
         for entry in fs::read_dir(folder)? {
             let entry = entry?;
             let name = entry.file_name().to_string_lossy().into_owned();
-            let middle = name.strip_prefix(&format!("{stem}-")).and_then(|rest| rest.strip_suffix(&extension));
+            let middle = name
+                .strip_prefix(&format!("{stem}-"))
+                .and_then(|rest| rest.strip_suffix(&extension));
             if middle.is_some_and(is_stamp) {
                 backups.push((name, entry.path()));
             }
@@ -160,7 +202,9 @@ impl LogFile {
         let age_max = Duration::from_secs(rotation.age_days_max.saturating_mul(SECS_PER_DAY));
         for (position, (_, path)) in backups.iter().enumerate() {
             let is_surplus = rotation.backups_max > 0 && position >= rotation.backups_max;
-            let age = now.duration_since(fs::metadata(path)?.modified()?).unwrap_or_default();
+            let age = now
+                .duration_since(fs::metadata(path)?.modified()?)
+                .unwrap_or_default();
             if is_surplus || (rotation.age_days_max > 0 && age > age_max) {
                 fs::remove_file(path)?;
             }
@@ -170,8 +214,10 @@ impl LogFile {
 
     /// The file name without its extension, and the extension with its dot.
     fn name_parts(&self) -> (String, String) {
-        let text = |part: Option<&std::ffi::OsStr>| part.map(|part| part.to_string_lossy().into_owned());
-        let extension = text(self.path.extension()).map_or_else(String::new, |extension| format!(".{extension}"));
+        let text =
+            |part: Option<&std::ffi::OsStr>| part.map(|part| part.to_string_lossy().into_owned());
+        let extension = text(self.path.extension())
+            .map_or_else(String::new, |extension| format!(".{extension}"));
         (text(self.path.file_stem()).unwrap_or_default(), extension)
     }
 }
@@ -179,8 +225,12 @@ impl LogFile {
 /// Whether a text has the form of the time in an old log file's name. This protects all other files
 /// from removal.
 fn is_stamp(text: &str) -> bool {
-    let shape: String = text.chars().map(|c| if c.is_ascii_digit() { '0' } else { c }).collect();
-    shape.starts_with("0000-00-00T00-00-00.000") && shape[23..].trim_start_matches(['_', '0']).is_empty()
+    let shape: String = text
+        .chars()
+        .map(|c| if c.is_ascii_digit() { '0' } else { c })
+        .collect();
+    shape.starts_with("0000-00-00T00-00-00.000")
+        && shape[23..].trim_start_matches(['_', '0']).is_empty()
 }
 
 #[cfg(test)]
@@ -188,12 +238,19 @@ mod tests {
     use super::*;
 
     fn rotation(backups_max: usize) -> Rotation {
-        Rotation { file_bytes_max: 10, age_days_max: 0, backups_max, local_time: false }
+        Rotation {
+            file_bytes_max: 10,
+            age_days_max: 0,
+            backups_max,
+            local_time: false,
+        }
     }
 
     fn names(dir: &Path) -> Vec<String> {
-        let mut names: Vec<_> =
-            fs::read_dir(dir).unwrap().map(|entry| entry.unwrap().file_name().into_string().unwrap()).collect();
+        let mut names: Vec<_> = fs::read_dir(dir)
+            .unwrap()
+            .map(|entry| entry.unwrap().file_name().into_string().unwrap())
+            .collect();
         names.sort();
         names
     }
@@ -203,13 +260,25 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         fs::write(dir.path().join("q-keep.log"), "mine").unwrap();
         let mut file = LogFile::open(&dir.path().join("q.log"), Some(rotation(0))).unwrap();
-        for line in ["1234\n", "5678\n", "abcd\n", "longer than a whole file\n", "x\n"] {
+        for line in [
+            "1234\n",
+            "5678\n",
+            "abcd\n",
+            "longer than a whole file\n",
+            "x\n",
+        ] {
             file.write(line.as_bytes()).unwrap();
         }
         let names = names(dir.path());
         assert_eq!(names.len(), 5, "{names:?}");
-        let backups: Vec<_> = names.iter().filter(|name| *name != "q.log" && *name != "q-keep.log").collect();
-        let mut whole: String = backups.iter().map(|name| fs::read_to_string(dir.path().join(name)).unwrap()).collect();
+        let backups: Vec<_> = names
+            .iter()
+            .filter(|name| *name != "q.log" && *name != "q-keep.log")
+            .collect();
+        let mut whole: String = backups
+            .iter()
+            .map(|name| fs::read_to_string(dir.path().join(name)).unwrap())
+            .collect();
         whole += &fs::read_to_string(dir.path().join("q.log")).unwrap();
         assert_eq!(whole, "1234\n5678\nabcd\nlonger than a whole file\nx\n");
     }
@@ -217,7 +286,11 @@ mod tests {
     #[test]
     fn oldest_backups_are_removed_and_other_files_kept() {
         let dir = tempfile::tempdir().unwrap();
-        for name in ["q-2020-01-01T00-00-00.000.log", "q-2021-01-01T00-00-00.000.log", "q-other.log"] {
+        for name in [
+            "q-2020-01-01T00-00-00.000.log",
+            "q-2021-01-01T00-00-00.000.log",
+            "q-other.log",
+        ] {
             fs::write(dir.path().join(name), "old").unwrap();
         }
         let mut file = LogFile::open(&dir.path().join("q.log"), Some(rotation(2))).unwrap();
@@ -242,7 +315,10 @@ mod tests {
 
     #[test]
     fn lost_lines_are_counted_and_reported_later() {
-        let mut writer = Writer { target: Destination::File(full_device()), lines_lost: 0 };
+        let mut writer = Writer {
+            target: Destination::File(full_device()),
+            lines_lost: 0,
+        };
         writer.write(b"a\n");
         writer.write(b"b\n");
         assert_eq!(writer.lines_lost, 2);

@@ -5,8 +5,8 @@ use prost::{Message, Name};
 use quorate_proto::{
     authpb::{Permission, permission::Type},
     etcdserverpb::{
-        AuthRoleAddResponse, AuthRoleGetResponse, AuthRoleListResponse, AuthStatusResponse, AuthUserGetResponse,
-        AuthUserListResponse, ResponseHeader,
+        AuthRoleAddResponse, AuthRoleGetResponse, AuthRoleListResponse, AuthStatusResponse,
+        AuthUserGetResponse, AuthUserListResponse, ResponseHeader,
     },
 };
 use std::io::{self, Write};
@@ -40,20 +40,39 @@ pub(crate) fn simple(out: &mut dyn Write, reply: AuthReply<'_>) -> io::Result<()
             writeln!(out, "Role {name}")?;
             for (title, other) in [("KV Read:", Type::Read), ("KV Write:", Type::Write)] {
                 writeln!(out, "{title}")?;
-                let allows = |held: &&Permission| [other as i32, Type::Readwrite as i32].contains(&held.perm_type);
-                reply.perm.iter().filter(allows).try_for_each(|held| range(out, held))?;
+                let allows = |held: &&Permission| {
+                    [other as i32, Type::Readwrite as i32].contains(&held.perm_type)
+                };
+                reply
+                    .perm
+                    .iter()
+                    .filter(allows)
+                    .try_for_each(|held| range(out, held))?;
             }
             Ok(())
         }
-        AuthReply::Roles(reply) => reply.roles.iter().try_for_each(|role| writeln!(out, "{role}")),
+        AuthReply::Roles(reply) => reply
+            .roles
+            .iter()
+            .try_for_each(|role| writeln!(out, "{role}")),
         AuthReply::User { name, reply } => {
             write!(out, "User: {name}\nRoles:")?;
-            reply.roles.iter().try_for_each(|role| write!(out, " {role}"))?;
+            reply
+                .roles
+                .iter()
+                .try_for_each(|role| write!(out, " {role}"))?;
             writeln!(out)
         }
-        AuthReply::Users(reply) => reply.users.iter().try_for_each(|user| writeln!(out, "{user}")),
+        AuthReply::Users(reply) => reply
+            .users
+            .iter()
+            .try_for_each(|user| writeln!(out, "{user}")),
         AuthReply::Status(reply) => {
-            writeln!(out, "Authentication Status: {}\nAuthRevision: {}", reply.enabled, reply.auth_revision)
+            writeln!(
+                out,
+                "Authentication Status: {}\nAuthRevision: {}",
+                reply.enabled, reply.auth_revision
+            )
         }
     }
 }
@@ -115,7 +134,14 @@ mod tests {
         ];
         let reply = AuthRoleGetResponse { header: None, perm };
         let mut out = Vec::new();
-        simple(&mut out, AuthReply::Role { name: "r", reply: &reply }).unwrap();
+        simple(
+            &mut out,
+            AuthReply::Role {
+                name: "r",
+                reply: &reply,
+            },
+        )
+        .unwrap();
         assert_eq!(
             String::from_utf8(out).unwrap(),
             "Role r\nKV Read:\n\ta\n\t[b/, b0) (prefix b/)\nKV Write:\n\t[b/, b0) (prefix b/)\n\t[k, <open ended>\n\t[x, z)\n"

@@ -62,8 +62,13 @@ impl Cell {
         match self.data(decode) {
             Value::Null => String::new(),
             Value::String(text) => text,
-            Value::Array(list) if matches!(self, Self::Data(_)) && list.iter().all(Value::is_string) => {
-                list.iter().filter_map(Value::as_str).collect::<Vec<_>>().join(",")
+            Value::Array(list)
+                if matches!(self, Self::Data(_)) && list.iter().all(Value::is_string) =>
+            {
+                list.iter()
+                    .filter_map(Value::as_str)
+                    .collect::<Vec<_>>()
+                    .join(",")
             }
             other => other.to_string(),
         }

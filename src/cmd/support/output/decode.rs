@@ -20,7 +20,11 @@ pub(crate) enum Decode {
 impl Decode {
     /// Returns the decoding for keys, which are never parsed as documents.
     pub(crate) fn for_keys(self) -> Self {
-        if matches!(self, Self::Json | Self::K8s) { Self::Auto } else { self }
+        if matches!(self, Self::Json | Self::K8s) {
+            Self::Auto
+        } else {
+            self
+        }
     }
 
     /// Decodes bytes for JSON and YAML.
@@ -43,13 +47,19 @@ impl Decode {
         match self {
             Self::Auto => kubernetes::decode(bytes),
             Self::Utf8 => Some(String::from_utf8_lossy(bytes).into()),
-            Self::Hex => Some(bytes.iter().fold(String::new(), |text, byte| text + &format!("{byte:02x}")).into()),
+            Self::Hex => Some(
+                bytes
+                    .iter()
+                    .fold(String::new(), |text, byte| text + &format!("{byte:02x}"))
+                    .into(),
+            ),
             Self::Base64 => Some(BASE64_STANDARD.encode(bytes).into()),
             Self::Json => serde_json::from_slice::<Value>(bytes)
                 .ok()
                 .filter(|value| outline(value.to_string().as_bytes()) == outline(bytes)),
             // Kubernetes stores custom resources as JSON.
-            Self::K8s => kubernetes::decode(bytes).or_else(|| Self::Json.decoded(bytes).filter(Value::is_object)),
+            Self::K8s => kubernetes::decode(bytes)
+                .or_else(|| Self::Json.decoded(bytes).filter(Value::is_object)),
         }
     }
 }
@@ -67,13 +77,22 @@ fn outline(json: &[u8]) -> (usize, Vec<String>) {
         }
     }
     let numbers = syntax.split(|c: char| !c.is_ascii_digit() && c != '.');
-    let mut long: Vec<_> = numbers.filter(|number| number.len() > f64::DIGITS as usize).map(str::to_owned).collect();
+    let mut long: Vec<_> = numbers
+        .filter(|number| number.len() > f64::DIGITS as usize)
+        .map(str::to_owned)
+        .collect();
     long.sort();
     (syntax.matches(':').count(), long)
 }
 
 /// Returns text unchanged. Binary data and text with control characters is quoted and escaped.
 pub(crate) fn printable(bytes: &[u8]) -> String {
-    let is_safe = |text: &&str| text.chars().all(|c| !c.is_control() || c == '\n' || c == '\t');
-    str::from_utf8(bytes).ok().filter(is_safe).map_or_else(|| quote(bytes), str::to_owned)
+    let is_safe = |text: &&str| {
+        text.chars()
+            .all(|c| !c.is_control() || c == '\n' || c == '\t')
+    };
+    str::from_utf8(bytes)
+        .ok()
+        .filter(is_safe)
+        .map_or_else(|| quote(bytes), str::to_owned)
 }

@@ -12,8 +12,8 @@ use crate::cmd::support::{
 };
 use quorate_proto::{
     etcdserverpb::{
-        AlarmType, DeleteRangeResponse, MemberListResponse, PutResponse, RangeResponse, ResponseHeader, StatusResponse,
-        TxnResponse, WatchResponse, response_op::Response,
+        AlarmType, DeleteRangeResponse, MemberListResponse, PutResponse, RangeResponse,
+        ResponseHeader, StatusResponse, TxnResponse, WatchResponse, response_op::Response,
     },
     mvccpb::{KeyValue, event::EventType},
 };
@@ -46,7 +46,10 @@ impl Printer for Fields {
             }
             Reply::LeaseList(reply) => {
                 to.header(&reply.header)?;
-                reply.leases.iter().try_for_each(|lease| to.lease_id("ID", lease.id))?;
+                reply
+                    .leases
+                    .iter()
+                    .try_for_each(|lease| to.lease_id("ID", lease.id))?;
             }
             Reply::MemberList(reply) => to.members(reply)?,
             Reply::Health(list) => {
@@ -58,7 +61,9 @@ impl Printer for Fields {
                     to.blank()?;
                 }
             }
-            Reply::Status(list) => list.iter().try_for_each(|(endpoint, status)| to.status(endpoint, status))?,
+            Reply::Status(list) => list
+                .iter()
+                .try_for_each(|(endpoint, status)| to.status(endpoint, status))?,
             Reply::HashKv(list) => {
                 for (endpoint, reply) in list {
                     to.header(&reply.header)?;
@@ -72,7 +77,11 @@ impl Printer for Fields {
                 to.header(&reply.header)?;
                 for alarm in &reply.alarms {
                     to.id("MemberID", alarm.member_id)?;
-                    to.field("AlarmType", AlarmType::try_from(alarm.alarm).map_or("UNKNOWN", |alarm| alarm.as_str_name()))?;
+                    to.field(
+                        "AlarmType",
+                        AlarmType::try_from(alarm.alarm)
+                            .map_or("UNKNOWN", |alarm| alarm.as_str_name()),
+                    )?;
                     to.blank()?;
                 }
             }
@@ -93,7 +102,10 @@ impl Printer for Fields {
                 to.header(&reply.header)?;
                 for held in &reply.perm {
                     // etcdctl prints two spaces here.
-                    to.field("PermType", format_args!(" {}", held.perm_type().as_str_name()))?;
+                    to.field(
+                        "PermType",
+                        format_args!(" {}", held.perm_type().as_str_name()),
+                    )?;
                     to.text("Key", &held.key)?;
                     to.text("RangeEnd", &held.range_end)?;
                 }
@@ -101,7 +113,10 @@ impl Printer for Fields {
             Reply::Auth(AuthReply::Roles(reply)) => {
                 to.header(&reply.header)?;
                 write!(to.out, "\"Roles\" :")?;
-                reply.roles.iter().try_for_each(|role| write!(to.out, " {}", quote(role.as_bytes())))?;
+                reply
+                    .roles
+                    .iter()
+                    .try_for_each(|role| write!(to.out, " {}", quote(role.as_bytes())))?;
                 to.blank()?;
             }
             Reply::MemberDetails { header, members } => {
@@ -138,11 +153,19 @@ impl Writer<'_> {
     }
 
     fn id(&mut self, name: &str, id: u64) -> io::Result<()> {
-        if self.hex { self.field(name, format_args!("{id:x}")) } else { self.field(name, id) }
+        if self.hex {
+            self.field(name, format_args!("{id:x}"))
+        } else {
+            self.field(name, id)
+        }
     }
 
     fn lease_id(&mut self, name: &str, id: i64) -> io::Result<()> {
-        if self.hex { self.field(name, Hex16(id)) } else { self.field(name, id) }
+        if self.hex {
+            self.field(name, Hex16(id))
+        } else {
+            self.field(name, id)
+        }
     }
 
     fn blank(&mut self) -> io::Result<()> {
@@ -204,8 +227,14 @@ impl Writer<'_> {
     fn watch(&mut self, reply: &WatchResponse) -> io::Result<()> {
         self.header(&reply.header)?;
         for event in &reply.events {
-            self.field("Type", EventType::try_from(event.r#type).map_or("UNKNOWN", |kind| kind.as_str_name()))?;
-            event.prev_kv.iter().try_for_each(|kv| self.kv("Prev", kv))?;
+            self.field(
+                "Type",
+                EventType::try_from(event.r#type).map_or("UNKNOWN", |kind| kind.as_str_name()),
+            )?;
+            event
+                .prev_kv
+                .iter()
+                .try_for_each(|kv| self.kv("Prev", kv))?;
             event.kv.iter().try_for_each(|kv| self.kv("", kv))?;
         }
         Ok(())
@@ -229,13 +258,17 @@ impl Writer<'_> {
             ("Lag", detail.lag.map(|lag| lag.to_string())),
             ("RaftTerm", detail.term.map(|term| term.to_string())),
             ("DBSize", detail.db_size.map(|size| size.to_string())),
-            ("DBSizeInUse", detail.db_size_in_use.map(|size| size.to_string())),
+            (
+                "DBSizeInUse",
+                detail.db_size_in_use.map(|size| size.to_string()),
+            ),
         ];
         for (name, number) in numbers {
             number.map_or(Ok(()), |number| self.field(name, number))?;
         }
         for (name, text) in [("Version", &detail.version), ("Endpoint", &detail.endpoint)] {
-            text.as_ref().map_or(Ok(()), |text| self.text(name, text.as_bytes()))?;
+            text.as_ref()
+                .map_or(Ok(()), |text| self.text(name, text.as_bytes()))?;
         }
         self.blank()
     }
@@ -245,8 +278,14 @@ impl Writer<'_> {
         for member in &reply.members {
             self.id("ID", member.id)?;
             self.text("Name", member.name.as_bytes())?;
-            member.peer_ur_ls.iter().try_for_each(|url| self.text("PeerURL", url.as_bytes()))?;
-            member.client_ur_ls.iter().try_for_each(|url| self.text("ClientURL", url.as_bytes()))?;
+            member
+                .peer_ur_ls
+                .iter()
+                .try_for_each(|url| self.text("PeerURL", url.as_bytes()))?;
+            member
+                .client_ur_ls
+                .iter()
+                .try_for_each(|url| self.text("ClientURL", url.as_bytes()))?;
             self.field("IsLearner", member.is_learner)?;
             self.blank()?;
         }
@@ -267,7 +306,10 @@ impl Writer<'_> {
         self.field("RaftAppliedIndex", status.raft_applied_index)?;
         self.field("Errors", format_args!("[{}]", status.errors.join(" ")))?;
         self.text("Endpoint", endpoint.as_bytes())?;
-        self.text("DowngradeTargetVersion", downgrade.target_version.as_bytes())?;
+        self.text(
+            "DowngradeTargetVersion",
+            downgrade.target_version.as_bytes(),
+        )?;
         self.field("DowngradeEnabled", downgrade.enabled)?;
         self.blank()
     }
@@ -278,7 +320,8 @@ mod tests {
     use super::*;
     use crate::cmd::support::output::samples::*;
 
-    const HEADER: &str = "\"ClusterID\" : 1\n\"MemberID\" : 42\n\"Revision\" : 7\n\"RaftTerm\" : 2\n";
+    const HEADER: &str =
+        "\"ClusterID\" : 1\n\"MemberID\" : 42\n\"Revision\" : 7\n\"RaftTerm\" : 2\n";
     const KV: &str = "\"Key\" : \"foo\"\n\"CreateRevision\" : 2\n\"ModRevision\" : 3\n\"Version\" : 2\n\"Value\" : \"bar\"\n\
                       \"Lease\" : 255\n";
 
@@ -288,36 +331,54 @@ mod tests {
 
     #[expect(clippy::format_collect, reason = "a few lines of a test")]
     fn prev(kv: &str) -> String {
-        kv.lines().map(|line| format!("\"Prev{}\n", &line[1..])).collect()
+        kv.lines()
+            .map(|line| format!("\"Prev{}\n", &line[1..]))
+            .collect()
     }
 
     #[test]
     fn pairs_are_six_lines() {
         let reply = range();
-        let reply = Reply::Get { reply: &reply, values_only: false };
-        assert_eq!(fields(reply), format!("{HEADER}{KV}\"More\" : true\n\"Count\" : 3\n"));
+        let reply = Reply::Get {
+            reply: &reply,
+            values_only: false,
+        };
+        assert_eq!(
+            fields(reply),
+            format!("{HEADER}{KV}\"More\" : true\n\"Count\" : 3\n")
+        );
         assert_eq!(fields(Reply::Put(&put())), format!("{HEADER}{}", prev(KV)));
-        assert_eq!(fields(Reply::Del(&del())), format!("{HEADER}\"Deleted\" : 1\n{}", prev(KV)));
+        assert_eq!(
+            fields(Reply::Del(&del())),
+            format!("{HEADER}\"Deleted\" : 1\n{}", prev(KV))
+        );
     }
 
     #[test]
     fn nested_headers_omit_only_zero_revisions() {
         let text = fields(Reply::Txn(&txn()));
-        let start =
-            format!("{HEADER}\"Succeeded\" : true\n\"ClusterID\" : 0\n\"MemberID\" : 0\n\"Revision\" : 7\n\"RaftTerm\" : 0\n");
+        let start = format!(
+            "{HEADER}\"Succeeded\" : true\n\"ClusterID\" : 0\n\"MemberID\" : 0\n\"Revision\" : 7\n\"RaftTerm\" : 0\n"
+        );
         assert!(text.starts_with(&start), "{text}");
         assert!(
-            fields(Reply::MemberList(&members()))
-                .starts_with("\"ClusterID\" : 1\n\"MemberID\" : 42\n\"RaftTerm\" : 2\n\"ID\" : 42\n")
+            fields(Reply::MemberList(&members())).starts_with(
+                "\"ClusterID\" : 1\n\"MemberID\" : 42\n\"RaftTerm\" : 2\n\"ID\" : 42\n"
+            )
         );
     }
 
     #[test]
     fn events_have_their_type() {
         let text = fields(Reply::Watch(&watch()));
-        let last =
-            "\"Key\" : \"foo\"\n\"CreateRevision\" : 0\n\"ModRevision\" : 4\n\"Version\" : 0\n\"Value\" : \"\"\n\"Lease\" : 0\n";
-        assert_eq!(text, format!("{HEADER}\"Type\" : PUT\n{KV}\"Type\" : DELETE\n{}{last}", prev(KV)));
+        let last = "\"Key\" : \"foo\"\n\"CreateRevision\" : 0\n\"ModRevision\" : 4\n\"Version\" : 0\n\"Value\" : \"\"\n\"Lease\" : 0\n";
+        assert_eq!(
+            text,
+            format!(
+                "{HEADER}\"Type\" : PUT\n{KV}\"Type\" : DELETE\n{}{last}",
+                prev(KV)
+            )
+        );
     }
 
     #[test]
@@ -335,20 +396,27 @@ mod tests {
         assert!(status.ends_with("\"Errors\" : [e1 e2]\n\"Endpoint\" : \"a:2\"\n\"DowngradeTargetVersion\" : \"3.6\"\n\"DowngradeEnabled\" : true\n\n"), "{status}");
         assert_eq!(
             fields(Reply::HashKv(&hashes())),
-            format!("{HEADER}\"Endpoint\" : \"a:2\"\n\"Hash\" : 1084519789\n\"HashRevision\" : 7\n\n")
+            format!(
+                "{HEADER}\"Endpoint\" : \"a:2\"\n\"Hash\" : 1084519789\n\"HashRevision\" : 7\n\n"
+            )
         );
-        assert!(
-            fields(Reply::Health(&health()))
-                .starts_with("\"Endpoint\" : \"a:2\"\n\"Health\" : true\n\"Took\" : 1.5ms\n\"Error\" : \n\n")
+        assert!(fields(Reply::Health(&health())).starts_with(
+            "\"Endpoint\" : \"a:2\"\n\"Health\" : true\n\"Took\" : 1.5ms\n\"Error\" : \n\n"
+        ));
+        assert_eq!(
+            fields(Reply::Alarm(&alarms())),
+            format!("{HEADER}\"MemberID\" : 42\n\"AlarmType\" : NOSPACE\n\n")
         );
-        assert_eq!(fields(Reply::Alarm(&alarms())), format!("{HEADER}\"MemberID\" : 42\n\"AlarmType\" : NOSPACE\n\n"));
     }
 
     #[test]
     fn unknown_details_are_omitted() {
         let member = member();
         let list = [detail(&member), silent(&member)];
-        let text = fields(Reply::MemberDetails { header: &header(), members: &list });
+        let text = fields(Reply::MemberDetails {
+            header: &header(),
+            members: &list,
+        });
         let known = "\"ID\" : 42\n\"Name\" : \"m1\"\n\"Role\" : \"leader\"\n\"Health\" : true\n\"Lag\" : 0\n\"RaftTerm\" : 2\n\
                      \"DBSize\" : 20480\n\"DBSizeInUse\" : 16384\n\"Version\" : \"3.7.1\"\n\"Endpoint\" : \"http://a:2\"\n\n";
         let silent = "\"ID\" : 42\n\"Name\" : \"m1\"\n\"Role\" : \"follower\"\n\"Health\" : false\n\"Error\" : \"no answer\"\n\n";
@@ -358,7 +426,14 @@ mod tests {
     #[test]
     fn member_changes_have_no_fields() {
         let reply = member_added();
-        let reply = Reply::MemberAdd { name: "m2", peer_urls: "", reply: &reply };
-        assert_eq!(refused(&Fields { hex: false }, reply), "fields not supported as output format");
+        let reply = Reply::MemberAdd {
+            name: "m2",
+            peer_urls: "",
+            reply: &reply,
+        };
+        assert_eq!(
+            refused(&Fields { hex: false }, reply),
+            "fields not supported as output format"
+        );
     }
 }

@@ -27,7 +27,10 @@ impl Format {
 
 /// The error of a format that cannot print a reply.
 pub(crate) fn unsupported(format: &str) -> CliError {
-    CliError::new(Kind::Unsupported, format!("{format} not supported as output format"))
+    CliError::new(
+        Kind::Unsupported,
+        format!("{format} not supported as output format"),
+    )
 }
 
 /// Output format of the commands that work without a server.

@@ -46,14 +46,31 @@ pub(crate) struct MemberDetail<'r> {
 }
 
 pub(crate) fn details(list: &[MemberDetail<'_>]) -> Rows<10> {
-    let titles = ["ID", "Name", "Role", "Health", "Lag", "Raft Term", "Version", "DB Size", "In Use", "Endpoint"];
+    let titles = [
+        "ID",
+        "Name",
+        "Role",
+        "Health",
+        "Lag",
+        "Raft Term",
+        "Version",
+        "DB Size",
+        "In Use",
+        "Endpoint",
+    ];
     let rows = list.iter().map(|detail| {
-        let size = |size: Option<i64>| size.map(|size| human_bytes(size.max(0).unsigned_abs())).unwrap_or_default();
+        let size = |size: Option<i64>| {
+            size.map(|size| human_bytes(size.max(0).unsigned_abs()))
+                .unwrap_or_default()
+        };
         [
             format!("{:x}", detail.member.id),
             detail.member.name.clone(),
             detail.role.to_owned(),
-            detail.problem.as_ref().map_or_else(|| "healthy".to_owned(), |problem| format!("unhealthy: {problem}")),
+            detail.problem.as_ref().map_or_else(
+                || "healthy".to_owned(),
+                |problem| format!("unhealthy: {problem}"),
+            ),
             detail.lag.map(|lag| lag.to_string()).unwrap_or_default(),
             detail.term.map(|term| term.to_string()).unwrap_or_default(),
             detail.version.clone().unwrap_or_default(),
@@ -62,5 +79,8 @@ pub(crate) fn details(list: &[MemberDetail<'_>]) -> Rows<10> {
             detail.endpoint.clone().unwrap_or_default(),
         ]
     });
-    Rows { titles, rows: rows.collect() }
+    Rows {
+        titles,
+        rows: rows.collect(),
+    }
 }

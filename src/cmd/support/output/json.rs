@@ -32,36 +32,75 @@ impl Printer for Json {
             Reply::Txn(reply) => encode::line(out, &Txn::of(reply)),
             Reply::Watch(reply) => encode::line(out, &Watch::of(reply)),
             Reply::LeaseGrant(reply) => {
-                let grant = Grant { id: reply.id, ttl: reply.ttl, error: Some(&reply.error) };
+                let grant = Grant {
+                    id: reply.id,
+                    ttl: reply.ttl,
+                    error: Some(&reply.error),
+                };
                 encode::line(out, &Lease::new(&reply.header, grant))
             }
-            Reply::LeaseKeepAlive(reply) => {
-                encode::line(out, &Lease::new(&reply.header, Grant { id: reply.id, ttl: reply.ttl, error: None }))
-            }
+            Reply::LeaseKeepAlive(reply) => encode::line(
+                out,
+                &Lease::new(
+                    &reply.header,
+                    Grant {
+                        id: reply.id,
+                        ttl: reply.ttl,
+                        error: None,
+                    },
+                ),
+            ),
             Reply::LeaseRevoke { reply, .. } => encode::line(out, &plain(reply)),
-            Reply::LeaseTimeToLive { reply, .. } => encode::line(out, &Lease::new(&reply.header, TimeToLive::of(reply))),
+            Reply::LeaseTimeToLive { reply, .. } => {
+                encode::line(out, &Lease::new(&reply.header, TimeToLive::of(reply)))
+            }
             Reply::LeaseList(reply) => {
-                let leases: Vec<_> = reply.leases.iter().map(|lease| json!({"id": lease.id})).collect();
+                let leases: Vec<_> = reply
+                    .leases
+                    .iter()
+                    .map(|lease| json!({"id": lease.id}))
+                    .collect();
                 encode::line(out, &Lease::new(&reply.header, json!({"leases": leases})))
             }
-            Reply::MemberAdd { reply, .. } => self.members(out, &reply.header, reply.member.as_ref(), &reply.members),
-            Reply::MemberAwaitingStart { reply, .. } => self.members(out, &reply.header, reply.member.as_ref(), &reply.members),
-            Reply::MemberUnchanged { id, reply, .. } => {
-                self.members(out, &reply.header, reply.members.iter().find(|member| member.id == id), &reply.members)
+            Reply::MemberAdd { reply, .. } => {
+                self.members(out, &reply.header, reply.member.as_ref(), &reply.members)
             }
+            Reply::MemberAwaitingStart { reply, .. } => {
+                self.members(out, &reply.header, reply.member.as_ref(), &reply.members)
+            }
+            Reply::MemberUnchanged { id, reply, .. } => self.members(
+                out,
+                &reply.header,
+                reply.members.iter().find(|member| member.id == id),
+                &reply.members,
+            ),
             Reply::MemberDetails { header, members } => self.details(out, header, members),
             Reply::Plan(steps) => encode::line(out, &guided::Plan { steps }),
-            Reply::MemberRemove { reply, .. } => self.members(out, &reply.header, None, &reply.members),
-            Reply::MemberUpdate { reply, .. } => self.members(out, &reply.header, None, &reply.members),
-            Reply::MemberPromote { reply, .. } => self.members(out, &reply.header, None, &reply.members),
+            Reply::MemberRemove { reply, .. } => {
+                self.members(out, &reply.header, None, &reply.members)
+            }
+            Reply::MemberUpdate { reply, .. } => {
+                self.members(out, &reply.header, None, &reply.members)
+            }
+            Reply::MemberPromote { reply, .. } => {
+                self.members(out, &reply.header, None, &reply.members)
+            }
             Reply::MemberList(reply) => self.members(out, &reply.header, None, &reply.members),
             Reply::Health(list) => encode::line(out, &non_empty(list.iter().map(Health::of))),
-            Reply::Status(list) => {
-                encode::line(out, &non_empty(list.iter().map(|(endpoint, reply)| Status { endpoint, status: plain(reply) })))
-            }
-            Reply::HashKv(list) => {
-                encode::line(out, &non_empty(list.iter().map(|(endpoint, reply)| HashKv { endpoint, reply: plain(reply) })))
-            }
+            Reply::Status(list) => encode::line(
+                out,
+                &non_empty(list.iter().map(|(endpoint, reply)| Status {
+                    endpoint,
+                    status: plain(reply),
+                })),
+            ),
+            Reply::HashKv(list) => encode::line(
+                out,
+                &non_empty(list.iter().map(|(endpoint, reply)| HashKv {
+                    endpoint,
+                    reply: plain(reply),
+                })),
+            ),
             Reply::MoveLeader { reply, .. } => encode::line(out, &plain(reply)),
             Reply::Downgrade { reply, .. } => encode::line(out, &plain(reply)),
             Reply::Alarm(reply) => encode::line(out, &plain(reply)),
@@ -99,17 +138,38 @@ mod tests {
     #[test]
     fn zero_values_are_left_out() {
         assert_eq!(json(Reply::Put(&PutResponse::default())), "{}");
-        let empty = RangeResponse { header: Some(Default::default()), ..Default::default() };
-        assert_eq!(json(Reply::Get { reply: &empty, values_only: false }), r#"{"header":{}}"#);
+        let empty = RangeResponse {
+            header: Some(Default::default()),
+            ..Default::default()
+        };
+        assert_eq!(
+            json(Reply::Get {
+                reply: &empty,
+                values_only: false
+            }),
+            r#"{"header":{}}"#
+        );
     }
 
     #[test]
     fn pairs_have_base64_and_numbers() {
-        assert_eq!(json(Reply::Put(&put())), format!(r#"{{"header":{HEADER},"prev_kv":{KV}}}"#));
+        assert_eq!(
+            json(Reply::Put(&put())),
+            format!(r#"{{"header":{HEADER},"prev_kv":{KV}}}"#)
+        );
         let reply = range();
-        let text = json(Reply::Get { reply: &reply, values_only: false });
-        assert_eq!(text, format!(r#"{{"header":{HEADER},"kvs":[{KV}],"more":true,"count":3}}"#));
-        assert_eq!(json(Reply::Del(&del())), format!(r#"{{"header":{HEADER},"deleted":1,"prev_kvs":[{KV}]}}"#));
+        let text = json(Reply::Get {
+            reply: &reply,
+            values_only: false,
+        });
+        assert_eq!(
+            text,
+            format!(r#"{{"header":{HEADER},"kvs":[{KV}],"more":true,"count":3}}"#)
+        );
+        assert_eq!(
+            json(Reply::Del(&del())),
+            format!(r#"{{"header":{HEADER},"deleted":1,"prev_kvs":[{KV}]}}"#)
+        );
     }
 
     #[test]
@@ -123,36 +183,81 @@ mod tests {
 
     #[test]
     fn watches_have_capital_names_and_show_their_zeros() {
-        let events = format!(r#"[{{"kv":{KV}}},{{"type":1,"kv":{{"key":"Zm9v","mod_revision":4}},"prev_kv":{KV}}}]"#);
+        let events = format!(
+            r#"[{{"kv":{KV}}},{{"type":1,"kv":{{"key":"Zm9v","mod_revision":4}},"prev_kv":{KV}}}]"#
+        );
         let rest = r#""CompactRevision":0,"Canceled":false,"Created":false,"CancelReason":"""#;
-        assert_eq!(json(Reply::Watch(&watch())), format!(r#"{{"Header":{HEADER},"Events":{events},{rest}}}"#));
-        let progress = WatchResponse { header: header(), ..Default::default() };
-        assert_eq!(json(Reply::Watch(&progress)), format!(r#"{{"Header":{HEADER},"Events":null,{rest}}}"#));
+        assert_eq!(
+            json(Reply::Watch(&watch())),
+            format!(r#"{{"Header":{HEADER},"Events":{events},{rest}}}"#)
+        );
+        let progress = WatchResponse {
+            header: header(),
+            ..Default::default()
+        };
+        assert_eq!(
+            json(Reply::Watch(&progress)),
+            format!(r#"{{"Header":{HEADER},"Events":null,{rest}}}"#)
+        );
     }
 
     #[test]
     fn leases_have_the_header_among_their_fields() {
-        assert_eq!(json(Reply::LeaseGrant(&grant())), format!(r#"{{{FLAT},"ID":255,"TTL":60,"Error":""}}"#));
-        assert_eq!(json(Reply::LeaseKeepAlive(&keep_alive())), format!(r#"{{{FLAT},"ID":255,"TTL":60}}"#));
-        assert_eq!(json(Reply::LeaseList(&leases())), format!(r#"{{{FLAT},"leases":[{{"id":255}}]}}"#));
+        assert_eq!(
+            json(Reply::LeaseGrant(&grant())),
+            format!(r#"{{{FLAT},"ID":255,"TTL":60,"Error":""}}"#)
+        );
+        assert_eq!(
+            json(Reply::LeaseKeepAlive(&keep_alive())),
+            format!(r#"{{{FLAT},"ID":255,"TTL":60}}"#)
+        );
+        assert_eq!(
+            json(Reply::LeaseList(&leases())),
+            format!(r#"{{{FLAT},"leases":[{{"id":255}}]}}"#)
+        );
         let mut reply = time_to_live_reply();
-        let text = json(Reply::LeaseTimeToLive { reply: &reply, keys: true });
-        assert_eq!(text, format!(r#"{{{FLAT},"id":255,"ttl":59,"granted-ttl":60,"keys":["YQ==","Yg=="]}}"#));
+        let text = json(Reply::LeaseTimeToLive {
+            reply: &reply,
+            keys: true,
+        });
+        assert_eq!(
+            text,
+            format!(r#"{{{FLAT},"id":255,"ttl":59,"granted-ttl":60,"keys":["YQ==","Yg=="]}}"#)
+        );
         reply.keys.clear();
-        let text = json(Reply::LeaseTimeToLive { reply: &reply, keys: false });
-        assert_eq!(text, format!(r#"{{{FLAT},"id":255,"ttl":59,"granted-ttl":60,"keys":null}}"#));
+        let text = json(Reply::LeaseTimeToLive {
+            reply: &reply,
+            keys: false,
+        });
+        assert_eq!(
+            text,
+            format!(r#"{{{FLAT},"id":255,"ttl":59,"granted-ttl":60,"keys":null}}"#)
+        );
     }
 
     #[test]
     fn members_are_numbers_or_hexadecimal_texts() {
-        let urls = r#""name":"m1","peerURLs":["http://a:1","http://b:1"],"clientURLs":["http://a:2"]"#;
+        let urls =
+            r#""name":"m1","peerURLs":["http://a:1","http://b:1"],"clientURLs":["http://a:2"]"#;
         let header = r#"{"cluster_id":1,"member_id":42,"raft_term":2}"#;
-        assert_eq!(json(Reply::MemberList(&members())), format!(r#"{{"header":{header},"members":[{{"ID":42,{urls}}}]}}"#));
+        assert_eq!(
+            json(Reply::MemberList(&members())),
+            format!(r#"{{"header":{header},"members":[{{"ID":42,{urls}}}]}}"#)
+        );
         let header = r#"{"cluster_id":"1","member_id":"2a","raft_term":2}"#;
         let reply = member_added();
-        let text = printed(&Json { hex: true }, Reply::MemberAdd { name: "m2", peer_urls: "", reply: &reply });
+        let text = printed(
+            &Json { hex: true },
+            Reply::MemberAdd {
+                name: "m2",
+                peer_urls: "",
+                reply: &reply,
+            },
+        );
         let added = r#"{"ID":"2b","peerURLs":["http://c:1"],"isLearner":true}"#;
-        let expected = format!(r#"{{"header":{header},"member":{added},"members":[{{"ID":"2a",{urls}}},{added}]}}"#);
+        let expected = format!(
+            r#"{{"header":{header},"member":{added},"members":[{{"ID":"2a",{urls}}},{added}]}}"#
+        );
         assert_eq!(text.trim_end(), expected);
     }
 
@@ -160,20 +265,31 @@ mod tests {
     fn unknown_details_are_omitted() {
         let member = member();
         let list = [detail(&member), silent(&member)];
-        let urls = r#""name":"m1","peerURLs":["http://a:1","http://b:1"],"clientURLs":["http://a:2"]"#;
+        let urls =
+            r#""name":"m1","peerURLs":["http://a:1","http://b:1"],"clientURLs":["http://a:2"]"#;
         let known = format!(
             r#"{{"ID":42,{urls},"role":"leader","health":true,"endpoint":"http://a:2","lag":0,"raftTerm":2,"version":"3.7.1","dbSize":20480,"dbSizeInUse":16384}}"#
         );
-        let silent = format!(r#"{{"ID":42,{urls},"role":"follower","health":false,"error":"no answer"}}"#);
-        let text = json(Reply::MemberDetails { header: &header(), members: &list });
-        assert_eq!(text, format!(r#"{{"header":{HEADER},"members":[{known},{silent}]}}"#));
+        let silent =
+            format!(r#"{{"ID":42,{urls},"role":"follower","health":false,"error":"no answer"}}"#);
+        let text = json(Reply::MemberDetails {
+            header: &header(),
+            members: &list,
+        });
+        assert_eq!(
+            text,
+            format!(r#"{{"header":{HEADER},"members":[{known},{silent}]}}"#)
+        );
     }
 
     #[test]
     fn plans_have_the_votes_before_and_after() {
         let votes = r#""before":{"voters":3,"quorum":2,"healthy":3},"after":{"voters":4,"quorum":3,"healthy":4}"#;
         let step = format!(r#"{{"step":"promote","text":"promote m2: voters 3 → 4",{votes}}}"#);
-        assert_eq!(json(Reply::Plan(&plan())), format!(r#"{{"steps":[{step}]}}"#));
+        assert_eq!(
+            json(Reply::Plan(&plan())),
+            format!(r#"{{"steps":[{step}]}}"#)
+        );
     }
 
     #[test]
@@ -195,8 +311,17 @@ mod tests {
 
     #[test]
     fn alarms_are_numbers() {
-        assert_eq!(json(Reply::Alarm(&alarms())), format!(r#"{{"header":{HEADER},"alarms":[{{"memberID":42,"alarm":1}}]}}"#));
-        let disarmed = AlarmResponse { header: None, ..alarms() };
-        assert_eq!(json(Reply::Alarm(&disarmed)), r#"{"alarms":[{"memberID":42,"alarm":1}]}"#);
+        assert_eq!(
+            json(Reply::Alarm(&alarms())),
+            format!(r#"{{"header":{HEADER},"alarms":[{{"memberID":42,"alarm":1}}]}}"#)
+        );
+        let disarmed = AlarmResponse {
+            header: None,
+            ..alarms()
+        };
+        assert_eq!(
+            json(Reply::Alarm(&disarmed)),
+            r#"{"alarms":[{"memberID":42,"alarm":1}]}"#
+        );
     }
 }

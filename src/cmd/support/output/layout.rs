@@ -27,8 +27,16 @@ pub(crate) struct RowWriter {
 
 impl RowWriter {
     /// Writes rows that all have the same columns.
-    pub(crate) fn page(&mut self, out: &mut dyn Write, layout: Layout, decode: Decode, rows: &[Row<'_>]) -> io::Result<()> {
-        let Some(first) = rows.first() else { return Ok(()) };
+    pub(crate) fn page(
+        &mut self,
+        out: &mut dyn Write,
+        layout: Layout,
+        decode: Decode,
+        rows: &[Row<'_>],
+    ) -> io::Result<()> {
+        let Some(first) = rows.first() else {
+            return Ok(());
+        };
         let names: Vec<String> = first.iter().map(|(name, _)| (*name).to_owned()).collect();
         if names != self.names {
             if layout == Layout::Csv {
@@ -37,20 +45,37 @@ impl RowWriter {
             (self.names, self.table) = (names, PagedTable::default());
         }
         if layout == Layout::Table {
-            let width = console::Term::stdout().size_checked().map_or(usize::MAX, |(_, columns)| columns.into());
+            let width = console::Term::stdout()
+                .size_checked()
+                .map_or(usize::MAX, |(_, columns)| columns.into());
             return self.table.write(out, rows, decode, width);
         }
         for row in rows {
             let (object, cells) = (Object(row, decode), row.iter().map(|(_, cell)| cell));
             match layout {
                 Layout::Json => {
-                    write!(out, "{}\n  {}", if self.is_list_open { ',' } else { '[' }, serde_json::to_string(&object)?)?;
+                    write!(
+                        out,
+                        "{}\n  {}",
+                        if self.is_list_open { ',' } else { '[' },
+                        serde_json::to_string(&object)?
+                    )?;
                 }
                 Layout::Ndjson => writeln!(out, "{}", serde_json::to_string(&object)?)?,
                 Layout::Yaml => write!(out, "{}", yaml::to_string(&[object]))?,
-                Layout::Csv => write_csv(out, &cells.map(|cell| cell.text(decode)).collect::<Vec<_>>())?,
+                Layout::Csv => write_csv(
+                    out,
+                    &cells.map(|cell| cell.text(decode)).collect::<Vec<_>>(),
+                )?,
                 Layout::Plain | Layout::Table => {
-                    writeln!(out, "{}", cells.map(|cell| one_field(cell.display(decode))).collect::<Vec<_>>().join("\t"))?;
+                    writeln!(
+                        out,
+                        "{}",
+                        cells
+                            .map(|cell| one_field(cell.display(decode)))
+                            .collect::<Vec<_>>()
+                            .join("\t")
+                    )?;
                 }
             }
             self.is_list_open = true;
@@ -78,7 +103,11 @@ impl Serialize for Object<'_> {
 }
 
 fn one_field(text: String) -> String {
-    if text.contains(['\t', '\n']) { quote(text.as_bytes()) } else { text }
+    if text.contains(['\t', '\n']) {
+        quote(text.as_bytes())
+    } else {
+        text
+    }
 }
 
 /// Formats in memory, because the errors of `csv` would hide a broken pipe.

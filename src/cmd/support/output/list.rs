@@ -36,7 +36,10 @@ pub(crate) struct RowOptions {
 impl Output {
     /// An output in a layout, for commands without the global flags.
     pub(crate) fn in_layout(layout: Layout) -> Self {
-        Self::new(Format::Simple, false).with(RowOptions { layout: Some(layout), ..Default::default() })
+        Self::new(Format::Simple, false).with(RowOptions {
+            layout: Some(layout),
+            ..Default::default()
+        })
     }
 
     /// Whether a format was requested, by `--output` or `--write-out`.
@@ -64,7 +67,9 @@ impl Output {
 
     /// How keys and values are shown in rows.
     pub(crate) fn decode(&self) -> Decode {
-        self.options.decode.unwrap_or(if self.hex { Decode::Hex } else { Decode::Auto })
+        self.options
+            .decode
+            .unwrap_or(if self.hex { Decode::Hex } else { Decode::Auto })
     }
 
     /// Prints a complete list.
@@ -74,7 +79,11 @@ impl Output {
 
     /// Begins a list of any length.
     pub(crate) fn list(&self) -> List<'_> {
-        List { output: self, rows: Vec::new(), bytes: 0 }
+        List {
+            output: self,
+            rows: Vec::new(),
+            bytes: 0,
+        }
     }
 
     /// Prints the result of a command: the row if a format was requested, otherwise the text.
@@ -93,7 +102,11 @@ impl Output {
 
     /// Prints a line that etcdctl prints in all formats, or the row with `--output`.
     pub(crate) fn line_or_row(&self, text: &str, row: Row<'_>) -> Result<(), CliError> {
-        if self.options.layout.is_some() { self.rows(&[row]) } else { line(text) }
+        if self.options.layout.is_some() {
+            self.rows(&[row])
+        } else {
+            line(text)
+        }
     }
 
     /// Prints a line that etcdctl prints in all formats. With `--output` it goes to standard error.
@@ -107,20 +120,43 @@ impl Output {
 
     /// Prints a JSON object as one row, or an array of objects with equal fields as a list.
     pub(crate) fn document(&self, document: &Value) -> Result<(), CliError> {
-        let objects =
-            document.as_array().map_or(std::slice::from_ref(document), Vec::as_slice).iter().filter_map(Value::as_object);
-        let rows = objects.map(|object| object.iter().map(|(name, value)| (name.as_str(), value.clone().into())).collect());
+        let objects = document
+            .as_array()
+            .map_or(std::slice::from_ref(document), Vec::as_slice)
+            .iter()
+            .filter_map(Value::as_object);
+        let rows = objects.map(|object| {
+            object
+                .iter()
+                .map(|(name, value)| (name.as_str(), value.clone().into()))
+                .collect()
+        });
         self.rows(&rows.collect::<Vec<_>>())
     }
 
     /// Passes a row to the shell, if it is the first one of the command.
     pub(crate) fn remember<'n>(&self, row: impl FnOnce() -> Option<Row<'n>>) {
-        if let Some(mut first) = self.options.first_row.as_ref().map(|first| first.lock()).filter(|first| first.is_none()) {
-            *first = row().map(|row| row.into_iter().map(|(name, cell)| (name.to_owned(), cell)).collect());
+        if let Some(mut first) = self
+            .options
+            .first_row
+            .as_ref()
+            .map(|first| first.lock())
+            .filter(|first| first.is_none())
+        {
+            *first = row().map(|row| {
+                row.into_iter()
+                    .map(|(name, cell)| (name.to_owned(), cell))
+                    .collect()
+            });
         }
     }
 
-    pub(super) fn write_rows(&self, out: &mut dyn Write, rows: &[Row<'_>], is_end: bool) -> Result<(), CliError> {
+    pub(super) fn write_rows(
+        &self,
+        out: &mut dyn Write,
+        rows: &[Row<'_>],
+        is_end: bool,
+    ) -> Result<(), CliError> {
         self.check_rows()?;
         self.remember(|| rows.first().cloned());
         let mut writer = self.writer.lock();
@@ -143,7 +179,12 @@ impl List<'_> {
     /// Adds a row. All rows must have the same columns.
     pub(crate) fn push(&mut self, row: Row<'static>) -> Result<(), CliError> {
         for (_, cell) in &row {
-            self.bytes += size_of::<Cell>() + if let Cell::Key(bytes) | Cell::Value(bytes) = cell { bytes.len() } else { 0 };
+            self.bytes += size_of::<Cell>()
+                + if let Cell::Key(bytes) | Cell::Value(bytes) = cell {
+                    bytes.len()
+                } else {
+                    0
+                };
         }
         // A slice of a response would keep the whole response in memory.
         let detached = row.into_iter().map(|(name, cell)| match cell {
@@ -156,7 +197,11 @@ impl List<'_> {
             return Ok(());
         }
         self.bytes = 0;
-        self.output.write_rows(&mut io::BufWriter::new(io::stdout().lock()), &std::mem::take(&mut self.rows), false)
+        self.output.write_rows(
+            &mut io::BufWriter::new(io::stdout().lock()),
+            &std::mem::take(&mut self.rows),
+            false,
+        )
     }
 
     /// Prints the last rows.
@@ -177,13 +222,26 @@ impl Output {
     /// Creates an output. `hex` prints byte strings and ids in hexadecimal, if the format supports
     /// it.
     pub(crate) fn new(format: Format, hex: bool) -> Self {
-        Self { format, hex, options: RowOptions::default(), writer: Default::default() }
+        Self {
+            format,
+            hex,
+            options: RowOptions::default(),
+            writer: Default::default(),
+        }
     }
 
     /// Adds the settings for rows. Every layout counts as [`Format::Json`], so that commands omit
     /// the lines that are meant for people.
     pub(crate) fn with(self, options: RowOptions) -> Self {
-        Self { format: if options.layout.is_some() { Format::Json } else { self.format }, options, ..self }
+        Self {
+            format: if options.layout.is_some() {
+                Format::Json
+            } else {
+                self.format
+            },
+            options,
+            ..self
+        }
     }
 
     /// Whether the output is a terminal, and no format was requested.
@@ -216,7 +274,10 @@ impl Output {
             return self.write_rows(out, &rows, !is_notification);
         }
         self.remember(|| reply_rows::rows(reply).into_iter().next());
-        let decode = self.options.decode.or(self.is_for_person().then_some(Decode::Auto));
+        let decode = self
+            .options
+            .decode
+            .or(self.is_for_person().then_some(Decode::Auto));
         printer(self.format, self.hex, decode).print(out, reply)
     }
 }

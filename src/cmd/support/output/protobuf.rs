@@ -21,9 +21,13 @@ impl Printer for Protobuf {
             Reply::Txn(reply) => reply.encode_to_vec(),
             // The client manages watch ids itself and prints the cancel reason to stderr, so both
             // are omitted.
-            Reply::Watch(reply) => {
-                WatchResponse { watch_id: 0, cancel_reason: String::new(), fragment: false, ..reply.clone() }.encode_to_vec()
+            Reply::Watch(reply) => WatchResponse {
+                watch_id: 0,
+                cancel_reason: String::new(),
+                fragment: false,
+                ..reply.clone()
             }
+            .encode_to_vec(),
             Reply::LeaseRevoke { reply, .. } => reply.encode_to_vec(),
             Reply::MemberAdd { reply, .. } => reply.encode_to_vec(),
             Reply::MemberAwaitingStart { reply, .. } => reply.encode_to_vec(),
@@ -67,23 +71,39 @@ mod tests {
     fn a_reply_can_be_decoded_again() {
         let mut bytes = Vec::new();
         let reply = range();
-        Protobuf.print(&mut bytes, Reply::Get { reply: &reply, values_only: false }).unwrap();
+        Protobuf
+            .print(
+                &mut bytes,
+                Reply::Get {
+                    reply: &reply,
+                    values_only: false,
+                },
+            )
+            .unwrap();
         assert_eq!(RangeResponse::decode(&*bytes).unwrap(), reply);
     }
 
     #[test]
     fn a_watch_keeps_its_events() {
         let mut bytes = Vec::new();
-        let reply = WatchResponse { watch_id: 3, ..watch() };
+        let reply = WatchResponse {
+            watch_id: 3,
+            ..watch()
+        };
         Protobuf.print(&mut bytes, Reply::Watch(&reply)).unwrap();
         assert_eq!(WatchResponse::decode(&*bytes).unwrap(), watch());
     }
 
     #[test]
     fn lease_replies_are_headers_only() {
-        assert_eq!(refused(&Protobuf, Reply::HashKv(&hashes())), "protobuf not supported as output format");
+        assert_eq!(
+            refused(&Protobuf, Reply::HashKv(&hashes())),
+            "protobuf not supported as output format"
+        );
         let mut bytes = Vec::new();
-        Protobuf.print(&mut bytes, Reply::LeaseList(&leases())).unwrap();
+        Protobuf
+            .print(&mut bytes, Reply::LeaseList(&leases()))
+            .unwrap();
         assert_eq!(ResponseHeader::decode(&*bytes).ok(), header());
     }
 }

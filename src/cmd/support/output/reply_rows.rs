@@ -13,34 +13,70 @@ pub(crate) fn is_list(reply: Reply<'_>) -> bool {
     use Reply::{Alarm, FileHash, FileStatus, HashKv, Health, MemberDetails, MemberList, Status};
     matches!(
         reply,
-        MemberList(_) | MemberDetails { .. } | Health(_) | Status(_) | HashKv(_) | Alarm(_) | FileStatus(_) | FileHash(_)
+        MemberList(_)
+            | MemberDetails { .. }
+            | Health(_)
+            | Status(_)
+            | HashKv(_)
+            | Alarm(_)
+            | FileStatus(_)
+            | FileHash(_)
     )
 }
 
 pub(crate) fn rows(reply: Reply<'_>) -> Vec<Row<'static>> {
     match reply {
         Reply::Get { reply, .. } => each(&reply.kvs, key_row),
-        Reply::Put(reply) => with_keys(row!["revision" => revision(&reply.header)], reply.prev_kv.as_slice()),
-        Reply::Del(reply) => with_keys(row!["deleted" => reply.deleted, "revision" => revision(&reply.header)], &reply.prev_kvs),
+        Reply::Put(reply) => with_keys(
+            row!["revision" => revision(&reply.header)],
+            reply.prev_kv.as_slice(),
+        ),
+        Reply::Del(reply) => with_keys(
+            row!["deleted" => reply.deleted, "revision" => revision(&reply.header)],
+            &reply.prev_kvs,
+        ),
         Reply::Txn(reply) => transaction(reply),
         Reply::Watch(reply) => each(&reply.events, event),
         Reply::LeaseGrant(reply) => vec![row!["id" => Cell::lease(reply.id), "ttl" => reply.ttl]],
-        Reply::LeaseKeepAlive(reply) => vec![row!["id" => Cell::lease(reply.id), "ttl" => reply.ttl]],
-        Reply::LeaseRevoke { id, reply } => vec![row!["id" => Cell::lease(id), "revision" => revision(&reply.header)]],
+        Reply::LeaseKeepAlive(reply) => {
+            vec![row!["id" => Cell::lease(reply.id), "ttl" => reply.ttl]]
+        }
+        Reply::LeaseRevoke { id, reply } => {
+            vec![row!["id" => Cell::lease(id), "revision" => revision(&reply.header)]]
+        }
         Reply::LeaseTimeToLive { reply, keys } => vec![row![
             "id" => Cell::lease(reply.id), "ttl" => reply.ttl, "granted_ttl" => reply.granted_ttl,
             "keys" => keys.then(|| reply.keys.iter().map(|key| lossless(key)).collect::<Value>()),
         ]],
         Reply::LeaseList(reply) => each(&reply.leases, |lease| row!["id" => Cell::lease(lease.id)]),
-        Reply::MemberAdd { name, peer_urls, reply } | Reply::MemberAwaitingStart { name, peer_urls, reply } => {
+        Reply::MemberAdd {
+            name,
+            peer_urls,
+            reply,
+        }
+        | Reply::MemberAwaitingStart {
+            name,
+            peer_urls,
+            reply,
+        } => {
             let id = reply.member.as_ref().map_or(0, |member| member.id);
             let cluster = super::rows::initial_cluster(name, reply);
-            vec![row!["id" => Cell::member(id), "name" => name, "peer_urls" => peer_urls, "initial_cluster" => cluster]]
+            vec![
+                row!["id" => Cell::member(id), "name" => name, "peer_urls" => peer_urls, "initial_cluster" => cluster],
+            ]
         }
-        Reply::MemberUnchanged { id, .. } => vec![row!["id" => Cell::member(id), "result" => "unchanged"]],
-        Reply::MemberRemove { id, .. } => vec![row!["id" => Cell::member(id), "result" => "removed"]],
-        Reply::MemberUpdate { id, .. } => vec![row!["id" => Cell::member(id), "result" => "updated"]],
-        Reply::MemberPromote { id, .. } => vec![row!["id" => Cell::member(id), "result" => "promoted"]],
+        Reply::MemberUnchanged { id, .. } => {
+            vec![row!["id" => Cell::member(id), "result" => "unchanged"]]
+        }
+        Reply::MemberRemove { id, .. } => {
+            vec![row!["id" => Cell::member(id), "result" => "removed"]]
+        }
+        Reply::MemberUpdate { id, .. } => {
+            vec![row!["id" => Cell::member(id), "result" => "updated"]]
+        }
+        Reply::MemberPromote { id, .. } => {
+            vec![row!["id" => Cell::member(id), "result" => "promoted"]]
+        }
         Reply::MemberList(reply) => each(&reply.members, member),
         Reply::MemberDetails { members, .. } => each(members, |detail| {
             let size = |size: Option<i64>| size.map_or(Value::Null.into(), Cell::Size);
@@ -68,8 +104,16 @@ pub(crate) fn rows(reply: Reply<'_>) -> Vec<Row<'static>> {
                 _ => "follower".into(),
             };
             // Before 3.6, etcd does not report its space quota.
-            let quota = if status.db_size_quota == 0 { Value::Null.into() } else { Cell::Size(status.db_size_quota) };
-            let downgrade = status.downgrade_info.clone().filter(|info| info.enabled).map(|info| info.target_version);
+            let quota = if status.db_size_quota == 0 {
+                Value::Null.into()
+            } else {
+                Cell::Size(status.db_size_quota)
+            };
+            let downgrade = status
+                .downgrade_info
+                .clone()
+                .filter(|info| info.enabled)
+                .map(|info| info.target_version);
             row![
                 "endpoint" => endpoint.as_str(), "id" => Cell::member(id), "role" => role, "version" => &*status.version,
                 "storage" => &*status.storage_version, "db_size" => Cell::Size(status.db_size),
@@ -82,8 +126,12 @@ pub(crate) fn rows(reply: Reply<'_>) -> Vec<Row<'static>> {
             list,
             |(endpoint, of)| row!["endpoint" => endpoint.as_str(), "hash" => of.hash, "revision" => Some(of.hash_revision).filter(|known| *known != 0)],
         ),
-        Reply::Downgrade { step, reply } => vec![row!["step" => step, "cluster_version" => reply.version.as_str()]],
-        Reply::MoveLeader { from, to, .. } => vec![row!["from" => Cell::member(from), "to" => Cell::member(to)]],
+        Reply::Downgrade { step, reply } => {
+            vec![row!["step" => step, "cluster_version" => reply.version.as_str()]]
+        }
+        Reply::MoveLeader { from, to, .. } => {
+            vec![row!["from" => Cell::member(from), "to" => Cell::member(to)]]
+        }
         Reply::Alarm(reply) => each(
             &reply.alarms,
             |of| row!["member" => Cell::member(of.member_id), "alarm" => Cell::Coloured(Color::Red, of.alarm().as_str_name().into())],
@@ -93,7 +141,9 @@ pub(crate) fn rows(reply: Reply<'_>) -> Vec<Row<'static>> {
             "size" => Cell::Size(of.bytes as i64), "version" => &*of.version,
         ]],
         Reply::FileHash(of) => {
-            vec![row!["hash" => of.hash, "revision" => of.revision, "compact_revision" => of.compact_revision]]
+            vec![
+                row!["hash" => of.hash, "revision" => of.revision, "compact_revision" => of.compact_revision],
+            ]
         }
         Reply::Auth(reply) => auth(reply),
     }
@@ -109,7 +159,14 @@ pub(crate) fn key_row(kv: &KeyValue) -> Row<'static> {
 
 /// The kind of an event.
 pub(crate) fn event_cell(kind: EventType) -> Cell {
-    Cell::Coloured(if kind == EventType::Put { Color::Green } else { Color::Red }, kind.as_str_name().into())
+    Cell::Coloured(
+        if kind == EventType::Put {
+            Color::Green
+        } else {
+            Color::Red
+        },
+        kind.as_str_name().into(),
+    )
 }
 
 fn each<T>(list: &[T], row: fn(&T) -> Row<'static>) -> Vec<Row<'static>> {
@@ -121,7 +178,11 @@ fn revision(header: &Option<ResponseHeader>) -> i64 {
 }
 
 fn health(is_healthy: bool) -> Cell {
-    if is_healthy { Cell::Coloured(Color::Green, "healthy".into()) } else { Cell::Coloured(Color::Red, "unhealthy".into()) }
+    if is_healthy {
+        Cell::Coloured(Color::Green, "healthy".into())
+    } else {
+        Cell::Coloured(Color::Red, "unhealthy".into())
+    }
 }
 
 fn value(kv: Option<&KeyValue>) -> Cell {
@@ -133,7 +194,13 @@ fn with_keys(result: Row<'static>, previous: &[KeyValue]) -> Vec<Row<'static>> {
     if previous.is_empty() {
         return vec![result];
     }
-    let row = |kv: &KeyValue| [result.clone(), row!["key" => Cell::Key(kv.key.clone()), "previous" => value(Some(kv))]].concat();
+    let row = |kv: &KeyValue| {
+        [
+            result.clone(),
+            row!["key" => Cell::Key(kv.key.clone()), "previous" => value(Some(kv))],
+        ]
+        .concat()
+    };
     previous.iter().map(row).collect()
 }
 
@@ -178,7 +245,11 @@ fn transaction(reply: &TxnResponse) -> Vec<Row<'static>> {
         };
         rows.extend((0..kvs.len().max(1)).map(|at| row(Some(operation), count, kvs.get(at))));
     }
-    if rows.is_empty() { vec![row(None, 0, None)] } else { rows }
+    if rows.is_empty() {
+        vec![row(None, 0, None)]
+    } else {
+        rows
+    }
 }
 
 fn auth(reply: AuthReply<'_>) -> Vec<Row<'static>> {
@@ -194,8 +265,12 @@ fn auth(reply: AuthReply<'_>) -> Vec<Row<'static>> {
             rows.collect()
         }
         AuthReply::Roles(reply) => each(&reply.roles, |role| row!["role" => role.as_str()]),
-        AuthReply::User { name, reply } => vec![row!["user" => name, "roles" => reply.roles.clone()]],
+        AuthReply::User { name, reply } => {
+            vec![row!["user" => name, "roles" => reply.roles.clone()]]
+        }
         AuthReply::Users(reply) => each(&reply.users, |user| row!["user" => user.as_str()]),
-        AuthReply::Status(reply) => vec![row!["enabled" => reply.enabled, "auth_revision" => reply.auth_revision]],
+        AuthReply::Status(reply) => {
+            vec![row!["enabled" => reply.enabled, "auth_revision" => reply.auth_revision]]
+        }
     }
 }

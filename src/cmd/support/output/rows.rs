@@ -3,7 +3,9 @@
 
 use crate::cmd::support::gotext::human_bytes;
 use quorate_core::offline::backup::{FileHash, FileStatus};
-use quorate_proto::etcdserverpb::{HashKvResponse, MemberAddResponse, MemberListResponse, StatusResponse};
+use quorate_proto::etcdserverpb::{
+    HashKvResponse, MemberAddResponse, MemberListResponse, StatusResponse,
+};
 
 /// The health of one endpoint.
 #[derive(Clone, Debug, PartialEq, Eq)]
@@ -25,22 +27,45 @@ pub(crate) fn members(reply: &MemberListResponse) -> Rows<6> {
     let rows = reply.members.iter().map(|member| {
         [
             format!("{:x}", member.id),
-            if member.name.is_empty() { "unstarted" } else { "started" }.to_owned(),
+            if member.name.is_empty() {
+                "unstarted"
+            } else {
+                "started"
+            }
+            .to_owned(),
             member.name.clone(),
             member.peer_ur_ls.join(","),
             member.client_ur_ls.join(","),
             member.is_learner.to_string(),
         ]
     });
-    Rows { titles: ["ID", "Status", "Name", "Peer Addrs", "Client Addrs", "Is Learner"], rows: rows.collect() }
+    Rows {
+        titles: [
+            "ID",
+            "Status",
+            "Name",
+            "Peer Addrs",
+            "Client Addrs",
+            "Is Learner",
+        ],
+        rows: rows.collect(),
+    }
 }
 
 pub(crate) fn health(list: &[Health]) -> Rows<4> {
     let rows = list.iter().map(|health| {
         let error = health.error.clone().unwrap_or_default();
-        [health.endpoint.clone(), health.error.is_none().to_string(), health.took.clone(), error]
+        [
+            health.endpoint.clone(),
+            health.error.is_none().to_string(),
+            health.took.clone(),
+            error,
+        ]
     });
-    Rows { titles: ["endpoint", "health", "took", "error"], rows: rows.collect() }
+    Rows {
+        titles: ["endpoint", "health", "took", "error"],
+        rows: rows.collect(),
+    }
 }
 
 pub(crate) fn status(list: &[(String, StatusResponse)]) -> Rows<16> {
@@ -84,24 +109,58 @@ pub(crate) fn status(list: &[(String, StatusResponse)]) -> Rows<16> {
             downgrade.enabled.to_string(),
         ]
     });
-    Rows { titles, rows: rows.collect() }
+    Rows {
+        titles,
+        rows: rows.collect(),
+    }
 }
 
 pub(crate) fn hashes(list: &[(String, HashKvResponse)]) -> Rows<3> {
-    let rows = list.iter().map(|(endpoint, reply)| [endpoint.clone(), reply.hash.to_string(), reply.hash_revision.to_string()]);
-    Rows { titles: ["endpoint", "hash", "hash_revision"], rows: rows.collect() }
+    let rows = list.iter().map(|(endpoint, reply)| {
+        [
+            endpoint.clone(),
+            reply.hash.to_string(),
+            reply.hash_revision.to_string(),
+        ]
+    });
+    Rows {
+        titles: ["endpoint", "hash", "hash_revision"],
+        rows: rows.collect(),
+    }
 }
 
 /// Returns the row for a backup. As in etcdutl, the hash is hexadecimal.
 pub(crate) fn file_status(status: &FileStatus) -> Rows<5> {
-    let FileStatus { hash, revision, keys, bytes, version } = status;
-    let row = [format!("{hash:x}"), revision.to_string(), keys.to_string(), human_bytes(*bytes), version.clone()];
-    Rows { titles: ["hash", "revision", "total keys", "total size", "version"], rows: vec![row] }
+    let FileStatus {
+        hash,
+        revision,
+        keys,
+        bytes,
+        version,
+    } = status;
+    let row = [
+        format!("{hash:x}"),
+        revision.to_string(),
+        keys.to_string(),
+        human_bytes(*bytes),
+        version.clone(),
+    ];
+    Rows {
+        titles: ["hash", "revision", "total keys", "total size", "version"],
+        rows: vec![row],
+    }
 }
 
 pub(crate) fn file_hash(hash: &FileHash) -> Rows<3> {
-    let row = [hash.hash.to_string(), hash.revision.to_string(), hash.compact_revision.to_string()];
-    Rows { titles: ["hash", "hash revision", "compact revision"], rows: vec![row] }
+    let row = [
+        hash.hash.to_string(),
+        hash.revision.to_string(),
+        hash.compact_revision.to_string(),
+    ];
+    Rows {
+        titles: ["hash", "hash revision", "compact revision"],
+        rows: vec![row],
+    }
 }
 
 /// Converts a size, which is signed in the protocol but never negative.
@@ -121,8 +180,15 @@ fn percent_unused(size: i64, in_use: i64) -> i128 {
 pub(crate) fn initial_cluster(name: &str, reply: &MemberAddResponse) -> Vec<String> {
     let added = reply.member.as_ref().map_or(0, |member| member.id);
     let entries = reply.members.iter().flat_map(|member| {
-        let name = if member.id == added { name } else { &member.name };
-        member.peer_ur_ls.iter().map(move |url| format!("{name}={url}"))
+        let name = if member.id == added {
+            name
+        } else {
+            &member.name
+        };
+        member
+            .peer_ur_ls
+            .iter()
+            .map(move |url| format!("{name}={url}"))
     });
     entries.collect()
 }

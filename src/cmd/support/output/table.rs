@@ -1,9 +1,9 @@
 //! Tables, in two looks that share the code for measuring and writing rows.
 //!
 //! - [`Table`] is etcdctl's `--write-out=table`: members and endpoints in a box.
-//! - [`PagedTable`] is our `--output=table`. It has no box, fits the terminal and is written page by
-//!   page. If the rows are too wide, the widest column is wrapped. If that is not enough, each row is
-//!   written as a block with one line for each cell. No text is cut off.
+//! - [`PagedTable`] is our `--output=table`. It has no box, fits the terminal and is written page
+//!   by page. If the rows are too wide, the widest column is wrapped. If that is not enough, each
+//!   row is written as a block with one line for each cell. No text is cut off.
 //!
 //! Only bold and the terminal's own colours are used, which suit light and dark backgrounds.
 
@@ -31,9 +31,19 @@ struct Frame {
     padded_width_max: usize,
 }
 
-const BOX: Frame = Frame { left: "│ ", gap: " │ ", right: " │", padded_width_max: usize::MAX };
+const BOX: Frame = Frame {
+    left: "│ ",
+    gap: " │ ",
+    right: " │",
+    padded_width_max: usize::MAX,
+};
 /// Padding is limited, because one long value would otherwise enlarge all lines in a pipe.
-const NO_BOX: Frame = Frame { left: "", gap: "  ", right: "", padded_width_max: 300 };
+const NO_BOX: Frame = Frame {
+    left: "",
+    gap: "  ",
+    right: "",
+    padded_width_max: 300,
+};
 
 /// The printer of etcdctl's format `table`.
 pub(crate) struct Table;
@@ -56,18 +66,29 @@ impl Printer for Table {
 
 /// Writes etcdctl's table: a box around all rows, centred titles, and cells aligned to the right.
 fn write_box<const N: usize>(out: &mut dyn Write, list: Rows<N>) -> io::Result<()> {
-    let titles = list.titles.map(|name| Text { text: title(name), style: Style::new(), align: Alignment::Center });
-    let cell = |text| Text { text, style: Style::new(), align: Alignment::Right };
+    let titles = list.titles.map(|name| Text {
+        text: title(name),
+        style: Style::new(),
+        align: Alignment::Center,
+    });
+    let cell = |text| Text {
+        text,
+        style: Style::new(),
+        align: Alignment::Right,
+    };
     let rows: Vec<[Text; N]> = list.rows.into_iter().map(|row| row.map(cell)).collect();
     let mut widths = [0; N];
-    rows.iter().chain([&titles]).for_each(|row| widen(&mut widths, row));
+    rows.iter()
+        .chain([&titles])
+        .for_each(|row| widen(&mut widths, row));
     let rule = |junction| widths.map(|width| "─".repeat(width + 2)).join(junction);
     writeln!(out, "┌{}┐", rule("┬"))?;
     write_row(out, &titles, &widths, &BOX)?;
     if !rows.is_empty() {
         writeln!(out, "├{}┤", rule("┼"))?;
     }
-    rows.iter().try_for_each(|row| write_row(out, row, &widths, &BOX))?;
+    rows.iter()
+        .try_for_each(|row| write_row(out, row, &widths, &BOX))?;
     writeln!(out, "└{}┘", rule("┴"))
 }
 
@@ -80,12 +101,26 @@ pub(crate) struct PagedTable {
 
 impl PagedTable {
     /// Writes at least one row to a terminal of `screen` columns.
-    pub(crate) fn write(&mut self, out: &mut dyn Write, rows: &[Row<'_>], decode: Decode, screen: usize) -> io::Result<()> {
-        let titles: Vec<Text> = rows[0].iter().map(|(name, cell)| Text::title(name, cell)).collect();
-        let rows: Vec<Vec<Text>> = rows.iter().map(|row| row.iter().map(|(_, cell)| Text::of(cell, decode)).collect()).collect();
+    pub(crate) fn write(
+        &mut self,
+        out: &mut dyn Write,
+        rows: &[Row<'_>],
+        decode: Decode,
+        screen: usize,
+    ) -> io::Result<()> {
+        let titles: Vec<Text> = rows[0]
+            .iter()
+            .map(|(name, cell)| Text::title(name, cell))
+            .collect();
+        let rows: Vec<Vec<Text>> = rows
+            .iter()
+            .map(|row| row.iter().map(|(_, cell)| Text::of(cell, decode)).collect())
+            .collect();
         let is_first = self.widths.is_empty();
         self.widths.resize(titles.len(), 0);
-        rows.iter().chain([&titles]).for_each(|row| widen(&mut self.widths, row));
+        rows.iter()
+            .chain([&titles])
+            .for_each(|row| widen(&mut self.widths, row));
         if let Some(widths) = self.fit(screen) {
             return is_first
                 .then_some(&titles)
@@ -93,14 +128,35 @@ impl PagedTable {
                 .chain(&rows)
                 .try_for_each(|row| write_row(out, row, &widths, &NO_BOX));
         }
-        let left = titles.iter().map(|title| title.text.len()).max().unwrap_or(0);
-        let widths = [left, screen.saturating_sub(left + NO_BOX.gap.len()).max(WRAPPED_WIDTH_MIN)];
+        let left = titles
+            .iter()
+            .map(|title| title.text.len())
+            .max()
+            .unwrap_or(0);
+        let widths = [
+            left,
+            screen
+                .saturating_sub(left + NO_BOX.gap.len())
+                .max(WRAPPED_WIDTH_MIN),
+        ];
         for (at, row) in rows.into_iter().enumerate() {
             if at > 0 || !is_first {
                 writeln!(out)?;
             }
-            for (title, cell) in titles.iter().zip(row).filter(|(_, cell)| !cell.text.is_empty()) {
-                write_row(out, &[title.clone(), cell].map(|text| Text { align: Alignment::Left, ..text }), &widths, &NO_BOX)?;
+            for (title, cell) in titles
+                .iter()
+                .zip(row)
+                .filter(|(_, cell)| !cell.text.is_empty())
+            {
+                write_row(
+                    out,
+                    &[title.clone(), cell].map(|text| Text {
+                        align: Alignment::Left,
+                        ..text
+                    }),
+                    &widths,
+                    &NO_BOX,
+                )?;
             }
         }
         Ok(())
@@ -108,10 +164,14 @@ impl PagedTable {
 
     fn fit(&self, screen: usize) -> Option<Vec<usize>> {
         let mut widths = self.widths.clone();
-        let excess = (widths.iter().sum::<usize>() + NO_BOX.gap.len() * widths.len().saturating_sub(1)).saturating_sub(screen);
+        let excess = (widths.iter().sum::<usize>()
+            + NO_BOX.gap.len() * widths.len().saturating_sub(1))
+        .saturating_sub(screen);
         if excess > 0 {
             let widest = widths.iter_mut().max()?;
-            *widest = widest.checked_sub(excess).filter(|width| *width >= WRAPPED_WIDTH_MIN)?;
+            *widest = widest
+                .checked_sub(excess)
+                .filter(|width| *width >= WRAPPED_WIDTH_MIN)?;
         }
         Some(widths)
     }
@@ -126,7 +186,11 @@ struct Text {
 
 impl Text {
     fn title(name: &str, cell: &Cell) -> Self {
-        Self { text: title(name), style: Style::new().bold(), align: alignment(cell) }
+        Self {
+            text: title(name),
+            style: Style::new().bold(),
+            align: alignment(cell),
+        }
     }
 
     fn of(cell: &Cell, decode: Decode) -> Self {
@@ -135,7 +199,11 @@ impl Text {
             Cell::Key(_) => Style::new().cyan(),
             _ => Style::new(),
         };
-        Self { text: cell.display(decode).replace('\t', "    "), style, align: alignment(cell) }
+        Self {
+            text: cell.display(decode).replace('\t', "    "),
+            style,
+            align: alignment(cell),
+        }
     }
 }
 
@@ -144,24 +212,54 @@ fn title(name: &str) -> String {
 }
 
 fn alignment(cell: &Cell) -> Alignment {
-    if matches!(cell, Cell::Size(_) | Cell::Data(Value::Number(_))) { Alignment::Right } else { Alignment::Left }
+    if matches!(cell, Cell::Size(_) | Cell::Data(Value::Number(_))) {
+        Alignment::Right
+    } else {
+        Alignment::Left
+    }
 }
 
 /// Widens the columns so that each line of the row's cells fits.
 fn widen(widths: &mut [usize], row: &[Text]) {
     for (width, cell) in widths.iter_mut().zip(row) {
-        *width = cell.text.lines().map(measure_text_width).fold(*width, usize::max);
+        *width = cell
+            .text
+            .lines()
+            .map(measure_text_width)
+            .fold(*width, usize::max);
     }
 }
 
 fn write_row(out: &mut dyn Write, row: &[Text], widths: &[usize], frame: &Frame) -> io::Result<()> {
-    let columns: Vec<Vec<&str>> = row.iter().zip(widths).map(|(cell, width)| wrap(&cell.text, *width)).collect();
+    let columns: Vec<Vec<&str>> = row
+        .iter()
+        .zip(widths)
+        .map(|(cell, width)| wrap(&cell.text, *width))
+        .collect();
     for at in 0..columns.iter().map(Vec::len).fold(1, usize::max) {
-        let cells = row.iter().zip(&columns).zip(widths).map(|((cell, lines), width)| {
-            let text = lines.get(at).filter(|text| !text.is_empty()).map(|text| cell.style.apply_to(text).to_string());
-            pad_str(&text.unwrap_or_default(), frame.padded_width_max.min(*width), cell.align, None).into_owned()
-        });
-        let line = [frame.left, &cells.collect::<Vec<_>>().join(frame.gap), frame.right].concat();
+        let cells = row
+            .iter()
+            .zip(&columns)
+            .zip(widths)
+            .map(|((cell, lines), width)| {
+                let text = lines
+                    .get(at)
+                    .filter(|text| !text.is_empty())
+                    .map(|text| cell.style.apply_to(text).to_string());
+                pad_str(
+                    &text.unwrap_or_default(),
+                    frame.padded_width_max.min(*width),
+                    cell.align,
+                    None,
+                )
+                .into_owned()
+            });
+        let line = [
+            frame.left,
+            &cells.collect::<Vec<_>>().join(frame.gap),
+            frame.right,
+        ]
+        .concat();
         writeln!(out, "{}", line.trim_end())?;
     }
     Ok(())
@@ -172,7 +270,12 @@ fn wrap(text: &str, width: usize) -> Vec<&str> {
     let mut lines = Vec::new();
     for mut rest in text.lines() {
         while let Some(end) = first_beyond(rest, width) {
-            let (line, tail) = rest.split_at(rest[..end].rfind(' ').filter(|at| *at > end / 2).map_or(end, |at| at + 1));
+            let (line, tail) = rest.split_at(
+                rest[..end]
+                    .rfind(' ')
+                    .filter(|at| *at > end / 2)
+                    .map_or(end, |at| at + 1),
+            );
             lines.push(line);
             rest = tail;
         }
@@ -189,7 +292,11 @@ fn first_beyond(line: &str, width: usize) -> Option<usize> {
     }
     let mut used = 0;
     line.char_indices().find_map(|(at, c)| {
-        used += if c.is_ascii() { 1 } else { measure_text_width(c.encode_utf8(&mut [0; 4])) };
+        used += if c.is_ascii() {
+            1
+        } else {
+            measure_text_width(c.encode_utf8(&mut [0; 4]))
+        };
         (used > width && at > 0).then_some(at)
     })
 }
@@ -237,6 +344,9 @@ mod tests {
 
     #[test]
     fn replies_without_rows_are_refused() {
-        assert_eq!(refused(&Table, Reply::Put(&put())), "table not supported as output format");
+        assert_eq!(
+            refused(&Table, Reply::Put(&put())),
+            "table not supported as output format"
+        );
     }
 }

@@ -1,7 +1,8 @@
 //! Writes YAML that means the same in versions 1.1 and 1.2.
 //!
 //! The library writes 1.2. But Kubernetes and Python read 1.1, where `no` is false and `12:30` is a
-//! number. The library has no option for quotes, so such strings get a temporary prefix that needs them.
+//! number. The library has no option for quotes, so such strings get a temporary prefix that needs
+//! them.
 
 use serde::Serialize;
 use serde_norway::Value;
@@ -11,7 +12,9 @@ const EXPRESSIBLE: &str = "YAML can express all JSON";
 pub(crate) fn to_string(data: &impl Serialize) -> String {
     let prefix = format!("#{:x}", rand::random::<u128>());
     let value = mark_ambiguous(serde_norway::to_value(data).expect(EXPRESSIBLE), &prefix);
-    serde_norway::to_string(&value).expect(EXPRESSIBLE).replace(&prefix, "")
+    serde_norway::to_string(&value)
+        .expect(EXPRESSIBLE)
+        .replace(&prefix, "")
 }
 
 fn mark_ambiguous(value: Value, prefix: &str) -> Value {
@@ -19,16 +22,28 @@ fn mark_ambiguous(value: Value, prefix: &str) -> Value {
     match value {
         Value::String(text) if is_ambiguous(&text) => format!("{prefix}{text}").into(),
         Value::Sequence(items) => items.into_iter().map(mark).collect(),
-        Value::Mapping(fields) => Value::Mapping(fields.into_iter().map(|(name, value)| (mark(name), mark(value))).collect()),
+        Value::Mapping(fields) => Value::Mapping(
+            fields
+                .into_iter()
+                .map(|(name, value)| (mark(name), mark(value)))
+                .collect(),
+        ),
         other => other,
     }
 }
 
 fn is_ambiguous(text: &str) -> bool {
-    let is_number_or_time = text.contains(['_', ':', '-']) && text.chars().all(|c| c.is_ascii_digit() || "_:-+. TtZ".contains(c));
-    let is_grouped_number =
-        text.contains('_') && text.trim_start_matches(['+', '-', '.']).starts_with(|c: char| c.is_ascii_digit());
+    let is_number_or_time = text.contains(['_', ':', '-'])
+        && text
+            .chars()
+            .all(|c| c.is_ascii_digit() || "_:-+. TtZ".contains(c));
+    let is_grouped_number = text.contains('_')
+        && text
+            .trim_start_matches(['+', '-', '.'])
+            .starts_with(|c: char| c.is_ascii_digit());
     is_number_or_time
         || is_grouped_number
-        || ["y", "n", "yes", "no", "on", "off", "<<", "="].iter().any(|word| word.eq_ignore_ascii_case(text))
+        || ["y", "n", "yes", "no", "on", "off", "<<", "="]
+            .iter()
+            .any(|word| word.eq_ignore_ascii_case(text))
 }

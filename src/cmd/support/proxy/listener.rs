@@ -35,22 +35,39 @@ pub(crate) struct Listener {
 impl Listener {
     /// Opens `host:port`, or `:port` on all interfaces.
     pub(crate) async fn bind(address: &str) -> anyhow::Result<Self> {
-        let complete = if address.starts_with(':') { format!("0.0.0.0{address}") } else { address.to_owned() };
-        let socket = TcpListener::bind(complete).await.with_context(|| format!("cannot listen on {address}"))?;
-        Ok(Self { address: socket.local_addr()?, socket })
+        let complete = if address.starts_with(':') {
+            format!("0.0.0.0{address}")
+        } else {
+            address.to_owned()
+        };
+        let socket = TcpListener::bind(complete)
+            .await
+            .with_context(|| format!("cannot listen on {address}"))?;
+        Ok(Self {
+            address: socket.local_addr()?,
+            socket,
+        })
     }
 
     /// Serves each connection in a separate task.
     pub(crate) async fn run(self, serve: &dyn Fn(Socket) -> Serving) -> anyhow::Result<()> {
-        let files = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX).saturating_sub(RESERVED_FILES);
+        let files = getrlimit(Resource::Nofile)
+            .current
+            .unwrap_or(u64::MAX)
+            .saturating_sub(RESERVED_FILES);
         // A client may need a second connection, to a member.
-        let slots = Arc::new(Semaphore::new((files / 2).clamp(1, CONNECTIONS_MAX) as usize));
+        let slots = Arc::new(Semaphore::new(
+            (files / 2).clamp(1, CONNECTIONS_MAX) as usize
+        ));
         loop {
             if slots.available_permits() == 0 {
                 PORT_IS_FULL.notify_waiters();
             }
-            // The notification is repeated for connections that have sent their first request since.
-            let Ok(slot) = timeout(ACCEPT_PAUSE, Arc::clone(&slots).acquire_owned()).await else { continue };
+            // The notification is repeated for connections that have sent their first request
+            // since.
+            let Ok(slot) = timeout(ACCEPT_PAUSE, Arc::clone(&slots).acquire_owned()).await else {
+                continue;
+            };
             let slot = slot?;
             match self.accept().await {
                 Ok((socket, client)) => {

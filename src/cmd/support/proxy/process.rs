@@ -12,9 +12,16 @@ use crate::cmd::support::{
 use quorate_core::{config::LogLevel, startup::open_files};
 
 /// Runs a proxy until it fails or a signal arrives.
-pub(crate) fn run(level: LogLevel, proxy: LocalBoxFuture<'_, anyhow::Result<()>>) -> Result<ExitCode, CliError> {
+pub(crate) fn run(
+    level: LogLevel,
+    proxy: LocalBoxFuture<'_, anyhow::Result<()>>,
+) -> Result<ExitCode, CliError> {
     let failed = |error| CliError::caused(Kind::General, error);
-    let _set_level = logging::install(&LogConfig { level, ..LogConfig::default() }).map_err(failed)?;
+    let _set_level = logging::install(&LogConfig {
+        level,
+        ..LogConfig::default()
+    })
+    .map_err(failed)?;
     open_files::raise_limit();
     let runtime = tokio::runtime::Runtime::new()?;
     let ended = runtime.block_on(async {

@@ -3,8 +3,8 @@
 use std::pin::Pin;
 
 use quorate_proto::v3electionpb::{
-    CampaignRequest, CampaignResponse, LeaderKey, LeaderRequest, LeaderResponse, ProclaimRequest, ProclaimResponse,
-    ResignRequest, ResignResponse, election_server,
+    CampaignRequest, CampaignResponse, LeaderKey, LeaderRequest, LeaderResponse, ProclaimRequest,
+    ProclaimResponse, ResignRequest, ResignResponse, election_server,
 };
 use tokio_stream::Stream;
 use tonic::{Request, Response, Status};
@@ -32,48 +32,81 @@ impl ElectionService {
 
 #[tonic::async_trait]
 impl election_server::Election for ElectionService {
-    async fn campaign(&self, request: Request<CampaignRequest>) -> Result<Response<CampaignResponse>, Status> {
+    async fn campaign(
+        &self,
+        request: Request<CampaignRequest>,
+    ) -> Result<Response<CampaignResponse>, Status> {
         let (client, request) = self.local.accept_request(request)?;
-        spawn_call(|responder| campaign(client, request, responder)).await.map(Response::new)
+        spawn_call(|responder| campaign(client, request, responder))
+            .await
+            .map(Response::new)
     }
 
-    async fn proclaim(&self, request: Request<ProclaimRequest>) -> Result<Response<ProclaimResponse>, Status> {
+    async fn proclaim(
+        &self,
+        request: Request<ProclaimRequest>,
+    ) -> Result<Response<ProclaimResponse>, Status> {
         let (client, ProclaimRequest { leader, value }) = self.local.accept_request(request)?;
-        let LeaderKey { key, rev, lease, .. } = leader.ok_or(CoordinationError::MissingLeader)?;
+        let LeaderKey {
+            key, rev, lease, ..
+        } = leader.ok_or(CoordinationError::MissingLeader)?;
         let lease = client.lease_or_new(lease).await?;
         let answer = client.txn(proclaim(key, rev, value, lease)).await?;
         if !answer.succeeded {
             return Err(CoordinationError::NotLeader.into());
         }
-        Ok(Response::new(ProclaimResponse { header: Some(answer.header) }))
+        Ok(Response::new(ProclaimResponse {
+            header: Some(answer.header),
+        }))
     }
 
-    async fn leader(&self, request: Request<LeaderRequest>) -> Result<Response<LeaderResponse>, Status> {
+    async fn leader(
+        &self,
+        request: Request<LeaderRequest>,
+    ) -> Result<Response<LeaderResponse>, Status> {
         let (client, request) = self.local.accept_request(request)?;
         let holder = client.first_key(Queue::new(&request.name).holder()).await?;
         let kv = holder.kv.ok_or(CoordinationError::NoLeader)?;
-        Ok(Response::new(LeaderResponse { header: Some(holder.header), kv: Some(kv) }))
+        Ok(Response::new(LeaderResponse {
+            header: Some(holder.header),
+            kv: Some(kv),
+        }))
     }
 
     type ObserveStream = Pin<Box<dyn Stream<Item = Result<LeaderResponse, Status>> + Send>>;
 
-    async fn observe(&self, request: Request<LeaderRequest>) -> Result<Response<Self::ObserveStream>, Status> {
+    async fn observe(
+        &self,
+        request: Request<LeaderRequest>,
+    ) -> Result<Response<Self::ObserveStream>, Status> {
         let (client, request) = self.local.accept_request(request)?;
-        Ok(Response::new(Box::pin(observe::leaders(client, Queue::new(&request.name)))))
+        Ok(Response::new(Box::pin(observe::leaders(
+            client,
+            Queue::new(&request.name),
+        ))))
     }
 
-    async fn resign(&self, request: Request<ResignRequest>) -> Result<Response<ResignResponse>, Status> {
+    async fn resign(
+        &self,
+        request: Request<ResignRequest>,
+    ) -> Result<Response<ResignResponse>, Status> {
         let (client, ResignRequest { leader }) = self.local.accept_request(request)?;
         let LeaderKey { key, rev, .. } = leader.ok_or(CoordinationError::MissingLeader)?;
         let answer = client.txn(resign(key, rev)).await?;
-        Ok(Response::new(ResignResponse { header: Some(answer.header) }))
+        Ok(Response::new(ResignResponse {
+            header: Some(answer.header),
+        }))
     }
 }
 
 /// Runs a campaign until the client is the leader.
 ///
 /// The key remains only if the client receives the response, or was the leader before.
-async fn campaign(client: CallerClient, request: CampaignRequest, mut responder: Responder<CampaignResponse>) {
+async fn campaign(
+    client: CallerClient,
+    request: CampaignRequest,
+    mut responder: Responder<CampaignResponse>,
+) {
     let CampaignRequest { name, lease, value } = request;
     let (entry, joined) = match queue::join(&client, &name, lease, value.clone()).await {
         Ok(joined) => joined,
@@ -82,11 +115,23 @@ async fn campaign(client: CallerClient, request: CampaignRequest, mut responder:
             return;
         }
     };
-    let Joined { header, revision, .. } = joined;
+    let Joined {
+        header, revision, ..
+    } = joined;
     let was_leader = joined.is_first && joined.found.is_some();
-    let outcome = responder.unless_disconnected(wait_until_first(&client, &entry, &joined, value)).await;
-    let leader = LeaderKey { name, key: entry.key.clone(), rev: revision, lease: entry.lease };
-    let answer = |()| CampaignResponse { header: Some(header), leader: Some(leader) };
+    let outcome = responder
+        .unless_disconnected(wait_until_first(&client, &entry, &joined, value))
+        .await;
+    let leader = LeaderKey {
+        name,
+        key: entry.key.clone(),
+        rev: revision,
+        lease: entry.lease,
+    };
+    let answer = |()| CampaignResponse {
+        header: Some(header),
+        leader: Some(leader),
+    };
     let delivered = outcome.is_some_and(|outcome| responder.send(outcome.map(answer)));
     if !delivered && !was_leader {
         queue::leave(&client, &entry, revision, lease == 0).await;
@@ -95,9 +140,21 @@ async fn campaign(client: CallerClient, request: CampaignRequest, mut responder:
 
 /// Waits until the key is the first in the queue. If the key existed before, updates its value
 /// first.
-async fn wait_until_first(client: &CallerClient, entry: &QueueEntry, joined: &Joined, value: bytes::Bytes) -> Result<(), Status> {
+async fn wait_until_first(
+    client: &CallerClient,
+    entry: &QueueEntry,
+    joined: &Joined,
+    value: bytes::Bytes,
+) -> Result<(), Status> {
     if joined.found.as_ref().is_some_and(|kv| kv.value != value) {
-        let answer = client.txn(proclaim(entry.key.clone(), joined.revision, value, entry.lease)).await?;
+        let answer = client
+            .txn(proclaim(
+                entry.key.clone(),
+                joined.revision,
+                value,
+                entry.lease,
+            ))
+            .await?;
         if !answer.succeeded {
             return Err(CoordinationError::NotLeader.into());
         }

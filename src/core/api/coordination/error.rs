@@ -46,8 +46,13 @@ impl From<CoordinationError> for Status {
 /// code, and so do temporary errors such as a change of leader, so that clients can retry. etcd
 /// changes the latter too.
 pub(crate) fn relayed(status: &Status) -> Status {
-    let is_refusal = status.message().starts_with("etcdserver: ") && status.code() != Code::Unavailable;
-    let code = if is_refusal { Code::Unknown } else { status.code() };
+    let is_refusal =
+        status.message().starts_with("etcdserver: ") && status.code() != Code::Unavailable;
+    let code = if is_refusal {
+        Code::Unknown
+    } else {
+        status.code()
+    };
     Status::new(code, status.message())
 }
 
@@ -59,11 +64,24 @@ mod tests {
     #[test]
     fn refusals_of_the_store_lose_their_code_and_faults_keep_it() {
         let refused = relayed(&Status::not_found("etcdserver: requested lease not found"));
-        assert_eq!((refused.code(), refused.message()), (Code::Unknown, "etcdserver: requested lease not found"));
-        assert_eq!(relayed(&Status::data_loss("quorate: a row is damaged")).code(), Code::DataLoss);
-        for passes in [ApiError::Stopped, ApiError::LeaderChanged, ApiError::TimeoutLeaderFail] {
+        assert_eq!(
+            (refused.code(), refused.message()),
+            (Code::Unknown, "etcdserver: requested lease not found")
+        );
+        assert_eq!(
+            relayed(&Status::data_loss("quorate: a row is damaged")).code(),
+            Code::DataLoss
+        );
+        for passes in [
+            ApiError::Stopped,
+            ApiError::LeaderChanged,
+            ApiError::TimeoutLeaderFail,
+        ] {
             assert_eq!(relayed(&passes.into()).code(), Code::Unavailable);
         }
-        assert_eq!(Status::from(CoordinationError::NoLeader).code(), Code::Unknown);
+        assert_eq!(
+            Status::from(CoordinationError::NoLeader).code(),
+            Code::Unknown
+        );
     }
 }

@@ -6,7 +6,8 @@ use bytes::Bytes;
 use prost::Message;
 use quorate_proto::{
     etcdserverpb::{
-        DeleteRangeRequest, LeaseGrantRequest, LeaseRevokeRequest, RangeRequest, ResponseHeader, TxnRequest, WatchResponse,
+        DeleteRangeRequest, LeaseGrantRequest, LeaseRevokeRequest, RangeRequest, ResponseHeader,
+        TxnRequest, WatchResponse,
     },
     mvccpb::{Event, KeyValue},
 };
@@ -52,18 +53,32 @@ struct Parts {
 
 impl LocalClient {
     pub(crate) fn new(server: ServerHandle, leases: LeaseService, hub: WatchHandle) -> Self {
-        Self(Arc::new(Parts { server, leases, hub }))
+        Self(Arc::new(Parts {
+            server,
+            leases,
+            hub,
+        }))
     }
 
     /// Checks a request, and returns a client with its credentials.
     ///
     /// # Errors
     /// See [`check_metadata`].
-    pub(crate) fn accept_request<T>(&self, request: Request<T>) -> Result<(CallerClient, T), Status> {
+    pub(crate) fn accept_request<T>(
+        &self,
+        request: Request<T>,
+    ) -> Result<(CallerClient, T), Status> {
         check_metadata(&self.0.server, request.metadata().as_ref())?;
         // Always keep the credentials: authentication may be turned on while the call waits.
-        let credentials = RequestCredentials::of_stream(request.metadata().as_ref(), request.extensions());
-        Ok((CallerClient { local: self.clone(), credentials }, request.into_inner()))
+        let credentials =
+            RequestCredentials::of_stream(request.metadata().as_ref(), request.extensions());
+        Ok((
+            CallerClient {
+                local: self.clone(),
+                credentials,
+            },
+            request.into_inner(),
+        ))
     }
 }
 
@@ -102,8 +117,21 @@ impl CallerClient {
         if lease != 0 {
             return Ok(lease);
         }
-        let granted = self.local.0.leases.grant(&self.credentials, LeaseGrantRequest { ttl: LEASE_TTL_SECS, id: 0 }).await;
-        granted.map(|reply| reply.id).map_err(|status| relayed(&status))
+        let granted = self
+            .local
+            .0
+            .leases
+            .grant(
+                &self.credentials,
+                LeaseGrantRequest {
+                    ttl: LEASE_TTL_SECS,
+                    id: 0,
+                },
+            )
+            .await;
+        granted
+            .map(|reply| reply.id)
+            .map_err(|status| relayed(&status))
     }
 
     /// Revokes a lease and deletes its keys.
@@ -111,7 +139,12 @@ impl CallerClient {
     /// # Errors
     /// Those of [`LeaseService::revoke`].
     pub(crate) async fn revoke(&self, id: i64) -> Result<(), Status> {
-        let revoked = self.local.0.leases.revoke(&self.credentials, LeaseRevokeRequest { id }).await;
+        let revoked = self
+            .local
+            .0
+            .leases
+            .revoke(&self.credentials, LeaseRevokeRequest { id })
+            .await;
         revoked.map(|_| ()).map_err(|status| relayed(&status))
     }
 
@@ -120,7 +153,10 @@ impl CallerClient {
     /// # Errors
     /// Those of [`RequestCredentials::check_watch`].
     pub(crate) async fn check_read(&self, key: &Bytes, range_end: &Bytes) -> Result<(), Status> {
-        self.credentials.check_watch(self.server(), key, range_end).await.map_err(|status| relayed(&status))
+        self.credentials
+            .check_watch(self.server(), key, range_end)
+            .await
+            .map_err(|status| relayed(&status))
     }
 
     /// Runs a transaction.
@@ -128,16 +164,22 @@ impl CallerClient {
     /// # Errors
     /// Those of [`local_txn`].
     pub(crate) async fn txn(&self, request: TxnRequest) -> Result<TxnResult, Status> {
-        let answer =
-            local_txn(self.server().clone(), self.credentials.clone(), request).await.map_err(|status| relayed(&status))?;
-        let ranges = answer.responses.into_iter().filter_map(|op| match op.response {
-            Some(Response::Range(range)) => Some(range),
-            _ => None,
-        });
+        let answer = local_txn(self.server().clone(), self.credentials.clone(), request)
+            .await
+            .map_err(|status| relayed(&status))?;
+        let ranges = answer
+            .responses
+            .into_iter()
+            .filter_map(|op| match op.response {
+                Some(Response::Range(range)) => Some(range),
+                _ => None,
+            });
         Ok(TxnResult {
             header: answer.header.unwrap_or_default(),
             succeeded: answer.succeeded,
-            found: ranges.map(|range| first(&range.kvs)).collect::<Result<_, _>>()?,
+            found: ranges
+                .map(|range| first(&range.kvs))
+                .collect::<Result<_, _>>()?,
         })
     }
 
@@ -147,8 +189,13 @@ impl CallerClient {
     /// Those of [`local_range`].
     pub(crate) async fn first_key(&self, request: RangeRequest) -> Result<FirstKey, Status> {
         let RangeResponse { header, kvs, .. } =
-            local_range(self.server().clone(), self.credentials.clone(), request).await.map_err(|status| relayed(&status))?;
-        Ok(FirstKey { header: header.unwrap_or_default(), kv: first(&kvs)? })
+            local_range(self.server().clone(), self.credentials.clone(), request)
+                .await
+                .map_err(|status| relayed(&status))?;
+        Ok(FirstKey {
+            header: header.unwrap_or_default(),
+            kv: first(&kvs)?,
+        })
     }
 
     /// Deletes a key if it exists.
@@ -156,10 +203,17 @@ impl CallerClient {
     /// # Errors
     /// Those of [`delete_range`].
     pub(crate) async fn delete(&self, key: Bytes) -> Result<ResponseHeader, Status> {
-        let request = DeleteRangeRequest { key, ..DeleteRangeRequest::default() };
-        let answer = audited(delete_range, Change::delete)(self.server().clone(), self.credentials.clone(), request)
-            .await
-            .map_err(|status| relayed(&status))?;
+        let request = DeleteRangeRequest {
+            key,
+            ..DeleteRangeRequest::default()
+        };
+        let answer = audited(delete_range, Change::delete)(
+            self.server().clone(),
+            self.credentials.clone(),
+            request,
+        )
+        .await
+        .map_err(|status| relayed(&status))?;
         Ok(answer.header.unwrap_or_default())
     }
 
@@ -174,10 +228,25 @@ impl CallerClient {
         start_revision: i64,
         filters: Filters,
     ) -> Result<KeyWatch, WatchEnd> {
-        self.credentials.check_watch(self.server(), &key, &range_end).await.map_err(|_| WatchEnd::Refused)?;
+        self.credentials
+            .check_watch(self.server(), &key, &range_end)
+            .await
+            .map_err(|_| WatchEnd::Refused)?;
         let (requests, responses) = self.local.0.hub.open_stream();
-        requests.create(WatchSpec { key, range_end, start_revision, filters, ..WatchSpec::default() }).await;
-        Ok(KeyWatch { client: self.clone(), _requests: requests, responses })
+        requests
+            .create(WatchSpec {
+                key,
+                range_end,
+                start_revision,
+                filters,
+                ..WatchSpec::default()
+            })
+            .await;
+        Ok(KeyWatch {
+            client: self.clone(),
+            _requests: requests,
+            responses,
+        })
     }
 
     /// The response header at a revision.
@@ -210,10 +279,16 @@ impl KeyWatch {
     /// If the watcher has ended.
     pub(crate) async fn next(&mut self) -> Result<(ResponseHeader, Vec<Event>), WatchEnd> {
         loop {
-            let delivery = poll_fn(|cx| self.responses.poll_next(cx)).await.map_err(|_| WatchEnd::Stopped)?;
+            let delivery = poll_fn(|cx| self.responses.poll_next(cx))
+                .await
+                .map_err(|_| WatchEnd::Stopped)?;
             match delivery.notice {
-                Notice::Events(events) => return Ok((self.client.header(delivery.revision), decoded(&events))),
-                Notice::Canceled { compact_revision } if compact_revision != 0 => return Err(WatchEnd::Compacted),
+                Notice::Events(events) => {
+                    return Ok((self.client.header(delivery.revision), decoded(&events)));
+                }
+                Notice::Canceled { compact_revision } if compact_revision != 0 => {
+                    return Err(WatchEnd::Compacted);
+                }
                 Notice::Canceled { .. } | Notice::Rejected(_) => return Err(WatchEnd::Refused),
                 Notice::Created | Notice::Progress => {}
             }
@@ -225,12 +300,16 @@ impl KeyWatch {
 fn decoded(events: &Events) -> Vec<Event> {
     let mut response = WatchResponse::default();
     for part in events.parts() {
-        response.merge(part.clone()).expect("the hub encoded these events");
+        response
+            .merge(part.clone())
+            .expect("the hub encoded these events");
     }
     response.events
 }
 
 fn first(kvs: &KvList) -> Result<Option<KeyValue>, Status> {
     let decoded = kvs.iter().next().map(KeyValue::decode).transpose();
-    decoded.map_err(|error| Status::data_loss(format!("quorate: a stored record cannot be read: {error}")))
+    decoded.map_err(|error| {
+        Status::data_loss(format!("quorate: a stored record cannot be read: {error}"))
+    })
 }

@@ -30,13 +30,20 @@ impl LockService {
 impl lock_server::Lock for LockService {
     async fn lock(&self, request: Request<LockRequest>) -> Result<Response<LockResponse>, Status> {
         let (client, request) = self.local.accept_request(request)?;
-        spawn_call(|responder| lock(client, request, responder)).await.map(Response::new)
+        spawn_call(|responder| lock(client, request, responder))
+            .await
+            .map(Response::new)
     }
 
-    async fn unlock(&self, request: Request<UnlockRequest>) -> Result<Response<UnlockResponse>, Status> {
+    async fn unlock(
+        &self,
+        request: Request<UnlockRequest>,
+    ) -> Result<Response<UnlockResponse>, Status> {
         let (client, request) = self.local.accept_request(request)?;
         let header = client.delete(request.key).await?;
-        Ok(Response::new(UnlockResponse { header: Some(header) }))
+        Ok(Response::new(UnlockResponse {
+            header: Some(header),
+        }))
     }
 }
 
@@ -44,30 +51,43 @@ impl lock_server::Lock for LockService {
 ///
 /// The key remains only if the client receives the response, or held the lock before.
 async fn lock(client: CallerClient, request: LockRequest, mut responder: Responder<LockResponse>) {
-    let (entry, joined) = match queue::join(&client, &request.name, request.lease, bytes::Bytes::new()).await {
-        Ok(joined) => joined,
-        Err(status) => {
-            responder.send(Err(status));
-            return;
-        }
-    };
+    let (entry, joined) =
+        match queue::join(&client, &request.name, request.lease, bytes::Bytes::new()).await {
+            Ok(joined) => joined,
+            Err(status) => {
+                responder.send(Err(status));
+                return;
+            }
+        };
     let revision = joined.revision;
     let was_holder = joined.is_first && joined.found.is_some();
-    let outcome = responder.unless_disconnected(wait_until_first(&client, &entry, joined)).await;
+    let outcome = responder
+        .unless_disconnected(wait_until_first(&client, &entry, joined))
+        .await;
     let failed = !matches!(outcome, Some(Ok(_)));
     let key = entry.key.clone();
-    let delivered =
-        outcome.is_some_and(|outcome| responder.send(outcome.map(|header| LockResponse { header: Some(header), key })));
+    let delivered = outcome.is_some_and(|outcome| {
+        responder.send(outcome.map(|header| LockResponse {
+            header: Some(header),
+            key,
+        }))
+    });
     if (failed || !delivered) && !was_holder {
         queue::leave(&client, &entry, revision, request.lease == 0).await;
     }
 }
 
 /// Waits until the key is the first in the queue.
-async fn wait_until_first(client: &CallerClient, entry: &QueueEntry, joined: Joined) -> Result<ResponseHeader, Status> {
+async fn wait_until_first(
+    client: &CallerClient,
+    entry: &QueueEntry,
+    joined: Joined,
+) -> Result<ResponseHeader, Status> {
     if joined.is_first {
         return Ok(joined.header);
     }
     queue::wait_for_predecessors(client, &entry.queue, joined.revision).await?;
-    queue::still_queued(client, entry, joined.revision).await?.ok_or_else(|| CoordinationError::LockSessionExpired.into())
+    queue::still_queued(client, entry, joined.revision)
+        .await?
+        .ok_or_else(|| CoordinationError::LockSessionExpired.into())
 }

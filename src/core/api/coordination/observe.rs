@@ -32,7 +32,11 @@ impl End {
     /// Returns how the stream ends after a failed read. As in etcd, the stream does not report why
     /// the read was refused; a call of `Leader` does.
     fn of_read(status: &Status) -> Self {
-        Self::Failed(if status.code() == Code::Unknown { CoordinationError::ObserveClosed.into() } else { status.clone() })
+        Self::Failed(if status.code() == Code::Unknown {
+            CoordinationError::ObserveClosed.into()
+        } else {
+            status.clone()
+        })
     }
 }
 
@@ -49,7 +53,10 @@ fn restart_or_end(end: WatchEnd) -> Result<(), End> {
 ///
 /// Sends nothing while there is no leader. A leader may be missing if its successor came before the
 /// next read.
-pub(crate) fn leaders(client: CallerClient, queue: Queue) -> impl Stream<Item = Result<LeaderResponse, Status>> + Send {
+pub(crate) fn leaders(
+    client: CallerClient,
+    queue: Queue,
+) -> impl Stream<Item = Result<LeaderResponse, Status>> + Send {
     let (sender, stream) = mpsc::channel(LEADERS_AHEAD);
     spawn_task(async move {
         let end = tokio::select! {
@@ -79,8 +86,14 @@ async fn follow(client: &CallerClient, queue: &Queue, sender: &LeaderSender) -> 
 
 /// Returns the leader, or waits for the first candidate. Returns `None` if the keys must be read
 /// again.
-async fn next_leader(client: &CallerClient, queue: &Queue) -> Result<Option<(ResponseHeader, KeyValue)>, End> {
-    let found = client.first_key(queue.holder()).await.map_err(|status| End::of_read(&status))?;
+async fn next_leader(
+    client: &CallerClient,
+    queue: &Queue,
+) -> Result<Option<(ResponseHeader, KeyValue)>, End> {
+    let found = client
+        .first_key(queue.holder())
+        .await
+        .map_err(|status| End::of_read(&status))?;
     if let Some(kv) = found.kv {
         return Ok(Some((found.header, kv)));
     }
@@ -91,23 +104,51 @@ async fn next_leader(client: &CallerClient, queue: &Queue) -> Result<Option<(Res
 }
 
 /// Waits for the first candidate after `revision`, when there was none.
-async fn first_candidate(client: &CallerClient, queue: &Queue, revision: i64) -> Result<(ResponseHeader, KeyValue), WatchEnd> {
-    let filters = Filters { no_put: false, no_delete: true };
-    let mut watch = client.watch(queue.prefix().clone(), queue.end().clone(), revision + 1, filters).await?;
+async fn first_candidate(
+    client: &CallerClient,
+    queue: &Queue,
+    revision: i64,
+) -> Result<(ResponseHeader, KeyValue), WatchEnd> {
+    let filters = Filters {
+        no_put: false,
+        no_delete: true,
+    };
+    let mut watch = client
+        .watch(
+            queue.prefix().clone(),
+            queue.end().clone(),
+            revision + 1,
+            filters,
+        )
+        .await?;
     loop {
         let (header, events) = watch.next().await?;
         if let Some(kv) = events.into_iter().find_map(|event| event.kv) {
             // The events may include later revisions.
-            return Ok((ResponseHeader { revision: kv.mod_revision, ..header }, kv));
+            return Ok((
+                ResponseHeader {
+                    revision: kv.mod_revision,
+                    ..header
+                },
+                kv,
+            ));
         }
     }
 }
 
 /// Reports a leader and its values until its key is deleted or the history is compacted.
-async fn follow_leader(client: &CallerClient, header: ResponseHeader, kv: KeyValue, sender: &LeaderSender) -> Result<(), End> {
+async fn follow_leader(
+    client: &CallerClient,
+    header: ResponseHeader,
+    kv: KeyValue,
+    sender: &LeaderSender,
+) -> Result<(), End> {
     let (key, from) = (kv.key.clone(), header.revision + 1);
     send_leader(sender, header, kv).await?;
-    let mut watch = match client.watch(key, Bytes::new(), from, Filters::default()).await {
+    let mut watch = match client
+        .watch(key, Bytes::new(), from, Filters::default())
+        .await
+    {
         Ok(watch) => watch,
         Err(end) => return restart_or_end(end),
     };
@@ -125,6 +166,16 @@ async fn follow_leader(client: &CallerClient, header: ResponseHeader, kv: KeyVal
     }
 }
 
-async fn send_leader(sender: &LeaderSender, header: ResponseHeader, kv: KeyValue) -> Result<(), End> {
-    sender.send(Ok(LeaderResponse { header: Some(header), kv: Some(kv) })).await.map_err(|_| End::Disconnected)
+async fn send_leader(
+    sender: &LeaderSender,
+    header: ResponseHeader,
+    kv: KeyValue,
+) -> Result<(), End> {
+    sender
+        .send(Ok(LeaderResponse {
+            header: Some(header),
+            kv: Some(kv),
+        }))
+        .await
+        .map_err(|_| End::Disconnected)
 }

@@ -33,17 +33,43 @@ pub(crate) struct Joined {
 ///
 /// # Errors
 /// Those of a transaction, such as "permission denied" and "lease not found". Then no key remains.
-pub(crate) async fn join(client: &CallerClient, name: &[u8], lease: i64, value: Bytes) -> Result<(QueueEntry, Joined), Status> {
+pub(crate) async fn join(
+    client: &CallerClient,
+    name: &[u8],
+    lease: i64,
+    value: Bytes,
+) -> Result<(QueueEntry, Joined), Status> {
     let entry = QueueEntry::new(name, client.lease_or_new(lease).await?);
     // Callers without read permission may not join the queue.
-    client.check_read(entry.queue.prefix(), entry.queue.end()).await?;
-    let TxnResult { header, succeeded, mut found } = client.txn(entry.join(value)).await?;
+    client
+        .check_read(entry.queue.prefix(), entry.queue.end())
+        .await?;
+    let TxnResult {
+        header,
+        succeeded,
+        mut found,
+    } = client.txn(entry.join(value)).await?;
     let found = found.pop().flatten();
-    let revision = found.as_ref().filter(|_| !succeeded).map_or(header.revision, |kv| kv.create_revision);
+    let revision = found
+        .as_ref()
+        .filter(|_| !succeeded)
+        .map_or(header.revision, |kv| kv.create_revision);
     // A local read is sufficient: this member has applied the entry, and so all entries before it.
-    let predecessor = RangeRequest { serializable: true, keys_only: true, ..entry.queue.predecessor(revision) };
+    let predecessor = RangeRequest {
+        serializable: true,
+        keys_only: true,
+        ..entry.queue.predecessor(revision)
+    };
     match client.first_key(predecessor).await {
-        Ok(predecessor) => Ok((entry, Joined { header, revision, found, is_first: predecessor.kv.is_none() })),
+        Ok(predecessor) => Ok((
+            entry,
+            Joined {
+                header,
+                revision,
+                found,
+                is_first: predecessor.kv.is_none(),
+            },
+        )),
         Err(status) => {
             leave(client, &entry, revision, lease == 0).await;
             Err(status)
@@ -55,10 +81,16 @@ pub(crate) async fn join(client: &CallerClient, name: &[u8], lease: i64, value: 
 ///
 /// # Errors
 /// Those of a range, "lost watcher" if the caller may not watch, and [`ApiError::Stopped`].
-pub(crate) async fn wait_for_predecessors(client: &CallerClient, queue: &Queue, revision: i64) -> Result<(), Status> {
+pub(crate) async fn wait_for_predecessors(
+    client: &CallerClient,
+    queue: &Queue,
+    revision: i64,
+) -> Result<(), Status> {
     loop {
         let predecessor = client.first_key(queue.predecessor(revision)).await?;
-        let Some(kv) = predecessor.kv else { return Ok(()) };
+        let Some(kv) = predecessor.kv else {
+            return Ok(());
+        };
         wait_for_deletion(client, kv.key, predecessor.header.revision).await?;
     }
 }
@@ -66,12 +98,20 @@ pub(crate) async fn wait_for_predecessors(client: &CallerClient, queue: &Queue, 
 /// Waits until a key that existed at `revision` is deleted. Also returns if the history was
 /// compacted; the caller reads the queue again in any case.
 async fn wait_for_deletion(client: &CallerClient, key: Bytes, revision: i64) -> Result<(), Status> {
-    let filters = Filters { no_put: true, no_delete: false };
+    let filters = Filters {
+        no_put: true,
+        no_delete: false,
+    };
     let deletion = async {
-        let mut watch = client.watch(key, Bytes::new(), revision + 1, filters).await?;
+        let mut watch = client
+            .watch(key, Bytes::new(), revision + 1, filters)
+            .await?;
         loop {
             let (_, events) = watch.next().await?;
-            if events.iter().any(|event| event.r#type() == EventType::Delete) {
+            if events
+                .iter()
+                .any(|event| event.r#type() == EventType::Delete)
+            {
                 return Ok(());
             }
         }
@@ -94,16 +134,27 @@ pub(crate) async fn still_queued(
     revision: i64,
 ) -> Result<Option<ResponseHeader>, Status> {
     let own = client.first_key(get(entry.key.clone())).await?;
-    Ok(own.kv.filter(|kv| kv.create_revision == revision).map(|_| own.header))
+    Ok(own
+        .kv
+        .filter(|kv| kv.create_revision == revision)
+        .map(|_| own.header))
 }
 
 /// Deletes the key created at `revision`. If the server granted the lease (`with_lease`), revokes
 /// the lease instead: the client does not know its id.
-pub(crate) async fn leave(client: &CallerClient, entry: &QueueEntry, revision: i64, with_lease: bool) {
+pub(crate) async fn leave(
+    client: &CallerClient,
+    entry: &QueueEntry,
+    revision: i64,
+    with_lease: bool,
+) {
     let done = if with_lease {
         client.revoke(entry.lease).await
     } else {
-        client.txn(resign(entry.key.clone(), revision)).await.map(|_| ())
+        client
+            .txn(resign(entry.key.clone(), revision))
+            .await
+            .map(|_| ())
     };
     if let Err(status) = done {
         // The key is deleted when its lease expires.

@@ -22,7 +22,10 @@ pub(crate) struct Queue {
 impl Queue {
     pub(crate) fn new(name: &[u8]) -> Self {
         // `0` is the character after `/`.
-        Self { prefix: [name, b"/"].concat().into(), end: [name, b"0"].concat().into() }
+        Self {
+            prefix: [name, b"/"].concat().into(),
+            end: [name, b"0"].concat().into(),
+        }
     }
 
     pub(crate) fn prefix(&self) -> &Bytes {
@@ -40,7 +43,10 @@ impl Queue {
 
     /// Finds the newest key created before `revision`, which must be above 1.
     pub(crate) fn predecessor(&self, revision: i64) -> RangeRequest {
-        assert!(revision > 1, "a key is created at revision 2 at the earliest, as the first is that of the empty store");
+        assert!(
+            revision > 1,
+            "a key is created at revision 2 at the earliest, as the first is that of the empty store"
+        );
         self.first_by_creation(SortOrder::Descend, revision - 1)
     }
 
@@ -87,7 +93,10 @@ impl QueueEntry {
 
 /// Reads one key.
 pub(crate) fn get(key: Bytes) -> RangeRequest {
-    RangeRequest { key, ..RangeRequest::default() }
+    RangeRequest {
+        key,
+        ..RangeRequest::default()
+    }
 }
 
 /// Changes the value of the key that was created at `revision`.
@@ -97,11 +106,22 @@ pub(crate) fn proclaim(key: Bytes, revision: i64, value: Bytes, lease: i64) -> T
 
 /// Deletes the key that was created at `revision`.
 pub(crate) fn resign(key: Bytes, revision: i64) -> TxnRequest {
-    guarded(key.clone(), revision, Request::RequestDeleteRange(DeleteRangeRequest { key, ..DeleteRangeRequest::default() }))
+    guarded(
+        key.clone(),
+        revision,
+        Request::RequestDeleteRange(DeleteRangeRequest {
+            key,
+            ..DeleteRangeRequest::default()
+        }),
+    )
 }
 
 fn guarded(key: Bytes, revision: i64, request: Request) -> TxnRequest {
-    TxnRequest { compare: vec![created_at(key, revision)], success: vec![op(request)], failure: Vec::new() }
+    TxnRequest {
+        compare: vec![created_at(key, revision)],
+        success: vec![op(request)],
+        failure: Vec::new(),
+    }
 }
 
 fn created_at(key: Bytes, revision: i64) -> Compare {
@@ -115,11 +135,18 @@ fn created_at(key: Bytes, revision: i64) -> Compare {
 }
 
 fn put(key: Bytes, value: Bytes, lease: i64) -> Request {
-    Request::RequestPut(PutRequest { key, value, lease, ..PutRequest::default() })
+    Request::RequestPut(PutRequest {
+        key,
+        value,
+        lease,
+        ..PutRequest::default()
+    })
 }
 
 fn op(request: Request) -> RequestOp {
-    RequestOp { request: Some(request) }
+    RequestOp {
+        request: Some(request),
+    }
 }
 
 /// Formats a lease id as etcd does in keys: hexadecimal, with a sign, without leading zeros.
@@ -145,7 +172,8 @@ mod tests {
     #[test]
     fn queue_holds_only_keys_below_its_name() {
         let queue = Queue::new(b"a");
-        let has = |key: &str| &queue.prefix[..] <= key.as_bytes() && key.as_bytes() < &queue.end[..];
+        let has =
+            |key: &str| &queue.prefix[..] <= key.as_bytes() && key.as_bytes() < &queue.end[..];
         assert!(has("a/") && has("a/1") && has("a/b/1"));
         assert!(!has("a") && !has("a0") && !has("ab/1"));
     }
@@ -154,17 +182,31 @@ mod tests {
     fn predecessor_was_created_earlier() {
         let request = Queue::new(b"a").predecessor(7);
         assert_eq!((request.max_create_revision, request.limit), (6, 1));
-        assert_eq!((request.sort_order(), request.sort_target()), (SortOrder::Descend, SortTarget::Create));
-        assert_eq!(Queue::new(b"a").holder().max_create_revision, 0, "which means no bound");
+        assert_eq!(
+            (request.sort_order(), request.sort_target()),
+            (SortOrder::Descend, SortTarget::Create)
+        );
+        assert_eq!(
+            Queue::new(b"a").holder().max_create_revision,
+            0,
+            "which means no bound"
+        );
     }
 
     #[test]
     fn entry_is_created_only_if_absent() {
         let request = QueueEntry::new(b"a", 5).join("v".into());
         assert_eq!(request.compare, [created_at("a/5".into(), 0)]);
-        let Some(Request::RequestPut(put)) = &request.success[0].request else { panic!("a put") };
-        assert_eq!((&put.key[..], &put.value[..], put.lease), (&b"a/5"[..], &b"v"[..], 5));
-        let Some(Request::RequestRange(own)) = &request.failure[0].request else { panic!("a range") };
+        let Some(Request::RequestPut(put)) = &request.success[0].request else {
+            panic!("a put")
+        };
+        assert_eq!(
+            (&put.key[..], &put.value[..], put.lease),
+            (&b"a/5"[..], &b"v"[..], 5)
+        );
+        let Some(Request::RequestRange(own)) = &request.failure[0].request else {
+            panic!("a range")
+        };
         assert_eq!(*own, get("a/5".into()));
     }
 }

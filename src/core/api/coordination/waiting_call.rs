@@ -9,7 +9,10 @@ pub(crate) struct Responder<T>(oneshot::Sender<Result<T, Status>>);
 
 impl<T> Responder<T> {
     /// Runs `work`. Returns `None` if the client disconnects first. May be called again.
-    pub(crate) async fn unless_disconnected<W>(&mut self, work: impl Future<Output = W>) -> Option<W> {
+    pub(crate) async fn unless_disconnected<W>(
+        &mut self,
+        work: impl Future<Output = W>,
+    ) -> Option<W> {
         tokio::select! {
             biased;
             () = self.0.closed() => None,
@@ -33,7 +36,11 @@ where
 {
     let (sender, answer) = oneshot::channel();
     spawn_task(work(Responder(sender)));
-    answer.await.unwrap_or_else(|_| Err(Status::internal("quorate: the call ended without an answer")))
+    answer.await.unwrap_or_else(|_| {
+        Err(Status::internal(
+            "quorate: the call ended without an answer",
+        ))
+    })
 }
 
 #[cfg(test)]
@@ -46,11 +53,21 @@ mod tests {
     async fn work_notices_a_disconnected_client_and_cleans_up() {
         let (cleared, seen) = oneshot::channel();
         let call = spawn_call::<(), _>(|mut responder| async move {
-            assert!(responder.unless_disconnected(std::future::pending::<()>()).await.is_none());
+            assert!(
+                responder
+                    .unless_disconnected(std::future::pending::<()>())
+                    .await
+                    .is_none()
+            );
             assert!(!responder.send(Ok(())), "the client has disconnected");
             cleared.send(()).unwrap();
         });
-        assert!(tokio::time::timeout(Duration::from_millis(1), call).await.is_err(), "the call is dropped here");
+        assert!(
+            tokio::time::timeout(Duration::from_millis(1), call)
+                .await
+                .is_err(),
+            "the call is dropped here"
+        );
         seen.await.unwrap();
     }
 

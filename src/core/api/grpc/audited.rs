@@ -48,7 +48,8 @@ where
         if server.auth.audit().is_none() {
             return Either::Left(handler(server, credentials, request));
         }
-        // The copy shares its keys and values. A description would copy the keys while the write waits.
+        // The copy shares its keys and values. A description would copy the keys while the write
+        // waits.
         let handling = handler(server.clone(), credentials.clone(), request.clone());
         Either::Right(Box::pin(HAS_PROPOSED.scope(Cell::new(false), async move {
             let result = handling.await;
@@ -73,7 +74,9 @@ pub(crate) async fn check<T, C: Into<Option<Change>>>(
 ) -> Result<T, Status> {
     let checked = check.await;
     if let Err(refused) = &checked {
-        let Some(change) = server.auth.audit().and_then(|_| change().into()) else { return checked };
+        let Some(change) = server.auth.audit().and_then(|_| change().into()) else {
+            return checked;
+        };
         record_refusal(server, credentials, &change, refused).await;
     }
     checked
@@ -91,7 +94,8 @@ pub(crate) fn propose(
     caller: Caller,
     command: Command,
 ) -> impl Future<Output = Result<Reply, Status>> {
-    propose_for_verdict(server, credentials, caller, command).map(|outcome| Ok(outcome?.map_err(ApiError::from)?))
+    propose_for_verdict(server, credentials, caller, command)
+        .map(|outcome| Ok(outcome?.map_err(ApiError::from)?))
 }
 
 /// Does the same as [`propose`], for handlers that tell refusals apart.
@@ -102,12 +106,16 @@ pub(crate) async fn propose_for_verdict(
     command: Command,
 ) -> Result<Result<Reply, Refusal>, Unavailable> {
     if server.auth.audit().is_none() {
-        return server.propose_for(&caller.author, credentials.writes(), command).await;
+        return server
+            .propose_for(&caller.author, credentials.writes(), command)
+            .await;
     }
     // This fails outside of `audited`, where no handler needs to know it.
     let _ = HAS_PROPOSED.try_with(|has_proposed| has_proposed.set(true));
     let proposing = propose_and_record(server.clone(), credentials.clone(), caller, command);
-    Box::pin(Stages::spawn(proposing)).await.unwrap_or(Err(Unavailable::StoppedInProgress))
+    Box::pin(Stages::spawn(proposing))
+        .await
+        .unwrap_or(Err(Unavailable::StoppedInProgress))
 }
 
 /// Checks a request that has no command, and runs it. `check` returns the caller.
@@ -129,11 +137,19 @@ pub(crate) async fn run<T: Send + 'static>(
     let working = async move {
         let done = work.await;
         if let Some(audit) = server.auth.audit() {
-            audit.record(&caller, &change, done.as_ref().map_or_else(Status::message, |_| "ok")).await;
+            audit
+                .record(
+                    &caller,
+                    &change,
+                    done.as_ref().map_or_else(Status::message, |_| "ok"),
+                )
+                .await;
         }
         done
     };
-    Stages::spawn(working).await.unwrap_or_else(|error| Err(Status::internal(format!("quorate: {error}"))))
+    Stages::spawn(working)
+        .await
+        .unwrap_or_else(|error| Err(Status::internal(format!("quorate: {error}"))))
 }
 
 async fn propose_and_record(
@@ -143,10 +159,15 @@ async fn propose_and_record(
     command: Command,
 ) -> Result<Result<Reply, Refusal>, Unavailable> {
     // The clone is cheap, because it shares keys and values.
-    let outcome = server.propose_for(&caller.author, credentials.writes(), command.clone()).await;
+    let outcome = server
+        .propose_for(&caller.author, credentials.writes(), command.clone())
+        .await;
     let (change, verdict) = match &outcome {
         Ok(Ok(reply)) => (Change::done(&command, reply), verdict_of(reply)),
-        Ok(Err(refusal)) => (Change::of_command(&command), ApiError::from(*refusal).code_and_text().1.into()),
+        Ok(Err(refusal)) => (
+            Change::of_command(&command),
+            ApiError::from(*refusal).code_and_text().1.into(),
+        ),
         Err(unavailable) => (Change::of_command(&command), unknown_outcome(*unavailable)),
     };
     if let (Some(change), Some(audit)) = (change, server.auth.audit()) {
@@ -155,9 +176,17 @@ async fn propose_and_record(
     outcome
 }
 
-async fn record_refusal(server: &ServerHandle, credentials: &RequestCredentials, change: &Change, refused: &Status) {
+async fn record_refusal(
+    server: &ServerHandle,
+    credentials: &RequestCredentials,
+    change: &Change,
+    refused: &Status,
+) {
     if let Some(audit) = server.auth.audit() {
-        let caller = credentials.caller(server).await.unwrap_or_else(|_| credentials.anonymous_caller(server));
+        let caller = credentials
+            .caller(server)
+            .await
+            .unwrap_or_else(|_| credentials.anonymous_caller(server));
         audit.record(&caller, change, refused.message()).await;
     }
 }
@@ -165,7 +194,10 @@ async fn record_refusal(server: &ServerHandle, credentials: &RequestCredentials,
 /// Text in the audit log for a command with a reply.
 fn verdict_of(reply: &Reply) -> Cow<'static, str> {
     match reply {
-        Reply::Tree(reply) => reply.result.as_ref().map_or_else(|refusal| refusal.problem.to_string().into(), |_| "ok".into()),
+        Reply::Tree(reply) => reply.result.as_ref().map_or_else(
+            |refusal| refusal.problem.to_string().into(),
+            |_| "ok".into(),
+        ),
         _ => "ok".into(),
     }
 }

@@ -15,8 +15,11 @@ pub(crate) async fn run_blocking<T: Send + 'static>(
         return work();
     }
     let (sender, mut result) = oneshot::channel();
-    // The closure is boxed, so that tokio's code for tasks is compiled once and not for each caller.
+    // The closure is boxed, so that tokio's code for tasks is compiled once and not for each
+    // caller.
     let job: Box<dyn FnOnce() + Send> = Box::new(move || drop(sender.send(work())));
-    tokio::task::spawn_blocking(job).await.map_err(|error| Status::internal(format!("quorate: {error}")))?;
+    tokio::task::spawn_blocking(job)
+        .await
+        .map_err(|error| Status::internal(format!("quorate: {error}")))?;
     result.try_recv().expect("the job has run to its end")
 }

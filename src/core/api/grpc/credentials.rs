@@ -16,7 +16,10 @@ use tonic::{Request, Status};
 use super::error::ApiError;
 use crate::{
     background::spawn_task,
-    listener::{body::header, call_metrics::RequestBody, connection_info::ConnectionInfo, connections::ConnectionUsage},
+    listener::{
+        body::header, call_metrics::RequestBody, connection_info::ConnectionInfo,
+        connections::ConnectionUsage,
+    },
     security::{
         tls::PeerCertificate,
         users::{Caller, Source},
@@ -62,24 +65,42 @@ impl RequestCredentials {
         certificate: Option<&PeerCertificate>,
     ) -> Self {
         let are_needed = server.state.auth.is_enabled() || server.auth.audit().is_some();
-        Self { connection, ..if are_needed { Self::read(headers, certificate) } else { Self::default() } }
+        Self {
+            connection,
+            ..if are_needed {
+                Self::read(headers, certificate)
+            } else {
+                Self::default()
+            }
+        }
     }
 
     /// The credentials of a stream. They are always kept, since authentication may be turned on
     /// before the stream ends.
     pub fn of_stream(headers: &HeaderMap, extensions: &Extensions) -> Self {
-        Self { connection: extensions.get().cloned(), ..Self::read(headers, extensions.get()) }
+        Self {
+            connection: extensions.get().cloned(),
+            ..Self::read(headers, extensions.get())
+        }
     }
 
     /// Like [`Self::of_stream`], for a request without extensions.
     pub(crate) fn of_stream_body(headers: &HeaderMap, body: &RequestBody) -> Self {
-        Self { connection: Some(Arc::clone(&body.connection)), ..Self::read(headers, body.certificate()) }
+        Self {
+            connection: Some(Arc::clone(&body.connection)),
+            ..Self::read(headers, body.certificate())
+        }
     }
 
     fn read(headers: &HeaderMap, certificate: Option<&PeerCertificate>) -> Self {
-        let token = header(headers, "token").or_else(|| header(headers, "authorization")).map(HeaderValue::as_bytes);
+        let token = header(headers, "token")
+            .or_else(|| header(headers, "authorization"))
+            .map(HeaderValue::as_bytes);
         Self {
-            token: token.map(|token| String::from_utf8_lossy(token.strip_prefix(b"Bearer ").unwrap_or(token)).into_owned()),
+            token: token.map(|token| {
+                String::from_utf8_lossy(token.strip_prefix(b"Bearer ").unwrap_or(token))
+                    .into_owned()
+            }),
             certificate_name: certificate.map(|certificate| Arc::clone(&certificate.common_name)),
             from_gateway: header(headers, GATEWAY_METADATA).is_some(),
             ..Self::default()
@@ -88,7 +109,10 @@ impl RequestCredentials {
 
     /// Returns credentials that identify `author` without a further check.
     pub(crate) fn verified_as(self, author: Author) -> Self {
-        Self { verified: Some(Arc::new(author)), ..self }
+        Self {
+            verified: Some(Arc::new(author)),
+            ..self
+        }
     }
 
     /// Identifies the user. The caller has no name if there are no credentials.
@@ -98,20 +122,33 @@ impl RequestCredentials {
     pub async fn caller(&self, server: &ServerHandle) -> Result<Caller, Status> {
         let credentials = Credentials {
             token: self.token.as_deref(),
-            certificate_name: self.certificate_name.as_deref().filter(|_| !self.from_gateway),
+            certificate_name: self
+                .certificate_name
+                .as_deref()
+                .filter(|_| !self.from_gateway),
         };
         let author = match &self.verified {
             Some(author) => Author::clone(author),
             None if !server.state.auth.is_enabled() => Author::default(),
             None => identify(server, credentials).await?,
         };
-        Ok(Caller { author, ..self.anonymous_caller(server) })
+        Ok(Caller {
+            author,
+            ..self.anonymous_caller(server)
+        })
     }
 
     /// A caller without a user name. Has the client's address if there is an audit log.
     pub(crate) fn anonymous_caller(&self, server: &ServerHandle) -> Caller {
-        let address = server.auth.audit().and(self.connection.as_ref()).map(|connection| Arc::clone(&connection.address));
-        Caller { author: Author::default(), address }
+        let address = server
+            .auth
+            .audit()
+            .and(self.connection.as_ref())
+            .map(|connection| Arc::clone(&connection.address));
+        Caller {
+            author: Author::default(),
+            address,
+        }
     }
 
     /// What the client uses over its connection. `None` for calls inside this process.
@@ -119,9 +156,14 @@ impl RequestCredentials {
         self.connection.as_ref().map(|connection| &connection.usage)
     }
 
-    /// Runs work for a stream of this client. In HTTP/2 it runs in the task of the connection, and ends with it.
+    /// Runs work for a stream of this client. In HTTP/2 it runs in the task of the connection, and
+    /// ends with it.
     pub(crate) fn spawn(&self, work: impl Future<Output = ()> + Send + 'static) {
-        match self.connection.as_ref().and_then(|connection| connection.calls.as_ref()) {
+        match self
+            .connection
+            .as_ref()
+            .and_then(|connection| connection.calls.as_ref())
+        {
             Some(calls) => calls.add(work),
             None => drop(spawn_task(work)),
         }
@@ -133,7 +175,9 @@ impl RequestCredentials {
 
     /// The client's address.
     pub fn address(&self) -> &str {
-        self.connection.as_ref().map_or("local", |connection| &connection.address)
+        self.connection
+            .as_ref()
+            .map_or("local", |connection| &connection.address)
     }
 
     /// Returns the limits for long reads on the client's connection.
@@ -153,7 +197,9 @@ impl RequestCredentials {
 
     /// Returns the client's address in the form under which failed logins are counted.
     pub fn source(&self) -> Source {
-        self.connection.as_ref().map_or_else(Source::default, |connection| connection.source)
+        self.connection
+            .as_ref()
+            .map_or_else(Source::default, |connection| connection.source)
     }
 
     /// Identifies the user and checks permissions with `check`.
@@ -193,10 +239,18 @@ impl RequestCredentials {
     ///
     /// # Errors
     /// "Invalid auth token", "user name is empty", or "permission denied".
-    pub(crate) async fn check_watch(&self, server: &ServerHandle, key: &Bytes, range_end: &Bytes) -> Result<(), Status> {
+    pub(crate) async fn check_watch(
+        &self,
+        server: &ServerHandle,
+        key: &Bytes,
+        range_end: &Bytes,
+    ) -> Result<(), Status> {
         if server.state.auth.is_enabled() {
             // The future is boxed, because it would enlarge the task of every watch stream.
-            Box::pin(self.authorize(server, |auth, author| auth.check_range(author, key, range_end))).await?;
+            Box::pin(self.authorize(server, |auth, author| {
+                auth.check_range(author, key, range_end)
+            }))
+            .await?;
         }
         Ok(())
     }
@@ -206,10 +260,14 @@ impl RequestCredentials {
 ///
 /// # Errors
 /// Those of [`check_metadata`].
-pub(crate) fn accept_request<Q>(server: &ServerHandle, request: Request<Q>) -> Result<(RequestCredentials, Q), Status> {
+pub(crate) fn accept_request<Q>(
+    server: &ServerHandle,
+    request: Request<Q>,
+) -> Result<(RequestCredentials, Q), Status> {
     Stage::Check.begin();
     check_metadata(server, request.metadata().as_ref())?;
-    let credentials = RequestCredentials::of(server, request.metadata().as_ref(), request.extensions());
+    let credentials =
+        RequestCredentials::of(server, request.metadata().as_ref(), request.extensions());
     Ok((credentials, request.into_inner()))
 }
 

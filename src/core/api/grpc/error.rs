@@ -166,84 +166,166 @@ impl ApiError {
     /// Returns the gRPC code and text.
     pub const fn code_and_text(self) -> (Code, &'static str) {
         use Code::{
-            DataLoss, FailedPrecondition, InvalidArgument, NotFound, OutOfRange, ResourceExhausted, Unauthenticated, Unavailable,
-            Unimplemented, Unknown,
+            DataLoss, FailedPrecondition, InvalidArgument, NotFound, OutOfRange, ResourceExhausted,
+            Unauthenticated, Unavailable, Unimplemented, Unknown,
         };
         match self {
             Self::EmptyKey => (InvalidArgument, "etcdserver: key is not provided"),
             Self::KeyNotFound => (InvalidArgument, "etcdserver: key not found"),
             Self::ValueProvided => (InvalidArgument, "etcdserver: value is provided"),
             Self::LeaseProvided => (InvalidArgument, "etcdserver: lease is provided"),
-            Self::TooManyOps => (InvalidArgument, "etcdserver: too many operations in txn request"),
-            Self::DuplicateKey => (InvalidArgument, "etcdserver: duplicate key given in txn request"),
+            Self::TooManyOps => (
+                InvalidArgument,
+                "etcdserver: too many operations in txn request",
+            ),
+            Self::DuplicateKey => (
+                InvalidArgument,
+                "etcdserver: duplicate key given in txn request",
+            ),
             Self::InvalidSortOption => (InvalidArgument, "etcdserver: invalid sort option"),
-            Self::InvalidClientApiVersion => (InvalidArgument, "etcdserver: invalid client api version"),
-            Self::Compacted => (OutOfRange, "etcdserver: mvcc: required revision has been compacted"),
-            Self::FutureRevision => (OutOfRange, "etcdserver: mvcc: required revision is a future revision"),
-            Self::NoSpace => (ResourceExhausted, "etcdserver: mvcc: database space exceeded"),
+            Self::InvalidClientApiVersion => {
+                (InvalidArgument, "etcdserver: invalid client api version")
+            }
+            Self::Compacted => (
+                OutOfRange,
+                "etcdserver: mvcc: required revision has been compacted",
+            ),
+            Self::FutureRevision => (
+                OutOfRange,
+                "etcdserver: mvcc: required revision is a future revision",
+            ),
+            Self::NoSpace => (
+                ResourceExhausted,
+                "etcdserver: mvcc: database space exceeded",
+            ),
             Self::LeaseNotFound => (NotFound, "etcdserver: requested lease not found"),
             Self::LeaseExists => (FailedPrecondition, "etcdserver: lease already exists"),
             Self::LeaseTtlTooLarge => (OutOfRange, "etcdserver: too large lease TTL"),
             Self::MemberNotFound => (NotFound, "etcdserver: member not found"),
             Self::PeerUrlExists => (FailedPrecondition, "etcdserver: Peer URLs already exists"),
             Self::MemberExists => (FailedPrecondition, "etcdserver: member ID already exist"),
-            Self::MemberNotLearner => (FailedPrecondition, "etcdserver: can only promote a learner member"),
-            Self::LearnerNotReady => {
-                (FailedPrecondition, "etcdserver: can only promote a learner member which is in sync with leader")
-            }
-            Self::TooManyLearners => (FailedPrecondition, "etcdserver: too many learner members in cluster"),
-            Self::NotEnoughStarted => (Unknown, "etcdserver: re-configuration failed due to not enough started members"),
+            Self::MemberNotLearner => (
+                FailedPrecondition,
+                "etcdserver: can only promote a learner member",
+            ),
+            Self::LearnerNotReady => (
+                FailedPrecondition,
+                "etcdserver: can only promote a learner member which is in sync with leader",
+            ),
+            Self::TooManyLearners => (
+                FailedPrecondition,
+                "etcdserver: too many learner members in cluster",
+            ),
+            Self::NotEnoughStarted => (
+                Unknown,
+                "etcdserver: re-configuration failed due to not enough started members",
+            ),
             Self::Unhealthy => (Unavailable, "etcdserver: unhealthy cluster"),
-            Self::NotForLearner => (FailedPrecondition, "etcdserver: rpc not supported for learner"),
+            Self::NotForLearner => (
+                FailedPrecondition,
+                "etcdserver: rpc not supported for learner",
+            ),
             Self::RequestTooLarge => (InvalidArgument, "etcdserver: request is too large"),
             Self::TooManyRequests => (Unknown, "etcdserver: too many requests"),
-            Self::UnreadResponses => {
-                (Unavailable, "quorate: no memory for a large answer until clients have read earlier ones; try again")
-            }
+            Self::UnreadResponses => (
+                Unavailable,
+                "quorate: no memory for a large answer until clients have read earlier ones; try again",
+            ),
             Self::NoLeader => (Unavailable, "etcdserver: no leader"),
             Self::NotLeader => (FailedPrecondition, "etcdserver: not leader"),
             Self::LeaderChanged => (Unavailable, "etcdserver: leader changed"),
             Self::Stopped => (Unavailable, "etcdserver: server stopped"),
             // etcd returns "server stopped" here too. Its clients cannot tell whether a write was
             // applied.
-            Self::StoppedInProgress => (Unavailable, "etcdserver: server stopped, the request may have been applied"),
+            Self::StoppedInProgress => (
+                Unavailable,
+                "etcdserver: server stopped, the request may have been applied",
+            ),
             Self::Timeout => (Unavailable, "etcdserver: request timed out"),
-            Self::TimeoutLeaderFail => (Unavailable, "etcdserver: request timed out, possibly due to previous leader failure"),
-            Self::TimeoutConnectionLost => (Unavailable, "etcdserver: request timed out, possibly due to connection lost"),
+            Self::TimeoutLeaderFail => (
+                Unavailable,
+                "etcdserver: request timed out, possibly due to previous leader failure",
+            ),
+            Self::TimeoutConnectionLost => (
+                Unavailable,
+                "etcdserver: request timed out, possibly due to connection lost",
+            ),
             Self::Corrupt => (DataLoss, "etcdserver: corrupt cluster"),
             Self::BadLeaderTransferee => (FailedPrecondition, "etcdserver: bad leader transferee"),
-            Self::TimeoutLeaderTransfer => (Unknown, "etcdserver: request timed out, leader transfer took too long"),
-            Self::InvalidMemberUrls => (InvalidArgument, "etcdserver: given member URLs are invalid"),
+            Self::TimeoutLeaderTransfer => (
+                Unknown,
+                "etcdserver: request timed out, leader transfer took too long",
+            ),
+            Self::InvalidMemberUrls => {
+                (InvalidArgument, "etcdserver: given member URLs are invalid")
+            }
             Self::UnknownAlarmAction => (InvalidArgument, "etcdserver: unknown alarm action"),
-            Self::DowngradeVersionFormat => (InvalidArgument, "etcdserver: wrong downgrade target version format"),
-            Self::DowngradeTarget => (InvalidArgument, "etcdserver: invalid downgrade target version"),
+            Self::DowngradeVersionFormat => (
+                InvalidArgument,
+                "etcdserver: wrong downgrade target version format",
+            ),
+            Self::DowngradeTarget => (
+                InvalidArgument,
+                "etcdserver: invalid downgrade target version",
+            ),
             Self::UnknownDowngradeAction => (Unknown, "etcdserver: unknown method"),
-            Self::RangeStreamSort => (Unimplemented, "RangeStream does not support custom sort orders"),
-            Self::RangeStreamFilter => (Unimplemented, "RangeStream does not support revision filters"),
+            Self::RangeStreamSort => (
+                Unimplemented,
+                "RangeStream does not support custom sort orders",
+            ),
+            Self::RangeStreamFilter => (
+                Unimplemented,
+                "RangeStream does not support revision filters",
+            ),
             Self::AuthUserEmpty => (InvalidArgument, "etcdserver: user name is empty"),
             Self::UserExists => (FailedPrecondition, "etcdserver: user name already exists"),
             Self::UserNotFound => (FailedPrecondition, "etcdserver: user name not found"),
             Self::RoleEmpty => (InvalidArgument, "etcdserver: role name is empty"),
             Self::RoleExists => (FailedPrecondition, "etcdserver: role name already exists"),
             Self::RoleNotFound => (FailedPrecondition, "etcdserver: role name not found"),
-            Self::RoleNotGranted => (FailedPrecondition, "etcdserver: role is not granted to the user"),
-            Self::PermissionNotGranted => (FailedPrecondition, "etcdserver: permission is not granted to the role"),
+            Self::RoleNotGranted => (
+                FailedPrecondition,
+                "etcdserver: role is not granted to the user",
+            ),
+            Self::PermissionNotGranted => (
+                FailedPrecondition,
+                "etcdserver: permission is not granted to the role",
+            ),
             Self::PermissionNotGiven => (InvalidArgument, "etcdserver: permission not given"),
             Self::PermissionDenied => (Code::PermissionDenied, "etcdserver: permission denied"),
             Self::AuthOldRevision => (InvalidArgument, "etcdserver: revision of auth store is old"),
             Self::InvalidAuthManagement => (InvalidArgument, "etcdserver: invalid auth management"),
             Self::RootUserNotExist => (FailedPrecondition, "etcdserver: root user does not exist"),
-            Self::RootRoleNotExist => (FailedPrecondition, "etcdserver: root user does not have root role"),
-            Self::AuthNotEnabled => (FailedPrecondition, "etcdserver: authentication is not enabled"),
-            Self::AuthFailed => (InvalidArgument, "etcdserver: authentication failed, invalid user ID or password"),
-            Self::NoPasswordUser => (Unknown, "auth: authentication failed, password was given for no password user"),
+            Self::RootRoleNotExist => (
+                FailedPrecondition,
+                "etcdserver: root user does not have root role",
+            ),
+            Self::AuthNotEnabled => (
+                FailedPrecondition,
+                "etcdserver: authentication is not enabled",
+            ),
+            Self::AuthFailed => (
+                InvalidArgument,
+                "etcdserver: authentication failed, invalid user ID or password",
+            ),
+            Self::NoPasswordUser => (
+                Unknown,
+                "auth: authentication failed, password was given for no password user",
+            ),
             Self::InvalidAuthToken => (Unauthenticated, "etcdserver: invalid auth token"),
-            Self::VerifyOnlyKey => (Unknown, "auth: token signing attempted with verify-only key"),
+            Self::VerifyOnlyKey => (
+                Unknown,
+                "auth: token signing attempted with verify-only key",
+            ),
             Self::PasswordTooLong => (Unknown, "bcrypt: password length exceeds 72 bytes"),
-            Self::DowngradeInProgress => (FailedPrecondition, "etcdserver: cluster has a downgrade job in progress"),
-            Self::TooManyDamaged => {
-                (FailedPrecondition, "quorate: a repair needs a quorum of healthy voters besides the repaired member")
-            }
+            Self::DowngradeInProgress => (
+                FailedPrecondition,
+                "etcdserver: cluster has a downgrade job in progress",
+            ),
+            Self::TooManyDamaged => (
+                FailedPrecondition,
+                "quorate: a repair needs a quorum of healthy voters besides the repaired member",
+            ),
             Self::ReservedKey => (
                 FailedPrecondition,
                 "quorate: this key below !v2/ is reserved until all members run a current build; start or upgrade them",
@@ -304,20 +386,30 @@ impl From<RevisionRefusal> for ApiError {
 
 const fn quota_code_and_text(refusal: PrefixQuotaRefusal) -> (Code, &'static str) {
     match refusal {
-        PrefixQuotaRefusal::TooManyKeys => {
-            (Code::ResourceExhausted, "quorate: prefix quota exceeded: too many keys; see `quorate quota list`")
-        }
-        PrefixQuotaRefusal::TooManyBytes => {
-            (Code::ResourceExhausted, "quorate: prefix quota exceeded: too many bytes; see `quorate quota list`")
-        }
-        PrefixQuotaRefusal::BelowUsage => {
-            (Code::FailedPrecondition, "quorate: the prefix uses more than this quota; see `quorate du PREFIX`")
-        }
-        PrefixQuotaRefusal::UnknownPrefix => (Code::NotFound, "quorate: no key has this prefix; check it, or put a key first"),
-        PrefixQuotaRefusal::NotFound => (Code::NotFound, "quorate: this prefix has no quota; see `quorate quota list`"),
-        PrefixQuotaRefusal::Invalid => {
-            (Code::InvalidArgument, "quorate: there can be 256 quotas, each for a prefix of 1 to 256 bytes")
-        }
+        PrefixQuotaRefusal::TooManyKeys => (
+            Code::ResourceExhausted,
+            "quorate: prefix quota exceeded: too many keys; see `quorate quota list`",
+        ),
+        PrefixQuotaRefusal::TooManyBytes => (
+            Code::ResourceExhausted,
+            "quorate: prefix quota exceeded: too many bytes; see `quorate quota list`",
+        ),
+        PrefixQuotaRefusal::BelowUsage => (
+            Code::FailedPrecondition,
+            "quorate: the prefix uses more than this quota; see `quorate du PREFIX`",
+        ),
+        PrefixQuotaRefusal::UnknownPrefix => (
+            Code::NotFound,
+            "quorate: no key has this prefix; check it, or put a key first",
+        ),
+        PrefixQuotaRefusal::NotFound => (
+            Code::NotFound,
+            "quorate: this prefix has no quota; see `quorate quota list`",
+        ),
+        PrefixQuotaRefusal::Invalid => (
+            Code::InvalidArgument,
+            "quorate: there can be 256 quotas, each for a prefix of 1 to 256 bytes",
+        ),
     }
 }
 
@@ -385,7 +477,8 @@ pub(crate) fn read_result<T>(
     server: &ServerHandle,
     read: Result<Result<T, impl Into<ApiError>>, BackendError>,
 ) -> Result<T, Status> {
-    read.map_err(|error| read_fault(server, error))?.map_err(|refusal| refusal.into().into())
+    read.map_err(|error| read_fault(server, error))?
+        .map_err(|refusal| refusal.into().into())
 }
 
 /// Reports a failed read of the backend. If the data is damaged, this member stops.
@@ -409,7 +502,10 @@ mod tests {
 
     #[test]
     fn every_error_has_its_own_text() {
-        let mut texts: Vec<_> = ApiError::ALL.iter().map(|error| error.code_and_text().1).collect();
+        let mut texts: Vec<_> = ApiError::ALL
+            .iter()
+            .map(|error| error.code_and_text().1)
+            .collect();
         texts.sort_unstable();
         texts.dedup();
         assert_eq!(texts.len(), ApiError::ALL.len());

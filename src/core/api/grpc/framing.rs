@@ -1,4 +1,5 @@
-//! How gRPC carries messages and results in HTTP/2. The texts of the errors are those of gRPC for Go.
+//! How gRPC carries messages and results in HTTP/2. The texts of the errors are those of gRPC for
+//! Go.
 
 use bytes::{Buf, Bytes};
 use http::{HeaderMap, HeaderName, HeaderValue, Response, header::CONTENT_TYPE};
@@ -14,9 +15,9 @@ use crate::listener::body::header;
 pub(super) fn check_encoding(headers: &HeaderMap) -> Result<(), Status> {
     match header(headers, "grpc-encoding").and_then(|encoding| encoding.to_str().ok()) {
         None | Some("" | "identity") => Ok(()),
-        Some(encoding) => {
-            Err(Status::unimplemented(format!("grpc: Decompressor is not installed for grpc-encoding \"{encoding}\"")))
-        }
+        Some(encoding) => Err(Status::unimplemented(format!(
+            "grpc: Decompressor is not installed for grpc-encoding \"{encoding}\""
+        ))),
     }
 }
 
@@ -24,7 +25,12 @@ pub(super) fn check_encoding(headers: &HeaderMap) -> Result<(), Status> {
 pub(super) async fn next_data(
     body: &mut (impl Body<Data = Bytes, Error: Into<StdError>> + Unpin),
 ) -> Result<Option<Bytes>, Status> {
-    match body.frame().await.transpose().map_err(|error| error.into().downcast::<Status>()) {
+    match body
+        .frame()
+        .await
+        .transpose()
+        .map_err(|error| error.into().downcast::<Status>())
+    {
         Ok(frame) => Ok(frame.and_then(|frame| frame.into_data().ok())),
         // This server cancelled the request.
         Err(Ok(status)) => Err(*status),
@@ -37,10 +43,13 @@ pub(super) async fn next_data(
 /// # Errors
 /// `ResourceExhausted` above `bytes_max`.
 pub(super) fn announced_length(data: &[u8], bytes_max: usize) -> Result<Option<usize>, Status> {
-    match data.first_chunk::<PREFIX_BYTES>().map(|[_, length @ ..]| u32::from_be_bytes(*length) as usize) {
-        Some(length) if length > bytes_max => {
-            Err(Status::resource_exhausted(format!("grpc: received message larger than max ({length} vs. {bytes_max})")))
-        }
+    match data
+        .first_chunk::<PREFIX_BYTES>()
+        .map(|[_, length @ ..]| u32::from_be_bytes(*length) as usize)
+    {
+        Some(length) if length > bytes_max => Err(Status::resource_exhausted(format!(
+            "grpc: received message larger than max ({length} vs. {bytes_max})"
+        ))),
         length => Ok(length),
     }
 }
@@ -48,16 +57,24 @@ pub(super) fn announced_length(data: &[u8], bytes_max: usize) -> Result<Option<u
 /// Decodes a complete message with its prefix.
 pub(super) fn decode_message<Q: Message + Default>(mut data: impl Buf) -> Result<Q, Status> {
     if data.get_u8() != 0 {
-        return Err(Status::internal("grpc: compressed flag set with identity or empty encoding"));
+        return Err(Status::internal(
+            "grpc: compressed flag set with identity or empty encoding",
+        ));
     }
     data.advance(PREFIX_BYTES - 1);
-    Q::decode(data).map_err(|error| Status::internal(format!("grpc: error unmarshalling request: {error}")))
+    Q::decode(data)
+        .map_err(|error| Status::internal(format!("grpc: error unmarshalling request: {error}")))
 }
 
-/// Returns the prefix of a message of this length. Fails above the 2 GiB that Go clients can accept.
+/// Returns the prefix of a message of this length. Fails above the 2 GiB that Go clients can
+/// accept.
 pub(super) fn prefix(length: usize) -> Result<[u8; PREFIX_BYTES], Status> {
-    let too_large =
-        |_| Status::resource_exhausted(format!("grpc: trying to send message larger than max ({length} vs. {})", i32::MAX));
+    let too_large = |_| {
+        Status::resource_exhausted(format!(
+            "grpc: trying to send message larger than max ({length} vs. {})",
+            i32::MAX
+        ))
+    };
     let [a, b, c, d] = i32::try_from(length).map_err(too_large)?.to_be_bytes();
     Ok([0, a, b, c, d])
 }
@@ -66,15 +83,23 @@ pub(super) fn prefix(length: usize) -> Result<[u8; PREFIX_BYTES], Status> {
 pub(super) fn response_with<B: Default>(body: Result<B, Status>) -> Response<B> {
     body.map_or_else(Status::into_http, |body| {
         let mut response = Response::new(body);
-        *response.headers_mut() = one_field(CONTENT_TYPE, const { HeaderValue::from_static("application/grpc") });
+        *response.headers_mut() = one_field(
+            CONTENT_TYPE,
+            const { HeaderValue::from_static("application/grpc") },
+        );
         response
     })
 }
 
 /// Returns the trailers that end a call with this result.
 pub(super) fn trailers(result: Result<(), Status>) -> Result<HeaderMap, Status> {
-    let mut trailers = one_field(const { HeaderName::from_static("grpc-status") }, const { HeaderValue::from_static("0") });
-    result.or_else(|status| status.add_header(&mut trailers)).map(|()| trailers)
+    let mut trailers = one_field(
+        const { HeaderName::from_static("grpc-status") },
+        const { HeaderValue::from_static("0") },
+    );
+    result
+        .or_else(|status| status.add_header(&mut trailers))
+        .map(|()| trailers)
 }
 
 fn one_field(name: HeaderName, value: HeaderValue) -> HeaderMap {

@@ -33,7 +33,10 @@ pub(crate) struct LeaderLoss(watch::Receiver<u64>);
 impl LeaderLoss {
     /// Starts a task that checks for a leader once per election timeout. It ends when all clones
     /// are dropped.
-    pub(crate) fn watch(has_leader: impl Fn() -> bool + Send + 'static, election_timeout: Duration) -> Self {
+    pub(crate) fn watch(
+        has_leader: impl Fn() -> bool + Send + 'static,
+        election_timeout: Duration,
+    ) -> Self {
         let (losses, seen) = watch::channel(0);
         spawn_task(async move {
             let mut polls = interval_at((clock::now() + election_timeout).into(), election_timeout);
@@ -67,7 +70,10 @@ impl LeaderLoss {
                 std::future::pending::<()>().await;
             }
         });
-        Body::new(LeaderBoundBody { inner: Some(inner), lost })
+        Body::new(LeaderBoundBody {
+            inner: Some(inner),
+            lost,
+        })
     }
 }
 
@@ -82,8 +88,13 @@ impl HttpBody for LeaderBoundBody {
     type Data = Bytes;
     type Error = Status;
 
-    fn poll_frame(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
-        let Some(inner) = &mut self.inner else { return Poll::Ready(None) };
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
+        let Some(inner) = &mut self.inner else {
+            return Poll::Ready(None);
+        };
         if let Poll::Ready(frame) = Pin::new(inner).poll_frame(cx) {
             return Poll::Ready(frame);
         }
@@ -91,7 +102,9 @@ impl HttpBody for LeaderBoundBody {
             return Poll::Pending;
         }
         self.inner = None;
-        Poll::Ready(Some(trailers(Err(ApiError::NoLeader.into())).map(Frame::trailers)))
+        Poll::Ready(Some(
+            trailers(Err(ApiError::NoLeader.into())).map(Frame::trailers),
+        ))
     }
 
     fn is_end_stream(&self) -> bool {
@@ -112,8 +125,12 @@ mod tests {
 
     /// A stream that sends one message and stays open.
     fn stream() -> Body {
-        let message = tokio_stream::once(Ok::<_, Status>(Frame::data(Bytes::from_static(b"message"))));
-        Body::new(StreamBody::new(tokio_stream::StreamExt::chain(message, tokio_stream::pending())))
+        let message =
+            tokio_stream::once(Ok::<_, Status>(Frame::data(Bytes::from_static(b"message"))));
+        Body::new(StreamBody::new(tokio_stream::StreamExt::chain(
+            message,
+            tokio_stream::pending(),
+        )))
     }
 
     /// Regression: clients lost their leases because their member had no leader and they were not
@@ -122,16 +139,28 @@ mod tests {
     async fn a_stream_ends_when_there_is_no_leader_for_three_election_timeouts() {
         let has_leader = Arc::new(AtomicBool::new(true));
         let polled = Arc::clone(&has_leader);
-        let loss = LeaderLoss::watch(move || polled.load(Ordering::SeqCst), Duration::from_millis(10));
+        let loss = LeaderLoss::watch(
+            move || polled.load(Ordering::SeqCst),
+            Duration::from_millis(10),
+        );
         for _ in 0..2 {
             let mut body = loss.end_body_on_loss(stream());
             assert!(body.frame().await.unwrap().unwrap().is_data());
             let quiet = tokio::time::timeout(Duration::from_millis(100), body.frame()).await;
             assert!(quiet.is_err(), "there is a leader");
             has_leader.store(false, Ordering::SeqCst);
-            let trailers = body.frame().await.unwrap().unwrap().into_trailers().unwrap();
+            let trailers = body
+                .frame()
+                .await
+                .unwrap()
+                .unwrap()
+                .into_trailers()
+                .unwrap();
             let status = Status::from_header_map(&trailers).unwrap();
-            assert_eq!((status.code(), status.message()), (tonic::Code::Unavailable, "etcdserver: no leader"));
+            assert_eq!(
+                (status.code(), status.message()),
+                (tonic::Code::Unavailable, "etcdserver: no leader")
+            );
             assert!(body.frame().await.is_none());
             has_leader.store(true, Ordering::SeqCst);
         }

@@ -1,7 +1,7 @@
 //! What all gRPC services share.
 //!
-//! - [`router`] passes each call to its service. [`unary`] and [`streaming`] serve the frequent calls
-//!   without tonic, and share [`framing`].
+//! - [`router`] passes each call to its service. [`unary`] and [`streaming`] serve the frequent
+//!   calls without tonic, and share [`framing`].
 //! - Before the work, [`credentials`] checks the metadata and identifies the user, and
 //!   [`space_quota`] checks that a write fits.
 //! - Around the work, [`audited`] writes the audit log, [`reads`] limits the memory of responses,

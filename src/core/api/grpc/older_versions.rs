@@ -1,9 +1,10 @@
 //! Errors that etcd 3.5 reports in another way than later versions.
 //!
-//! In etcd mode, a client gets the answers of the cluster's version, whichever member it asks. Other such
-//! differences stand in their handlers, behind `is_etcd_mode_before`.
+//! In etcd mode, a client gets the answers of the cluster's version, whichever member it asks.
+//! Other such differences stand in their handlers, behind `is_etcd_mode_before`.
 //!
-//! Source: etcd 3.5, `api/v3rpc/rpctypes/error.go` and `server/etcdserver/api/v3rpc/maintenance.go`.
+//! Source: etcd 3.5, `api/v3rpc/rpctypes/error.go` and
+//! `server/etcdserver/api/v3rpc/maintenance.go`.
 
 use tonic::Status;
 
@@ -13,10 +14,15 @@ use crate::server::ServerHandle;
 /// Returns a learner's refusal of a request that only voters serve.
 pub(crate) fn not_for_learner(server: &ServerHandle) -> Status {
     let status = Status::from(ApiError::NotForLearner);
-    if server.state.is_etcd_mode_before("3.6") { Status::unavailable(status.message()) } else { status }
+    if server.state.is_etcd_mode_before("3.6") {
+        Status::unavailable(status.message())
+    } else {
+        status
+    }
 }
 
-/// Converts the refusal of a caller of `Snapshot`, `Hash`, `HashKV` or `Defragment`. etcd 3.5 gives it no code.
+/// Converts the refusal of a caller of `Snapshot`, `Hash`, `HashKV` or `Defragment`. etcd 3.5 gives
+/// it no code.
 pub(crate) fn maintenance_refusal(server: &ServerHandle, status: Status) -> Status {
     let texts = [
         (ApiError::PermissionDenied, "auth: permission denied"),
@@ -24,7 +30,10 @@ pub(crate) fn maintenance_refusal(server: &ServerHandle, status: Status) -> Stat
         (ApiError::InvalidAuthToken, "auth: invalid auth token"),
         (ApiError::UserNotFound, "auth: user not found"),
     ];
-    match texts.into_iter().find(|(error, _)| error.code_and_text().1 == status.message()) {
+    match texts
+        .into_iter()
+        .find(|(error, _)| error.code_and_text().1 == status.message())
+    {
         Some((_, text)) if server.state.is_etcd_mode_before("3.6") => Status::unknown(text),
         _ => status,
     }

@@ -15,8 +15,12 @@ use quorate_state::mvcc::{RangeBudget, View};
 use quorate_storage::backend::BackendError;
 
 /// Limits for reads on a thread that serves clients. Larger reads run on a blocking thread. A page
-/// of 500 keys fits together with its count, which also steps over the changes that are not flushed yet.
-pub(crate) const INLINE_READ: RangeBudget = RangeBudget { keys_max: 2048, bytes_max: 1024 * 1024 };
+/// of 500 keys fits together with its count, which also steps over the changes that are not flushed
+/// yet.
+pub(crate) const INLINE_READ: RangeBudget = RangeBudget {
+    keys_max: 2048,
+    bytes_max: 1024 * 1024,
+};
 /// Attempts of a large read. The first finds that the result is large, and the second finds its
 /// size. Further ones are needed only if it has grown meanwhile.
 const READ_ATTEMPTS: usize = 5;
@@ -37,7 +41,10 @@ pub(crate) fn read_at<T>(
 }
 
 /// Waits until there is memory for a response with few keys.
-pub(crate) async fn admit_short_read(server: &ServerHandle, credentials: &RequestCredentials) -> Result<(), Unavailable> {
+pub(crate) async fn admit_short_read(
+    server: &ServerHandle,
+    credentials: &RequestCredentials,
+) -> Result<(), Unavailable> {
     let budget = &server.response_budget;
     if budget.has_capacity() || budget.has_reserve_for(credentials.unread_bytes()) {
         return Ok(());
@@ -51,8 +58,17 @@ pub(crate) async fn admit_long_response(server: &ServerHandle) -> Result<(), Una
 }
 
 /// Waits for a turn to read many keys, and for memory for the response.
-pub(crate) async fn admit_long_read(server: &ServerHandle, credentials: &RequestCredentials) -> Result<ReadTurn, Unavailable> {
-    admit(server, server.response_budget.wait_for_long_read(credentials.reads())).await
+pub(crate) async fn admit_long_read(
+    server: &ServerHandle,
+    credentials: &RequestCredentials,
+) -> Result<ReadTurn, Unavailable> {
+    admit(
+        server,
+        server
+            .response_budget
+            .wait_for_long_read(credentials.reads()),
+    )
+    .await
 }
 
 /// Waits for the memory and the turn that `reservation` did not get at once.
@@ -71,7 +87,11 @@ pub(crate) async fn admit_large_response(
         (LARGE_READ_WITHIN, Unavailable::TooManyRequests)
     };
     Stage::Admission.begin();
-    server.clock.timeout(limit, reservation.wait(credentials.reads())).await.map_err(|_| error)?;
+    server
+        .clock
+        .timeout(limit, reservation.wait(credentials.reads()))
+        .await
+        .map_err(|_| error)?;
     Stage::Read.begin();
     Ok(())
 }
@@ -108,9 +128,15 @@ pub(crate) async fn read_within_limits<T: Send + 'static>(
     Err(Unavailable::UnreadResponses.into())
 }
 
-async fn admit<T>(server: &ServerHandle, waiting: impl Future<Output = T>) -> Result<T, Unavailable> {
+async fn admit<T>(
+    server: &ServerHandle,
+    waiting: impl Future<Output = T>,
+) -> Result<T, Unavailable> {
     Stage::Admission.begin();
-    let admitted = server.clock.timeout(server.limits.request_timeout, waiting).await;
+    let admitted = server
+        .clock
+        .timeout(server.limits.request_timeout, waiting)
+        .await;
     Stage::Read.begin();
     admitted.map_err(|_| Unavailable::TooManyRequests)
 }

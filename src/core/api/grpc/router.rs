@@ -9,7 +9,10 @@ use std::{
 use futures_util::TryFutureExt;
 use http::{Request, Response};
 use quorate_proto::{
-    etcdserverpb::{RangeRequest, auth_server::AuthServer, cluster_server::ClusterServer, maintenance_server::MaintenanceServer},
+    etcdserverpb::{
+        RangeRequest, auth_server::AuthServer, cluster_server::ClusterServer,
+        maintenance_server::MaintenanceServer,
+    },
     storage::storage_server::StorageServer,
     v3electionpb::election_server::ElectionServer,
     v3lockpb::lock_server::LockServer,
@@ -45,7 +48,9 @@ use crate::{
         reflection::REFLECTION,
         watch::WatchService,
     },
-    listener::{call_metrics::RequestBody, connection_info::add_connection, gzip::take_gzip_header},
+    listener::{
+        call_metrics::RequestBody, connection_info::add_connection, gzip::take_gzip_header,
+    },
     security::audit::Change,
     server::ServerHandle,
 };
@@ -93,8 +98,12 @@ impl Service<Request<RequestBody>> for GrpcRouter {
             add_connection(&mut head.extensions, &body.connection, body.certificate());
             request = Request::from_parts(head, body);
         }
-        let service =
-            request.uri().path().strip_prefix('/').and_then(|path| path.split_once('/')).map_or("", |(service, _)| service);
+        let service = request
+            .uri()
+            .path()
+            .strip_prefix('/')
+            .and_then(|path| path.split_once('/'))
+            .map_or("", |(service, _)| service);
         let loss = requires_leader(request.headers()).then(|| self.leader_loss.clone());
         let answer = match service {
             "etcdserverpb.KV" => call_kv(self.server.clone(), request),
@@ -107,7 +116,9 @@ impl Service<Request<RequestBody>> for GrpcRouter {
             "v3lockpb.Lock" => by_tonic(self.lock.call(request)),
             "v3electionpb.Election" => by_tonic(self.election.call(request)),
             "grpc.health.v1.Health" => by_tonic(self.health.call(request)),
-            _ if service.starts_with("grpc.reflection.") => by_tonic(REFLECTION(request.map(Body::new))),
+            _ if service.starts_with("grpc.reflection.") => {
+                by_tonic(REFLECTION(request.map(Body::new)))
+            }
             _ => {
                 let status = Status::unimplemented(format!("unknown service {service}"));
                 by_tonic(async move { Ok(status.into_http()) })
@@ -121,27 +132,58 @@ impl Service<Request<RequestBody>> for GrpcRouter {
 /// Passes a call of the KV service to the handler of its method.
 fn call_kv(server: ServerHandle, request: Request<RequestBody>) -> HttpFuture {
     match request.uri().path() {
-        "/etcdserverpb.KV/Range" => {
-            serve_unary(request, server, Decode::Flat, |server, credentials, request| range(server, credentials, request, true))
+        "/etcdserverpb.KV/Range" => serve_unary(
+            request,
+            server,
+            Decode::Flat,
+            |server, credentials, request| range(server, credentials, request, true),
+        ),
+        "/etcdserverpb.KV/Put" => {
+            serve_unary(request, server, Decode::Put, audited(put, Change::put))
         }
-        "/etcdserverpb.KV/Put" => serve_unary(request, server, Decode::Put, audited(put, Change::put)),
-        "/etcdserverpb.KV/DeleteRange" => serve_unary(request, server, Decode::Flat, audited(delete_range, Change::delete)),
+        "/etcdserverpb.KV/DeleteRange" => serve_unary(
+            request,
+            server,
+            Decode::Flat,
+            audited(delete_range, Change::delete),
+        ),
         "/etcdserverpb.KV/Txn" => serve_unary(request, server, Decode::Txn, txn),
-        "/etcdserverpb.KV/Compact" => serve_unary(request, server, Decode::Flat, audited(compact, Change::compact)),
+        "/etcdserverpb.KV/Compact" => serve_unary(
+            request,
+            server,
+            Decode::Flat,
+            audited(compact, Change::compact),
+        ),
         "/etcdserverpb.KV/RangeStream" if server.state.is_etcd_mode_before("3.7") => {
-            by_tonic(async { Ok(Status::unimplemented("unknown method RangeStream for service etcdserverpb.KV").into_http()) })
+            by_tonic(async {
+                Ok(
+                    Status::unimplemented("unknown method RangeStream for service etcdserverpb.KV")
+                        .into_http(),
+                )
+            })
         }
         "/etcdserverpb.KV/RangeStream" => {
             let mut grpc = Grpc::new(ProstCodec::<RangeStreamResponse, RangeRequest>::default())
-                .apply_max_message_size_config(Some(server.limits.message_bytes_max()), Some(usize::MAX));
-            by_tonic(async move { Ok(grpc.server_streaming(range_stream::Method(server), request).await) })
+                .apply_max_message_size_config(
+                    Some(server.limits.message_bytes_max()),
+                    Some(usize::MAX),
+                );
+            by_tonic(async move {
+                Ok(grpc
+                    .server_streaming(range_stream::Method(server), request)
+                    .await)
+            })
         }
         _ => by_tonic(async { Ok(Status::unimplemented("").into_http()) }),
     }
 }
 
 /// Passes a call of the Lease service to its method.
-fn call_lease(server: &ServerHandle, leases: LeaseService, request: Request<RequestBody>) -> HttpFuture {
+fn call_lease(
+    server: &ServerHandle,
+    leases: LeaseService,
+    request: Request<RequestBody>,
+) -> HttpFuture {
     macro_rules! unary {
         ($method:ident) => {
             serve_unary(request, server.clone(), Decode::Flat, |_, credentials, message| async move {
@@ -150,7 +192,9 @@ fn call_lease(server: &ServerHandle, leases: LeaseService, request: Request<Requ
         };
     }
     match request.uri().path() {
-        "/etcdserverpb.Lease/LeaseKeepAlive" => by_tonic(ready(Ok(respond_with_stream(leases.open_stream(request))))),
+        "/etcdserverpb.Lease/LeaseKeepAlive" => {
+            by_tonic(ready(Ok(respond_with_stream(leases.open_stream(request)))))
+        }
         "/etcdserverpb.Lease/LeaseGrant" => unary!(grant),
         "/etcdserverpb.Lease/LeaseRevoke" => unary!(revoke),
         "/etcdserverpb.Lease/LeaseTimeToLive" => unary!(time_to_live),
@@ -165,9 +209,16 @@ fn call_lease(server: &ServerHandle, leases: LeaseService, request: Request<Requ
 /// [`range`] refuses linearizable ranges on a learner. Source: etcd 3.7,
 /// `server/etcdserver/api/v3rpc/util.go`.
 fn may_serve_as_learner(path: &str) -> bool {
-    matches!(path, "/etcdserverpb.KV/Range" | "/etcdserverpb.Maintenance/Status" | "/etcdserverpb.Maintenance/Snapshot")
+    matches!(
+        path,
+        "/etcdserverpb.KV/Range"
+            | "/etcdserverpb.Maintenance/Status"
+            | "/etcdserverpb.Maintenance/Snapshot"
+    )
 }
 
-fn by_tonic(answer: impl Future<Output = Result<Response<Body>, Infallible>> + Send + 'static) -> HttpFuture {
+fn by_tonic(
+    answer: impl Future<Output = Result<Response<Body>, Infallible>> + Send + 'static,
+) -> HttpFuture {
     Box::pin(answer.map_ok(|response| response.map(GrpcBody::Tonic)))
 }

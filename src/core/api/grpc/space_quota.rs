@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use quorate_proto::etcdserverpb::{
-    AlarmRequest, PutRequest, RequestOp, TxnRequest, alarm_request::AlarmAction, request_op::Request,
+    AlarmRequest, PutRequest, RequestOp, TxnRequest, alarm_request::AlarmAction,
+    request_op::Request,
 };
 use tonic::Status;
 
@@ -19,7 +20,8 @@ pub(crate) const LEASE_COST_BYTES: usize = 64;
 pub(crate) const PUT_COST_BYTES: usize = 256;
 /// Bytes on disk for each byte of new data: the log has it too, and pages are not full.
 const DISK_BYTES_PER_BYTE: u64 = 3;
-/// The most bytes of the space quota that a byte in memory takes after its flush. Pages may be one third full.
+/// The most bytes of the space quota that a byte in memory takes after its flush. Pages may be one
+/// third full.
 const QUOTA_BYTES_PER_BYTE: u64 = 3;
 
 /// Checks that there is space for `cost` bytes. If the space quota is full, it raises the NOSPACE
@@ -51,8 +53,17 @@ fn space_for(server: &ServerHandle, cost: usize, uncounted: usize) -> Space {
     if cost == 0 {
         return Space::Enough;
     }
-    let (cost, in_memory) = (cost as u64, server.state.store.backend().unflushed_bytes() as u64);
-    let of_quota = server.limits.space_quota().saturating_sub(server.flush.disk_sizes().charged.saturating_sub(uncounted as u64));
+    let (cost, in_memory) = (
+        cost as u64,
+        server.state.store.backend().unflushed_bytes() as u64,
+    );
+    let of_quota = server.limits.space_quota().saturating_sub(
+        server
+            .flush
+            .disk_sizes()
+            .charged
+            .saturating_sub(uncounted as u64),
+    );
     let of_disk = server.flush.usable_bytes() / DISK_BYTES_PER_BYTE;
     if cost >= of_quota {
         Space::QuotaFull
@@ -67,8 +78,13 @@ fn space_for(server: &ServerHandle, cost: usize, uncounted: usize) -> Space {
 
 /// Decides about a write that may not fit, after a flush if the changes in memory matter.
 async fn check_short_space(server: &ServerHandle, cost: usize) -> Result<(), Status> {
-    let uncounted = uncounted_bytes(server).await.map_err(|error| read_fault(server, error))?;
-    let (own, deadline) = (server.identity.member_id, server.clock.now() + server.limits.request_timeout);
+    let uncounted = uncounted_bytes(server)
+        .await
+        .map_err(|error| read_fault(server, error))?;
+    let (own, deadline) = (
+        server.identity.member_id,
+        server.clock.now() + server.limits.request_timeout,
+    );
     while server.clock.now() < deadline {
         match space_for(server, cost, uncounted) {
             Space::Enough => return Ok(()),
@@ -80,12 +96,17 @@ async fn check_short_space(server: &ServerHandle, cost: usize) -> Result<(), Sta
             Space::DiskFull => {
                 // Old log entries may be what fills the disk. The log is cut only when an entry is
                 // added, so this proposes a command without effect.
-                server.propose(Command::Alarm(AlarmRequest::default())).await?.map_err(ApiError::from)?;
+                server
+                    .propose(Command::Alarm(AlarmRequest::default()))
+                    .await?
+                    .map_err(ApiError::from)?;
                 return Err(ApiError::NoSpace.into());
             }
             Space::QuotaFull => {
                 if !server.state.alarms.read().has(AlarmKind::NoSpace, own) {
-                    server.set_alarm(AlarmKind::NoSpace, AlarmAction::Activate, own).await;
+                    server
+                        .set_alarm(AlarmKind::NoSpace, AlarmAction::Activate, own)
+                        .await;
                 }
                 return Err(ApiError::NoSpace.into());
             }

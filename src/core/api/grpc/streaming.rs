@@ -1,7 +1,7 @@
 //! The bidirectional streams of watches and lease renewals.
 //!
-//! tonic would keep two growing buffers for each stream. Here an idle stream has none, and responses
-//! are encoded once, into a buffer of their exact size.
+//! tonic would keep two growing buffers for each stream. Here an idle stream has none, and
+//! responses are encoded once, into a buffer of their exact size.
 
 use std::{
     pin::Pin,
@@ -16,7 +16,8 @@ use prost::Message;
 use tonic::{Status, codegen::StdError};
 
 use super::framing::{
-    PREFIX_BYTES, announced_length, check_encoding, decode_message, next_data, prefix, response_with, trailers,
+    PREFIX_BYTES, announced_length, check_encoding, decode_message, next_data, prefix,
+    response_with, trailers,
 };
 
 /// Responses that are ready at the same time are joined up to this size.
@@ -34,17 +35,24 @@ pub(crate) struct Requests<B> {
 impl<B: Body<Data = Bytes, Error: Into<StdError>> + Unpin> Requests<B> {
     /// Accepts messages of up to `bytes_max`. Fails like [`check_encoding`].
     pub(crate) fn new(headers: &HeaderMap, body: B, bytes_max: usize) -> Result<Self, Status> {
-        check_encoding(headers).map(|()| Self { body, bytes_max, buffer: BytesMut::new(), bytes_in_turn: 0 })
+        check_encoding(headers).map(|()| Self {
+            body,
+            bytes_max,
+            buffer: BytesMut::new(),
+            bytes_in_turn: 0,
+        })
     }
 
-    /// Lets other connections run after large messages. The body does that too, but not if the wait for it is cancelled.
+    /// Lets other connections run after large messages. The body does that too, but not if the wait
+    /// for it is cancelled.
     pub(crate) async fn end_long_turn(&mut self) {
         if std::mem::take(&mut self.bytes_in_turn) > JOINED_BYTES {
             tokio::task::yield_now().await;
         }
     }
 
-    /// Returns the next message, or `None` if the client has sent all. Cancelling the wait loses nothing.
+    /// Returns the next message, or `None` if the client has sent all. Cancelling the wait loses
+    /// nothing.
     ///
     /// # Errors
     /// The message is too large, invalid or incomplete, or the stream has broken.
@@ -81,7 +89,12 @@ pub(crate) trait StreamMessage {
 pub(crate) fn respond_with_stream<M: StreamMessage>(
     messages: Result<impl Stream<Item = Result<M, Status>> + Send + Unpin + 'static, Status>,
 ) -> Response<tonic::body::Body> {
-    response_with(messages.map(|messages| tonic::body::Body::new(Responses { messages: Some(messages), end: None })))
+    response_with(messages.map(|messages| {
+        tonic::body::Body::new(Responses {
+            messages: Some(messages),
+            end: None,
+        })
+    }))
 }
 
 struct Responses<S> {
@@ -95,10 +108,16 @@ impl<M: StreamMessage, S: Stream<Item = Result<M, Status>> + Unpin> Body for Res
     type Data = Bytes;
     type Error = Status;
 
-    fn poll_frame(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
         let (mut ready, mut bytes) = (Vec::new(), 0);
         while bytes < JOINED_BYTES
-            && let Some(Poll::Ready(next)) = self.messages.as_mut().map(|messages| messages.poll_next_unpin(cx))
+            && let Some(Poll::Ready(next)) = self
+                .messages
+                .as_mut()
+                .map(|messages| messages.poll_next_unpin(cx))
         {
             let added = next.map(|message| {
                 let message = message?;
@@ -108,12 +127,22 @@ impl<M: StreamMessage, S: Stream<Item = Result<M, Status>> + Unpin> Body for Res
                 Ok(())
             });
             if !matches!(added, Some(Ok(()))) {
-                *self = Self { messages: None, end: added.or(Some(Ok(()))) };
+                *self = Self {
+                    messages: None,
+                    end: added.or(Some(Ok(()))),
+                };
             }
         }
         if ready.is_empty() {
-            let end = self.end.take().map(|end| trailers(end).map(Frame::trailers));
-            return if self.messages.is_some() { Poll::Pending } else { Poll::Ready(end) };
+            let end = self
+                .end
+                .take()
+                .map(|end| trailers(end).map(Frame::trailers));
+            return if self.messages.is_some() {
+                Poll::Pending
+            } else {
+                Poll::Ready(end)
+            };
         }
         let mut data = Vec::with_capacity(bytes);
         for (prefix, message) in &ready {
@@ -136,29 +165,65 @@ mod tests {
     const TWO_RENEWALS: [u8; 14] = [0, 0, 0, 0, 2, 8, 7, 0, 0, 0, 0, 2, 8, 9];
 
     fn read(bytes: &[u8], frame_bytes: usize) -> Result<Vec<i64>, Code> {
-        let frames = bytes.chunks(frame_bytes).map(|part| Ok::<_, Status>(Frame::data(Bytes::copy_from_slice(part))));
-        let mut requests = Requests::new(&HeaderMap::new(), StreamBody::new(stream::iter(frames)), 100).unwrap();
-        let messages = std::iter::from_fn(|| requests.next::<LeaseKeepAliveRequest>().now_or_never().unwrap().transpose());
-        messages.map(|message| message.map(|message| message.id).map_err(|status| status.code())).collect()
+        let frames = bytes
+            .chunks(frame_bytes)
+            .map(|part| Ok::<_, Status>(Frame::data(Bytes::copy_from_slice(part))));
+        let mut requests = Requests::new(
+            &HeaderMap::new(),
+            StreamBody::new(stream::iter(frames)),
+            100,
+        )
+        .unwrap();
+        let messages = std::iter::from_fn(|| {
+            requests
+                .next::<LeaseKeepAliveRequest>()
+                .now_or_never()
+                .unwrap()
+                .transpose()
+        });
+        messages
+            .map(|message| {
+                message
+                    .map(|message| message.id)
+                    .map_err(|status| status.code())
+            })
+            .collect()
     }
 
     #[test]
     fn messages_may_be_cut_into_frames_anywhere() {
-        (1..=14).for_each(|frame_bytes| assert_eq!(read(&TWO_RENEWALS, frame_bytes), Ok(vec![7, 9])));
+        (1..=14)
+            .for_each(|frame_bytes| assert_eq!(read(&TWO_RENEWALS, frame_bytes), Ok(vec![7, 9])));
     }
 
     #[test]
     fn bad_messages_end_the_stream_with_an_error() {
         assert_eq!(read(&TWO_RENEWALS[..13], 4), Err(Code::Internal));
         assert_eq!(read(&[0, 0, 0, 0, 101], 4), Err(Code::ResourceExhausted));
-        quorate_testing::mangle::never_panics(&[TWO_RENEWALS.to_vec()], |bytes| drop(read(bytes, 3)));
+        quorate_testing::mangle::never_panics(&[TWO_RENEWALS.to_vec()], |bytes| {
+            drop(read(bytes, 3))
+        });
     }
 
     #[test]
     fn responses_before_an_error_are_sent_and_later_ones_are_not() {
-        let renewed = |id| Ok(LeaseKeepAliveResponse { id, ..Default::default() });
-        let response = respond_with_stream(Ok(stream::iter([renewed(7), Err(Status::not_found("")), renewed(9)])));
-        let body = response.into_body().collect().now_or_never().unwrap().unwrap();
+        let renewed = |id| {
+            Ok(LeaseKeepAliveResponse {
+                id,
+                ..Default::default()
+            })
+        };
+        let response = respond_with_stream(Ok(stream::iter([
+            renewed(7),
+            Err(Status::not_found("")),
+            renewed(9),
+        ])));
+        let body = response
+            .into_body()
+            .collect()
+            .now_or_never()
+            .unwrap()
+            .unwrap();
         assert_eq!(body.trailers().unwrap()["grpc-status"], "5");
         assert_eq!(*body.to_bytes(), [0, 0, 0, 0, 2, 16, 7]);
     }

@@ -8,7 +8,9 @@ use futures_util::future::BoxFuture;
 use crate::{
     api::grpc::error::read_fault,
     listener::http::{AlarmKind, FactFuture, HealthFacts},
-    server::{ServerHandle, disk::space::quota_used, metrics::Metrics, watch::watch_loop::WatchHandle},
+    server::{
+        ServerHandle, disk::space::quota_used, metrics::Metrics, watch::watch_loop::WatchHandle,
+    },
 };
 use quorate_state::{
     alarm,
@@ -31,14 +33,29 @@ pub(crate) struct ServerHealth {
 }
 
 impl ServerHealth {
-    pub(crate) fn new(server: ServerHandle, watch: WatchHandle, serves_clients: tokio::sync::watch::Receiver<bool>) -> Self {
-        Self { server, watch, serves_clients, counting: Arc::default() }
+    pub(crate) fn new(
+        server: ServerHandle,
+        watch: WatchHandle,
+        serves_clients: tokio::sync::watch::Receiver<bool>,
+    ) -> Self {
+        Self {
+            server,
+            watch,
+            serves_clients,
+            counting: Arc::default(),
+        }
     }
 
     fn read(&self) -> Result<(), String> {
         let options = RangeOptions::all(KeyRange::One(Bytes::from_static(b"health")));
-        let read = self.server.state.store.read_at(0, |view| run_range(view, &options)).map_err(|error| error.to_string())?;
-        read.map(drop).map_err(|refusal| Refusal::from(refusal).to_string())
+        let read = self
+            .server
+            .state
+            .store
+            .read_at(0, |view| run_range(view, &options))
+            .map_err(|error| error.to_string())?;
+        read.map(drop)
+            .map_err(|refusal| Refusal::from(refusal).to_string())
     }
 }
 
@@ -54,7 +71,10 @@ impl HealthFacts for ServerHealth {
             if !*self.serves_clients.borrow() {
                 return Err("the member does not serve clients yet".to_owned());
             }
-            self.server.linearizable().await.map_err(|error| tonic::Status::from(error).message().to_owned())?;
+            self.server
+                .linearizable()
+                .await
+                .map_err(|error| tonic::Status::from(error).message().to_owned())?;
             self.read()
         })
     }
@@ -65,7 +85,9 @@ impl HealthFacts for ServerHealth {
 
     fn is_learner(&self) -> bool {
         let members = self.server.state.members.read();
-        members.get(self.server.identity.member_id).is_some_and(|member| member.is_learner)
+        members
+            .get(self.server.identity.member_id)
+            .is_some_and(|member| member.is_learner)
     }
 
     fn alarms(&self) -> Vec<AlarmKind> {
@@ -73,14 +95,21 @@ impl HealthFacts for ServerHealth {
         let kinds = alarms.iter().filter_map(|(kind, member)| match kind {
             alarm::AlarmKind::NoSpace => Some(AlarmKind::NoSpace),
             alarm::AlarmKind::Corrupt => Some(AlarmKind::Corrupt),
-            alarm::AlarmKind::Damaged => (member == self.server.identity.member_id).then_some(AlarmKind::Corrupt),
+            alarm::AlarmKind::Damaged => {
+                (member == self.server.identity.member_id).then_some(AlarmKind::Corrupt)
+            }
             alarm::AlarmKind::RepairRequested => None,
         });
         kinds.collect()
     }
 
     fn cluster_version(&self) -> Option<String> {
-        self.server.state.members.read().cluster_version().map(str::to_owned)
+        self.server
+            .state
+            .members
+            .read()
+            .cluster_version()
+            .map(str::to_owned)
     }
 
     fn raft_status(&self) -> String {
@@ -99,7 +128,9 @@ impl HealthFacts for ServerHealth {
     fn refresh<'a>(&'a self, metrics: &'a Metrics) -> BoxFuture<'a, ()> {
         Box::pin(async {
             self.count_keys().await;
-            metrics.quota_used.set((quota_used(&self.server).await * 100.0) as i64);
+            metrics
+                .quota_used
+                .set((quota_used(&self.server).await * 100.0) as i64);
             self.set_gauges(metrics);
         })
     }
@@ -107,11 +138,18 @@ impl HealthFacts for ServerHealth {
 
 impl ServerHealth {
     async fn count_keys(&self) {
-        let Ok(counting) = Arc::clone(&self.counting).try_lock_owned() else { return };
+        let Ok(counting) = Arc::clone(&self.counting).try_lock_owned() else {
+            return;
+        };
         let server = self.server.clone();
         let counted = tokio::task::spawn_blocking(move || {
             let _counting = counting;
-            match server.state.store.count_keys().map_err(|error| read_fault(&server, error)) {
+            match server
+                .state
+                .store
+                .count_keys()
+                .map_err(|error| read_fault(&server, error))
+            {
                 Ok(Some(keys)) => server.metrics.keys.set(keys),
                 Ok(None) => {}
                 Err(status) => tracing::warn!(error = status.message(), "cannot count the keys"),
@@ -123,39 +161,71 @@ impl ServerHealth {
 
     fn set_gauges(&self, metrics: &Metrics) {
         let server = &self.server;
-        let peers = server.members().into_iter().map(|member| (member.id, server.transport.active_since(member.id).is_some()));
+        let peers = server.members().into_iter().map(|member| {
+            (
+                member.id,
+                server.transport.active_since(member.id).is_some(),
+            )
+        });
         metrics.set_peers(server.identity.member_id, peers);
         let status = server.node.status();
         metrics.has_leader.set(i64::from(status.leader != 0));
         metrics.is_leader.set(i64::from(server.is_leader()));
         metrics.is_learner.set(i64::from(self.is_learner()));
-        metrics.proposals_committed.set(status.committed.cast_signed());
-        metrics.proposals_applied.set(server.progress.index().cast_signed());
-        metrics.proposals_pending.set(server.pending_requests.len() as i64);
-        metrics.writes_waiting.set(server.write_admission.waiting() as i64);
-        metrics.current_revision.set(server.state.store.current_revision());
-        metrics.auth_revision.set(server.state.auth.revision().cast_signed());
-        metrics.compact_revision.set(server.state.store.compact_revision());
+        metrics
+            .proposals_committed
+            .set(status.committed.cast_signed());
+        metrics
+            .proposals_applied
+            .set(server.progress.index().cast_signed());
+        metrics
+            .proposals_pending
+            .set(server.pending_requests.len() as i64);
+        metrics
+            .writes_waiting
+            .set(server.write_admission.waiting() as i64);
+        metrics
+            .current_revision
+            .set(server.state.store.current_revision());
+        metrics
+            .auth_revision
+            .set(server.state.auth.revision().cast_signed());
+        metrics
+            .compact_revision
+            .set(server.state.store.compact_revision());
         let watching = self.watch.facts();
         metrics.watch_streams.set(watching.streams as i64);
-        metrics.pending_events.set(self.watch.queued_responses() as i64);
+        metrics
+            .pending_events
+            .set(self.watch.queued_responses() as i64);
         metrics.watchers.set(watching.watchers as i64);
         metrics.slow_watchers.set(watching.slow_watchers as i64);
         // If two clients fetch metrics at the same time, a few events may be counted twice.
-        metrics.events.inc_by(watching.events_total.saturating_sub(metrics.events.get()));
+        metrics
+            .events
+            .inc_by(watching.events_total.saturating_sub(metrics.events.get()));
         let sizes = server.flush.disk_sizes();
-        metrics.db_size.set(server.flush.peak_charged().cast_signed());
+        metrics
+            .db_size
+            .set(server.flush.peak_charged().cast_signed());
         metrics.db_size_in_use.set(sizes.charged.cast_signed());
         metrics.state_file_bytes.set(sizes.allocated.cast_signed());
-        metrics.db_open_read_transactions.set(server.state.store.backend().state().durable.open_readers() as i64);
-        metrics.disk_usable.set(server.flush.usable_bytes().try_into().unwrap_or(i64::MAX));
+        metrics
+            .db_open_read_transactions
+            .set(server.state.store.backend().state().durable.open_readers() as i64);
+        metrics
+            .disk_usable
+            .set(server.flush.usable_bytes().try_into().unwrap_or(i64::MAX));
         metrics.quota_backend_bytes.set(server.limits.quota_bytes);
         if let Some((major, minor)) = self.cluster_version().as_deref().and_then(major_and_minor) {
             metrics.set_cluster_version(&format!("{major}.{minor}"));
         }
         metrics.alarms.reset();
         for (kind, member) in server.state.alarms.read().public() {
-            metrics.alarms.with_label_values(&[&format!("{member:x}"), kind.as_str_name()]).set(1);
+            metrics
+                .alarms
+                .with_label_values(&[&format!("{member:x}"), kind.as_str_name()])
+                .set(1);
         }
     }
 }

@@ -49,17 +49,27 @@ impl LogLevelService {
         let (head, body) = request.into_parts();
         if head.method != Method::PUT {
             let mut response = failure(StatusCode::METHOD_NOT_ALLOWED, "Method Not Allowed");
-            response.headers_mut().insert(ALLOW, HeaderValue::from_static("PUT"));
+            response
+                .headers_mut()
+                .insert(ALLOW, HeaderValue::from_static("PUT"));
             return response;
         }
-        if let Err(refused) =
-            RequestCredentials::of(&self.server, &head.headers, &head.extensions).require_root(&self.server).await
+        if let Err(refused) = RequestCredentials::of(&self.server, &head.headers, &head.extensions)
+            .require_root(&self.server)
+            .await
         {
-            let status = if refused.code() == Code::PermissionDenied { StatusCode::FORBIDDEN } else { StatusCode::UNAUTHORIZED };
+            let status = if refused.code() == Code::PermissionDenied {
+                StatusCode::FORBIDDEN
+            } else {
+                StatusCode::UNAUTHORIZED
+            };
             return error(status, refused.message());
         }
         let Some(level) = read_level(body).await else {
-            return error(StatusCode::BAD_REQUEST, r#"the body must be {"Level":"…"} with debug, info, warn, error or fatal"#);
+            return error(
+                StatusCode::BAD_REQUEST,
+                r#"the body must be {"Level":"…"} with debug, info, warn, error or fatal"#,
+            );
         };
         tracing::warn!(to = ?level, "changing the log level");
         (self.set_level)(level);
@@ -68,10 +78,21 @@ impl LogLevelService {
 }
 
 async fn read_level(body: impl ByteBody) -> Option<LogLevel> {
-    let body = timeout(BODY_WITHIN, Limited::new(body, BODY_BYTES_MAX).collect()).await.ok()?.ok()?;
-    LogLevel::parse(&serde_json::from_slice::<LevelChange>(&body.to_bytes()).ok()?.level)
+    let body = timeout(BODY_WITHIN, Limited::new(body, BODY_BYTES_MAX).collect())
+        .await
+        .ok()?
+        .ok()?;
+    LogLevel::parse(
+        &serde_json::from_slice::<LevelChange>(&body.to_bytes())
+            .ok()?
+            .level,
+    )
 }
 
 fn error(status: StatusCode, message: &str) -> Response<Body> {
-    complete(status, JSON, serde_json::json!({ "message": message }).to_string())
+    complete(
+        status,
+        JSON,
+        serde_json::json!({ "message": message }).to_string(),
+    )
 }

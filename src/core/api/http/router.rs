@@ -56,13 +56,21 @@ impl HttpHandler for HttpRouter {
             // A browser asks which requests are allowed. The response headers list them.
             Response::new(Body::Left(Default::default()))
         } else if !is_allowed {
-            failure(StatusCode::FORBIDDEN, "scripts of this web page may not use the server; see --cors")
+            failure(
+                StatusCode::FORBIDDEN,
+                "scripts of this web page may not use the server; see --cors",
+            )
         } else if let Some(keys) = keys {
             // The future is large. It is boxed, so that it does not enlarge that of other requests.
             Box::pin(keys.answer(request)).await
-        } else if let Some(redirect) = redirect_to_clean(request.uri(), Body::Left(Default::default())) {
+        } else if let Some(redirect) =
+            redirect_to_clean(request.uri(), Body::Left(Default::default()))
+        {
             redirect
-        } else if let Some(log_level) = self.log_level.filter(|_| unescaped_path(request.uri()) == LogLevelService::PATH) {
+        } else if let Some(log_level) = self
+            .log_level
+            .filter(|_| unescaped_path(request.uri()) == LogLevelService::PATH)
+        {
             log_level.answer(request).await
         } else {
             match self.gateway {
@@ -77,7 +85,8 @@ impl HttpHandler for HttpRouter {
     }
 
     fn may_wait(uri: &Uri) -> bool {
-        let is_wait = KeysApi::serves(uri.path()) && uri.query().is_some_and(|query| query.contains("wait="));
+        let is_wait =
+            KeysApi::serves(uri.path()) && uri.query().is_some_and(|query| query.contains("wait="));
         is_wait || JsonGateway::may_wait(&unescaped_path(uri))
     }
 }

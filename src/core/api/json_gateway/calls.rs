@@ -1,10 +1,12 @@
-//! [`JsonGateway`]: turns an HTTP request into a call of a gRPC service, and its response into JSON.
+//! [`JsonGateway`]: turns an HTTP request into a call of a gRPC service, and its response into
+//! JSON.
 
 use std::{future::poll_fn, sync::Arc};
 
 use bytes::Bytes;
 use http::{
-    Extensions, HeaderName, HeaderValue, Method, Request, Response, StatusCode, header::TRANSFER_ENCODING, request::Parts,
+    Extensions, HeaderName, HeaderValue, Method, Request, Response, StatusCode,
+    header::TRANSFER_ENCODING, request::Parts,
 };
 use http_body::Body as HttpBody;
 use http_body_util::{BodyExt, Either, Full};
@@ -65,7 +67,14 @@ pub(super) struct Inner {
 impl JsonGateway {
     pub(crate) fn new(grpc: GrpcRouter, metrics: Arc<Metrics>, limits: ConnectionLimits) -> Self {
         let json_bytes_max = JSON_EXPANSION_MAX * grpc.server.limits.message_bytes_max();
-        Self { inner: Arc::new(Inner { grpc: Mutex::new(grpc), metrics, limits, json_bytes_max }) }
+        Self {
+            inner: Arc::new(Inner {
+                grpc: Mutex::new(grpc),
+                metrics,
+                limits,
+                json_bytes_max,
+            }),
+        }
     }
 
     pub(super) async fn answer_call(self, head: Parts, body: impl ByteBody) -> Response<Body> {
@@ -73,16 +82,27 @@ impl JsonGateway {
             return refused;
         }
         let Some(route) = Route::find(&unescaped_path(&head.uri)) else {
-            return self.error_format().unary_error(&Status::not_found("Not Found"));
+            return self
+                .error_format()
+                .unary_error(&Status::not_found("Not Found"));
         };
         if head.method != Method::POST {
-            return self.error_format().unary_error(&Status::unimplemented("Method Not Allowed"));
+            return self
+                .error_format()
+                .unary_error(&Status::unimplemented("Method Not Allowed"));
         }
         let is_stream = route.method.returns_stream;
-        let answer = if is_stream { self.stream(route, &head, body).await } else { self.unary(route, &head, body).await };
+        let answer = if is_stream {
+            self.stream(route, &head, body).await
+        } else {
+            self.unary(route, &head, body).await
+        };
         match answer {
             Ok(mut response) => {
-                response.headers_mut().insert(GRPC_CONTENT_TYPE, HeaderValue::from_static("application/grpc"));
+                response.headers_mut().insert(
+                    GRPC_CONTENT_TYPE,
+                    HeaderValue::from_static("application/grpc"),
+                );
                 response
             }
             Err(status) if is_stream => self.error_format().stream_error(&status),
@@ -91,47 +111,102 @@ impl JsonGateway {
     }
 
     fn error_format(&self) -> ErrorFormat {
-        if self.inner.grpc.lock().server.state.is_etcd_mode_before("3.6") { ErrorFormat::V1 } else { ErrorFormat::V2 }
+        if self
+            .inner
+            .grpc
+            .lock()
+            .server
+            .state
+            .is_etcd_mode_before("3.6")
+        {
+            ErrorFormat::V1
+        } else {
+            ErrorFormat::V2
+        }
     }
 
     /// Refuses clients that may expect to be identified by their certificate. Source: etcd 3.7,
     /// `server/embed/serve.go`.
     fn refuse_common_name(&self, extensions: &Extensions) -> Option<Response<Body>> {
-        let has_name = extensions.get::<PeerCertificate>().is_some_and(|certificate| !certificate.common_name.is_empty());
+        let has_name = extensions
+            .get::<PeerCertificate>()
+            .is_some_and(|certificate| !certificate.common_name.is_empty());
         let text = "CommonName of client sending a request against gateway will be ignored and not used as expected";
-        (has_name && self.inner.grpc.lock().server.state.auth.is_enabled()).then(|| failure(StatusCode::BAD_REQUEST, text))
+        (has_name && self.inner.grpc.lock().server.state.auth.is_enabled())
+            .then(|| failure(StatusCode::BAD_REQUEST, text))
     }
 
-    async fn unary(&self, route: &Route, head: &Parts, body: impl ByteBody) -> Result<Response<Body>, Status> {
+    async fn unary(
+        &self,
+        route: &Route,
+        head: &Parts,
+        body: impl ByteBody,
+    ) -> Result<Response<Body>, Status> {
         let request = self.read_request(route, head, body).await?;
         let call = async {
-            let response =
-                UnaryResponse::begin(self.call(route, head, Either::Right(Either::Left(Full::new(request)))).await).await?;
+            let response = UnaryResponse::begin(
+                self.call(route, head, Either::Right(Either::Left(Full::new(request))))
+                    .await,
+            )
+            .await?;
             if response.bytes > PIECE_BYTES {
-                let usage = head.extensions.get::<Arc<ConnectionInfo>>().map(|connection| Arc::clone(&connection.usage));
-                let body = LargeResponse::new(route.method.response.clone(), response.first, response.rest, usage);
+                let usage = head
+                    .extensions
+                    .get::<Arc<ConnectionInfo>>()
+                    .map(|connection| Arc::clone(&connection.usage));
+                let body = LargeResponse::new(
+                    route.method.response.clone(),
+                    response.first,
+                    response.rest,
+                    usage,
+                );
                 return Ok(streamed(body));
             }
-            let json = route.method.response.decode(response.read().await?, Style::Gateway).map_err(undecodable)?;
-            Ok(complete(StatusCode::OK, JSON, serde_json::to_vec(&json).map_err(undecodable)?))
+            let json = route
+                .method
+                .response
+                .decode(response.read().await?, Style::Gateway)
+                .map_err(undecodable)?;
+            Ok(complete(
+                StatusCode::OK,
+                JSON,
+                serde_json::to_vec(&json).map_err(undecodable)?,
+            ))
         };
         match metadata::timeout(&head.headers)? {
-            Some(within) => timeout(within, call).await.unwrap_or_else(|_| Err(metadata::deadline_exceeded())),
+            Some(within) => timeout(within, call)
+                .await
+                .unwrap_or_else(|_| Err(metadata::deadline_exceeded())),
             None => call.await,
         }
     }
 
     /// Calls a method that returns a stream.
-    async fn stream(&self, route: &Route, head: &Parts, body: impl ByteBody) -> Result<Response<Body>, Status> {
+    async fn stream(
+        &self,
+        route: &Route,
+        head: &Parts,
+        body: impl ByteBody,
+    ) -> Result<Response<Body>, Status> {
         let deadline = metadata::timeout(&head.headers)?.map(|within| Box::pin(sleep(within)));
         let (failed, request_error) = oneshot::channel();
         let response = if route.method.takes_stream {
             let messages = self.json_messages(body, true);
-            let requests = RequestStream { messages, kind: route.method.request.clone(), failed: Some(failed) };
-            self.call(route, head, Either::Right(Either::Right(requests.boxed_unsync()))).await
+            let requests = RequestStream {
+                messages,
+                kind: route.method.request.clone(),
+                failed: Some(failed),
+            };
+            self.call(
+                route,
+                head,
+                Either::Right(Either::Right(requests.boxed_unsync())),
+            )
+            .await
         } else {
             let request = self.read_request(route, head, body).await?;
-            self.call(route, head, Either::Right(Either::Left(Full::new(request)))).await
+            self.call(route, head, Either::Right(Either::Left(Full::new(request))))
+                .await
         };
         let mut lines = Lines {
             responses: GrpcMessages::new(response),
@@ -144,36 +219,71 @@ impl JsonGateway {
         let Some(first) = poll_fn(|cx| lines.poll_next(cx)).await.transpose()? else {
             return Ok(complete(StatusCode::OK, JSON, Bytes::new()));
         };
-        Ok(streamed(LineBody { first: Some(first), rest: Some(lines), error_format: self.error_format() }))
+        Ok(streamed(LineBody {
+            first: Some(first),
+            rest: Some(lines),
+            error_format: self.error_format(),
+        }))
     }
 
     /// Reads the first object of the body. An empty body is an empty request.
-    async fn read_request(&self, route: &Route, head: &Parts, body: impl ByteBody) -> Result<Bytes, Status> {
+    async fn read_request(
+        &self,
+        route: &Route,
+        head: &Parts,
+        body: impl ByteBody,
+    ) -> Result<Bytes, Status> {
         let mut messages = self.json_messages(body, false);
-        let json = poll_fn(|cx| messages.poll_next(cx)).await.transpose()?.unwrap_or_else(|| Bytes::from_static(b"{}"));
+        let json = poll_fn(|cx| messages.poll_next(cx))
+            .await
+            .transpose()?
+            .unwrap_or_else(|| Bytes::from_static(b"{}"));
         if head.headers.contains_key(TRANSFER_ENCODING) {
             // The connection can serve the next request only after the last chunk.
             messages.finish(json.len()).await?;
         }
         let (kind, is_large) = (route.method.request.clone(), json.len() > NESTED_BYTES_MAX);
         let encode = move || requests::encode(&kind, &json).map_err(requests::malformed);
-        if is_large { decode_blocking(encode).await } else { encode() }
+        if is_large {
+            decode_blocking(encode).await
+        } else {
+            encode()
+        }
     }
 
     fn json_messages<B>(&self, body: B, is_stream: bool) -> JsonMessages<B> {
-        JsonMessages::new(body, is_stream, self.inner.json_bytes_max, Arc::clone(&self.inner.limits.unfinished))
+        JsonMessages::new(
+            body,
+            is_stream,
+            self.inner.json_bytes_max,
+            Arc::clone(&self.inner.limits.unfinished),
+        )
     }
 
     /// Calls the service, with the credentials of the HTTP request.
-    async fn call(&self, route: &Route, head: &Parts, body: CallBody) -> Response<ResponseBody<GrpcBody>> {
+    async fn call(
+        &self,
+        route: &Route,
+        head: &Parts,
+        body: CallBody,
+    ) -> Response<ResponseBody<GrpcBody>> {
         let mut request = Request::new(body);
         *request.uri_mut() = route.grpc.clone();
         *request.headers_mut() = metadata::of(&head.headers);
-        call_grpc(&self.inner.grpc, head.extensions.get().expect("the listener adds the connection"), request).await
+        call_grpc(
+            &self.inner.grpc,
+            head.extensions
+                .get()
+                .expect("the listener adds the connection"),
+            request,
+        )
+        .await
     }
 }
 
 /// A successful response whose body is a stream.
-fn streamed(body: impl HttpBody<Data = Bytes, Error = BoxError> + Send + 'static) -> Response<Body> {
+fn streamed(
+    body: impl HttpBody<Data = Bytes, Error = BoxError> + Send + 'static,
+) -> Response<Body> {
     complete(StatusCode::OK, JSON, Bytes::new()).map(|_| Body::Right(body.boxed_unsync()))
 }

@@ -17,7 +17,9 @@ impl JsonGateway {
 
     /// Whether a call of this path may wait without a limit: a stream, a lock or an election.
     pub(crate) fn may_wait(path: &str) -> bool {
-        let waits = |route: &routes::Route| route.method.returns_stream || path.ends_with("/lock") || path.ends_with("/campaign");
+        let waits = |route: &routes::Route| {
+            route.method.returns_stream || path.ends_with("/lock") || path.ends_with("/campaign")
+        };
         routes::Route::find(path).is_some_and(waits)
     }
 
@@ -26,6 +28,10 @@ impl JsonGateway {
         if unescaped_path(&head.uri) == openapi::PATH {
             return complete(StatusCode::OK, JSON, openapi::document());
         }
-        if websocket::is_requested(&head.headers) { self.open_websocket(head) } else { self.answer_call(head, body).await }
+        if websocket::is_requested(&head.headers) {
+            self.open_websocket(head)
+        } else {
+            self.answer_call(head, body).await
+        }
     }
 }

@@ -43,7 +43,11 @@ struct StreamErrorV1<'s> {
 impl ErrorFormat {
     /// The response to a unary call that failed.
     pub(crate) fn unary_error(self, status: &Status) -> Response<Body> {
-        let mut response = complete(http_status(status.code()), JSON, to_json(&self.body(status)));
+        let mut response = complete(
+            http_status(status.code()),
+            JSON,
+            to_json(&self.body(status)),
+        );
         if status.code() == Code::Unauthenticated
             && let Ok(text) = HeaderValue::from_str(status.message())
         {
@@ -54,7 +58,11 @@ impl ErrorFormat {
 
     /// The response to a stream that failed before its first message.
     pub(crate) fn stream_error(self, status: &Status) -> Response<Body> {
-        complete(http_status(status.code()), JSON, self.stream_error_line(status))
+        complete(
+            http_status(status.code()),
+            JSON,
+            self.stream_error_line(status),
+        )
     }
 
     /// The last line of a stream that failed.
@@ -70,7 +78,9 @@ impl ErrorFormat {
                 };
                 to_json(&StreamError { error })
             }
-            Self::V2 => to_json(&StreamError { error: self.body(status) }),
+            Self::V2 => to_json(&StreamError {
+                error: self.body(status),
+            }),
         };
         line.push(b'\n');
         line
@@ -78,7 +88,11 @@ impl ErrorFormat {
 
     fn body(self, status: &Status) -> ErrorBody<'_> {
         let message = status.message();
-        ErrorBody { error: (self == Self::V1).then_some(message), code: status.code() as i32, message }
+        ErrorBody {
+            error: (self == Self::V1).then_some(message),
+            code: status.code() as i32,
+            message,
+        }
     }
 }
 
@@ -89,7 +103,9 @@ fn to_json(error: &impl Serialize) -> Vec<u8> {
 fn http_status(code: Code) -> StatusCode {
     match code {
         Code::Ok => StatusCode::OK,
-        Code::InvalidArgument | Code::FailedPrecondition | Code::OutOfRange => StatusCode::BAD_REQUEST,
+        Code::InvalidArgument | Code::FailedPrecondition | Code::OutOfRange => {
+            StatusCode::BAD_REQUEST
+        }
         Code::Unauthenticated => StatusCode::UNAUTHORIZED,
         Code::PermissionDenied => StatusCode::FORBIDDEN,
         Code::NotFound => StatusCode::NOT_FOUND,

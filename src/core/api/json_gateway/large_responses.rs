@@ -65,13 +65,26 @@ struct Level {
 
 impl Level {
     fn new(kind: MessageType, buffer: Bytes) -> Self {
-        Self { kind, buffer, has_begun: false, list: None }
+        Self {
+            kind,
+            buffer,
+            has_begun: false,
+            list: None,
+        }
     }
 
     /// Converts the next fields. `length` is the length of the first one. Returns the message in it
     /// instead, if that is large.
-    fn convert(&mut self, number: u32, length: usize, json: &mut Vec<u8>) -> Result<Option<Self>, Status> {
-        let field = self.kind.field(number).ok_or_else(|| undecodable("a response has an unknown field"))?;
+    fn convert(
+        &mut self,
+        number: u32,
+        length: usize,
+        json: &mut Vec<u8>,
+    ) -> Result<Option<Self>, Status> {
+        let field = self
+            .kind
+            .field(number)
+            .ok_or_else(|| undecodable("a response has an unknown field"))?;
         if length > PIECE_BYTES
             && let Some(kind) = field.message()
         {
@@ -81,7 +94,9 @@ impl Level {
             }
             self.list = field.is_list().then_some(number);
             let mut message = self.buffer.split_to(length);
-            decode_key(&mut message).and_then(|_| decode_varint(&mut message)).map_err(undecodable)?;
+            decode_key(&mut message)
+                .and_then(|_| decode_varint(&mut message))
+                .map_err(undecodable)?;
             return Ok(Some(Self::new(kind, message)));
         }
         let (mut end, mut last) = (length, number);
@@ -91,7 +106,10 @@ impl Level {
         {
             (last, end) = (number, end + length);
         }
-        let fields = self.kind.decode(self.buffer.split_to(end), Style::Gateway).map_err(undecodable)?;
+        let fields = self
+            .kind
+            .decode(self.buffer.split_to(end), Style::Gateway)
+            .map_err(undecodable)?;
         let fields = serde_json::to_vec(&fields).map_err(undecodable)?;
         let mut fields = &fields[1..fields.len() - 1];
         if fields.is_empty() {
@@ -99,11 +117,22 @@ impl Level {
             return Ok(None);
         }
         if !self.separate(number, json) {
-            let list = fields.iter().position(|byte| *byte == b'[').expect("the first field is a list");
+            let list = fields
+                .iter()
+                .position(|byte| *byte == b'[')
+                .expect("the first field is a list");
             fields = &fields[list + 1..];
         }
-        self.list = self.kind.field(last).is_some_and(|field| field.is_list()).then_some(last);
-        json.extend_from_slice(if self.list.is_some() { &fields[..fields.len() - 1] } else { fields });
+        self.list = self
+            .kind
+            .field(last)
+            .is_some_and(|field| field.is_list())
+            .then_some(last);
+        json.extend_from_slice(if self.list.is_some() {
+            &fields[..fields.len() - 1]
+        } else {
+            fields
+        });
         Ok(None)
     }
 
@@ -132,20 +161,37 @@ impl Level {
 
 impl<B: Body<Data = Bytes, Error = Status> + Unpin> LargeResponse<B> {
     /// `first` is the beginning of the message.
-    pub(crate) fn new(kind: MessageType, first: Bytes, rest: B, usage: Option<Arc<ConnectionUsage>>) -> Self {
+    pub(crate) fn new(
+        kind: MessageType,
+        first: Bytes,
+        rest: B,
+        usage: Option<Arc<ConnectionUsage>>,
+    ) -> Self {
         let unread = usage.as_ref().map(|usage| usage.charge(first.len()));
-        Self { levels: vec![Level::new(kind, first)], rest, usage, unread, must_yield: false }
+        Self {
+            levels: vec![Level::new(kind, first)],
+            rest,
+            usage,
+            unread,
+            must_yield: false,
+        }
     }
 
     /// Waits until the next field of the last level is complete. Returns its number and length.
     fn poll_field(&mut self, cx: &mut Context<'_>) -> Poll<Result<Option<(u32, usize)>, Status>> {
         loop {
             let is_response = self.levels.len() == 1;
-            let Some(level) = self.levels.last_mut() else { return Poll::Ready(Ok(None)) };
+            let Some(level) = self.levels.last_mut() else {
+                return Poll::Ready(Ok(None));
+            };
             if let Some(field) = field_at(&level.buffer) {
                 return Poll::Ready(Ok(Some(field)));
             }
-            let data = if is_response { ready!(poll_data(&mut self.rest, cx)?) } else { None };
+            let data = if is_response {
+                ready!(poll_data(&mut self.rest, cx)?)
+            } else {
+                None
+            };
             match data {
                 Some(data) => level.buffer = join(mem::take(&mut level.buffer), data),
                 None if level.buffer.is_empty() => return Poll::Ready(Ok(None)),
@@ -161,7 +207,9 @@ impl<B: Body<Data = Bytes, Error = Status> + Unpin> LargeResponse<B> {
         let mut json = Vec::new();
         while json.is_empty() {
             let field = ready!(self.poll_field(cx)?);
-            let Some(mut level) = self.levels.pop() else { return Poll::Ready(Ok(None)) };
+            let Some(mut level) = self.levels.pop() else {
+                return Poll::Ready(Ok(None));
+            };
             match field {
                 None => level.end(&mut json),
                 Some((number, length)) => {
@@ -179,7 +227,10 @@ impl<B: Body<Data = Bytes, Error = Status> + Unpin> Body for LargeResponse<B> {
     type Data = Bytes;
     type Error = BoxError;
 
-    fn poll_frame(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, BoxError>>> {
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, BoxError>>> {
         if mem::take(&mut self.must_yield) {
             cx.waker().wake_by_ref();
             return Poll::Pending;
@@ -212,8 +263,8 @@ mod tests {
     use prost::Message;
     use quorate_proto::{
         etcdserverpb::{
-            LeaseLeasesResponse, LeaseStatus, PutResponse, RangeResponse, ResponseHeader, ResponseOp, TxnResponse,
-            response_op::Response,
+            LeaseLeasesResponse, LeaseStatus, PutResponse, RangeResponse, ResponseHeader,
+            ResponseOp, TxnResponse, response_op::Response,
         },
         mvccpb::KeyValue,
     };
@@ -222,12 +273,20 @@ mod tests {
 
     /// Converts a message that arrives in parts of `size` bytes. Returns the number of pieces too.
     async fn convert(name: &str, message: &[u8], size: usize) -> Result<(usize, String), String> {
-        let parts: Vec<_> = message.chunks(size).map(|part| Ok(Frame::data(Bytes::copy_from_slice(part)))).collect();
+        let parts: Vec<_> = message
+            .chunks(size)
+            .map(|part| Ok(Frame::data(Bytes::copy_from_slice(part))))
+            .collect();
         let body = StreamBody::new(tokio_stream::iter(parts));
         let mut response = LargeResponse::new(MessageType::named(name), Bytes::new(), body, None);
         let (mut count, mut json) = (0, Vec::new());
         while let Some(piece) = response.frame().await {
-            json.extend(piece.map_err(|error| error.to_string())?.into_data().unwrap());
+            json.extend(
+                piece
+                    .map_err(|error| error.to_string())?
+                    .into_data()
+                    .unwrap(),
+            );
             count += 1;
         }
         Ok((count, String::from_utf8(json).unwrap()))
@@ -235,45 +294,104 @@ mod tests {
 
     #[tokio::test]
     async fn joined_pieces_are_the_json_of_the_message() {
-        let header = Some(ResponseHeader { revision: 5, ..Default::default() });
-        let kv = |at: usize| KeyValue { key: format!("[{at}").into(), value: vec![7; at].into(), ..Default::default() };
+        let header = Some(ResponseHeader {
+            revision: 5,
+            ..Default::default()
+        });
+        let kv = |at: usize| KeyValue {
+            key: format!("[{at}").into(),
+            value: vec![7; at].into(),
+            ..Default::default()
+        };
         for (keys, count) in [(0, 0), (1, 1), (600, 600), (600, 0)] {
-            let range = RangeResponse { header, kvs: (0..keys).map(kv).collect(), more: false, count }.encode_to_vec();
-            let whole = MessageType::named("etcdserverpb.RangeResponse").decode(&*range, Style::Gateway).unwrap();
+            let range = RangeResponse {
+                header,
+                kvs: (0..keys).map(kv).collect(),
+                more: false,
+                count,
+            }
+            .encode_to_vec();
+            let whole = MessageType::named("etcdserverpb.RangeResponse")
+                .decode(&*range, Style::Gateway)
+                .unwrap();
             let whole = serde_json::to_string(&whole).unwrap();
             for size in [1000, 70_000, usize::MAX] {
-                let (pieces, json) = convert("etcdserverpb.RangeResponse", &range, size).await.unwrap();
+                let (pieces, json) = convert("etcdserverpb.RangeResponse", &range, size)
+                    .await
+                    .unwrap();
                 assert_eq!(json, whole, "{keys} keys in parts of {size}");
                 assert!(keys < 600 || pieces > 2, "{pieces}");
             }
         }
-        let leases = LeaseLeasesResponse { header, leases: (0..30_000).map(|id| LeaseStatus { id }).collect() };
-        let (_, json) = convert("etcdserverpb.LeaseLeasesResponse", &leases.encode_to_vec(), 1 << 20).await.unwrap();
+        let leases = LeaseLeasesResponse {
+            header,
+            leases: (0..30_000).map(|id| LeaseStatus { id }).collect(),
+        };
+        let (_, json) = convert(
+            "etcdserverpb.LeaseLeasesResponse",
+            &leases.encode_to_vec(),
+            1 << 20,
+        )
+        .await
+        .unwrap();
         let json: serde_json::Value = serde_json::from_str(&json).unwrap();
-        assert_eq!((json["leases"].as_array().unwrap().len(), &json["leases"][29_999]["ID"]), (30_000, &"29999".into()));
+        assert_eq!(
+            (
+                json["leases"].as_array().unwrap().len(),
+                &json["leases"][29_999]["ID"]
+            ),
+            (30_000, &"29999".into())
+        );
     }
 
     #[tokio::test]
     async fn large_messages_within_others_are_converted_in_pieces() {
-        let kv = |at: usize| KeyValue { key: format!("{at}").into(), value: vec![7; 100].into(), ..Default::default() };
-        let range =
-            |keys| Response::ResponseRange(RangeResponse { kvs: (0..keys).map(kv).collect(), count: 5, ..Default::default() });
+        let kv = |at: usize| KeyValue {
+            key: format!("{at}").into(),
+            value: vec![7; 100].into(),
+            ..Default::default()
+        };
+        let range = |keys| {
+            Response::ResponseRange(RangeResponse {
+                kvs: (0..keys).map(kv).collect(),
+                count: 5,
+                ..Default::default()
+            })
+        };
         let txn = |responses: Vec<Response>| {
-            let responses = responses.into_iter().map(|response| ResponseOp { response: Some(response) }).collect();
-            TxnResponse { header: Some(ResponseHeader::default()), succeeded: true, responses }
+            let responses = responses
+                .into_iter()
+                .map(|response| ResponseOp {
+                    response: Some(response),
+                })
+                .collect();
+            TxnResponse {
+                header: Some(ResponseHeader::default()),
+                succeeded: true,
+                responses,
+            }
         };
         let put = || Response::ResponsePut(PutResponse::default());
         let inner = Response::ResponseTxn(txn(vec![range(2), range(3000), put(), range(3000)]));
         let message = txn(vec![put(), range(3000), range(3000), put(), inner]).encode_to_vec();
-        let whole = MessageType::named("etcdserverpb.TxnResponse").decode(&*message, Style::Gateway).unwrap();
-        let (pieces, json) = convert("etcdserverpb.TxnResponse", &message, usize::MAX).await.unwrap();
+        let whole = MessageType::named("etcdserverpb.TxnResponse")
+            .decode(&*message, Style::Gateway)
+            .unwrap();
+        let (pieces, json) = convert("etcdserverpb.TxnResponse", &message, usize::MAX)
+            .await
+            .unwrap();
         assert_eq!(json, serde_json::to_string(&whole).unwrap());
         assert!(pieces > message.len() / PIECE_BYTES, "{pieces}");
     }
 
     #[tokio::test]
     async fn incomplete_message_is_an_error() {
-        let error = convert("etcdserverpb.RangeResponse", b"\x12\x05k", 2).await.unwrap_err();
-        assert!(error.contains("a response has an incomplete field"), "{error}");
+        let error = convert("etcdserverpb.RangeResponse", b"\x12\x05k", 2)
+            .await
+            .unwrap_err();
+        assert!(
+            error.contains("a response has an incomplete field"),
+            "{error}"
+        );
     }
 }

@@ -35,9 +35,13 @@ pub(crate) fn of(headers: &HeaderMap) -> HeaderMap {
 /// # Errors
 /// The header is malformed.
 pub(crate) fn timeout(headers: &HeaderMap) -> Result<Option<Duration>, Status> {
-    let Some(value) = headers.get("grpc-timeout") else { return Ok(None) };
+    let Some(value) = headers.get("grpc-timeout") else {
+        return Ok(None);
+    };
     let text = String::from_utf8_lossy(value.as_bytes());
-    parse_timeout(&text).map(Some).ok_or_else(|| Status::invalid_argument(format!("invalid grpc-timeout: {text}")))
+    parse_timeout(&text)
+        .map(Some)
+        .ok_or_else(|| Status::invalid_argument(format!("invalid grpc-timeout: {text}")))
 }
 
 /// The error for a call that took longer than its limit.
@@ -63,6 +67,9 @@ mod tests {
         }
         let metadata = of(&headers);
         assert_eq!(metadata.len(), 2, "{metadata:?}");
-        assert_eq!((&metadata["authorization"], &metadata["hasleader"]), (&headers["authorization"], &"true".parse().unwrap()));
+        assert_eq!(
+            (&metadata["authorization"], &metadata["hasleader"]),
+            (&headers["authorization"], &"true".parse().unwrap())
+        );
     }
 }

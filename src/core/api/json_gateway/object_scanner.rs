@@ -1,6 +1,7 @@
 //! Finds where a JSON object ends, without parsing it.
 
-/// Finds the end of a JSON object that arrives in pieces, and counts its values. Reads each byte once.
+/// Finds the end of a JSON object that arrives in pieces, and counts its values. Reads each byte
+/// once.
 #[derive(Default)]
 pub(crate) struct ObjectScanner {
     /// Bytes of the current object that were read.
@@ -14,7 +15,8 @@ pub(crate) struct ObjectScanner {
 
 impl ObjectScanner {
     /// Returns the length of the object at the beginning of `bytes`, and starts again. `None` if it
-    /// is incomplete. The next call must then have the same bytes and more. The first byte must be `{`.
+    /// is incomplete. The next call must then have the same bytes and more. The first byte must be
+    /// `{`.
     pub(crate) fn find_end(&mut self, bytes: &[u8]) -> Option<usize> {
         if self.scanned == 0 {
             *self = Self::default();
@@ -54,7 +56,10 @@ mod tests {
         let mut scanner = ObjectScanner::default();
         let text = br#"{"a":[1,2,{}],"b":",{["}{}"#;
         assert_eq!((scanner.find_end(&text[..8]), scanner.values), (None, 3));
-        assert_eq!((scanner.find_end(text), scanner.values), (Some(text.len() - 2), 6));
+        assert_eq!(
+            (scanner.find_end(text), scanner.values),
+            (Some(text.len() - 2), 6)
+        );
         assert_eq!((scanner.find_end(b"{}"), scanner.values), (Some(2), 1));
     }
 }

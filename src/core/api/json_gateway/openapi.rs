@@ -85,6 +85,9 @@ mod tests {
             let name = reference.split('"').next().unwrap();
             assert!(schemas[name].is_object(), "{name}");
         }
-        assert_eq!(schemas["mvccpb.KeyValue"]["properties"]["mod_revision"], json!({"type": "string", "format": "int64"}));
+        assert_eq!(
+            schemas["mvccpb.KeyValue"]["properties"]["mod_revision"],
+            json!({"type": "string", "format": "int64"})
+        );
     }
 }

@@ -34,7 +34,8 @@ const VALUES_MAX: usize = 500_000;
 pub(crate) fn encode(request: &MessageType, json: &[u8]) -> Result<Bytes, serde_json::Error> {
     let mut message = vec![0; PREFIX_BYTES];
     request.read(json, &mut message)?;
-    let length = u32::try_from(message.len() - PREFIX_BYTES).expect("requests are limited to a few megabytes");
+    let length = u32::try_from(message.len() - PREFIX_BYTES)
+        .expect("requests are limited to a few megabytes");
     message[1..PREFIX_BYTES].copy_from_slice(&length.to_be_bytes());
     Ok(message.into())
 }
@@ -62,15 +63,33 @@ pub(crate) struct JsonMessages<B> {
 }
 
 impl<B> JsonMessages<B> {
-    pub(crate) fn new(body: B, is_stream: bool, bytes_max: usize, unfinished: Arc<UnfinishedRequests>) -> Self {
+    pub(crate) fn new(
+        body: B,
+        is_stream: bool,
+        bytes_max: usize,
+        unfinished: Arc<UnfinishedRequests>,
+    ) -> Self {
         let (buffer, scanner) = Default::default();
-        Self { body, has_ended: false, buffer, scanner, bytes_max, is_stream, unfinished, waiting: None }
+        Self {
+            body,
+            has_ended: false,
+            buffer,
+            scanner,
+            bytes_max,
+            is_stream,
+            unfinished,
+            waiting: None,
+        }
     }
 
     /// Takes the next object from the buffer, if it is complete.
     fn take_object(&mut self) -> Result<Option<Bytes>, Status> {
         if self.scanner.scanned == 0 {
-            let blank = self.buffer.iter().take_while(|byte| byte.is_ascii_whitespace()).count();
+            let blank = self
+                .buffer
+                .iter()
+                .take_while(|byte| byte.is_ascii_whitespace())
+                .count();
             self.buffer.advance(blank);
             if let Some(first) = self.buffer.first().filter(|first| **first != b'{') {
                 let first = char::from(*first).escape_default();
@@ -81,10 +100,15 @@ impl<B> JsonMessages<B> {
         }
         let end = self.scanner.find_end(&self.buffer);
         if self.scanner.values > VALUES_MAX {
-            return Err(Status::resource_exhausted(format!("quorate: the request has more than {VALUES_MAX} JSON values")));
+            return Err(Status::resource_exhausted(format!(
+                "quorate: the request has more than {VALUES_MAX} JSON values"
+            )));
         }
         if end.unwrap_or(self.buffer.len()) > self.bytes_max {
-            let text = format!("quorate: the request is larger than {} bytes of JSON", self.bytes_max);
+            let text = format!(
+                "quorate: the request is larger than {} bytes of JSON",
+                self.bytes_max
+            );
             return Err(Status::resource_exhausted(text));
         }
         Ok(end.map(|end| self.buffer.split_to(end).freeze()))
@@ -107,7 +131,10 @@ impl<B: Body<Data = Bytes, Error: Into<BoxError>> + Unpin> JsonMessages<B> {
     }
 
     /// Returns the next object. If the body ends within one, returns what there is of it.
-    pub(crate) fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<Bytes, Status>>> {
+    pub(crate) fn poll_next(
+        &mut self,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Result<Bytes, Status>>> {
         loop {
             if let Some(object) = self.take_object().transpose() {
                 self.waiting = None;
@@ -123,10 +150,18 @@ impl<B: Body<Data = Bytes, Error: Into<BoxError>> + Unpin> JsonMessages<B> {
                 Poll::Ready(Some(Err(_))) if self.is_stream => {
                     return Poll::Ready(Some(Err(Status::cancelled("context canceled"))));
                 }
-                Poll::Ready(Some(Err(error))) => return Poll::Ready(Some(Err(malformed(error.into())))),
+                Poll::Ready(Some(Err(error))) => {
+                    return Poll::Ready(Some(Err(malformed(error.into()))));
+                }
                 Poll::Ready(Some(Ok(frame))) => {
-                    let Ok(data) = frame.into_data() else { continue };
-                    if self.buffer.is_empty() { self.buffer = data.into() } else { self.buffer.extend_from_slice(&data) }
+                    let Ok(data) = frame.into_data() else {
+                        continue;
+                    };
+                    if self.buffer.is_empty() {
+                        self.buffer = data.into()
+                    } else {
+                        self.buffer.extend_from_slice(&data)
+                    }
                 }
                 Poll::Pending if self.is_stream && self.buffer.is_empty() => {
                     // An empty buffer still holds the memory of the last object.
@@ -135,7 +170,9 @@ impl<B: Body<Data = Bytes, Error: Into<BoxError>> + Unpin> JsonMessages<B> {
                 }
                 Poll::Pending => {
                     let waiting = self.waiting.get_or_insert_with(|| self.unfinished.add());
-                    return Poll::Ready(Some(Err(ready!(waiting.poll_cancelled(self.buffer.len(), cx)))));
+                    return Poll::Ready(Some(Err(ready!(
+                        waiting.poll_cancelled(self.buffer.len(), cx)
+                    ))));
                 }
             }
         }
@@ -151,14 +188,22 @@ mod tests {
 
     /// Splits a body that arrives in pieces of `size` bytes.
     async fn split(text: &str, size: usize) -> Vec<Result<String, String>> {
-        let frames: Vec<_> =
-            text.as_bytes().chunks(size).map(|part| Ok::<_, Status>(Frame::data(Bytes::copy_from_slice(part)))).collect();
+        let frames: Vec<_> = text
+            .as_bytes()
+            .chunks(size)
+            .map(|part| Ok::<_, Status>(Frame::data(Bytes::copy_from_slice(part))))
+            .collect();
         let body = StreamBody::new(tokio_stream::iter(frames));
-        let mut messages = JsonMessages::new(body, true, 40, Arc::new(UnfinishedRequests::new(1 << 20)));
+        let mut messages =
+            JsonMessages::new(body, true, 40, Arc::new(UnfinishedRequests::new(1 << 20)));
         let mut found = Vec::new();
         while let Some(message) = poll_fn(|cx| messages.poll_next(cx)).await {
             let is_error = message.is_err();
-            found.push(message.map(|json| String::from_utf8(json.into()).unwrap()).map_err(|status| status.message().to_owned()));
+            found.push(
+                message
+                    .map(|json| String::from_utf8(json.into()).unwrap())
+                    .map_err(|status| status.message().to_owned()),
+            );
             if is_error {
                 break;
             }
@@ -169,7 +214,8 @@ mod tests {
     #[tokio::test]
     async fn objects_are_found_in_any_pieces() {
         let text = " {\"a\":{\"b\":[1]}}\n{\"}\":\"\\\"{\"}{} {\"c\":";
-        let expected = [r#"{"a":{"b":[1]}}"#, r#"{"}":"\"{"}"#, "{}", r#"{"c":"#].map(|json| Ok(json.to_owned()));
+        let expected = [r#"{"a":{"b":[1]}}"#, r#"{"}":"\"{"}"#, "{}", r#"{"c":"#]
+            .map(|json| Ok(json.to_owned()));
         for size in 1..=text.len() {
             assert_eq!(split(text, size).await, expected, "in pieces of {size}");
         }
@@ -179,8 +225,14 @@ mod tests {
     #[tokio::test]
     async fn what_is_no_object_or_too_large_is_refused() {
         let error = async |text: &str| split(text, 7).await.pop().unwrap().unwrap_err();
-        assert_eq!(error("{} [1]").await, "malformed request: it must be a JSON object, but begins with `[`");
+        assert_eq!(
+            error("{} [1]").await,
+            "malformed request: it must be a JSON object, but begins with `[`"
+        );
         let endless = format!("{{\"a\":\"{}", "x".repeat(1000));
-        assert_eq!(error(&endless).await, "quorate: the request is larger than 40 bytes of JSON");
+        assert_eq!(
+            error(&endless).await,
+            "quorate: the request is larger than 40 bytes of JSON"
+        );
     }
 }

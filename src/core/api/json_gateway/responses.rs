@@ -34,10 +34,17 @@ impl<B: Body<Data = Bytes, Error = Status> + Unpin> UnaryResponse<B> {
         let (mut first, mut rest) = (Bytes::new(), response.into_body());
         while first.len() < PREFIX_BYTES {
             let data = poll_fn(|cx| poll_data(&mut rest, cx)).await.transpose()?;
-            first = join(first, data.ok_or_else(|| undecodable("a response has no message"))?);
+            first = join(
+                first,
+                data.ok_or_else(|| undecodable("a response has no message"))?,
+            );
         }
         first.advance(1);
-        Ok(Self { bytes: first.get_u32() as usize, first, rest })
+        Ok(Self {
+            bytes: first.get_u32() as usize,
+            first,
+            rest,
+        })
     }
 
     /// Waits for the whole message.
@@ -46,7 +53,10 @@ impl<B: Body<Data = Bytes, Error = Status> + Unpin> UnaryResponse<B> {
     /// The call failed.
     pub(crate) async fn read(mut self) -> Result<Bytes, Status> {
         // Reads to the end, since the status comes after the message.
-        while let Some(data) = poll_fn(|cx| poll_data(&mut self.rest, cx)).await.transpose()? {
+        while let Some(data) = poll_fn(|cx| poll_data(&mut self.rest, cx))
+            .await
+            .transpose()?
+        {
             self.first = join(self.first, data);
         }
         Ok(self.first)
@@ -55,16 +65,25 @@ impl<B: Body<Data = Bytes, Error = Status> + Unpin> UnaryResponse<B> {
 
 /// Appends data. Copies nothing if there was none before.
 pub(crate) fn join(before: Bytes, data: Bytes) -> Bytes {
-    if before.is_empty() { data } else { [before, data].concat().into() }
+    if before.is_empty() {
+        data
+    } else {
+        [before, data].concat().into()
+    }
 }
 
 /// Returns the next data of a response. The last result is an error if the call failed.
-pub(crate) fn poll_data<B>(body: &mut B, cx: &mut Context<'_>) -> Poll<Option<Result<Bytes, Status>>>
+pub(crate) fn poll_data<B>(
+    body: &mut B,
+    cx: &mut Context<'_>,
+) -> Poll<Option<Result<Bytes, Status>>>
 where
     B: Body<Data = Bytes, Error = Status> + Unpin,
 {
     loop {
-        let Some(frame) = ready!(Pin::new(&mut *body).poll_frame(cx)?) else { return Poll::Ready(None) };
+        let Some(frame) = ready!(Pin::new(&mut *body).poll_frame(cx)?) else {
+            return Poll::Ready(None);
+        };
         match frame.into_data() {
             Ok(data) if data.is_empty() => {}
             Ok(data) => return Poll::Ready(Some(Ok(data))),
@@ -88,10 +107,17 @@ pub(crate) struct GrpcMessages<B> {
 impl<B: Body<Data = Bytes, Error = Status> + Unpin> GrpcMessages<B> {
     pub(crate) fn new(response: Response<B>) -> Self {
         let failed = error_in(response.headers());
-        Self { body: response.into_body(), failed, buffer: BytesMut::new() }
+        Self {
+            body: response.into_body(),
+            failed,
+            buffer: BytesMut::new(),
+        }
     }
 
-    pub(crate) fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<Bytes, Status>>> {
+    pub(crate) fn poll_next(
+        &mut self,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Result<Bytes, Status>>> {
         if let Some(status) = self.failed.take() {
             return Poll::Ready(Some(Err(status)));
         }
@@ -99,8 +125,14 @@ impl<B: Body<Data = Bytes, Error = Status> + Unpin> GrpcMessages<B> {
             if let Some(message) = self.take_message() {
                 return Poll::Ready(Some(Ok(message)));
             }
-            let Some(data) = ready!(poll_data(&mut self.body, cx)?) else { return Poll::Ready(None) };
-            if self.buffer.is_empty() { self.buffer = data.into() } else { self.buffer.extend_from_slice(&data) }
+            let Some(data) = ready!(poll_data(&mut self.body, cx)?) else {
+                return Poll::Ready(None);
+            };
+            if self.buffer.is_empty() {
+                self.buffer = data.into()
+            } else {
+                self.buffer.extend_from_slice(&data)
+            }
         }
     }
 

@@ -51,14 +51,21 @@ impl<B: HttpBody<Data = Bytes, Error: Into<BoxError>> + Unpin> HttpBody for Requ
     type Data = Bytes;
     type Error = Status;
 
-    fn poll_frame(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
         if self.failed.is_none() {
             return Poll::Ready(None);
         }
-        let Some(json) = ready!(self.messages.poll_next(cx)) else { return Poll::Ready(None) };
+        let Some(json) = ready!(self.messages.poll_next(cx)) else {
+            return Poll::Ready(None);
+        };
         let error = match json.map(|json| requests::encode(&self.kind, &json)) {
             Ok(Ok(message)) => return Poll::Ready(Some(Ok(Frame::data(message)))),
-            Ok(Err(error)) if error.is_eof() => RequestError::Incomplete(requests::malformed(error)),
+            Ok(Err(error)) if error.is_eof() => {
+                RequestError::Incomplete(requests::malformed(error))
+            }
             Ok(Err(error)) => RequestError::Malformed(requests::malformed(error)),
             Err(status) => RequestError::Malformed(status),
         };
@@ -83,8 +90,15 @@ pub(super) struct Lines {
 }
 
 impl Lines {
-    pub(super) fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<Bytes, Status>>> {
-        if self.deadline.as_mut().is_some_and(|deadline| deadline.as_mut().poll(cx).is_ready()) {
+    pub(super) fn poll_next(
+        &mut self,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Result<Bytes, Status>>> {
+        if self
+            .deadline
+            .as_mut()
+            .is_some_and(|deadline| deadline.as_mut().poll(cx).is_ready())
+        {
             return Poll::Ready(Some(Err(metadata::deadline_exceeded())));
         }
         self.check_requests(cx)?;
@@ -95,17 +109,32 @@ impl Lines {
                 return Poll::Ready(Some(line));
             }
             match ready!(self.responses.poll_next(cx)?) {
-                Some(message) if message.len() <= PIECE_BYTES => return Poll::Ready(Some(line(&self.kind, message))),
-                Some(message) => self.large_line = Some(large_line(self.kind.clone(), message).boxed()),
+                Some(message) if message.len() <= PIECE_BYTES => {
+                    return Poll::Ready(Some(line(&self.kind, message)));
+                }
+                Some(message) => {
+                    self.large_line = Some(large_line(self.kind.clone(), message).boxed())
+                }
                 // The call may have read its requests only now.
-                None => return Poll::Ready(self.check_requests(cx).err().or_else(|| self.incomplete.take()).map(Err)),
+                None => {
+                    return Poll::Ready(
+                        self.check_requests(cx)
+                            .err()
+                            .or_else(|| self.incomplete.take())
+                            .map(Err),
+                    );
+                }
             }
         }
     }
 
     /// Fails if a request was malformed.
     fn check_requests(&mut self, cx: &mut Context<'_>) -> Result<(), Status> {
-        if let Some(Poll::Ready(error)) = self.request_error.as_mut().map(|receiver| receiver.poll_unpin(cx)) {
+        if let Some(Poll::Ready(error)) = self
+            .request_error
+            .as_mut()
+            .map(|receiver| receiver.poll_unpin(cx))
+        {
             self.request_error = None;
             match error {
                 Ok(RequestError::Malformed(status)) => return Err(status),
@@ -126,7 +155,8 @@ fn line(kind: &MessageType, message: Bytes) -> Result<Bytes, Status> {
     Ok(line.into())
 }
 
-/// Converts a message on a blocking thread, so that other connections do not wait. Two are converted at a time.
+/// Converts a message on a blocking thread, so that other connections do not wait. Two are
+/// converted at a time.
 ///
 /// The task has its turn even if the client stops reading meanwhile.
 async fn large_line(kind: MessageType, message: Bytes) -> Result<Bytes, Status> {
@@ -134,10 +164,16 @@ async fn large_line(kind: MessageType, message: Bytes) -> Result<Bytes, Status> 
     // Dropping the set cancels the task.
     let mut task = JoinSet::new();
     task.spawn(async move {
-        let turn = TURNS.acquire().await.expect("the semaphore is never closed");
+        let turn = TURNS
+            .acquire()
+            .await
+            .expect("the semaphore is never closed");
         run_blocking(move || line(&kind, message).inspect(|_| drop(turn))).await
     });
-    task.join_next().await.expect("there is a task").map_err(undecodable)?
+    task.join_next()
+        .await
+        .expect("there is a task")
+        .map_err(undecodable)?
 }
 
 /// The body of a stream: the first line, which has already arrived, and the rest.
@@ -152,11 +188,16 @@ impl HttpBody for LineBody {
     type Data = Bytes;
     type Error = BoxError;
 
-    fn poll_frame(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<Option<Result<Frame<Bytes>, BoxError>>> {
+    fn poll_frame(
+        mut self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Result<Frame<Bytes>, BoxError>>> {
         if let Some(first) = self.first.take() {
             return Poll::Ready(Some(Ok(Frame::data(first))));
         }
-        let Some(rest) = &mut self.rest else { return Poll::Ready(None) };
+        let Some(rest) = &mut self.rest else {
+            return Poll::Ready(None);
+        };
         let line = match ready!(rest.poll_next(cx)) {
             Some(Ok(line)) => line,
             Some(Err(status)) => {

@@ -25,8 +25,8 @@ use futures_util::StreamExt;
 use http::{
     HeaderMap, HeaderName, HeaderValue, Method, Response, StatusCode,
     header::{
-        AUTHORIZATION, CONNECTION, COOKIE, SEC_WEBSOCKET_ACCEPT, SEC_WEBSOCKET_KEY, SEC_WEBSOCKET_PROTOCOL,
-        SEC_WEBSOCKET_VERSION, UPGRADE,
+        AUTHORIZATION, CONNECTION, COOKIE, SEC_WEBSOCKET_ACCEPT, SEC_WEBSOCKET_KEY,
+        SEC_WEBSOCKET_PROTOCOL, SEC_WEBSOCKET_VERSION, UPGRADE,
     },
     request::Parts,
 };
@@ -88,7 +88,10 @@ pub(crate) fn is_requested(headers: &HeaderMap) -> bool {
 
 /// Whether a header has this word in its list.
 fn lists(headers: &HeaderMap, name: HeaderName, word: &str) -> bool {
-    let mut words = headers.get_all(name).into_iter().flat_map(|value| value.as_bytes().split(|byte| *byte == b','));
+    let mut words = headers
+        .get_all(name)
+        .into_iter()
+        .flat_map(|value| value.as_bytes().split(|byte| *byte == b','));
     words.any(|listed| listed.trim_ascii().eq_ignore_ascii_case(word.as_bytes()))
 }
 
@@ -96,12 +99,17 @@ impl JsonGateway {
     /// Accepts a WebSocket. The call begins when the connection has changed to its protocol.
     pub(super) fn open_websocket(self, mut head: Parts) -> Response<Body> {
         let connection = head.extensions.get::<Arc<ConnectionInfo>>().cloned();
-        let (Some(upgrade), Some(connection)) = (head.extensions.remove::<OnUpgrade>(), connection) else {
+        let (Some(upgrade), Some(connection)) = (head.extensions.remove::<OnUpgrade>(), connection)
+        else {
             return failure(StatusCode::BAD_REQUEST, "WebSockets need HTTP/1.1");
         };
-        let is_valid = head.method == Method::GET && lists(&head.headers, SEC_WEBSOCKET_VERSION, "13");
+        let is_valid =
+            head.method == Method::GET && lists(&head.headers, SEC_WEBSOCKET_VERSION, "13");
         let Some(key) = head.headers.get(SEC_WEBSOCKET_KEY).filter(|_| is_valid) else {
-            return failure(StatusCode::BAD_REQUEST, "a WebSocket needs GET, a Sec-WebSocket-Key, and Sec-WebSocket-Version 13");
+            return failure(
+                StatusCode::BAD_REQUEST,
+                "a WebSocket needs GET, a Sec-WebSocket-Key, and Sec-WebSocket-Version 13",
+            );
         };
         let mut response = Response::builder()
             .status(StatusCode::SWITCHING_PROTOCOLS)
@@ -113,41 +121,81 @@ impl JsonGateway {
         if let Some(protocol) = head.headers.get(SEC_WEBSOCKET_PROTOCOL)
             && protocol.as_bytes().starts_with(b"Bearer")
         {
-            response.headers_mut().insert(SEC_WEBSOCKET_PROTOCOL, HeaderValue::from_static("Bearer"));
+            response
+                .headers_mut()
+                .insert(SEC_WEBSOCKET_PROTOCOL, HeaderValue::from_static("Bearer"));
         }
         if let Some(token) = token(&head.headers) {
             head.headers.insert(AUTHORIZATION, token);
         }
         head.method = Method::POST;
-        let (usage, remote) = (Arc::clone(&connection.usage), Arc::clone(&connection.address));
+        let (usage, remote) = (
+            Arc::clone(&connection.usage),
+            Arc::clone(&connection.address),
+        );
         connection.after_upgrade.set(async move {
             if let (Ok(upgraded), Some(_call)) = (upgrade.await, usage.begin_call())
                 && let Err(error) = self.clone().serve_websocket(upgraded, head, &usage).await
             {
                 match error.downcast_ref() {
-                    None | Some(Error::Io(_) | Error::Protocol(ProtocolError::ResetWithoutClosingHandshake)) => {
+                    None
+                    | Some(
+                        Error::Io(_) | Error::Protocol(ProtocolError::ResetWithoutClosingHandshake),
+                    ) => {
                         tracing::debug!(%error, "a WebSocket broke");
                     }
-                    Some(error) => self.inner.limits.report_violation(&self.inner.metrics, &remote, &error.to_string()),
+                    Some(error) => self.inner.limits.report_violation(
+                        &self.inner.metrics,
+                        &remote,
+                        &error.to_string(),
+                    ),
                 }
             }
         });
         response
     }
 
-    async fn serve_websocket(self, upgraded: Upgraded, head: Parts, usage: &Arc<ConnectionUsage>) -> Result<(), BoxError> {
+    async fn serve_websocket(
+        self,
+        upgraded: Upgraded,
+        head: Parts,
+        usage: &Arc<ConnectionUsage>,
+    ) -> Result<(), BoxError> {
         let received = Arc::<AtomicUsize>::default();
         let counter = Arc::clone(&received);
-        let count: CountBytes = Box::new(move |data| _ = counter.fetch_add(data.len(), Ordering::Relaxed));
+        let count: CountBytes =
+            Box::new(move |data| _ = counter.fetch_add(data.len(), Ordering::Relaxed));
         let (reader, writer) = tokio::io::split(TokioIo::new(upgraded));
-        let (reader, writer) = (tokio::io::join(InspectReader::new(reader, count), tokio::io::sink()), Mutex::new(writer));
-        let source = Reader::from_raw_socket(reader, Role::Server, Some(http_limits::websocket(self.inner.json_bytes_max))).await;
-        let send_control =
-            async |kind, payload| send(&writer, OpCode::Control(kind), true, vec![usage.count_unread(payload)]).await;
+        let (reader, writer) = (
+            tokio::io::join(InspectReader::new(reader, count), tokio::io::sink()),
+            Mutex::new(writer),
+        );
+        let source = Reader::from_raw_socket(
+            reader,
+            Role::Server,
+            Some(http_limits::websocket(self.inner.json_bytes_max)),
+        )
+        .await;
+        let send_control = async |kind, payload| {
+            send(
+                &writer,
+                OpCode::Control(kind),
+                true,
+                vec![usage.count_unread(payload)],
+            )
+            .await
+        };
         let unfinished = Arc::clone(&self.inner.limits.unfinished);
-        let mut messages = Messages { source, received, unfinished, waiting: None };
+        let mut messages = Messages {
+            source,
+            received,
+            unfinished,
+            waiting: None,
+        };
         let (requests, body) = mpsc::channel(1);
-        let body = StreamBody::new(ReceiverStream::new(body).map(|data| Ok::<_, Infallible>(Frame::data(data))));
+        let body = StreamBody::new(
+            ReceiverStream::new(body).map(|data| Ok::<_, Infallible>(Frame::data(data))),
+        );
         let read = async {
             // The buffer keeps the size of the largest message.
             let (mut buffer_bytes, mut _buffer) = (FREE_BUFFER_BYTES, None);
@@ -160,10 +208,13 @@ impl JsonGateway {
                 }
                 match message {
                     // The receiver is gone if the call needs no more requests.
-                    Message::Text(_) | Message::Binary(_) => _ = requests.send(message.into_data()).await,
+                    Message::Text(_) | Message::Binary(_) => {
+                        _ = requests.send(message.into_data()).await
+                    }
                     Message::Ping(payload) => send_control(Control::Pong, payload).await?,
                     Message::Close(reason) => {
-                        let code = reason.map(|reason| u16::from(reason.code).to_be_bytes().to_vec());
+                        let code =
+                            reason.map(|reason| u16::from(reason.code).to_be_bytes().to_vec());
                         return Ok(code.unwrap_or_default().into());
                     }
                     Message::Pong(_) | Message::Frame(_) => {}
@@ -177,7 +228,9 @@ impl JsonGateway {
         };
         // Each side writes the last frame itself, because the other one may be within a frame.
         let close = async |ended: Result<Bytes, BoxError>| {
-            Ok(timeout(CLOSE_WITHIN, send_control(Control::Close, ended?)).await.unwrap_or(Ok(()))?)
+            Ok(timeout(CLOSE_WITHIN, send_control(Control::Close, ended?))
+                .await
+                .unwrap_or(Ok(()))?)
         };
         tokio::select! {
             ended = async { close(read.await).await } => ended,
@@ -222,18 +275,36 @@ impl Messages {
 ///
 /// A line of a stream comes in one piece, and is always one frame. A large unary response comes in
 /// many. They are collected for one frame, unless memory for responses runs short.
-async fn send_lines(mut body: Body, writer: &Writer, usage: &Arc<ConnectionUsage>) -> Result<(), BoxError> {
+async fn send_lines(
+    mut body: Body,
+    writer: &Writer,
+    usage: &Arc<ConnectionUsage>,
+) -> Result<(), BoxError> {
     let (mut kind, mut pieces) = (Data::Text, Vec::new());
     while let Some(frame) = body.frame().await {
-        let Ok(mut data) = frame?.into_data() else { continue };
+        let Ok(mut data) = frame?.into_data() else {
+            continue;
+        };
         if !pieces.is_empty() && usage.is_memory_short() {
-            send(writer, OpCode::Data(mem::replace(&mut kind, Data::Continue)), false, mem::take(&mut pieces)).await?;
+            send(
+                writer,
+                OpCode::Data(mem::replace(&mut kind, Data::Continue)),
+                false,
+                mem::take(&mut pieces),
+            )
+            .await?;
         }
         let is_last = data.ends_with(b"\n");
         data.truncate(data.len() - usize::from(is_last));
         pieces.push(usage.count_unread(data));
         if is_last {
-            send(writer, OpCode::Data(mem::replace(&mut kind, Data::Text)), true, mem::take(&mut pieces)).await?;
+            send(
+                writer,
+                OpCode::Data(mem::replace(&mut kind, Data::Text)),
+                true,
+                mem::take(&mut pieces),
+            )
+            .await?;
         }
     }
     if !pieces.is_empty() {
@@ -243,21 +314,45 @@ async fn send_lines(mut body: Body, writer: &Writer, usage: &Arc<ConnectionUsage
 }
 
 /// Writes one frame. Each piece counts as unread until it is written to the connection.
-async fn send(writer: &Writer, opcode: OpCode, is_final: bool, pieces: Vec<UnreadData>) -> io::Result<()> {
+async fn send(
+    writer: &Writer,
+    opcode: OpCode,
+    is_final: bool,
+    pieces: Vec<UnreadData>,
+) -> io::Result<()> {
     let (mut header, bytes) = (Vec::new(), pieces.iter().map(Buf::remaining).sum::<usize>());
-    FrameHeader { is_final, opcode, ..FrameHeader::default() }.format(bytes as u64, &mut header).map_err(io::Error::other)?;
+    FrameHeader {
+        is_final,
+        opcode,
+        ..FrameHeader::default()
+    }
+    .format(bytes as u64, &mut header)
+    .map_err(io::Error::other)?;
     let (mut header, mut writer) = (Bytes::from(header), writer.lock().await);
     for piece in pieces {
-        writer.write_all_buf(&mut mem::take(&mut header).chain(piece)).await?;
+        writer
+            .write_all_buf(&mut mem::take(&mut header).chain(piece))
+            .await?;
     }
     writer.flush().await
 }
 
 /// The token that a script has passed, as a value of `Authorization`.
 fn token(headers: &HeaderMap) -> Option<HeaderValue> {
-    let mut cookies = headers.get_all(COOKIE).iter().filter_map(|value| value.to_str().ok()).flat_map(|value| value.split(';'));
+    let mut cookies = headers
+        .get_all(COOKIE)
+        .iter()
+        .filter_map(|value| value.to_str().ok())
+        .flat_map(|value| value.split(';'));
     let cookie = cookies.find_map(|cookie| cookie.trim().strip_prefix("token="));
-    let protocol = || headers.get(SEC_WEBSOCKET_PROTOCOL)?.to_str().ok()?.split_once("Bearer,").map(|(_, token)| token.trim());
+    let protocol = || {
+        headers
+            .get(SEC_WEBSOCKET_PROTOCOL)?
+            .to_str()
+            .ok()?
+            .split_once("Bearer,")
+            .map(|(_, token)| token.trim())
+    };
     HeaderValue::try_from(format!("Bearer {}", cookie.or_else(protocol)?)).ok()
 }
 
@@ -268,12 +363,21 @@ mod tests {
     #[test]
     fn token_is_taken_from_the_cookie_or_the_subprotocol() {
         let token = |headers: &[(&'static str, &str)]| {
-            let headers = headers.iter().map(|(name, value)| (name.parse().unwrap(), value.parse().unwrap())).collect();
+            let headers = headers
+                .iter()
+                .map(|(name, value)| (name.parse().unwrap(), value.parse().unwrap()))
+                .collect();
             token(&headers).map(|token| token.to_str().unwrap().to_owned())
         };
-        let (protocol, cookie) = (("sec-websocket-protocol", "Bearer, a.1"), ("cookie", "x=y; token=b.2"));
+        let (protocol, cookie) = (
+            ("sec-websocket-protocol", "Bearer, a.1"),
+            ("cookie", "x=y; token=b.2"),
+        );
         assert_eq!(token(&[protocol]).as_deref(), Some("Bearer a.1"));
         assert_eq!(token(&[protocol, cookie]).as_deref(), Some("Bearer b.2"));
-        assert_eq!(token(&[("sec-websocket-protocol", "chat"), ("cookie", "mytoken=c")]), None);
+        assert_eq!(
+            token(&[("sec-websocket-protocol", "chat"), ("cookie", "mytoken=c")]),
+            None
+        );
     }
 }

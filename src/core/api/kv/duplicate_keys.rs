@@ -98,17 +98,28 @@ impl<'a> Writes<'a> {
         let mut shift = 0;
         for first in 0..self.list.len() {
             shift += self.shifts.get(first).copied().unwrap_or(0);
-            seconds.push(first.checked_add_signed(shift).expect("the second order has the same places"));
+            seconds.push(
+                first
+                    .checked_add_signed(shift)
+                    .expect("the second order has the same places"),
+            );
         }
         let mut puts: Vec<Put<'_>> = Vec::new();
         for (first, write) in self.list.iter().enumerate() {
             if let Write::Put(key) = write {
-                puts.push(Put { key, first, second: seconds[first] });
+                puts.push(Put {
+                    key,
+                    first,
+                    second: seconds[first],
+                });
             }
         }
         puts.sort_unstable();
         // If any two puts of a key have the same order in both, then so have two adjacent ones.
-        if puts.windows(2).any(|pair| pair[0].key == pair[1].key && pair[0].second < pair[1].second) {
+        if puts
+            .windows(2)
+            .any(|pair| pair[0].key == pair[1].key && pair[0].second < pair[1].second)
+        {
             return true;
         }
         if puts.len() == self.list.len() {
@@ -137,7 +148,11 @@ impl<'a> Writes<'a> {
 /// Whether the range of a delete ends after the key. As in etcd, an open end is taken as the key
 /// `"\0"`, so such a delete conflicts with no put.
 fn ends_behind(delete: &DeleteRangeRequest, key: &[u8]) -> bool {
-    if delete.range_end.is_empty() { *key <= *delete.key } else { *key < *delete.range_end }
+    if delete.range_end.is_empty() {
+        *key <= *delete.key
+    } else {
+        *key < *delete.range_end
+    }
 }
 
 /// A segment tree over the puts, sorted by key. For each put, it returns the earliest delete of its
@@ -148,7 +163,9 @@ struct Earliest {
 
 impl Earliest {
     fn new(puts: usize) -> Self {
-        Self { tree: vec![usize::MAX; 2 * puts] }
+        Self {
+            tree: vec![usize::MAX; 2 * puts],
+        }
     }
 
     /// Records a delete at `place` for the puts `start..end`.
@@ -172,7 +189,10 @@ impl Earliest {
     fn of(&self, put: usize) -> usize {
         let leaf = put + self.tree.len() / 2;
         let above = std::iter::successors(Some(leaf), |at| Some(at / 2).filter(|at| *at > 0));
-        above.map(|at| self.tree[at]).min().expect("a leaf is above itself")
+        above
+            .map(|at| self.tree[at])
+            .min()
+            .expect("a leaf is above itself")
     }
 }
 
@@ -186,24 +206,41 @@ mod tests {
     use super::*;
 
     fn op(request: Request) -> RequestOp {
-        RequestOp { request: Some(request) }
+        RequestOp {
+            request: Some(request),
+        }
     }
 
     fn put(key: impl Into<Bytes>) -> RequestOp {
-        op(Request::RequestPut(PutRequest { key: key.into(), ..PutRequest::default() }))
+        op(Request::RequestPut(PutRequest {
+            key: key.into(),
+            ..PutRequest::default()
+        }))
     }
 
     fn delete(key: impl Into<Bytes>, range_end: impl Into<Bytes>) -> RequestOp {
-        let delete = DeleteRangeRequest { key: key.into(), range_end: range_end.into(), prev_kv: false };
+        let delete = DeleteRangeRequest {
+            key: key.into(),
+            range_end: range_end.into(),
+            prev_kv: false,
+        };
         op(Request::RequestDeleteRange(delete))
     }
 
     fn txn(success: Vec<RequestOp>, failure: Vec<RequestOp>) -> RequestOp {
-        op(Request::RequestTxn(TxnRequest { compare: vec![], success, failure }))
+        op(Request::RequestTxn(TxnRequest {
+            compare: vec![],
+            success,
+            failure,
+        }))
     }
 
     fn clash(success: Vec<RequestOp>) -> bool {
-        has_duplicate_key(&TxnRequest { compare: vec![], success, failure: vec![] })
+        has_duplicate_key(&TxnRequest {
+            compare: vec![],
+            success,
+            failure: vec![],
+        })
     }
 
     #[test]
@@ -212,7 +249,10 @@ mod tests {
         assert!(clash(vec![put("a"), put("a")]));
         assert!(clash(vec![put("a"), txn(vec![put("a")], vec![])]));
         assert!(!clash(vec![txn(vec![put("a")], vec![put("a")])]));
-        assert!(clash(vec![txn(vec![put("a")], vec![]), txn(vec![], vec![put("a")])]));
+        assert!(clash(vec![
+            txn(vec![put("a")], vec![]),
+            txn(vec![], vec![put("a")])
+        ]));
     }
 
     #[test]
@@ -221,7 +261,10 @@ mod tests {
         assert!(!clash(vec![put("c"), delete("a", "c")]));
         assert!(clash(vec![put("a"), delete("a", "")]));
         assert!(!clash(vec![delete("a", "c"), delete("b", "d")]));
-        assert!(!clash(vec![put("b"), delete("c", "a")]), "an inverted range has no key");
+        assert!(
+            !clash(vec![put("b"), delete("c", "a")]),
+            "an inverted range has no key"
+        );
     }
 
     #[test]
@@ -231,15 +274,23 @@ mod tests {
 
     #[test]
     fn of_siblings_only_earlier_deletes_meet_later_puts() {
-        assert!(clash(vec![txn(vec![delete("a", "c")], vec![]), txn(vec![put("b")], vec![])]));
-        assert!(!clash(vec![txn(vec![put("b")], vec![]), txn(vec![delete("a", "c")], vec![])]));
+        assert!(clash(vec![
+            txn(vec![delete("a", "c")], vec![]),
+            txn(vec![put("b")], vec![])
+        ]));
+        assert!(!clash(vec![
+            txn(vec![put("b")], vec![]),
+            txn(vec![delete("a", "c")], vec![])
+        ]));
     }
 
     /// etcd's algorithm: collects the puts and deletes of each list and compares all pairs.
     fn written(ops: &[RequestOp]) -> Option<(BTreeSet<Bytes>, Vec<DeleteRangeRequest>)> {
         let (mut puts, mut deletes) = (BTreeSet::new(), Vec::new());
         let hit = |deletes: &[DeleteRangeRequest], key: &Bytes| {
-            deletes.iter().any(|delete| delete.key <= *key && ends_behind(delete, key))
+            deletes
+                .iter()
+                .any(|delete| delete.key <= *key && ends_behind(delete, key))
         };
         for op in ops {
             if let Some(Request::RequestDeleteRange(delete)) = &op.request {
@@ -275,7 +326,10 @@ mod tests {
 
     impl Draw {
         fn below(&mut self, bound: u64) -> u64 {
-            self.0 = self.0.wrapping_mul(6_364_136_223_846_793_005).wrapping_add(1_442_695_040_888_963_407);
+            self.0 = self
+                .0
+                .wrapping_mul(6_364_136_223_846_793_005)
+                .wrapping_add(1_442_695_040_888_963_407);
             (self.0 >> 33) % bound
         }
 
@@ -301,12 +355,20 @@ mod tests {
         let mut refused = 0;
         for _ in 0..20_000 {
             let (depth, keys) = (draw.below(4), 3 + draw.below(60));
-            let request = TxnRequest { compare: vec![], success: draw.ops(depth, keys), failure: draw.ops(depth, keys) };
-            let expected = written(&request.success).is_none() || written(&request.failure).is_none();
+            let request = TxnRequest {
+                compare: vec![],
+                success: draw.ops(depth, keys),
+                failure: draw.ops(depth, keys),
+            };
+            let expected =
+                written(&request.success).is_none() || written(&request.failure).is_none();
             assert_eq!(has_duplicate_key(&request), expected, "{request:?}");
             refused += u32::from(expected);
         }
-        assert!((2_000..18_000).contains(&refused), "{refused} of the requests were refused");
+        assert!(
+            (2_000..18_000).contains(&refused),
+            "{refused} of the requests were refused"
+        );
     }
 
     /// Comparing each pair would take five billion comparisons, several minutes.

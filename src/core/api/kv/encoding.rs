@@ -12,7 +12,9 @@ use prost::{
 use quorate_proto::etcdserverpb::{CompactionResponse, ResponseHeader};
 use tonic::Status;
 
-use crate::api::grpc::unary::{PlainResponse, UnaryBody, UnaryResponse, body_from_pieces, encode_body};
+use crate::api::grpc::unary::{
+    PlainResponse, UnaryBody, UnaryResponse, body_from_pieces, encode_body,
+};
 use quorate_state::{
     apply::{DeleteReply, OpReply, PutReply, RangeReply, TxnReply},
     mvcc::{KVS_FIELD, KvList},
@@ -41,20 +43,34 @@ struct RangeFrame {
     count: i64,
 }
 
-const _: () = assert!(KVS_FIELD == 2, "the records go between the header and `more`");
+const _: () = assert!(
+    KVS_FIELD == 2,
+    "the records go between the header and `more`"
+);
 
 impl RangeResponse {
     fn fields_before_kvs(&self) -> RangeFrame {
-        RangeFrame { header: self.header, more: false, count: 0 }
+        RangeFrame {
+            header: self.header,
+            more: false,
+            count: 0,
+        }
     }
 
     fn fields_after_kvs(&self) -> RangeFrame {
-        RangeFrame { header: None, more: self.more, count: self.count }
+        RangeFrame {
+            header: None,
+            more: self.more,
+            count: self.count,
+        }
     }
 
     /// Returns the encoded message in three pieces, without copying the records.
     pub(crate) fn into_pieces(self) -> [Bytes; 3] {
-        let (before, behind) = (self.fields_before_kvs().encode_to_vec(), self.fields_after_kvs().encode_to_vec());
+        let (before, behind) = (
+            self.fields_before_kvs().encode_to_vec(),
+            self.fields_after_kvs().encode_to_vec(),
+        );
         [before.into(), self.kvs.into_frames().into(), behind.into()]
     }
 }
@@ -66,13 +82,21 @@ impl Message for RangeResponse {
         self.fields_after_kvs().encode_raw(buf);
     }
 
-    fn merge_field(&mut self, tag: u32, wire_type: WireType, buf: &mut impl Buf, ctx: DecodeContext) -> Result<(), DecodeError> {
+    fn merge_field(
+        &mut self,
+        tag: u32,
+        wire_type: WireType,
+        buf: &mut impl Buf,
+        ctx: DecodeContext,
+    ) -> Result<(), DecodeError> {
         // Required by the trait, but these messages are never decoded.
         skip_field(wire_type, tag, buf, ctx)
     }
 
     fn encoded_len(&self) -> usize {
-        self.fields_before_kvs().encoded_len() + self.kvs.frames().len() + self.fields_after_kvs().encoded_len()
+        self.fields_before_kvs().encoded_len()
+            + self.kvs.frames().len()
+            + self.fields_after_kvs().encoded_len()
     }
 
     fn clear(&mut self) {
@@ -134,25 +158,41 @@ pub enum Response {
 
 impl RangeResponse {
     pub fn new(header: Option<ResponseHeader>, reply: RangeReply) -> Self {
-        Self { header, kvs: reply.kvs, more: reply.more, count: reply.count }
+        Self {
+            header,
+            kvs: reply.kvs,
+            more: reply.more,
+            count: reply.count,
+        }
     }
 }
 
 impl PutResponse {
     pub fn new(header: Option<ResponseHeader>, reply: PutReply) -> Self {
-        Self { header, prev_kv: reply.previous }
+        Self {
+            header,
+            prev_kv: reply.previous,
+        }
     }
 }
 
 impl DeleteRangeResponse {
     pub fn new(header: Option<ResponseHeader>, reply: DeleteReply) -> Self {
-        Self { header, deleted: reply.deleted, prev_kvs: reply.previous }
+        Self {
+            header,
+            deleted: reply.deleted,
+            prev_kvs: reply.previous,
+        }
     }
 }
 
 impl TxnResponse {
     pub fn new(header: Option<ResponseHeader>, reply: TxnReply) -> Self {
-        Self { header, succeeded: reply.succeeded, responses: reply.replies.into_iter().map(ResponseOp::from).collect() }
+        Self {
+            header,
+            succeeded: reply.succeeded,
+            responses: reply.replies.into_iter().map(ResponseOp::from).collect(),
+        }
     }
 }
 
@@ -160,20 +200,35 @@ impl From<OpReply> for ResponseOp {
     /// Headers inside a transaction contain only the revision. That of a nested transaction is
     /// empty. Source: etcd 3.7, `server/etcdserver/txn/txn.go`.
     fn from(reply: OpReply) -> Self {
-        let header = |revision| Some(ResponseHeader { revision, ..ResponseHeader::default() });
+        let header = |revision| {
+            Some(ResponseHeader {
+                revision,
+                ..ResponseHeader::default()
+            })
+        };
         let response = match reply {
-            OpReply::Range(reply) => Response::Range(RangeResponse::new(header(reply.revision), reply)),
+            OpReply::Range(reply) => {
+                Response::Range(RangeResponse::new(header(reply.revision), reply))
+            }
             OpReply::Put(reply) => Response::Put(PutResponse::new(header(reply.revision), reply)),
-            OpReply::Delete(reply) => Response::DeleteRange(DeleteRangeResponse::new(header(reply.revision), reply)),
+            OpReply::Delete(reply) => {
+                Response::DeleteRange(DeleteRangeResponse::new(header(reply.revision), reply))
+            }
             OpReply::Txn(reply) => Response::Txn(TxnResponse::new(header(0), reply)),
         };
-        Self { response: Some(response) }
+        Self {
+            response: Some(response),
+        }
     }
 }
 
 impl UnaryResponse for RangeResponse {
     fn into_body(self) -> Result<UnaryBody, Status> {
-        if self.kvs.frames().len() < SEPARATE_FRAME_BYTES { encode_body(&self) } else { body_from_pieces(self.into_pieces()) }
+        if self.kvs.frames().len() < SEPARATE_FRAME_BYTES {
+            encode_body(&self)
+        } else {
+            body_from_pieces(self.into_pieces())
+        }
     }
 }
 
@@ -190,20 +245,41 @@ mod tests {
 
     #[test]
     fn encoding_equals_that_of_the_generated_message() {
-        let kv = KeyValue { key: "k".into(), value: "v".into(), mod_revision: 3, ..KeyValue::default() };
-        let ours = RangeResponse { header: None, kvs: [kv.encode_to_vec()].into_iter().collect(), more: true, count: 2 };
+        let kv = KeyValue {
+            key: "k".into(),
+            value: "v".into(),
+            mod_revision: 3,
+            ..KeyValue::default()
+        };
+        let ours = RangeResponse {
+            header: None,
+            kvs: [kv.encode_to_vec()].into_iter().collect(),
+            more: true,
+            count: 2,
+        };
         assert_eq!(ours.encoded_len(), ours.encode_to_vec().len());
         assert_eq!(ours.clone().into_pieces().concat(), ours.encode_to_vec());
-        let theirs = etcdserverpb::RangeResponse { header: None, kvs: vec![kv], more: true, count: 2 };
+        let theirs = etcdserverpb::RangeResponse {
+            header: None,
+            kvs: vec![kv],
+            more: true,
+            count: 2,
+        };
         assert_eq!(ours.encode_to_vec(), theirs.encode_to_vec());
     }
 
     #[test]
     fn header_of_a_nested_transaction_is_present_and_empty() {
-        let nested = TxnReply { revision: 0, succeeded: true, replies: vec![] };
+        let nested = TxnReply {
+            revision: 0,
+            succeeded: true,
+            replies: vec![],
+        };
         let bytes = ResponseOp::from(OpReply::Txn(nested)).encode_to_vec();
         let read = etcdserverpb::ResponseOp::decode(bytes.as_slice()).unwrap();
-        let Some(etcdserverpb::response_op::Response::ResponseTxn(txn)) = read.response else { panic!("a txn") };
+        let Some(etcdserverpb::response_op::Response::ResponseTxn(txn)) = read.response else {
+            panic!("a txn")
+        };
         assert_eq!(txn.header, Some(ResponseHeader::default()));
     }
 }

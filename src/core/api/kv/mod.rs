@@ -15,7 +15,8 @@
 //!
 //! # Errors
 //!
-//! Each handler lists its own errors. All writes, also those of other services, can fail with these:
+//! Each handler lists its own errors. All writes, also those of other services, can fail with
+//! these:
 //!
 //! - "Invalid auth token", "user name is empty", "permission denied" or "revision of auth store is
 //!   old" while authentication is on.

@@ -83,31 +83,68 @@ pub(crate) async fn range(
         server.linearizable().await?;
     }
     admit_short_read(&server, &credentials).await?;
-    let caller =
-        credentials.authorize(&server, |auth, author| auth.check_range(author, &request.key, &request.range_end)).await?;
+    let caller = credentials
+        .authorize(&server, |auth, author| {
+            auth.check_range(author, &request.key, &request.range_end)
+        })
+        .await?;
 
     let read_timer = server.metrics.time_range(Stage::Read.begin());
-    let inline = if request.range_end.is_empty() { RangeBudget::UNLIMITED } else { INLINE_READ };
-    let mut reservation = server.response_budget.reservation();
-    let (Found { reply, records }, reservation) = if let Some(found) = read(&server, &request, inline, &mut reservation, false)? {
-        (found, reservation)
+    let inline = if request.range_end.is_empty() {
+        RangeBudget::UNLIMITED
     } else {
-        // Without values, a response is small enough to be sent in one piece.
-        let (on_thread, request, may_split) = (server.clone(), request.clone(), may_split && !request.keys_only);
-        let read_all = move |reservation: &mut _| read(&on_thread, &request, RangeBudget::UNLIMITED, reservation, may_split);
-        // In a box, so that the future of a short read is small.
-        Box::pin(read_within_limits(&server, &credentials, reservation, read_all)).await?
+        INLINE_READ
     };
+    let mut reservation = server.response_budget.reservation();
+    let (Found { reply, records }, reservation) =
+        if let Some(found) = read(&server, &request, inline, &mut reservation, false)? {
+            (found, reservation)
+        } else {
+            // Without values, a response is small enough to be sent in one piece.
+            let (on_thread, request, may_split) = (
+                server.clone(),
+                request.clone(),
+                may_split && !request.keys_only,
+            );
+            let read_all = move |reservation: &mut _| {
+                read(
+                    &on_thread,
+                    &request,
+                    RangeBudget::UNLIMITED,
+                    reservation,
+                    may_split,
+                )
+            };
+            // In a box, so that the future of a short read is small.
+            Box::pin(read_within_limits(
+                &server,
+                &credentials,
+                reservation,
+                read_all,
+            ))
+            .await?
+        };
     let end = Stage::Respond.begin();
     read_timer.succeeded(end);
-    let bytes = records.as_ref().map_or(reply.kvs.frames().len(), |(_, bytes)| *bytes);
-    server.metrics.activity.read(credentials.address(), &request.key, bytes);
+    let bytes = records
+        .as_ref()
+        .map_or(reply.kvs.frames().len(), |(_, bytes)| *bytes);
+    server
+        .metrics
+        .activity
+        .read(credentials.address(), &request.key, bytes);
     check_auth_unchanged(&server, &caller)?;
     request_timer.succeeded(end);
 
     let response = RangeResponse::new(server.header_at(reply.revision), reply);
-    let parts = records.map(|(records, bytes)| RangeParts::send(server.clone(), credentials.usage(), records, bytes));
-    Ok(RangeAnswer { response, reservation, parts })
+    let parts = records.map(|(records, bytes)| {
+        RangeParts::send(server.clone(), credentials.usage(), records, bytes)
+    });
+    Ok(RangeAnswer {
+        response,
+        reservation,
+        parts,
+    })
 }
 
 /// Reads a range. Returns `None` if that takes more than `budget`, or more memory than can be
@@ -133,13 +170,25 @@ fn read(
             size if reservation.admit(size) => Admission::Admitted,
             _ => Admission::Refused,
         };
-        let Some(mut found) = run_range_if(view, &options, &mut left, &mut admit)? else { return Ok(None) };
+        let Some(mut found) = run_range_if(view, &options, &mut left, &mut admit)? else {
+            return Ok(None);
+        };
         let revisions = std::mem::take(&mut found.found);
-        let records = (bytes > 0).then(|| (PinnedRecords::new(store, &server.sweep, view.upper().main, revisions), bytes));
+        let records = (bytes > 0).then(|| {
+            (
+                PinnedRecords::new(store, &server.sweep, view.upper().main, revisions),
+                bytes,
+            )
+        });
         Ok(Some((found, records)))
     })?;
     Ok(found.map(|(found, records)| Found {
-        reply: RangeReply { revision, kvs: found.kvs, more: found.more, count: found.count },
+        reply: RangeReply {
+            revision,
+            kvs: found.kvs,
+            more: found.more,
+            count: found.count,
+        },
         records,
     }))
 }

@@ -1,8 +1,8 @@
 //! Sends the records of a large range in parts. Each part is read when the client has received most
 //! of the last one.
 //!
-//! The response is still a single message, whose length is sent first. If the rest can't be read any
-//! more, the stream is reset in a way that lets clients repeat the call.
+//! The response is still a single message, whose length is sent first. If the rest can't be read
+//! any more, the stream is reset in a way that lets clients repeat the call.
 
 use std::{
     pin::pin,
@@ -46,10 +46,18 @@ type Part = (Result<Bytes, Status>, Option<UnreadCharge>);
 impl RangeParts {
     /// Starts a task that reads the records. They take `bytes` in the response, and are charged to
     /// the connection with this `usage`.
-    pub(crate) fn send(server: ServerHandle, usage: Option<&Arc<ConnectionUsage>>, records: PinnedRecords, bytes: usize) -> Self {
+    pub(crate) fn send(
+        server: ServerHandle,
+        usage: Option<&Arc<ConnectionUsage>>,
+        records: PinnedRecords,
+        bytes: usize,
+    ) -> Self {
         let (sender, parts) = mpsc::channel(1);
         spawn_task(send_parts(server, usage.cloned(), records, bytes, sender));
-        Self { bytes_left: bytes, parts }
+        Self {
+            bytes_left: bytes,
+            parts,
+        }
     }
 
     /// The size of all records in the response.
@@ -58,14 +66,21 @@ impl RangeParts {
     }
 
     /// Returns the next part, or `None` at the end.
-    pub(crate) fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<Bytes, Status>>> {
+    pub(crate) fn poll_next(
+        &mut self,
+        cx: &mut Context<'_>,
+    ) -> Poll<Option<Result<Bytes, Status>>> {
         if self.bytes_left == 0 {
             return Poll::Ready(None);
         }
         let part = match ready!(self.parts.poll_recv(cx)) {
             Some((Ok(part), _)) if part.len() <= self.bytes_left => part,
             Some((Err(interrupted), _)) => return Poll::Ready(Some(Err(interrupted))),
-            _ => return Poll::Ready(Some(Err(Status::internal("quorate: the response has a wrong length")))),
+            _ => {
+                return Poll::Ready(Some(Err(Status::internal(
+                    "quorate: the response has a wrong length",
+                ))));
+            }
         };
         self.bytes_left -= part.len();
         Poll::Ready(Some(Ok(part)))
@@ -79,7 +94,9 @@ async fn send_parts(
     bytes: usize,
     parts: mpsc::Sender<Part>,
 ) {
-    let _charge = usage.as_ref().map(|usage| usage.charge(records.memory_bytes()));
+    let _charge = usage
+        .as_ref()
+        .map(|usage| usage.charge(records.memory_bytes()));
     let record_bytes = bytes / records.len().max(1) + 1;
     let mut part_bytes = PART_BYTES_MIN;
     let clock = &server.clock;
@@ -99,13 +116,22 @@ async fn send_parts(
         let Ok(slot) = slot else { return };
         let is_fast = clock.now() - asked < FAST;
         let budget = &server.response_budget;
-        let turn = budget.wait_for_part(usage.as_ref().map(|usage| usage.reads())).await;
-        part_bytes = if is_fast { part_bytes * 2 } else { part_bytes / 2 };
-        part_bytes = part_bytes.min(budget.part_bytes()).clamp(PART_BYTES_MIN, PART_BYTES_MAX);
+        let turn = budget
+            .wait_for_part(usage.as_ref().map(|usage| usage.reads()))
+            .await;
+        part_bytes = if is_fast {
+            part_bytes * 2
+        } else {
+            part_bytes / 2
+        };
+        part_bytes = part_bytes
+            .min(budget.part_bytes())
+            .clamp(PART_BYTES_MIN, PART_BYTES_MAX);
         let on_thread = server.clone();
         let read = run_blocking(move || {
-            let part =
-                records.next_part(part_bytes / record_bytes + 1, part_bytes).map_err(|error| read_fault(&on_thread, error))?;
+            let part = records
+                .next_part(part_bytes / record_bytes + 1, part_bytes)
+                .map_err(|error| read_fault(&on_thread, error))?;
             Ok((part, records))
         });
         let (part, rest) = match read.await {
@@ -121,10 +147,12 @@ async fn send_parts(
     }
 }
 
-/// The error for a client that read so slowly that its records were deleted. It resets the stream as
-/// refused, so clients may repeat the call.
+/// The error for a client that read so slowly that its records were deleted. It resets the stream
+/// as refused, so clients may repeat the call.
 fn compacted() -> Status {
-    let mut status = Status::unavailable("quorate: history was compacted before the client had read the response");
+    let mut status = Status::unavailable(
+        "quorate: history was compacted before the client had read the response",
+    );
     status.set_source(Arc::new(h2::Error::from(h2::Reason::REFUSED_STREAM)));
     status
 }

@@ -64,9 +64,13 @@ impl ServerStreamingService<RangeRequest> for Method {
 }
 
 /// Checks the request, and starts a task that sends the chunks.
-async fn range_stream(server: ServerHandle, request: Request<RangeRequest>) -> Result<Response<Chunks>, Status> {
+async fn range_stream(
+    server: ServerHandle,
+    request: Request<RangeRequest>,
+) -> Result<Response<Chunks>, Status> {
     check_metadata(&server, request.metadata().as_ref())?;
-    let credentials = RequestCredentials::of(&server, request.metadata().as_ref(), request.extensions());
+    let credentials =
+        RequestCredentials::of(&server, request.metadata().as_ref(), request.extensions());
     let request = request.into_inner();
     validate::range_stream(&request)?;
     if !request.serializable {
@@ -81,7 +85,14 @@ async fn range_stream(server: ServerHandle, request: Request<RangeRequest>) -> R
     let (chunks, stream) = mpsc::channel(CHUNKS_AHEAD);
     spawn_task(async move {
         let sending = async {
-            send_all(&server, &credentials, auth_revision, Progress::begin(&server, &request)?, &chunks).await?;
+            send_all(
+                &server,
+                &credentials,
+                auth_revision,
+                Progress::begin(&server, &request)?,
+                &chunks,
+            )
+            .await?;
             // As in etcd 3.7, a token with a future auth revision is refused only after all chunks.
             check_auth_unchanged(&server, &caller)
         };
@@ -90,7 +101,9 @@ async fn range_stream(server: ServerHandle, request: Request<RangeRequest>) -> R
             let _ = chunks.send((Err(status), None)).await;
         }
     });
-    Ok(Response::new(Box::pin(ReceiverStream::new(stream).map(|(chunk, _)| chunk))))
+    Ok(Response::new(Box::pin(
+        ReceiverStream::new(stream).map(|(chunk, _)| chunk),
+    )))
 }
 
 /// Progress of a stream.
@@ -112,10 +125,17 @@ struct Progress {
 
 impl Progress {
     fn begin(server: &ServerHandle, request: &RangeRequest) -> Result<Self, Status> {
-        let (view, current) = server.state.store.view_at(request.revision).map_err(ApiError::from)?;
+        let (view, current) = server
+            .state
+            .store
+            .view_at(request.revision)
+            .map_err(ApiError::from)?;
         let options = range_options(request);
         Ok(Self {
-            limit: usize::try_from(request.limit).ok().filter(|limit| *limit > 0).unwrap_or(usize::MAX),
+            limit: usize::try_from(request.limit)
+                .ok()
+                .filter(|limit| *limit > 0)
+                .unwrap_or(usize::MAX),
             pinned: view.upper().main,
             current,
             from: options.range.start().clone(),
@@ -132,10 +152,19 @@ impl Progress {
     /// reads.
     fn next(&mut self, server: &ServerHandle) -> Result<(RangeResponse, bool), Status> {
         let count_only = self.options.count_only;
-        let wanted = if count_only { 0 } else { self.chunk_keys.min(self.limit - self.sent) };
+        let wanted = if count_only {
+            0
+        } else {
+            self.chunk_keys.min(self.limit - self.sent)
+        };
         let is_last = self.sent + wanted == self.limit || count_only;
-        let part = RangeOptions { range: self.options.range.starting_at(self.from.clone()), ..self.options.clone() };
-        let (chunk, _) = read_at(server, self.pinned, |view| read_chunk(view, &part, wanted, is_last))?;
+        let part = RangeOptions {
+            range: self.options.range.starting_at(self.from.clone()),
+            ..self.options.clone()
+        };
+        let (chunk, _) = read_at(server, self.pinned, |view| {
+            read_chunk(view, &part, wanted, is_last)
+        })?;
         self.sent += chunk.kvs.len();
         let bytes = chunk.kvs.frames().len();
         match chunk.next {
@@ -146,13 +175,27 @@ impl Progress {
                 } else if bytes > self.small_bytes * 4 {
                     self.chunk_keys = (self.chunk_keys / 2).max(1);
                 }
-                Ok((RangeResponse { kvs: chunk.kvs, ..RangeResponse::default() }, false))
+                Ok((
+                    RangeResponse {
+                        kvs: chunk.kvs,
+                        ..RangeResponse::default()
+                    },
+                    false,
+                ))
             }
             next => {
                 let more = next.is_some() && !count_only;
                 let count = self.sent as i64 + chunk.rest.unwrap_or(0);
-                let reply = RangeReply { revision: self.current, kvs: chunk.kvs, more, count };
-                Ok((RangeResponse::new(server.header_at(self.current), reply), true))
+                let reply = RangeReply {
+                    revision: self.current,
+                    kvs: chunk.kvs,
+                    more,
+                    count,
+                };
+                Ok((
+                    RangeResponse::new(server.header_at(self.current), reply),
+                    true,
+                ))
             }
         }
     }
@@ -181,13 +224,25 @@ async fn send_all(
             Ok((response, is_last, progress))
         })
         .await?;
-        let charge = credentials.usage().map(|usage| usage.charge(response.kvs.frames().len()));
+        let charge = credentials
+            .usage()
+            .map(|usage| usage.charge(response.kvs.frames().len()));
         drop(turn);
         // Check again for each chunk, since permissions may have changed.
         if let Some(revision) = auth_revision {
-            server.state.auth.read().check_auth_revision(revision).map_err(ApiError::from)?;
+            server
+                .state
+                .auth
+                .read()
+                .check_auth_revision(revision)
+                .map_err(ApiError::from)?;
         }
-        slot.send((Ok(RangeStreamResponse { range_response: Some(response) }), charge));
+        slot.send((
+            Ok(RangeStreamResponse {
+                range_response: Some(response),
+            }),
+            charge,
+        ));
         if is_last {
             return Ok(());
         }
@@ -203,17 +258,36 @@ struct Chunk {
 }
 
 /// Reads up to `keys` keys. If this is the last chunk, also counts the remaining ones.
-fn read_chunk(view: &View, options: &RangeOptions, keys: usize, is_last: bool) -> Result<Chunk, BackendError> {
+fn read_chunk(
+    view: &View,
+    options: &RangeOptions,
+    keys: usize,
+    is_last: bool,
+) -> Result<Chunk, BackendError> {
     let (mut scan, mut kvs) = (view.scan(&options.range)?, KvList::default());
     while let Some((key, found)) = scan.next_key()? {
         if kvs.len() == keys {
             let next = Bytes::copy_from_slice(key);
-            let rest = is_last.then(|| view.count(&options.range.starting_at(next.clone()), &mut { usize::MAX })).transpose()?;
-            return Ok(Chunk { kvs, next: Some(next), rest });
+            let rest = is_last
+                .then(|| {
+                    view.count(&options.range.starting_at(next.clone()), &mut {
+                        usize::MAX
+                    })
+                })
+                .transpose()?;
+            return Ok(Chunk {
+                kvs,
+                next: Some(next),
+                rest,
+            });
         }
         options.show(view, key, found, &mut kvs)?;
     }
-    Ok(Chunk { kvs, next: None, rest: None })
+    Ok(Chunk {
+        kvs,
+        next: None,
+        rest: None,
+    })
 }
 
 #[cfg(test)]
@@ -238,7 +312,11 @@ mod tests {
             txn.put(&format!("k{number:02}").into(), b"v", 0, None);
             txn.end();
         }
-        let request = RangeRequest { key: "k".into(), range_end: "l".into(), ..RangeRequest::default() };
+        let request = RangeRequest {
+            key: "k".into(),
+            range_end: "l".into(),
+            ..RangeRequest::default()
+        };
         let progress = Progress::begin(&server, &request).unwrap();
         let auth = &server.state.auth;
         // With one slot, the second chunk is read after the first one was received.
@@ -246,14 +324,30 @@ mod tests {
         let change_after_first = async {
             let first = stream.recv().await.unwrap().0.unwrap();
             let change = AuthCommand::RoleAdd(AuthRoleAddRequest { name: "r".into() });
-            auth.apply(&change, &Author::default(), 1, false, &Generation::default()).unwrap();
+            auth.apply(
+                &change,
+                &Author::default(),
+                1,
+                false,
+                &Generation::default(),
+            )
+            .unwrap();
             first.range_response.unwrap().kvs.len()
         };
         let credentials = RequestCredentials::default();
-        let sending = send_all(&server, &credentials, Some(auth.revision()), progress, &chunks);
+        let sending = send_all(
+            &server,
+            &credentials,
+            Some(auth.revision()),
+            progress,
+            &chunks,
+        );
         let (sent, received) = tokio::join!(sending, change_after_first);
         assert_eq!(received, FIRST_CHUNK_KEYS);
-        assert_eq!(sent.unwrap_err().message(), "etcdserver: revision of auth store is old");
+        assert_eq!(
+            sent.unwrap_err().message(),
+            "etcdserver: revision of auth store is old"
+        );
         assert!(stream.try_recv().is_err(), "the second chunk is not sent");
     }
 }

@@ -1,16 +1,17 @@
-//! `ReadTree`, `ReadTreeChanges` and `WriteTree`: the directories and TTLs of the v2 API, for commands
-//! that copy keys. etcd's protocol has neither.
+//! `ReadTree`, `ReadTreeChanges` and `WriteTree`: the directories and TTLs of the v2 API, for
+//! commands that copy keys. etcd's protocol has neither.
 
 use std::collections::HashSet;
 
 use bytes::Bytes;
 use quorate_proto::{
     etcdserverpb::{
-        DeleteRangeResponse, PutResponse, ResponseOp, TxnRequest, TxnResponse, request_op::Request, response_op::Response,
+        DeleteRangeResponse, PutResponse, ResponseOp, TxnRequest, TxnResponse, request_op::Request,
+        response_op::Response,
     },
     storage::{
-        ReadTreeRequest, ReadTreeResponse, TreeChangesRequest, TreeChangesResponse, TreeEntry, WriteTreeRequest,
-        tree_entry::Action,
+        ReadTreeRequest, ReadTreeResponse, TreeChangesRequest, TreeChangesResponse, TreeEntry,
+        WriteTreeRequest, tree_entry::Action,
     },
 };
 use tonic::Status;
@@ -54,14 +55,19 @@ pub(crate) async fn read(
     mut request: ReadTreeRequest,
 ) -> Result<ReadTreeResponse, Status> {
     if request.keys.len() > KEYS_MAX {
-        return Err(Status::invalid_argument(format!("quorate: the request has more than {KEYS_MAX} keys")));
+        return Err(Status::invalid_argument(format!(
+            "quorate: the request has more than {KEYS_MAX} keys"
+        )));
     }
     server.linearizable().await?;
     refuse_in_etcd_mode(&server)?;
     let check = |auth: &AuthStore, author: &Author| match &request.keys[..] {
         [] => check_prefix(auth, author, &request.prefix),
-        // A key with a final slash may be an ordinary one. If it names a directory, `hide_forbidden` checks that.
-        keys => keys.iter().try_for_each(|key| auth.check_range(author, key, &Bytes::new())),
+        // A key with a final slash may be an ordinary one. If it names a directory,
+        // `hide_forbidden` checks that.
+        keys => keys
+            .iter()
+            .try_for_each(|key| auth.check_range(author, key, &Bytes::new())),
     };
     let caller = credentials.authorize(&server, check).await?;
     admit_short_read(&server, &credentials).await?;
@@ -95,9 +101,15 @@ pub(crate) async fn read_changes(
         server.linearizable().await?;
     }
     let caller = if request.as_stored {
-        credentials.authorize(&server, AuthStore::check_root).await?
+        credentials
+            .authorize(&server, AuthStore::check_root)
+            .await?
     } else {
-        credentials.authorize(&server, |auth, author| check_prefix(auth, author, &request.prefix)).await?
+        credentials
+            .authorize(&server, |auth, author| {
+                check_prefix(auth, author, &request.prefix)
+            })
+            .await?
     };
     admit_short_read(&server, &credentials).await?;
     run_blocking(move || {
@@ -106,13 +118,18 @@ pub(crate) async fn read_changes(
         if request.seen > current {
             return Err(ApiError::FutureRevision.into());
         }
-        // Apply removes the TTLs of overwritten files after it publishes a revision, but before a watch gets that.
-        let mut response = records.read_changes(&request, request.seen.max(current - 1)).map_err(refused)?;
+        // Apply removes the TTLs of overwritten files after it publishes a revision, but before a
+        // watch gets that.
+        let mut response = records
+            .read_changes(&request, request.seen.max(current - 1))
+            .map_err(refused)?;
         drop(records);
         for changed in &mut response.revisions {
             hide_forbidden(&server, &caller.author, &mut changed.entries)?;
         }
-        response.revisions.retain(|changed| request.as_stored || !changed.entries.is_empty());
+        response
+            .revisions
+            .retain(|changed| request.as_stored || !changed.entries.is_empty());
         Ok(response)
     })
     .await
@@ -121,7 +138,8 @@ pub(crate) async fn read_changes(
 /// Serves `WriteTree`.
 ///
 /// # Errors
-/// Those of `Txn`, `InvalidArgument` for what `storage.proto` does not allow, and `Unimplemented` in etcd mode.
+/// Those of `Txn`, `InvalidArgument` for what `storage.proto` does not allow, and `Unimplemented`
+/// in etcd mode.
 pub(crate) async fn write(
     server: ServerHandle,
     credentials: RequestCredentials,
@@ -141,26 +159,55 @@ async fn propose_write(
     mut request: WriteTreeRequest,
 ) -> Result<TxnResponse, Status> {
     // A key that is no path has no TTL to keep.
-    request.entries.retain(|entry| entry.action() != Action::Keep || entry.expires_millis.is_some() || is_entry_key(&entry.key));
+    request.entries.retain(|entry| {
+        entry.action() != Action::Keep || entry.expires_millis.is_some() || is_entry_key(&entry.key)
+    });
     let txn = request.txn.get_or_insert_default();
     server.metrics.activity.txn(credentials.address(), txn);
     validate::txn(txn, server.limits.txn_ops_max)?;
     if !writes_single_keys(txn) {
-        return Err(Status::invalid_argument("quorate: this transaction may only put and delete single keys"));
+        return Err(Status::invalid_argument(
+            "quorate: this transaction may only put and delete single keys",
+        ));
     }
-    validate_entries(&request.entries).map_err(|problem| Status::invalid_argument(format!("quorate: {problem}")))?;
-    let stored = request.entries.iter().filter(|entry| entry.action() != Action::Remove);
-    check_space(&server, txn_cost(txn) + stored.map(|entry| PUT_COST_BYTES + entry.key.len()).sum::<usize>()).await?;
+    validate_entries(&request.entries)
+        .map_err(|problem| Status::invalid_argument(format!("quorate: {problem}")))?;
+    let stored = request
+        .entries
+        .iter()
+        .filter(|entry| entry.action() != Action::Remove);
+    check_space(
+        &server,
+        txn_cost(txn)
+            + stored
+                .map(|entry| PUT_COST_BYTES + entry.key.len())
+                .sum::<usize>(),
+    )
+    .await?;
     let caller = credentials.caller(&server).await?;
-    match propose(&server, &credentials, caller, Command::TreeTxn(Box::new(request))).await? {
-        Reply::Op(OpReply::Txn(reply)) => Ok(TxnResponse { header: server.header_at(reply.revision), ..response_of(&reply) }),
+    match propose(
+        &server,
+        &credentials,
+        caller,
+        Command::TreeTxn(Box::new(request)),
+    )
+    .await?
+    {
+        Reply::Op(OpReply::Txn(reply)) => Ok(TxnResponse {
+            header: server.header_at(reply.revision),
+            ..response_of(&reply)
+        }),
         reply => Err(missing_reply(&reply)),
     }
 }
 
 /// Clients treat a cluster in etcd mode like etcd.
 fn refuse_in_etcd_mode(server: &ServerHandle) -> Result<(), Status> {
-    if server.state.is_etcd_mode() { Err(Status::unimplemented(ApiError::EtcdMode.code_and_text().1)) } else { Ok(()) }
+    if server.state.is_etcd_mode() {
+        Err(Status::unimplemented(ApiError::EtcdMode.code_and_text().1))
+    } else {
+        Ok(())
+    }
 }
 
 fn refused(refusal: RevisionRefusal) -> ApiError {
@@ -169,17 +216,33 @@ fn refused(refusal: RevisionRefusal) -> ApiError {
 
 fn check_prefix(auth: &AuthStore, author: &Author, prefix: &Bytes) -> Result<(), AuthRefusal> {
     let unlimited = Bytes::from_static(&[0]);
-    let start = if prefix.is_empty() { &unlimited } else { prefix };
-    auth.check_range(author, start, &prefix_end(prefix).unwrap_or_else(|| unlimited.clone()))
+    let start = if prefix.is_empty() {
+        &unlimited
+    } else {
+        prefix
+    };
+    auth.check_range(
+        author,
+        start,
+        &prefix_end(prefix).unwrap_or_else(|| unlimited.clone()),
+    )
 }
 
 /// Checks that the author may read the node that the key of an entry names.
 fn check_key(auth: &AuthStore, author: &Author, key: &Bytes) -> Result<(), AuthRefusal> {
-    if directory_path(key).is_some() { check_prefix(auth, author, key) } else { auth.check_range(author, key, &Bytes::new()) }
+    if directory_path(key).is_some() {
+        check_prefix(auth, author, key)
+    } else {
+        auth.check_range(author, key, &Bytes::new())
+    }
 }
 
 /// Removes the directories above the selected keys that the author may not read.
-fn hide_forbidden(server: &ServerHandle, author: &Author, entries: &mut Vec<TreeEntry>) -> Result<(), ApiError> {
+fn hide_forbidden(
+    server: &ServerHandle,
+    author: &Author,
+    entries: &mut Vec<TreeEntry>,
+) -> Result<(), ApiError> {
     let auth = server.state.auth.read();
     for entry in std::mem::take(entries) {
         match check_key(&auth, author, &entry.key) {
@@ -192,17 +255,24 @@ fn hide_forbidden(server: &ServerHandle, author: &Author, entries: &mut Vec<Tree
 }
 
 fn writes_single_keys(txn: &TxnRequest) -> bool {
-    txn.success.iter().chain(&txn.failure).all(|op| match &op.request {
-        Some(Request::RequestPut(put)) => !put.prev_kv && !put.ignore_value,
-        Some(Request::RequestDeleteRange(delete)) => !delete.prev_kv && delete.range_end.is_empty(),
-        Some(Request::RequestTxn(nested)) => writes_single_keys(nested),
-        Some(Request::RequestRange(_)) | None => false,
-    })
+    txn.success
+        .iter()
+        .chain(&txn.failure)
+        .all(|op| match &op.request {
+            Some(Request::RequestPut(put)) => !put.prev_kv && !put.ignore_value,
+            Some(Request::RequestDeleteRange(delete)) => {
+                !delete.prev_kv && delete.range_end.is_empty()
+            }
+            Some(Request::RequestTxn(nested)) => writes_single_keys(nested),
+            Some(Request::RequestRange(_)) | None => false,
+        })
 }
 
 fn validate_entries(entries: &[TreeEntry]) -> Result<(), String> {
     if entries.len() > ENTRIES_MAX {
-        return Err(format!("the request has more than {ENTRIES_MAX} directories and TTLs"));
+        return Err(format!(
+            "the request has more than {ENTRIES_MAX} directories and TTLs"
+        ));
     }
     let mut keys = HashSet::new();
     for entry in entries {
@@ -214,7 +284,10 @@ fn validate_entries(entries: &[TreeEntry]) -> Result<(), String> {
             Ok(_) => continue,
             Err(_) => "has an unknown action",
         };
-        return Err(format!("\"{}\" {problem}", entry.key[..entry.key.len().min(256)].escape_ascii()));
+        return Err(format!(
+            "\"{}\" {problem}",
+            entry.key[..entry.key.len().min(256)].escape_ascii()
+        ));
     }
     Ok(())
 }
@@ -222,9 +295,10 @@ fn validate_entries(entries: &[TreeEntry]) -> Result<(), String> {
 fn response_of(reply: &TxnReply) -> TxnResponse {
     let responses = reply.replies.iter().map(|reply| match reply {
         OpReply::Put(_) => Some(Response::ResponsePut(PutResponse::default())),
-        OpReply::Delete(delete) => {
-            Some(Response::ResponseDeleteRange(DeleteRangeResponse { deleted: delete.deleted, ..DeleteRangeResponse::default() }))
-        }
+        OpReply::Delete(delete) => Some(Response::ResponseDeleteRange(DeleteRangeResponse {
+            deleted: delete.deleted,
+            ..DeleteRangeResponse::default()
+        })),
         OpReply::Txn(nested) => Some(Response::ResponseTxn(response_of(nested))),
         OpReply::Range(_) => None,
     });

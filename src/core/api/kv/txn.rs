@@ -16,7 +16,10 @@ use crate::{
         blocking::run_blocking,
         credentials::{RequestCredentials, check_auth_unchanged},
         error::{ApiError, read_result},
-        reads::{INLINE_READ, admit_large_response, admit_long_read, admit_long_response, admit_short_read, read_at},
+        reads::{
+            INLINE_READ, admit_large_response, admit_long_read, admit_long_response,
+            admit_short_read, read_at,
+        },
         space_quota::{check_space, txn_cost},
         unary::Reserved,
     },
@@ -57,7 +60,11 @@ pub(crate) fn txn(
     if reads_only(&request) {
         Either::Left(read_txn(server, credentials, request))
     } else {
-        Either::Right(audited(write_txn, Change::txn)(server, credentials, request))
+        Either::Right(audited(write_txn, Change::txn)(
+            server,
+            credentials,
+            request,
+        ))
     }
 }
 
@@ -77,9 +84,10 @@ async fn write_txn(
     }
     let caller = credentials.caller(&server).await?;
     match propose(&server, &credentials, caller, Command::Txn(request)).await? {
-        Reply::Op(OpReply::Txn(reply)) => {
-            Ok(Reserved(TxnResponse::new(server.header_at(reply.revision), reply), server.response_budget.reservation()))
-        }
+        Reply::Op(OpReply::Txn(reply)) => Ok(Reserved(
+            TxnResponse::new(server.header_at(reply.revision), reply),
+            server.response_budget.reservation(),
+        )),
         reply => Err(missing_reply(&reply)),
     }
 }
@@ -97,11 +105,20 @@ async fn read_txn(
     validate::txn(&request, server.limits.txn_ops_max)?;
     server.metrics.activity.txn(credentials.address(), &request);
     let is_serializable = |op: &RequestOp| matches!(&op.request, Some(OpRequest::RequestRange(range)) if range.serializable);
-    if !request.success.iter().chain(&request.failure).all(is_serializable) {
+    if !request
+        .success
+        .iter()
+        .chain(&request.failure)
+        .all(is_serializable)
+    {
         server.linearizable().await?;
     }
     // Only puts name leases. A long write may hold the lock of the real ones.
-    let caller = credentials.authorize(&server, |auth, author| auth.check_txn(author, &request, &Lessor::default())).await?;
+    let caller = credentials
+        .authorize(&server, |auth, author| {
+            auth.check_txn(author, &request, &Lessor::default())
+        })
+        .await?;
     Stage::Read.begin();
     server.metrics.txn.inc();
     let (reply, reservation) = run_within_limits(&server, &credentials, request).await?;
@@ -120,12 +137,23 @@ async fn run_within_limits(
     request: TxnRequest,
 ) -> Result<(TxnReply, Reservation), Status> {
     let ops = request.compare.len() + request.success.len() + request.failure.len();
-    let is_short = ops <= INLINE_OPS_MAX && request.compare.iter().all(|compare| compare.range_end.is_empty());
+    let is_short = ops <= INLINE_OPS_MAX
+        && request
+            .compare
+            .iter()
+            .all(|compare| compare.range_end.is_empty());
     let on_thread = server.clone();
-    let run = move |budget| read_result(&on_thread, run_read_txn(&on_thread.state, &request, budget));
+    let run =
+        move |budget| read_result(&on_thread, run_read_txn(&on_thread.state, &request, budget));
     let run_long = async |bytes_max| {
         let _turn = admit_long_read(server, credentials).await?;
-        let (run, budget) = (run.clone(), RangeBudget { keys_max: limits::READ_TXN_KEYS_MAX, bytes_max });
+        let (run, budget) = (
+            run.clone(),
+            RangeBudget {
+                keys_max: limits::READ_TXN_KEYS_MAX,
+                bytes_max,
+            },
+        );
         run_blocking(move || run(budget)).await
     };
     let mut reservation = server.response_budget.reservation();
@@ -135,7 +163,14 @@ async fn run_within_limits(
             return Ok((reply, reservation));
         }
     }
-    if let Some(reply) = run_long(server.response_budget.large_bytes().min(limits::TXN_RESPONSE_BYTES_MAX)).await? {
+    if let Some(reply) = run_long(
+        server
+            .response_budget
+            .large_bytes()
+            .min(limits::TXN_RESPONSE_BYTES_MAX),
+    )
+    .await?
+    {
         return Ok((reply, reservation));
     }
     // The size of a large response is known only afterwards. It is copied once when it is sent.
@@ -144,7 +179,11 @@ async fn run_within_limits(
     }
     let reply = run_long(limits::TXN_RESPONSE_BYTES_MAX).await?;
     reservation.end_turn();
-    let too_large = || Status::resource_exhausted(format!("quorate: the transaction is refused: {RESPONSE_TOO_LARGE}"));
+    let too_large = || {
+        Status::resource_exhausted(format!(
+            "quorate: the transaction is refused: {RESPONSE_TOO_LARGE}"
+        ))
+    };
     Ok((reply.ok_or_else(too_large)?, reservation))
 }
 
@@ -159,7 +198,10 @@ async fn check_kept_values(server: &ServerHandle, request: &TxnRequest) -> Resul
     let on_thread = server.clone();
     let fits = move || -> Result<bool, Status> {
         let read = read_at(&on_thread, 0, |view| {
-            let mut budget = RangeBudget { bytes_max: limits::IGNORE_VALUE_BYTES_MAX, ..RangeBudget::UNLIMITED };
+            let mut budget = RangeBudget {
+                bytes_max: limits::IGNORE_VALUE_BYTES_MAX,
+                ..RangeBudget::UNLIMITED
+            };
             for key in &keys {
                 if !fits_in_budget(view, &KeyRange::One(key.clone()), &mut budget)? {
                     return Ok(false);
@@ -169,7 +211,11 @@ async fn check_kept_values(server: &ServerHandle, request: &TxnRequest) -> Resul
         });
         Ok(read?.0)
     };
-    if run_blocking(fits).await? { Ok(()) } else { Err(ApiError::RequestTooLarge.into()) }
+    if run_blocking(fits).await? {
+        Ok(())
+    } else {
+        Err(ApiError::RequestTooLarge.into())
+    }
 }
 
 /// Collects the keys of puts with `ignore_value`, which write the current value again.
@@ -190,12 +236,18 @@ fn reads_only(request: &TxnRequest) -> bool {
 
 /// Whether the response may contain more than the values of a few keys.
 fn reads_ranges(request: &TxnRequest) -> bool {
-    request.success.iter().chain(&request.failure).any(|op| match &op.request {
-        Some(OpRequest::RequestRange(range)) => !range.range_end.is_empty(),
-        Some(OpRequest::RequestDeleteRange(delete)) => delete.prev_kv && !delete.range_end.is_empty(),
-        Some(OpRequest::RequestTxn(nested)) => reads_ranges(nested),
-        _ => false,
-    })
+    request
+        .success
+        .iter()
+        .chain(&request.failure)
+        .any(|op| match &op.request {
+            Some(OpRequest::RequestRange(range)) => !range.range_end.is_empty(),
+            Some(OpRequest::RequestDeleteRange(delete)) => {
+                delete.prev_kv && !delete.range_end.is_empty()
+            }
+            Some(OpRequest::RequestTxn(nested)) => reads_ranges(nested),
+            _ => false,
+        })
 }
 
 #[cfg(test)]
@@ -210,9 +262,16 @@ mod tests {
     #[tokio::test]
     async fn serializable_transaction_does_not_wait_for_a_write() {
         let server = isolated_server_with_users();
-        let root = Author { user: "root".into(), revision: server.state.auth.revision() };
+        let root = Author {
+            user: "root".into(),
+            revision: server.state.auth.revision(),
+        };
         let _applying = server.state.lessor.write();
-        let read = txn(server.clone(), RequestCredentials::default().verified_as(root), TxnRequest::default());
+        let read = txn(
+            server.clone(),
+            RequestCredentials::default().verified_as(root),
+            TxnRequest::default(),
+        );
         assert!(matches!(read.now_or_never(), Some(Ok(_))));
     }
 }

@@ -19,7 +19,9 @@ pub(crate) fn range(request: &RangeRequest) -> Verdict {
     if request.key.is_empty() {
         return Err(ApiError::EmptyKey);
     }
-    if SortOrder::try_from(request.sort_order).is_err() || SortTarget::try_from(request.sort_target).is_err() {
+    if SortOrder::try_from(request.sort_order).is_err()
+        || SortTarget::try_from(request.sort_target).is_err()
+    {
         return Err(ApiError::InvalidSortOption);
     }
     Ok(())
@@ -27,15 +29,20 @@ pub(crate) fn range(request: &RangeRequest) -> Verdict {
 
 /// A streamed range must be in key order and without filters.
 ///
-/// etcd 3.7.5 accepts a sort target without a sort order, and then skips and repeats keys. We refuse
-/// it last, so that all requests that etcd refuses get etcd's error.
+/// etcd 3.7.5 accepts a sort target without a sort order, and then skips and repeats keys. We
+/// refuse it last, so that all requests that etcd refuses get etcd's error.
 pub(crate) fn range_stream(request: &RangeRequest) -> Verdict {
     range(request)?;
     match (request.sort_order(), request.sort_target()) {
         (SortOrder::None, _) | (SortOrder::Ascend, SortTarget::Key) => {}
         _ => return Err(ApiError::RangeStreamSort),
     }
-    let filters = [request.min_mod_revision, request.max_mod_revision, request.min_create_revision, request.max_create_revision];
+    let filters = [
+        request.min_mod_revision,
+        request.max_mod_revision,
+        request.min_create_revision,
+        request.max_create_revision,
+    ];
     if filters.iter().any(|bound| *bound != 0) {
         return Err(ApiError::RangeStreamFilter);
     }
@@ -61,29 +68,45 @@ pub(crate) fn put(request: &PutRequest) -> Verdict {
 
 /// Refuses an empty key.
 pub(crate) fn delete_range(request: &DeleteRangeRequest) -> Verdict {
-    if request.key.is_empty() { Err(ApiError::EmptyKey) } else { Ok(()) }
+    if request.key.is_empty() {
+        Err(ApiError::EmptyKey)
+    } else {
+        Ok(())
+    }
 }
 
 /// Checks a transaction and all operations in it. No list may have more than `ops_max` entries.
 /// Nested transactions share what is left of this limit. No key may be written twice.
 pub(crate) fn txn(request: &TxnRequest, ops_max: usize) -> Verdict {
     ops(request, ops_max)?;
-    if has_duplicate_key(request) { Err(ApiError::DuplicateKey) } else { Ok(()) }
+    if has_duplicate_key(request) {
+        Err(ApiError::DuplicateKey)
+    } else {
+        Ok(())
+    }
 }
 
 fn ops(request: &TxnRequest, budget: usize) -> Verdict {
-    let longest = request.compare.len().max(request.success.len()).max(request.failure.len());
+    let longest = request
+        .compare
+        .len()
+        .max(request.success.len())
+        .max(request.failure.len());
     let left = budget.checked_sub(longest).ok_or(ApiError::TooManyOps)?;
     if request.compare.iter().any(|compare| compare.key.is_empty()) {
         return Err(ApiError::EmptyKey);
     }
-    request.success.iter().chain(&request.failure).try_for_each(|op| match &op.request {
-        Some(Request::RequestRange(request)) => range(request),
-        Some(Request::RequestPut(request)) => put(request),
-        Some(Request::RequestDeleteRange(request)) => delete_range(request),
-        Some(Request::RequestTxn(nested)) => ops(nested, left),
-        None => Err(ApiError::KeyNotFound),
-    })
+    request
+        .success
+        .iter()
+        .chain(&request.failure)
+        .try_for_each(|op| match &op.request {
+            Some(Request::RequestRange(request)) => range(request),
+            Some(Request::RequestPut(request)) => put(request),
+            Some(Request::RequestDeleteRange(request)) => delete_range(request),
+            Some(Request::RequestTxn(nested)) => ops(nested, left),
+            None => Err(ApiError::KeyNotFound),
+        })
 }
 
 #[cfg(test)]
@@ -95,16 +118,34 @@ mod tests {
     use super::*;
 
     fn put_op(key: &str) -> RequestOp {
-        let put = PutRequest { key: Bytes::copy_from_slice(key.as_bytes()), ..PutRequest::default() };
-        RequestOp { request: Some(Request::RequestPut(put)) }
+        let put = PutRequest {
+            key: Bytes::copy_from_slice(key.as_bytes()),
+            ..PutRequest::default()
+        };
+        RequestOp {
+            request: Some(Request::RequestPut(put)),
+        }
     }
 
     fn txn_op(success: Vec<RequestOp>, failure: Vec<RequestOp>) -> RequestOp {
-        RequestOp { request: Some(Request::RequestTxn(TxnRequest { compare: vec![], success, failure })) }
+        RequestOp {
+            request: Some(Request::RequestTxn(TxnRequest {
+                compare: vec![],
+                success,
+                failure,
+            })),
+        }
     }
 
     fn check(success: Vec<RequestOp>) -> Verdict {
-        txn(&TxnRequest { compare: vec![], success, failure: vec![] }, 128)
+        txn(
+            &TxnRequest {
+                compare: vec![],
+                success,
+                failure: vec![],
+            },
+            128,
+        )
     }
 
     #[test]
@@ -113,30 +154,56 @@ mod tests {
         assert_eq!(check(many(128)), Ok(()));
         assert_eq!(check(many(129)), Err(ApiError::TooManyOps));
         assert_eq!(check(vec![txn_op(many(127), vec![])]), Ok(()));
-        assert_eq!(check(vec![txn_op(many(128), vec![])]), Err(ApiError::TooManyOps));
+        assert_eq!(
+            check(vec![txn_op(many(128), vec![])]),
+            Err(ApiError::TooManyOps)
+        );
     }
 
     #[test]
     fn a_key_that_is_written_twice_is_refused() {
-        assert_eq!(check(vec![put_op("a"), put_op("a")]), Err(ApiError::DuplicateKey));
+        assert_eq!(
+            check(vec![put_op("a"), put_op("a")]),
+            Err(ApiError::DuplicateKey)
+        );
     }
 
     #[test]
     fn an_operation_without_content_is_refused() {
-        assert_eq!(check(vec![RequestOp { request: None }]), Err(ApiError::KeyNotFound));
+        assert_eq!(
+            check(vec![RequestOp { request: None }]),
+            Err(ApiError::KeyNotFound)
+        );
     }
 
     /// Very deep nesting must not overflow the stack.
     #[test]
     fn damaged_and_deeply_nested_requests_are_checked() {
-        let operation = |request| RequestOp { request: Some(request) };
-        let put = operation(Request::RequestPut(PutRequest { key: "k".into(), ..PutRequest::default() }));
-        let range =
-            operation(Request::RequestRange(RangeRequest { key: "a".into(), range_end: "b".into(), ..RangeRequest::default() }));
-        let delete =
-            operation(Request::RequestDeleteRange(DeleteRangeRequest { key: "k".into(), ..DeleteRangeRequest::default() }));
-        let inner = TxnRequest { success: vec![put.clone(), range], failure: vec![delete], ..TxnRequest::default() };
-        let outer = TxnRequest { success: vec![operation(Request::RequestTxn(inner)), put], ..TxnRequest::default() };
+        let operation = |request| RequestOp {
+            request: Some(request),
+        };
+        let put = operation(Request::RequestPut(PutRequest {
+            key: "k".into(),
+            ..PutRequest::default()
+        }));
+        let range = operation(Request::RequestRange(RangeRequest {
+            key: "a".into(),
+            range_end: "b".into(),
+            ..RangeRequest::default()
+        }));
+        let delete = operation(Request::RequestDeleteRange(DeleteRangeRequest {
+            key: "k".into(),
+            ..DeleteRangeRequest::default()
+        }));
+        let inner = TxnRequest {
+            success: vec![put.clone(), range],
+            failure: vec![delete],
+            ..TxnRequest::default()
+        };
+        let outer = TxnRequest {
+            success: vec![operation(Request::RequestTxn(inner)), put],
+            ..TxnRequest::default()
+        };
         let mut deep = Vec::new();
         for _ in 0..2_000 {
             // Wraps the previous transaction in another one, with the fields `success` and

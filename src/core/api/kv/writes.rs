@@ -3,7 +3,9 @@
 //! Each handler validates its request, checks the limits, identifies the caller, proposes a command
 //! and responds. Its callers wrap it in [`audited`](crate::api::grpc::audited::audited).
 
-use quorate_proto::etcdserverpb::{CompactionRequest, CompactionResponse, DeleteRangeRequest, PutRequest};
+use quorate_proto::etcdserverpb::{
+    CompactionRequest, CompactionResponse, DeleteRangeRequest, PutRequest,
+};
 use tonic::Status;
 
 use super::{
@@ -30,17 +32,26 @@ use quorate_state::{
 };
 
 /// Error text for responses above [`limits::TXN_RESPONSE_BYTES_MAX`].
-pub(super) const RESPONSE_TOO_LARGE: &str =
-    "the response would exceed 64 MiB, or the ranges have too many keys; request fewer keys at a time";
-const _: () = assert!(limits::TXN_RESPONSE_BYTES_MAX == 64 * 1024 * 1024, "the text says so");
+pub(super) const RESPONSE_TOO_LARGE: &str = "the response would exceed 64 MiB, or the ranges have too many keys; request fewer keys at a time";
+const _: () = assert!(
+    limits::TXN_RESPONSE_BYTES_MAX == 64 * 1024 * 1024,
+    "the text says so"
+);
 
 /// Serves `Put`.
 ///
 /// # Errors
 /// Those of [`validate::put`], "no space", and [those of all writes](super#errors). When it is
 /// applied: "lease not found", and "key not found" with `ignore_value` or `ignore_lease`.
-pub async fn put(server: ServerHandle, credentials: RequestCredentials, request: PutRequest) -> Result<PutResponse, Status> {
-    server.metrics.activity.write(credentials.address(), &request.key, request.value.len());
+pub async fn put(
+    server: ServerHandle,
+    credentials: RequestCredentials,
+    request: PutRequest,
+) -> Result<PutResponse, Status> {
+    server
+        .metrics
+        .activity
+        .write(credentials.address(), &request.key, request.value.len());
     validate::put(&request)?;
     check_space(&server, put_cost(&request)).await?;
     if request.prev_kv {
@@ -48,7 +59,9 @@ pub async fn put(server: ServerHandle, credentials: RequestCredentials, request:
     }
     let caller = credentials.caller(&server).await?;
     match propose(&server, &credentials, caller, Command::Put(request)).await? {
-        Reply::Op(OpReply::Put(reply)) => Ok(PutResponse::new(server.header_at(reply.revision), reply)),
+        Reply::Op(OpReply::Put(reply)) => {
+            Ok(PutResponse::new(server.header_at(reply.revision), reply))
+        }
         reply => Err(missing_reply(&reply)),
     }
 }
@@ -63,15 +76,33 @@ pub async fn delete_range(
     credentials: RequestCredentials,
     request: DeleteRangeRequest,
 ) -> Result<DeleteRangeResponse, Status> {
-    server.metrics.activity.write(credentials.address(), &request.key, 0);
+    server
+        .metrics
+        .activity
+        .write(credentials.address(), &request.key, 0);
     validate::delete_range(&request)?;
     let caller = credentials.caller(&server).await?;
     let returns_range = request.prev_kv && !request.range_end.is_empty();
-    if returns_range && server.state.auth.read().check_delete(&caller.author, &request).is_ok() {
-        check_deleted_size(&server, &credentials, KeyRange::new(&request.key, &request.range_end)).await?;
+    if returns_range
+        && server
+            .state
+            .auth
+            .read()
+            .check_delete(&caller.author, &request)
+            .is_ok()
+    {
+        check_deleted_size(
+            &server,
+            &credentials,
+            KeyRange::new(&request.key, &request.range_end),
+        )
+        .await?;
     }
     match propose(&server, &credentials, caller, Command::DeleteRange(request)).await? {
-        Reply::Op(OpReply::Delete(reply)) => Ok(DeleteRangeResponse::new(server.header_at(reply.revision), reply)),
+        Reply::Op(OpReply::Delete(reply)) => Ok(DeleteRangeResponse::new(
+            server.header_at(reply.revision),
+            reply,
+        )),
         reply => Err(missing_reply(&reply)),
     }
 }
@@ -87,43 +118,60 @@ pub async fn compact(
     request: CompactionRequest,
 ) -> Result<CompactionResponse, Status> {
     let caller = credentials.require_root(&server).await?;
-    let outcome = propose_for_verdict(&server, &credentials, caller, Command::Compact(request)).await?;
+    let outcome =
+        propose_for_verdict(&server, &credentials, caller, Command::Compact(request)).await?;
     // A physical compaction waits for the deletion, even if the revision was compacted before.
     if request.physical && matches!(outcome, Ok(_) | Err(Refusal::Compacted)) {
-        server.wait_for_sweep(request.revision.min(server.state.store.compact_revision())).await?;
+        server
+            .wait_for_sweep(request.revision.min(server.state.store.compact_revision()))
+            .await?;
     }
     match outcome.map_err(ApiError::from)? {
-        Reply::Compacted { revision } => Ok(CompactionResponse { header: server.header_at(revision) }),
+        Reply::Compacted { revision } => Ok(CompactionResponse {
+            header: server.header_at(revision),
+        }),
         reply => Err(unexpected_reply(&reply)),
     }
 }
 
 /// Checks that the response can hold the keys of a range before it is deleted. Afterwards they
 /// could not be returned any more.
-async fn check_deleted_size(server: &ServerHandle, credentials: &RequestCredentials, range: KeyRange) -> Result<(), Status> {
+async fn check_deleted_size(
+    server: &ServerHandle,
+    credentials: &RequestCredentials,
+    range: KeyRange,
+) -> Result<(), Status> {
     admit_long_response(server).await?;
     let on_thread = server.clone();
     let fits = move |budget: RangeBudget| -> Result<bool, Status> {
-        Ok(read_at(&on_thread, 0, |view| fits_in_budget(view, &range, &mut { budget }))?.0)
+        Ok(read_at(&on_thread, 0, |view| {
+            fits_in_budget(view, &range, &mut { budget })
+        })?
+        .0)
     };
     if fits(INLINE_READ)? {
         return Ok(());
     }
     let _turn = admit_long_read(server, credentials).await?;
-    let budget = RangeBudget { bytes_max: limits::TXN_RESPONSE_BYTES_MAX, ..RangeBudget::UNLIMITED };
+    let budget = RangeBudget {
+        bytes_max: limits::TXN_RESPONSE_BYTES_MAX,
+        ..RangeBudget::UNLIMITED
+    };
     if run_blocking(move || fits(budget)).await? {
         return Ok(());
     }
-    Err(Status::resource_exhausted(format!("quorate: nothing is deleted: {RESPONSE_TOO_LARGE}")))
+    Err(Status::resource_exhausted(format!(
+        "quorate: nothing is deleted: {RESPONSE_TOO_LARGE}"
+    )))
 }
 
 /// The error for a write without the expected reply. If the reply was too large, the write has been
 /// applied.
 pub(super) fn missing_reply(reply: &Reply) -> Status {
     match reply {
-        Reply::OpTooLarge(_) => {
-            Status::resource_exhausted(format!("quorate: the request was carried out, but {RESPONSE_TOO_LARGE}"))
-        }
+        Reply::OpTooLarge(_) => Status::resource_exhausted(format!(
+            "quorate: the request was carried out, but {RESPONSE_TOO_LARGE}"
+        )),
         reply => unexpected_reply(reply),
     }
 }

@@ -25,17 +25,31 @@ pub(crate) async fn downgrade(
     credentials: &RequestCredentials,
     request: DowngradeRequest,
 ) -> Result<DowngradeResponse, Status> {
-    let caller = audited::check(server, credentials, || Change::plain("downgrade"), credentials.require_root(server)).await?;
-    let action = DowngradeAction::try_from(request.action).map_err(|_| ApiError::UnknownDowngradeAction)?;
+    let caller = audited::check(
+        server,
+        credentials,
+        || Change::plain("downgrade"),
+        credentials.require_root(server),
+    )
+    .await?;
+    let action =
+        DowngradeAction::try_from(request.action).map_err(|_| ApiError::UnknownDowngradeAction)?;
     server.linearizable().await?;
     let members = server.state.members.read().clone();
-    let (major, minor) = members.cluster_version().and_then(parse_version).unwrap_or_default();
+    let (major, minor) = members
+        .cluster_version()
+        .and_then(parse_version)
+        .unwrap_or_default();
     let is_3_5 = server.state.is_etcd_mode_before("3.6");
     let change = if action == DowngradeAction::Cancel {
         if is_3_5 && members.downgrade().is_none() {
-            return Err(Status::failed_precondition("etcdserver: no inflight downgrade job"));
+            return Err(Status::failed_precondition(
+                "etcdserver: no inflight downgrade job",
+            ));
         }
-        members.downgrade().map(|_| DowngradeInfoSetRequest::default())
+        members
+            .downgrade()
+            .map(|_| DowngradeInfoSetRequest::default())
     } else {
         let target = parse_version(&request.version).ok_or(ApiError::DowngradeVersionFormat)?;
         if target.0 != major || Some(target.1) != minor.checked_sub(1) {
@@ -44,20 +58,33 @@ pub(crate) async fn downgrade(
         if members.downgrade().is_some() {
             return Err(ApiError::DowngradeInProgress.into());
         }
-        (action == DowngradeAction::Enable)
-            .then(|| DowngradeInfoSetRequest { enabled: true, ver: format!("{major}.{}.0", target.1) })
+        (action == DowngradeAction::Enable).then(|| DowngradeInfoSetRequest {
+            enabled: true,
+            ver: format!("{major}.{}.0", target.1),
+        })
     };
     if let Some(change) = change {
         check_upgraded(server)?;
         audited::propose(server, credentials, caller, Command::Downgrade(change)).await?;
     }
-    let version = if is_3_5 { format!("{major}.{minor}.0") } else { format!("{major}.{minor}") };
-    Ok(DowngradeResponse { header: server.header_at(0), version })
+    let version = if is_3_5 {
+        format!("{major}.{minor}.0")
+    } else {
+        format!("{major}.{minor}")
+    };
+    Ok(DowngradeResponse {
+        header: server.header_at(0),
+        version,
+    })
 }
 
 /// Parses `X.Y` or `X.Y.Z`.
 fn parse_version(version: &str) -> Option<(u64, u64)> {
-    let numbers = version.split(['-', '+']).next()?.split('.').map(|part| part.parse().ok());
+    let numbers = version
+        .split(['-', '+'])
+        .next()?
+        .split('.')
+        .map(|part| part.parse().ok());
     match numbers.collect::<Option<Vec<u64>>>()?[..] {
         [major, minor] | [major, minor, _] => Some((major, minor)),
         _ => None,

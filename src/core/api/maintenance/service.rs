@@ -3,9 +3,10 @@
 use std::time::Duration;
 
 use quorate_proto::etcdserverpb::{
-    AlarmMember, AlarmRequest, AlarmResponse, DefragmentRequest, DefragmentResponse, DowngradeInfo, DowngradeRequest,
-    DowngradeResponse, HashKvRequest, HashKvResponse, HashRequest, HashResponse, MoveLeaderRequest, MoveLeaderResponse,
-    SnapshotRequest, StatusRequest, StatusResponse, alarm_request::AlarmAction, maintenance_server,
+    AlarmMember, AlarmRequest, AlarmResponse, DefragmentRequest, DefragmentResponse, DowngradeInfo,
+    DowngradeRequest, DowngradeResponse, HashKvRequest, HashKvResponse, HashRequest, HashResponse,
+    MoveLeaderRequest, MoveLeaderResponse, SnapshotRequest, StatusRequest, StatusResponse,
+    alarm_request::AlarmAction, maintenance_server,
 };
 use tonic::{Request, Response, Status};
 
@@ -46,7 +47,10 @@ impl MaintenanceService {
 
     /// Checks the caller of a method that reads or rewrites all data.
     async fn require_root(&self, credentials: &RequestCredentials) -> Result<Caller, Status> {
-        credentials.require_root(&self.server).await.map_err(|status| maintenance_refusal(&self.server, status))
+        credentials
+            .require_root(&self.server)
+            .await
+            .map_err(|status| maintenance_refusal(&self.server, status))
     }
 }
 
@@ -55,7 +59,12 @@ async fn transfer_leadership(server: ServerHandle, target: u64) -> Result<(), St
     if server.node.status().leader != server.identity.member_id {
         return Err(ApiError::NotLeader.into());
     }
-    let is_voter = server.state.members.read().get(target).is_some_and(|member| !member.is_learner);
+    let is_voter = server
+        .state
+        .members
+        .read()
+        .get(target)
+        .is_some_and(|member| !member.is_learner);
     if !is_voter {
         return Err(ApiError::BadLeaderTransferee.into());
     }
@@ -72,7 +81,10 @@ async fn transfer_leadership(server: ServerHandle, target: u64) -> Result<(), St
 
 #[tonic::async_trait]
 impl maintenance_server::Maintenance for MaintenanceService {
-    async fn alarm(&self, request: Request<AlarmRequest>) -> Result<Response<AlarmResponse>, Status> {
+    async fn alarm(
+        &self,
+        request: Request<AlarmRequest>,
+    ) -> Result<Response<AlarmResponse>, Status> {
         let (credentials, mut request) = accept_request(&self.server, request)?;
         // An unknown type becomes `NONE`. Members use such numbers for their internal alarms, which
         // clients must not change.
@@ -80,22 +92,41 @@ impl maintenance_server::Maintenance for MaintenanceService {
         if AlarmAction::try_from(request.action).is_err() {
             return Err(ApiError::UnknownAlarmAction.into());
         }
-        let may_ask = if request.action() == AlarmAction::Get { AuthStore::check_authenticated } else { AuthStore::check_root };
+        let may_ask = if request.action() == AlarmAction::Get {
+            AuthStore::check_authenticated
+        } else {
+            AuthStore::check_root
+        };
         let command = Command::Alarm(request);
         let change = || Change::of_command(&command);
-        let caller = audited::check(&self.server, &credentials, change, credentials.authorize(&self.server, may_ask)).await?;
+        let caller = audited::check(
+            &self.server,
+            &credentials,
+            change,
+            credentials.authorize(&self.server, may_ask),
+        )
+        .await?;
         match audited::propose(&self.server, &credentials, caller, command).await? {
             Reply::Alarms { revision, raised } => {
-                let alarms = raised
-                    .into_iter()
-                    .filter_map(|(kind, member_id)| Some(AlarmMember { member_id, alarm: kind.public_type()?.into() }));
-                Ok(Response::new(AlarmResponse { header: self.server.header_at(revision), alarms: alarms.collect() }))
+                let alarms = raised.into_iter().filter_map(|(kind, member_id)| {
+                    Some(AlarmMember {
+                        member_id,
+                        alarm: kind.public_type()?.into(),
+                    })
+                });
+                Ok(Response::new(AlarmResponse {
+                    header: self.server.header_at(revision),
+                    alarms: alarms.collect(),
+                }))
             }
             reply => Err(unexpected_reply(&reply)),
         }
     }
 
-    async fn status(&self, request: Request<StatusRequest>) -> Result<Response<StatusResponse>, Status> {
+    async fn status(
+        &self,
+        request: Request<StatusRequest>,
+    ) -> Result<Response<StatusResponse>, Status> {
         let (credentials, StatusRequest {}) = accept_request(&self.server, request)?;
         credentials.require_user(&self.server).await?;
         let node = self.server.node.status();
@@ -108,8 +139,20 @@ impl maintenance_server::Maintenance for MaintenanceService {
             errors.push(format!("memberID:{member} alarm:{}", kind.as_str_name()));
         }
         let own = self.server.identity.member_id;
-        let is_learner = self.server.state.members.read().get(own).is_some_and(|member| member.is_learner);
-        let target = self.server.state.members.read().downgrade().map(str::to_owned);
+        let is_learner = self
+            .server
+            .state
+            .members
+            .read()
+            .get(own)
+            .is_some_and(|member| member.is_learner);
+        let target = self
+            .server
+            .state
+            .members
+            .read()
+            .downgrade()
+            .map(str::to_owned);
         let mut response = Response::new(StatusResponse {
             header: self.server.header_at(0),
             version: limits::SERVER_VERSION.into(),
@@ -123,26 +166,50 @@ impl maintenance_server::Maintenance for MaintenanceService {
             is_learner,
             storage_version: limits::CLUSTER_VERSION.into(),
             db_size_quota: self.server.limits.quota_bytes,
-            downgrade_info: Some(DowngradeInfo { enabled: target.is_some(), target_version: target.unwrap_or_default() }),
+            downgrade_info: Some(DowngradeInfo {
+                enabled: target.is_some(),
+                target_version: target.unwrap_or_default(),
+            }),
         });
-        response.metadata_mut().insert(quorate_proto::metadata::QUORATE, tonic::metadata::MetadataValue::from_static("1"));
+        response.metadata_mut().insert(
+            quorate_proto::metadata::QUORATE,
+            tonic::metadata::MetadataValue::from_static("1"),
+        );
         let members = self.server.state.members.read();
         if members.is_etcd_mode() {
-            members.cluster_version().unwrap_or_default().clone_into(&mut response.get_mut().storage_version);
-            response.metadata_mut().insert(quorate_proto::metadata::ETCD_MODE, tonic::metadata::MetadataValue::from_static("1"));
+            members
+                .cluster_version()
+                .unwrap_or_default()
+                .clone_into(&mut response.get_mut().storage_version);
+            response.metadata_mut().insert(
+                quorate_proto::metadata::ETCD_MODE,
+                tonic::metadata::MetadataValue::from_static("1"),
+            );
         }
         Ok(response)
     }
 
-    async fn defragment(&self, request: Request<DefragmentRequest>) -> Result<Response<DefragmentResponse>, Status> {
+    async fn defragment(
+        &self,
+        request: Request<DefragmentRequest>,
+    ) -> Result<Response<DefragmentResponse>, Status> {
         let (credentials, DefragmentRequest {}) = accept_request(&self.server, request)?;
         let change = || Change::plain("defragment");
         let server = self.server.clone();
         // As a task, it continues when the client stops waiting.
         let defragmenting = async move {
-            spawn_task(defragment(server)).await.map_err(|_| Status::unavailable("quorate: the member is stopping"))?
+            spawn_task(defragment(server))
+                .await
+                .map_err(|_| Status::unavailable("quorate: the member is stopping"))?
         };
-        audited::run(&self.server, &credentials, change, self.require_root(&credentials), defragmenting).await?;
+        audited::run(
+            &self.server,
+            &credentials,
+            change,
+            self.require_root(&credentials),
+            defragmenting,
+        )
+        .await?;
         Ok(Response::new(DefragmentResponse { header: None }))
     }
 
@@ -155,10 +222,16 @@ impl maintenance_server::Maintenance for MaintenanceService {
             read_result(&server, hash_state(&server.state.store))
         })
         .await?;
-        Ok(Response::new(HashResponse { header: self.server.header_at(0), hash }))
+        Ok(Response::new(HashResponse {
+            header: self.server.header_at(0),
+            hash,
+        }))
     }
 
-    async fn hash_kv(&self, request: Request<HashKvRequest>) -> Result<Response<HashKvResponse>, Status> {
+    async fn hash_kv(
+        &self,
+        request: Request<HashKvRequest>,
+    ) -> Result<Response<HashKvResponse>, Status> {
         let (credentials, HashKvRequest { revision }) = accept_request(&self.server, request)?;
         self.require_root(&credentials).await?;
         let server = self.server.clone();
@@ -166,7 +239,12 @@ impl maintenance_server::Maintenance for MaintenanceService {
         let shown = |revision| if reports_revision { revision } else { 0 };
         if let Some((hash, compact_revision)) = server.compact_hashes.get_full(revision).await {
             let header = server.header_at(0);
-            return Ok(Response::new(HashKvResponse { header, hash, compact_revision, hash_revision: shown(revision) }));
+            return Ok(Response::new(HashKvResponse {
+                header,
+                hash,
+                compact_revision,
+                hash_revision: shown(revision),
+            }));
         }
         let hash = run_blocking(move || {
             let _timer = server.metrics.hash_rev_duration.start_timer();
@@ -183,29 +261,50 @@ impl maintenance_server::Maintenance for MaintenanceService {
 
     type SnapshotStream = snapshot::Messages;
 
-    async fn snapshot(&self, request: Request<SnapshotRequest>) -> Result<Response<Self::SnapshotStream>, Status> {
+    async fn snapshot(
+        &self,
+        request: Request<SnapshotRequest>,
+    ) -> Result<Response<Self::SnapshotStream>, Status> {
         let (credentials, SnapshotRequest {}) = accept_request(&self.server, request)?;
         self.require_root(&credentials).await?;
         Ok(Response::new(snapshot::send_snapshot(&self.server).await?))
     }
 
-    async fn move_leader(&self, request: Request<MoveLeaderRequest>) -> Result<Response<MoveLeaderResponse>, Status> {
-        let (credentials, MoveLeaderRequest { target_id: target }) = accept_request(&self.server, request)?;
+    async fn move_leader(
+        &self,
+        request: Request<MoveLeaderRequest>,
+    ) -> Result<Response<MoveLeaderResponse>, Status> {
+        let (credentials, MoveLeaderRequest { target_id: target }) =
+            accept_request(&self.server, request)?;
         let change = || Change::of("move leader", format!("{target:x}"));
         let transfer = transfer_leadership(self.server.clone(), target);
-        audited::run(&self.server, &credentials, change, credentials.require_root(&self.server), transfer).await?;
+        audited::run(
+            &self.server,
+            &credentials,
+            change,
+            credentials.require_root(&self.server),
+            transfer,
+        )
+        .await?;
         Ok(Response::new(MoveLeaderResponse { header: None }))
     }
 
-    async fn downgrade(&self, request: Request<DowngradeRequest>) -> Result<Response<DowngradeResponse>, Status> {
+    async fn downgrade(
+        &self,
+        request: Request<DowngradeRequest>,
+    ) -> Result<Response<DowngradeResponse>, Status> {
         let (credentials, request) = accept_request(&self.server, request)?;
-        Ok(Response::new(downgrade(&self.server, &credentials, request).await?))
+        Ok(Response::new(
+            downgrade(&self.server, &credentials, request).await?,
+        ))
     }
 }
 
 /// Waits until the last compaction has deleted its records, and then defragments the state file.
 async fn defragment(server: ServerHandle) -> Result<(), Status> {
-    server.wait_for_sweep(server.state.store.compact_revision()).await?;
+    server
+        .wait_for_sweep(server.state.store.compact_revision())
+        .await?;
     server.flush.defragment().await.map_err(Status::internal)
 }
 
@@ -225,6 +324,11 @@ mod tests {
         server.state.store.compact(2).unwrap();
         let status = defragment(server).await.unwrap_err();
         assert_eq!(status.code(), tonic::Code::Unavailable);
-        assert!(status.message().starts_with("quorate: revision 2 is compacted, but"), "{status}");
+        assert!(
+            status
+                .message()
+                .starts_with("quorate: revision 2 is compacted, but"),
+            "{status}"
+        );
     }
 }

@@ -51,8 +51,8 @@ const QUEUE_TIMEOUT: Duration = Duration::from_hours(1);
 const BLOB_BYTES: usize = 32 * 1024;
 /// Messages that may wait for a slow client.
 const BLOBS_AHEAD: usize = 16;
-/// How long the queue of messages may stay full. A pause that does harm ends earlier, by the check of
-/// the space quota.
+/// How long the queue of messages may stay full. A pause that does harm ends earlier, by the check
+/// of the space quota.
 const STALL_TIMEOUT: Duration = Duration::from_mins(10);
 /// The same while another backup waits for its turn.
 const STALL_TIMEOUT_WHILE_AWAITED: Duration = Duration::from_mins(1);
@@ -75,9 +75,15 @@ pub(crate) type Messages = Pin<Box<dyn Stream<Item = Result<SnapshotResponse, St
 pub(crate) async fn send_snapshot(server: &ServerHandle) -> Result<Messages, Status> {
     static SLOTS: Semaphore = Semaphore::const_new(SNAPSHOTS_MAX);
     let waiting = Arc::clone(&WAITING);
-    let slot = tokio::time::timeout(QUEUE_TIMEOUT, SLOTS.acquire()).await.ok().and_then(Result::ok).ok_or_else(|| {
-        Status::resource_exhausted(format!("quorate: {SNAPSHOTS_MAX} snapshots are being sent already; try again later"))
-    })?;
+    let slot = tokio::time::timeout(QUEUE_TIMEOUT, SLOTS.acquire())
+        .await
+        .ok()
+        .and_then(Result::ok)
+        .ok_or_else(|| {
+            Status::resource_exhausted(format!(
+                "quorate: {SNAPSHOTS_MAX} snapshots are being sent already; try again later"
+            ))
+        })?;
     drop(waiting);
     let disk = flushed_state(server).await?;
     let (messages, stream) = mpsc::channel(BLOBS_AHEAD);
@@ -86,15 +92,19 @@ pub(crate) async fn send_snapshot(server: &ServerHandle) -> Result<Messages, Sta
     let sending = move || {
         let _slot: SemaphorePermit<'_> = slot;
         let _timer = on_thread.metrics.backend_snapshot_duration.start_timer();
-        let sent =
-            Blobs::new(&on_thread, messages).map_err(EtcdFileError::from).and_then(|blobs| send_file(disk.as_ref(), blobs));
+        let sent = Blobs::new(&on_thread, messages)
+            .map_err(EtcdFileError::from)
+            .and_then(|blobs| send_file(disk.as_ref(), blobs));
         if let Err(error) = sent {
             // Fails if the client has disconnected.
             let _ = fail.send(status_of(&on_thread, error));
         }
     };
-    background::spawn_background("snapshot", sending)
-        .map_err(|error| Status::resource_exhausted(format!("quorate: cannot start a thread to send a snapshot: {error}")))?;
+    background::spawn_background("snapshot", sending).map_err(|error| {
+        Status::resource_exhausted(format!(
+            "quorate: cannot start a thread to send a snapshot: {error}"
+        ))
+    })?;
     // The error comes after the messages, because their queue may be full.
     let end = stream::once(failed).filter_map(|failed| failed.ok().map(Err));
     Ok(Box::pin(ReceiverStream::new(stream).map(Ok).chain(end)))
@@ -108,12 +118,18 @@ async fn flushed_state(server: &ServerHandle) -> Result<Box<dyn DurableRead>, St
     loop {
         let opened = server.state.store.backend().state().durable.read();
         let disk = opened.map_err(|error| read_fault(server, error))?;
-        if read_applied(disk.as_ref()).map_err(|error| read_fault(server, error))?.index >= applied {
+        if read_applied(disk.as_ref())
+            .map_err(|error| read_fault(server, error))?
+            .index
+            >= applied
+        {
             return Ok(disk);
         }
         drop(disk);
         if now() >= deadline {
-            return Err(Status::deadline_exceeded("quorate: the disk is too slow: recent writes could not be flushed in time"));
+            return Err(Status::deadline_exceeded(
+                "quorate: the disk is too slow: recent writes could not be flushed in time",
+            ));
         }
         tokio::time::sleep(FLUSH_POLL).await;
     }
@@ -133,7 +149,9 @@ fn send_file(disk: &dyn DurableRead, mut blobs: Blobs) -> Result<(), EtcdFileErr
 fn status_of(server: &ServerHandle, error: EtcdFileError) -> Status {
     match error {
         EtcdFileError::Backend(error) => read_fault(server, error),
-        EtcdFileError::File(BboltError::Io(error)) => Status::deadline_exceeded(format!("quorate: {error}")),
+        EtcdFileError::File(BboltError::Io(error)) => {
+            Status::deadline_exceeded(format!("quorate: {error}"))
+        }
         error => Status::internal(format!("quorate: {error}")),
     }
 }
@@ -154,7 +172,10 @@ struct Blobs {
 impl Blobs {
     fn new(server: &ServerHandle, messages: mpsc::Sender<SnapshotResponse>) -> io::Result<Self> {
         let backend = Arc::clone(server.state.store.backend());
-        let source = Arc::new(BackendSnapshotSource { backend, quota_bytes: server.limits.quota_bytes });
+        let source = Arc::new(BackendSnapshotSource {
+            backend,
+            quota_bytes: server.limits.quota_bytes,
+        });
         Ok(Self {
             messages,
             buffer: Vec::with_capacity(BLOB_BYTES),
@@ -166,26 +187,41 @@ impl Blobs {
     }
 
     fn send(&mut self, blob: Bytes) -> io::Result<()> {
-        let message =
-            SnapshotResponse { header: None, remaining_bytes: self.remaining, blob, version: limits::CLUSTER_VERSION.into() };
+        let message = SnapshotResponse {
+            header: None,
+            remaining_bytes: self.remaining,
+            blob,
+            version: limits::CLUSTER_VERSION.into(),
+        };
         let began = now();
         loop {
             if now() >= self.next_quota_check {
                 self.source.may_stay_open().map_err(io::Error::other)?;
                 self.next_quota_check = now() + QUOTA_CHECK_INTERVAL;
             }
-            let reserving = async { tokio::time::timeout(QUOTA_CHECK_INTERVAL, self.messages.reserve()).await };
+            let reserving =
+                async { tokio::time::timeout(QUOTA_CHECK_INTERVAL, self.messages.reserve()).await };
             match self.runtime.block_on(reserving) {
                 Ok(Ok(slot)) => {
                     slot.send(message);
                     return Ok(());
                 }
-                Ok(Err(_)) => return Err(io::Error::new(io::ErrorKind::BrokenPipe, "the client has disconnected")),
+                Ok(Err(_)) => {
+                    return Err(io::Error::new(
+                        io::ErrorKind::BrokenPipe,
+                        "the client has disconnected",
+                    ));
+                }
                 Err(_) => {}
             }
-            let timeout = if Arc::strong_count(&WAITING) > 1 { STALL_TIMEOUT_WHILE_AWAITED } else { STALL_TIMEOUT };
+            let timeout = if Arc::strong_count(&WAITING) > 1 {
+                STALL_TIMEOUT_WHILE_AWAITED
+            } else {
+                STALL_TIMEOUT
+            };
             if now() >= began + timeout {
-                let text = format!("the snapshot was aborted: the client read nothing for {timeout:?}");
+                let text =
+                    format!("the snapshot was aborted: the client read nothing for {timeout:?}");
                 return Err(io::Error::new(io::ErrorKind::TimedOut, text));
             }
         }

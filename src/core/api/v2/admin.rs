@@ -38,8 +38,16 @@ impl Admin<'_> {
         for command in commands {
             let command = Command::Auth(command);
             let change = || Change::of_command(&command);
-            let caller = audited::check(self.server, self.credentials, change, self.credentials.caller(self.server)).await?;
-            audited::propose_for_verdict(self.server, self.credentials, caller, command).await?.map_err(refused)?;
+            let caller = audited::check(
+                self.server,
+                self.credentials,
+                change,
+                self.credentials.caller(self.server),
+            )
+            .await?;
+            audited::propose_for_verdict(self.server, self.credentials, caller, command)
+                .await?
+                .map_err(refused)?;
         }
         Ok(())
     }
@@ -47,13 +55,20 @@ impl Admin<'_> {
     /// Raises the index of the keys. etcd stores users in the same tree as keys, so its clients see
     /// the index rise with each change of users.
     async fn take_indexes(self) -> Result<(), Error> {
-        let is_first = self.read(|auth| auth.users().next().is_none() && auth.role_names().next().is_none());
+        let is_first =
+            self.read(|auth| auth.users().next().is_none() && auth.role_names().next().is_none());
         let count = if is_first { SETUP_INDEXES + 1 } else { 1 };
         let author = self.credentials.caller(self.server).await?.author;
         for _ in 0..count {
-            let advance = TreeWrite { action: Action::Advance.into(), ..TreeWrite::default() };
+            let advance = TreeWrite {
+                action: Action::Advance.into(),
+                ..TreeWrite::default()
+            };
             // A refusal is ignored: the change itself gets its own verdict.
-            let _ = self.server.propose_for(&author, None, Command::Tree(Box::new(advance))).await?;
+            let _ = self
+                .server
+                .propose_for(&author, None, Command::Tree(Box::new(advance)))
+                .await?;
         }
         Ok(())
     }
@@ -66,13 +81,18 @@ pub(crate) fn conflict(text: &str) -> Error {
 
 /// The error for an unknown `User` or `Role`.
 pub(crate) fn missing(kind: &str, name: &str) -> Error {
-    Error::new(StatusCode::NOT_FOUND, format!("auth: {kind} {name} does not exist."))
+    Error::new(
+        StatusCode::NOT_FOUND,
+        format!("auth: {kind} {name} does not exist."),
+    )
 }
 
 fn refused(refusal: Refusal) -> Error {
     match refusal {
         Refusal::Auth(AuthRefusal::UserEmpty | AuthRefusal::PermissionDenied) => Error::denied(),
-        Refusal::Auth(AuthRefusal::InvalidManagement) => Error::new(StatusCode::FORBIDDEN, format!("auth: {refusal}")),
+        Refusal::Auth(AuthRefusal::InvalidManagement) => {
+            Error::new(StatusCode::FORBIDDEN, format!("auth: {refusal}"))
+        }
         Refusal::Auth(refusal) => conflict(&refusal.to_string()),
         refusal => refusal.into(),
     }

@@ -34,19 +34,35 @@ pub(crate) async fn serve(admin: Admin<'_>, call: &Call) -> Answer {
     let method = &call.head.method;
     if method != Method::GET {
         let change = || Change::plain("v2 auth").detail(format!("{method} {path:.256}"));
-        audited::check(admin.server, admin.credentials, change, admin.credentials.require_root(admin.server)).await?;
+        audited::check(
+            admin.server,
+            admin.credentials,
+            change,
+            admin.credentials.require_root(admin.server),
+        )
+        .await?;
     } else if names != ["enable"] {
         admin.credentials.require_root(admin.server).await?;
     }
     let found = |body| Ok(response::json(StatusCode::OK, &body));
     match (method, &names[..]) {
-        (&Method::GET, ["enable"]) => return found(json!({"enabled": admin.read(AuthStore::is_enabled)})),
+        (&Method::GET, ["enable"]) => {
+            return found(json!({"enabled": admin.read(AuthStore::is_enabled)}));
+        }
         (&Method::GET, ["users"]) => return found(admin.read(users::list)),
         (&Method::GET, ["roles"]) => return found(admin.read(roles::list)),
-        (&Method::GET, ["users", name]) => return found(admin.read(|auth| users::describe(auth, name))?),
-        (&Method::GET, ["roles", name]) => return found(admin.read(|auth| roles::describe(auth, name))?),
-        (&Method::PUT, ["users", name]) => return users::put(admin, name, parse(&call.body)?).await,
-        (&Method::PUT, ["roles", name]) => return roles::put(admin, name, parse(&call.body)?).await,
+        (&Method::GET, ["users", name]) => {
+            return found(admin.read(|auth| users::describe(auth, name))?);
+        }
+        (&Method::GET, ["roles", name]) => {
+            return found(admin.read(|auth| roles::describe(auth, name))?);
+        }
+        (&Method::PUT, ["users", name]) => {
+            return users::put(admin, name, parse(&call.body)?).await;
+        }
+        (&Method::PUT, ["roles", name]) => {
+            return roles::put(admin, name, parse(&call.body)?).await;
+        }
         (&Method::PUT, ["enable"]) => enable(admin).await?,
         (&Method::DELETE, ["enable"]) => disable(admin).await?,
         (&Method::DELETE, ["users", name]) => users::delete(admin, name).await?,
@@ -68,17 +84,28 @@ async fn enable(admin: Admin<'_>) -> Result<(), Error> {
         // The operator has made the role with the v3 API, and does not expect the default
         // permissions.
         if admin.read(|auth| auth.role("guest").is_some()) {
-            return admin.change(vec![AuthCommand::Enable(AuthEnableRequest {})]).await;
+            return admin
+                .change(vec![AuthCommand::Enable(AuthEnableRequest {})])
+                .await;
         }
         admin.change(roles::add_guest()).await?;
-        tracing::warn!("clients without a password may read and write /v2/keys; see /v2/auth/roles/guest");
+        tracing::warn!(
+            "clients without a password may read and write /v2/keys; see /v2/auth/roles/guest"
+        );
     }
     let mut commands = Vec::new();
     if admin.read(|auth| auth.user(GUEST).is_none()) {
         let options = Some(UserAddOptions { no_password: true });
-        commands.push(AuthCommand::UserAdd(AuthUserAddRequest { name: GUEST.to_owned(), options, ..Default::default() }));
+        commands.push(AuthCommand::UserAdd(AuthUserAddRequest {
+            name: GUEST.to_owned(),
+            options,
+            ..Default::default()
+        }));
     }
-    commands.extend([users::grant(GUEST, GUEST), AuthCommand::Enable(AuthEnableRequest {})]);
+    commands.extend([
+        users::grant(GUEST, GUEST),
+        AuthCommand::Enable(AuthEnableRequest {}),
+    ]);
     admin.change(commands).await
 }
 
@@ -87,12 +114,18 @@ async fn disable(admin: Admin<'_>) -> Result<(), Error> {
     if !admin.read(AuthStore::is_enabled) {
         return Err(conflict("already disabled"));
     }
-    admin.change(vec![AuthCommand::Disable(AuthDisableRequest {})]).await
+    admin
+        .change(vec![AuthCommand::Disable(AuthDisableRequest {})])
+        .await
 }
 
 fn parse<T: DeserializeOwned>(body: &[u8]) -> Result<T, Error> {
     if body.len() > BODY_BYTES_MAX {
-        return Err(Error::new(StatusCode::PAYLOAD_TOO_LARGE, format!("the body is larger than {BODY_BYTES_MAX} bytes")));
+        return Err(Error::new(
+            StatusCode::PAYLOAD_TOO_LARGE,
+            format!("the body is larger than {BODY_BYTES_MAX} bytes"),
+        ));
     }
-    serde_json::from_slice(body).map_err(|error| Invalid::Field.because(format!("Invalid JSON in request body: {error}")))
+    serde_json::from_slice(body)
+        .map_err(|error| Invalid::Field.because(format!("Invalid JSON in request body: {error}")))
 }

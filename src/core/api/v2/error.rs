@@ -63,7 +63,13 @@ pub(crate) enum Invalid {
 impl Invalid {
     /// Creates the error with its cause.
     pub(crate) fn because(self, cause: impl Into<String>) -> Error {
-        Error { status: StatusCode::BAD_REQUEST, code: self as u16, message: self.to_string(), cause: cause.into(), index: 0 }
+        Error {
+            status: StatusCode::BAD_REQUEST,
+            code: self as u16,
+            message: self.to_string(),
+            cause: cause.into(),
+            index: 0,
+        }
     }
 }
 
@@ -71,9 +77,18 @@ impl Error {
     /// Creates an error for which etcd has no code. Clients repeat a request with the code 300.
     pub(crate) fn new(status: StatusCode, cause: impl Into<String>) -> Self {
         if status.is_client_error() && status != StatusCode::TOO_MANY_REQUESTS {
-            return Self { status, ..Invalid::Field.because(cause) };
+            return Self {
+                status,
+                ..Invalid::Field.because(cause)
+            };
         }
-        Self { status, code: 300, message: "Raft Internal Error".to_owned(), cause: cause.into(), index: 0 }
+        Self {
+            status,
+            code: 300,
+            message: "Raft Internal Error".to_owned(),
+            cause: cause.into(),
+            index: 0,
+        }
     }
 
     /// Converts a refusal of the tree at `index`.
@@ -85,7 +100,13 @@ impl Error {
             Problem::NotDirectory | Problem::RootReadOnly => StatusCode::BAD_REQUEST,
             Problem::Denied => StatusCode::UNAUTHORIZED,
         };
-        Self { status, code: problem as u16, message: problem.to_string(), cause: String::from_utf8_lossy(&cause).into(), index }
+        Self {
+            status,
+            code: problem as u16,
+            message: problem.to_string(),
+            cause: String::from_utf8_lossy(&cause).into(),
+            index,
+        }
     }
 
     /// The error for wrong credentials and missing permissions.
@@ -95,7 +116,12 @@ impl Error {
 
     /// The error for a wait that needs events before `oldest`.
     pub(crate) fn history_cleared(oldest: i64, wanted: i64, index: i64) -> Self {
-        Self { index, ..Invalid::WaitIndex.because(format!("the requested history has been cleared [{oldest}/{wanted}]")) }
+        Self {
+            index,
+            ..Invalid::WaitIndex.because(format!(
+                "the requested history has been cleared [{oldest}/{wanted}]"
+            ))
+        }
     }
 
     pub(crate) fn is_denied(&self) -> bool {
@@ -134,8 +160,13 @@ impl From<Status> for Error {
             (ApiError::TooManyRequests, StatusCode::TOO_MANY_REQUESTS),
             (ApiError::PasswordTooLong, StatusCode::BAD_REQUEST),
         ];
-        let known = statuses.into_iter().find_map(|(error, code)| is(error).then_some(code));
-        Self::new(known.unwrap_or(StatusCode::INTERNAL_SERVER_ERROR), status.message())
+        let known = statuses
+            .into_iter()
+            .find_map(|(error, code)| is(error).then_some(code));
+        Self::new(
+            known.unwrap_or(StatusCode::INTERNAL_SERVER_ERROR),
+            status.message(),
+        )
     }
 }
 

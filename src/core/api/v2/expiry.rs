@@ -26,13 +26,30 @@ const BATCH_MAX: usize = 256;
 /// Expires nodes while this member leads. It never returns.
 pub(crate) async fn run(server: &ServerHandle, stats: &Stats) {
     loop {
-        let due = if may_expire(server) { due(server) } else { Vec::new() };
+        let due = if may_expire(server) {
+            due(server)
+        } else {
+            Vec::new()
+        };
         let mut applied = 0;
-        for outcome in join_all(due.into_iter().map(|write| server.propose(Command::Tree(Box::new(write))))).await {
+        for outcome in join_all(
+            due.into_iter()
+                .map(|write| server.propose(Command::Tree(Box::new(write)))),
+        )
+        .await
+        {
             // Without a reply, the next round proposes it again.
-            let Ok(Ok(Reply::Tree(reply))) = outcome else { continue };
+            let Ok(Ok(Reply::Tree(reply))) = outcome else {
+                continue;
+            };
             applied += usize::from(reply.result.is_ok());
-            stats.count(&server.metrics, Action::Expire, reply.result.is_ok_and(|event| event.action == Action::Expire));
+            stats.count(
+                &server.metrics,
+                Action::Expire,
+                reply
+                    .result
+                    .is_ok_and(|event| event.action == Action::Expire),
+            );
         }
         if applied < BATCH_MAX {
             server.clock.sleep(CHECK_INTERVAL).await;
@@ -49,7 +66,15 @@ fn may_expire(server: &ServerHandle) -> bool {
 /// Returns the commands for the first nodes that have expired.
 fn due(server: &ServerHandle) -> Vec<TreeWrite> {
     let (records, now_millis) = (server.state.tree.records.read(), server.clock.unix_millis());
-    let due = records.deadlines().take_while(|(at, _)| at.saturating_add(GRACE_MILLIS) <= now_millis).take(BATCH_MAX);
-    due.map(|(at, path)| TreeWrite { action: Action::Expire.into(), path, expires_millis: Some(at), ..TreeWrite::default() })
-        .collect()
+    let due = records
+        .deadlines()
+        .take_while(|(at, _)| at.saturating_add(GRACE_MILLIS) <= now_millis)
+        .take(BATCH_MAX);
+    due.map(|(at, path)| TreeWrite {
+        action: Action::Expire.into(),
+        path,
+        expires_millis: Some(at),
+        ..TreeWrite::default()
+    })
+    .collect()
 }

@@ -3,8 +3,8 @@
 //! One task reads each new revision once, and looks up the waits by path. It runs only while there
 //! are waits. The watch hub does not fit here: a wait needs several ranges of keys in one order.
 //!
-//! A subscription gets every such revision in order, or it ends. It ends when its queue is full, and
-//! when a compaction removes a revision that the task has not read.
+//! A subscription gets every such revision in order, or it ends. It ends when its queue is full,
+//! and when a compaction removes a revision that the task has not read.
 
 use std::{collections::BTreeMap, ops::Range, sync::Arc, time::Duration};
 
@@ -68,7 +68,10 @@ impl Drop for Subscription {
 
 impl Feed {
     pub(crate) fn new(server: ServerHandle) -> Arc<Self> {
-        Arc::new(Self { server, table: Mutex::default() })
+        Arc::new(Self {
+            server,
+            table: Mutex::default(),
+        })
     }
 
     /// Returns the number of waits.
@@ -77,7 +80,12 @@ impl Feed {
     }
 
     /// Subscribes to new revisions, but to none before `from`.
-    pub(crate) fn subscribe(self: &Arc<Self>, path: Bytes, recursive: bool, from: i64) -> Subscription {
+    pub(crate) fn subscribe(
+        self: &Arc<Self>,
+        path: Bytes,
+        recursive: bool,
+        from: i64,
+    ) -> Subscription {
         self.server.metrics.v2_waits.inc();
         self.server.metrics.v2_waiting.inc();
         let (queue, revisions) = mpsc::channel(QUEUED_MAX);
@@ -86,11 +94,22 @@ impl Feed {
         let began_at = self.server.state.store.current_revision();
         let key = (path, recursive, table.next_number);
         table.next_number += 1;
-        table.subscribers.insert(key.clone(), Subscriber { queue, notified: began_at.max(from - 1) });
+        table.subscribers.insert(
+            key.clone(),
+            Subscriber {
+                queue,
+                notified: began_at.max(from - 1),
+            },
+        );
         if !std::mem::replace(&mut table.is_running, true) {
             spawn_task(Arc::clone(self).run(began_at + 1));
         }
-        Subscription { began_at, revisions, feed: Arc::clone(self), key }
+        Subscription {
+            began_at,
+            revisions,
+            feed: Arc::clone(self),
+            key,
+        }
     }
 
     async fn run(self: Arc<Self>, mut next: i64) {
@@ -103,7 +122,13 @@ impl Feed {
             }
             let feed = Arc::clone(&self);
             match run_blocking(move || {
-                read_result(&feed.server, feed.server.state.tree.read_at(0, Scope::ALL, |tree| feed.read(tree, next)))
+                read_result(
+                    &feed.server,
+                    feed.server
+                        .state
+                        .tree
+                        .read_at(0, Scope::ALL, |tree| feed.read(tree, next)),
+                )
             })
             .await
             {
@@ -134,24 +159,28 @@ impl Feed {
         }
         // The keys of a revision often have the same directory. Its waits are notified once.
         let (mut last_main, mut last_directory) = (0, (0, Bytes::new()));
-        tree.view.records(Revision::new(next, 0), |revision, _, record| {
-            let key = key_in(record).unwrap_or_default();
-            if std::mem::replace(&mut last_main, revision.main) != revision.main
-                && let Some(write) = tree.write_at(revision.main)
-            {
-                self.table.lock().notify_of_write(&write, revision.main);
-            }
-            if path::is_valid(key) {
-                let (file, mut table) = (Bytes::copy_from_slice(key), self.table.lock());
-                let directory = (revision.main, path::parents(&file).last().unwrap_or_default());
-                table.notify_at(&file, revision.main);
-                if directory != last_directory {
-                    table.notify_above(&file, revision.main);
-                    last_directory = directory;
+        tree.view
+            .records(Revision::new(next, 0), |revision, _, record| {
+                let key = key_in(record).unwrap_or_default();
+                if std::mem::replace(&mut last_main, revision.main) != revision.main
+                    && let Some(write) = tree.write_at(revision.main)
+                {
+                    self.table.lock().notify_of_write(&write, revision.main);
                 }
-            }
-            Ok(true)
-        })?;
+                if path::is_valid(key) {
+                    let (file, mut table) = (Bytes::copy_from_slice(key), self.table.lock());
+                    let directory = (
+                        revision.main,
+                        path::parents(&file).last().unwrap_or_default(),
+                    );
+                    table.notify_at(&file, revision.main);
+                    if directory != last_directory {
+                        table.notify_above(&file, revision.main);
+                        last_directory = directory;
+                    }
+                }
+                Ok(true)
+            })?;
         Ok(next >= tree.tree.records.read().oldest())
     }
 }
@@ -171,13 +200,19 @@ impl Table {
     }
 
     fn notify_at(&mut self, path: &Bytes, revision: i64) {
-        self.notify((path.clone(), false, 0)..(path.clone(), true, u64::MAX), revision);
+        self.notify(
+            (path.clone(), false, 0)..(path.clone(), true, u64::MAX),
+            revision,
+        );
     }
 
     /// Notifies the recursive waits for the parents of a path.
     fn notify_above(&mut self, path: &Bytes, revision: i64) {
         for parent in path::parents(path).chain([Bytes::new()]) {
-            self.notify((parent.clone(), true, 0)..(parent, true, u64::MAX), revision);
+            self.notify(
+                (parent.clone(), true, 0)..(parent, true, u64::MAX),
+                revision,
+            );
         }
     }
 

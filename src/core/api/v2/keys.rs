@@ -43,7 +43,9 @@ pub(crate) async fn serve(api: &KeysApi, call: &Call, credentials: &RequestCrede
         return Err(ApiError::NotForLearner.into());
     }
     let answer = match action {
-        Action::Get if parameters.wait && !parameters.quorum => return wait::serve(api, call, &parameters, credentials).await,
+        Action::Get if parameters.wait && !parameters.quorum => {
+            return wait::serve(api, call, &parameters, credentials).await;
+        }
         Action::Get => get(&api.server, call, &parameters, credentials).await,
         _ => write(&api.server, call, &parameters, credentials).await,
     };
@@ -51,13 +53,31 @@ pub(crate) async fn serve(api: &KeysApi, call: &Call, credentials: &RequestCrede
     answer
 }
 
-async fn write(server: &ServerHandle, call: &Call, parameters: &Parameters, credentials: &RequestCredentials) -> Answer {
+async fn write(
+    server: &ServerHandle,
+    call: &Call,
+    parameters: &Parameters,
+    credentials: &RequestCredentials,
+) -> Answer {
     let write = parameters.write(call, server.clock.unix_millis());
-    let TreeReply { revision, result, is_incomplete } = propose(server, credentials, write).await?;
+    let TreeReply {
+        revision,
+        result,
+        is_incomplete,
+    } = propose(server, credentials, write).await?;
     let mut event = result.map_err(|refusal| Error::refused(refusal, revision))?;
-    let status = if event.previous.is_none() { StatusCode::CREATED } else { StatusCode::OK };
+    let status = if event.previous.is_none() {
+        StatusCode::CREATED
+    } else {
+        StatusCode::OK
+    };
     if parameters.no_value_on_success && event.action.stores() {
-        return Ok(response::success(server, status, revision, response::json_line(&json!({"action": event.action.name()}))));
+        return Ok(response::success(
+            server,
+            status,
+            revision,
+            response::json_line(&json!({"action": event.action.name()})),
+        ));
     }
     if is_incomplete {
         let cause = "the request was carried out, but there is no memory for its response";
@@ -69,24 +89,50 @@ async fn write(server: &ServerHandle, call: &Call, parameters: &Parameters, cred
         author.revision = auth.revision();
         Scope::for_reading(&auth, &author, &call.path)
     };
-    event.previous.take_if(|node| !readable.is_ok_and(|scope| scope.permits(&node.path, node.is_directory)));
-    Ok(response::success(server, status, revision, response::event_line(server, &event)))
+    event
+        .previous
+        .take_if(|node| !readable.is_ok_and(|scope| scope.permits(&node.path, node.is_directory)));
+    Ok(response::success(
+        server,
+        status,
+        revision,
+        response::event_line(server, &event),
+    ))
 }
 
-async fn propose(server: &ServerHandle, credentials: &RequestCredentials, write: TreeWrite) -> Result<TreeReply, Error> {
-    server.metrics.activity.write(credentials.address(), &write.path, write.encoded_len());
+async fn propose(
+    server: &ServerHandle,
+    credentials: &RequestCredentials,
+    write: TreeWrite,
+) -> Result<TreeReply, Error> {
+    server
+        .metrics
+        .activity
+        .write(credentials.address(), &write.path, write.encoded_len());
     let change = || Change::of_command(&Command::Tree(Box::new(write.clone())));
-    let caller = audited::check(server, credentials, change, check_write(server, credentials, &write)).await?;
+    let caller = audited::check(
+        server,
+        credentials,
+        change,
+        check_write(server, credentials, &write),
+    )
+    .await?;
     match audited::propose(server, credentials, caller, Command::Tree(Box::new(write))).await? {
         Reply::Tree(reply) => Ok(*reply),
         reply => Err(unexpected_reply(&reply).into()),
     }
 }
 
-async fn check_write(server: &ServerHandle, credentials: &RequestCredentials, write: &TreeWrite) -> Result<Caller, Status> {
+async fn check_write(
+    server: &ServerHandle,
+    credentials: &RequestCredentials,
+    write: &TreeWrite,
+) -> Result<Caller, Status> {
     // The apply thread checks this again. Here it keeps clients without permission from filling the
     // log.
-    let caller = credentials.authorize(server, |auth, author| write.scope(auth, author).map(drop)).await?;
+    let caller = credentials
+        .authorize(server, |auth, author| write.scope(auth, author).map(drop))
+        .await?;
     check_space(server, cost(write)).await?;
     admit_short_read(server, credentials).await?;
     Ok(caller)
@@ -95,10 +141,19 @@ async fn check_write(server: &ServerHandle, credentials: &RequestCredentials, wr
 /// Returns the cost for the space quota: the node, its two records, and a record for each parent.
 fn cost(write: &TreeWrite) -> usize {
     let keys = 3 + path::parents(&write.path).count();
-    if write.action().stores() { write.value.len() + keys * (PUT_COST_BYTES + write.path.len()) } else { 0 }
+    if write.action().stores() {
+        write.value.len() + keys * (PUT_COST_BYTES + write.path.len())
+    } else {
+        0
+    }
 }
 
-async fn get(server: &ServerHandle, call: &Call, parameters: &Parameters, credentials: &RequestCredentials) -> Answer {
+async fn get(
+    server: &ServerHandle,
+    call: &Call,
+    parameters: &Parameters,
+    credentials: &RequestCredentials,
+) -> Answer {
     if parameters.quorum {
         server.linearizable().await?;
     }
@@ -106,10 +161,21 @@ async fn get(server: &ServerHandle, call: &Call, parameters: &Parameters, creden
     let author = credentials.caller(server).await?.author;
     let users = users_version(server);
     let scope = Scope::for_reading(&server.state.auth.read(), &author, &call.path)?;
-    let (body, index) = match read_result(server, server.state.tree.read_at(0, scope, |tree| tree.file(&call.path)))? {
+    let (body, index) = match read_result(
+        server,
+        server
+            .state
+            .tree
+            .read_at(0, scope, |tree| tree.file(&call.path)),
+    )? {
         (Some(file), index) => (node_line(server, file), index),
         (None, _) => {
-            let listing = Listing { server: server.clone(), path: call.path.clone(), recursive: parameters.recursive, scope };
+            let listing = Listing {
+                server: server.clone(),
+                path: call.path.clone(),
+                recursive: parameters.recursive,
+                scope,
+            };
             listing.read(credentials).await?
         }
     };
@@ -133,7 +199,10 @@ impl Listing {
     async fn read(&self, credentials: &RequestCredentials) -> Result<(Bytes, i64), Error> {
         let budget = &self.server.response_budget;
         let turn = admit_long_read(&self.server, credentials).await?;
-        if let (Some(small), _) = self.read_within(budget.large_bytes().min(LISTING_BYTES_MAX), turn).await? {
+        if let (Some(small), _) = self
+            .read_within(budget.large_bytes().min(LISTING_BYTES_MAX), turn)
+            .await?
+        {
             return Ok(small);
         }
         let mut reservation = budget.reservation();
@@ -143,27 +212,49 @@ impl Listing {
         }
         let (large, mut reservation) = self.read_within(LISTING_BYTES_MAX, reservation).await?;
         reservation.end_turn();
-        let cause = format!("the listing is larger than {LISTING_BYTES_MAX} bytes; read subdirectories, or use the v3 API");
+        let cause = format!(
+            "the listing is larger than {LISTING_BYTES_MAX} bytes; read subdirectories, or use the v3 API"
+        );
         let (body, index) = large.ok_or_else(|| Invalid::Field.because(cause))?;
         Ok((reservation.hold(body), index))
     }
 
     /// Reads on a blocking thread. The thread holds `permit`, even if the client disconnects.
-    async fn read_within<P: Send + 'static>(&self, bytes_max: usize, permit: P) -> Result<(Option<(Bytes, i64)>, P), Error> {
+    async fn read_within<P: Send + 'static>(
+        &self,
+        bytes_max: usize,
+        permit: P,
+    ) -> Result<(Option<(Bytes, i64)>, P), Error> {
         let this = self.clone();
         let read = move || {
             Ok((
-                read_result(&this.server, this.server.state.tree.read_at(0, this.scope, |tree| this.json(tree, bytes_max)))?,
+                read_result(
+                    &this.server,
+                    this.server
+                        .state
+                        .tree
+                        .read_at(0, this.scope, |tree| this.json(tree, bytes_max)),
+                )?,
                 permit,
             ))
         };
         let ((json, index), permit) = run_blocking(read).await?;
-        Ok((json.map_err(|refusal| Error::refused(refusal, index))?.map(|json| (json, index)), permit))
+        Ok((
+            json.map_err(|refusal| Error::refused(refusal, index))?
+                .map(|json| (json, index)),
+            permit,
+        ))
     }
 
     /// Returns the response, or `None` if it exceeds `bytes_left`.
-    fn json(&self, tree: Reader<'_>, mut bytes_left: usize) -> Result<Result<Option<Bytes>, TreeRefusal>, BackendError> {
-        let Some(mut node) = tree.node(&self.path)? else { return Ok(Err(tree.why_missing(&self.path)?)) };
+    fn json(
+        &self,
+        tree: Reader<'_>,
+        mut bytes_left: usize,
+    ) -> Result<Result<Option<Bytes>, TreeRefusal>, BackendError> {
+        let Some(mut node) = tree.node(&self.path)? else {
+            return Ok(Err(tree.why_missing(&self.path)?));
+        };
         if node.is_directory {
             tree.list(&mut node, self.recursive, &mut bytes_left)?;
         }
@@ -172,5 +263,12 @@ impl Listing {
 }
 
 fn node_line(server: &ServerHandle, node: Node) -> Bytes {
-    response::event_line(server, &Event { action: Action::Get, node, previous: None })
+    response::event_line(
+        server,
+        &Event {
+            action: Action::Get,
+            node,
+            previous: None,
+        },
+    )
 }

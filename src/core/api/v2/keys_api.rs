@@ -17,13 +17,27 @@ pub(crate) struct KeysApi {
 }
 
 impl KeysApi {
-    pub(crate) fn new(server: ServerHandle, unfinished: Arc<UnfinishedRequests>, stop: CancellationToken) -> Arc<Self> {
-        let (feed, stats) = (Feed::new(server.clone()), Stats::new(server.clock.unix_millis()));
-        Arc::new(Self { server, unfinished, stop, feed, stats })
+    pub(crate) fn new(
+        server: ServerHandle,
+        unfinished: Arc<UnfinishedRequests>,
+        stop: CancellationToken,
+    ) -> Arc<Self> {
+        let (feed, stats) = (
+            Feed::new(server.clone()),
+            Stats::new(server.clock.unix_millis()),
+        );
+        Arc::new(Self {
+            server,
+            unfinished,
+            stop,
+            feed,
+            stats,
+        })
     }
 
-    /// Runs the background jobs until the member stops. They are needed even if this member does not
-    /// serve the API: as the leader it expires the nodes that were written through other members.
+    /// Runs the background jobs until the member stops. They are needed even if this member does
+    /// not serve the API: as the leader it expires the nodes that were written through other
+    /// members.
     pub(crate) async fn run(self: Arc<Self>) {
         tokio::select! {
             () = self.stop.cancelled() => {}

@@ -19,7 +19,10 @@ use crate::{
 use quorate_state::auth::{Author, GUEST};
 
 /// Returns credentials that name the verified user. A wrong password is written to the audit log.
-pub(crate) async fn log_in(server: &ServerHandle, head: &Parts) -> Result<RequestCredentials, Error> {
+pub(crate) async fn log_in(
+    server: &ServerHandle,
+    head: &Parts,
+) -> Result<RequestCredentials, Error> {
     let credentials = RequestCredentials::of_stream(&head.headers, &head.extensions);
     if !server.state.auth.is_enabled() {
         return Ok(credentials.verified_as(Author::default()));
@@ -27,14 +30,34 @@ pub(crate) async fn log_in(server: &ServerHandle, head: &Parts) -> Result<Reques
     let author = match basic_credentials(head)? {
         Some((name, password)) => {
             let change = Change::login(&name);
-            let verify = async { Ok(verify_password(server, Login { name, password, source: credentials.source() }).await?) };
+            let verify = async {
+                Ok(verify_password(
+                    server,
+                    Login {
+                        name,
+                        password,
+                        source: credentials.source(),
+                    },
+                )
+                .await?)
+            };
             audited::check(server, &credentials, || change, verify).await?
         }
         None => credentials.caller(server).await?.author,
     };
     let auth = server.state.auth.read();
-    let is_guest = author.is_anonymous() && auth.user(GUEST).is_some_and(|guest| guest.has_no_password());
-    Ok(credentials.verified_as(if is_guest { Author { user: GUEST.to_owned(), revision: auth.revision() } } else { author }))
+    let is_guest = author.is_anonymous()
+        && auth
+            .user(GUEST)
+            .is_some_and(|guest| guest.has_no_password());
+    Ok(credentials.verified_as(if is_guest {
+        Author {
+            user: GUEST.to_owned(),
+            revision: auth.revision(),
+        }
+    } else {
+        author
+    }))
 }
 
 /// Returns a value that changes whenever permissions may have changed.
@@ -43,11 +66,22 @@ pub(crate) fn users_version(server: &ServerHandle) -> (bool, u64) {
 }
 
 fn basic_credentials(head: &Parts) -> Result<Option<(String, String)>, Error> {
-    let header = head.headers.get(AUTHORIZATION).and_then(|value| value.to_str().ok()?.split_once(' '));
-    let Some((_, encoded)) = header.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("basic")) else { return Ok(None) };
-    let decoded = BASE64_STANDARD.decode(encoded.trim()).ok().and_then(|bytes| String::from_utf8(bytes).ok());
+    let header = head
+        .headers
+        .get(AUTHORIZATION)
+        .and_then(|value| value.to_str().ok()?.split_once(' '));
+    let Some((_, encoded)) = header.filter(|(scheme, _)| scheme.eq_ignore_ascii_case("basic"))
+    else {
+        return Ok(None);
+    };
+    let decoded = BASE64_STANDARD
+        .decode(encoded.trim())
+        .ok()
+        .and_then(|bytes| String::from_utf8(bytes).ok());
     match decoded.as_ref().and_then(|text| text.split_once(':')) {
         Some((name, password)) => Ok(Some((name.to_owned(), password.to_owned()))),
-        None => Err(Invalid::Field.because("the Authorization header is not NAME:PASSWORD in base64")),
+        None => {
+            Err(Invalid::Field.because("the Authorization header is not NAME:PASSWORD in base64"))
+        }
     }
 }

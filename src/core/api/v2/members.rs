@@ -16,7 +16,10 @@ use quorate_state::membership::Member;
 
 /// Lists the URLs that clients should use. Learners are left out, because they refuse writes.
 pub(crate) fn machines(server: &ServerHandle) -> Response<Body> {
-    let voters = server.members().into_iter().filter(|member| !member.is_learner);
+    let voters = server
+        .members()
+        .into_iter()
+        .filter(|member| !member.is_learner);
     let mut urls: Vec<String> = voters.flat_map(|member| member.client_urls).collect();
     urls.sort_unstable();
     complete(StatusCode::OK, response::TEXT, urls.join(", "))
@@ -28,27 +31,42 @@ pub(crate) fn serve(server: &ServerHandle, call: &Call) -> Answer {
         return Err(refuse_change(call));
     }
     let members = server.members();
-    let body = match &call.path[..] {
-        b"" => json!({"members": members.iter().map(describe).collect::<Vec<_>>()}),
-        b"/leader" => {
-            let id = server.node.status().leader;
-            let leader = members.iter().find(|member| member.id == id);
-            describe(leader.ok_or_else(|| Error::new(StatusCode::SERVICE_UNAVAILABLE, "During election"))?)
-        }
-        _ => return Err(Error::new(StatusCode::NOT_FOUND, "Not found")),
-    };
+    let body =
+        match &call.path[..] {
+            b"" => json!({"members": members.iter().map(describe).collect::<Vec<_>>()}),
+            b"/leader" => {
+                let id = server.node.status().leader;
+                let leader = members.iter().find(|member| member.id == id);
+                describe(leader.ok_or_else(|| {
+                    Error::new(StatusCode::SERVICE_UNAVAILABLE, "During election")
+                })?)
+            }
+            _ => return Err(Error::new(StatusCode::NOT_FOUND, "Not found")),
+        };
     Ok(response::json(StatusCode::OK, &body))
 }
 
 fn refuse_change(call: &Call) -> Error {
     let given = content_type(&call.head);
     if call.head.method != Method::DELETE && given != JSON {
-        return Error::new(StatusCode::UNSUPPORTED_MEDIA_TYPE, format!("Bad Content-Type {given}, accept {JSON}"));
+        return Error::new(
+            StatusCode::UNSUPPORTED_MEDIA_TYPE,
+            format!("Bad Content-Type {given}, accept {JSON}"),
+        );
     }
-    Error::new(StatusCode::FORBIDDEN, "this API cannot change members; use `quorate member` or /v3/cluster/member")
+    Error::new(
+        StatusCode::FORBIDDEN,
+        "this API cannot change members; use `quorate member` or /v3/cluster/member",
+    )
 }
 
 fn describe(member: &Member) -> Value {
-    let Member { id, name, peer_urls, client_urls, .. } = member;
+    let Member {
+        id,
+        name,
+        peer_urls,
+        client_urls,
+        ..
+    } = member;
     json!({"id": format!("{id:x}"), "name": name, "peerURLs": peer_urls, "clientURLs": client_urls})
 }

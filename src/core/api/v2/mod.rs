@@ -15,8 +15,8 @@
 //! - [`wait`] sends events. [`feed`] notifies it of new revisions.
 //! - [`expiry`] deletes nodes whose TTL has passed.
 //! - [`members`] and [`stats`] describe the cluster.
-//! - [`auth`], [`users`] and [`roles`] serve `/v2/auth` with the users and roles of the v3 API. They
-//!   change them through [`admin`].
+//! - [`auth`], [`users`] and [`roles`] serve `/v2/auth` with the users and roles of the v3 API.
+//!   They change them through [`admin`].
 
 mod admin;
 mod auth;

@@ -69,7 +69,9 @@ impl Parameters {
             self.ttl_secs = Some(form.number("ttl", Invalid::Ttl)?);
         }
         if self.ttl_secs > Some(LEASE_TTL_SECS_MAX.cast_unsigned()) {
-            return Err(Invalid::Ttl.because(format!(r#""ttl" is larger than {LEASE_TTL_SECS_MAX}"#)));
+            return Err(
+                Invalid::Ttl.because(format!(r#""ttl" is larger than {LEASE_TTL_SECS_MAX}"#))
+            );
         }
         self.previous_exists = form.optional_flag("prevExist")?;
         self.refresh = form.optional_flag("refresh")?.unwrap_or(false);
@@ -115,11 +117,19 @@ impl Parameters {
 }
 
 fn check_path(call: &Call) -> Result<(), Error> {
-    let target = if call.head.method == Method::POST { path::in_order(&call.path, 0) } else { call.path.clone() };
+    let target = if call.head.method == Method::POST {
+        path::in_order(&call.path, 0)
+    } else {
+        call.path.clone()
+    };
     if target.is_empty() || path::is_valid(&target) {
         return Ok(());
     }
-    let cause = format!("the key has more than {} bytes or more than {} levels", path::BYTES_MAX, path::DEPTH_MAX);
+    let cause = format!(
+        "the key has more than {} bytes or more than {} levels",
+        path::BYTES_MAX,
+        path::DEPTH_MAX
+    );
     Err(Error::new(StatusCode::URI_TOO_LONG, cause))
 }
 
@@ -129,43 +139,66 @@ struct Form(Vec<(Bytes, Bytes)>);
 impl Form {
     fn of(call: &Call) -> Result<Self, Error> {
         let mut form = Self(Vec::new());
-        let has_form = content_type(&call.head).eq_ignore_ascii_case("application/x-www-form-urlencoded");
+        let has_form =
+            content_type(&call.head).eq_ignore_ascii_case("application/x-www-form-urlencoded");
         if has_form && matches!(call.head.method, Method::PUT | Method::POST) {
             form.add(&call.body, "body")?;
         }
-        form.add(call.head.uri.query().unwrap_or_default().as_bytes(), "query")?;
+        form.add(
+            call.head.uri.query().unwrap_or_default().as_bytes(),
+            "query",
+        )?;
         Ok(form)
     }
 
     fn add(&mut self, text: &[u8], part: &str) -> Result<(), Error> {
-        if let Some(at) = malformed_escape(text).or_else(|| text.iter().position(|byte| *byte == b';')) {
+        if let Some(at) =
+            malformed_escape(text).or_else(|| text.iter().position(|byte| *byte == b';'))
+        {
             let byte = text[at];
-            return Err(Invalid::Form.because(format!("`{}` at byte {at} of the {part}; write %{byte:X}", char::from(byte))));
+            return Err(Invalid::Form.because(format!(
+                "`{}` at byte {at} of the {part}; write %{byte:X}",
+                char::from(byte)
+            )));
         }
         for (count, field) in text.split(|byte| *byte == b'&').enumerate() {
             if count == FIELDS_MAX {
-                return Err(Invalid::Form.because(format!("the {part} has more than {FIELDS_MAX} fields")));
+                return Err(
+                    Invalid::Form.because(format!("the {part} has more than {FIELDS_MAX} fields"))
+                );
             }
             let mut halves = field.splitn(2, |byte| *byte == b'=').map(decode);
-            self.0.push((halves.next().unwrap_or_default(), halves.next().unwrap_or_default()));
+            self.0.push((
+                halves.next().unwrap_or_default(),
+                halves.next().unwrap_or_default(),
+            ));
         }
         Ok(())
     }
 
     /// Returns the first value of a field.
     fn get(&self, name: &str) -> Option<&Bytes> {
-        self.0.iter().find_map(|(field, value)| (field == name).then_some(value))
+        self.0
+            .iter()
+            .find_map(|(field, value)| (field == name).then_some(value))
     }
 
     fn number(&self, name: &str, invalid: Invalid) -> Result<u64, Error> {
-        let Some(text) = self.get(name) else { return Ok(0) };
-        let number = str::from_utf8(text).ok().filter(|text| !text.starts_with('+')).and_then(|text| text.parse().ok());
+        let Some(text) = self.get(name) else {
+            return Ok(0);
+        };
+        let number = str::from_utf8(text)
+            .ok()
+            .filter(|text| !text.starts_with('+'))
+            .and_then(|text| text.parse().ok());
         number.ok_or_else(|| invalid.because(format!(r#"invalid value for "{name}""#)))
     }
 
     fn flag(&self, name: &str) -> Result<bool, Error> {
         // etcd quotes the names of these flags, but not those of the optional ones.
-        let flag = self.optional_flag(name).map_err(|_| Invalid::Field.because(format!(r#"invalid value for "{name}""#)))?;
+        let flag = self
+            .optional_flag(name)
+            .map_err(|_| Invalid::Field.because(format!(r#"invalid value for "{name}""#)))?;
         Ok(flag.unwrap_or(false))
     }
 
@@ -180,6 +213,9 @@ impl Form {
 }
 
 fn decode(text: &[u8]) -> Bytes {
-    let with_spaces: Vec<u8> = text.iter().map(|byte| if *byte == b'+' { b' ' } else { *byte }).collect();
+    let with_spaces: Vec<u8> = text
+        .iter()
+        .map(|byte| if *byte == b'+' { b' ' } else { *byte })
+        .collect();
     percent_decode(&with_spaces).collect()
 }

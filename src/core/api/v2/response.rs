@@ -20,10 +20,20 @@ use quorate_state::tree::{Event, Node, path};
 pub(crate) const INDEX: &str = "x-etcd-index";
 pub(crate) const TEXT: &str = "text/plain; charset=utf-8";
 /// The bytes of a path that are escaped in a redirect.
-const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC.remove(b'/').remove(b'-').remove(b'_').remove(b'.').remove(b'~');
+const ESCAPED: &AsciiSet = &NON_ALPHANUMERIC
+    .remove(b'/')
+    .remove(b'-')
+    .remove(b'_')
+    .remove(b'.')
+    .remove(b'~');
 
 /// Returns a successful response of `/v2/keys` at `index`.
-pub(crate) fn success(server: &ServerHandle, status: StatusCode, index: i64, body: Bytes) -> Response<Body> {
+pub(crate) fn success(
+    server: &ServerHandle,
+    status: StatusCode,
+    index: i64,
+    body: Bytes,
+) -> Response<Body> {
     let mut response = complete(status, JSON, body);
     let headers = response.headers_mut();
     headers.insert(INDEX, index.into());
@@ -50,7 +60,9 @@ pub(crate) fn json_line(value: &impl Serialize) -> Bytes {
 
 /// Formats milliseconds since 1970 as in RFC 3339.
 pub(crate) fn date(millis: u64) -> String {
-    Timestamp::from_millisecond(millis.cast_signed()).unwrap_or(Timestamp::MAX).to_string()
+    Timestamp::from_millisecond(millis.cast_signed())
+        .unwrap_or(Timestamp::MAX)
+        .to_string()
 }
 
 pub(crate) fn not_found() -> Response<Body> {
@@ -60,7 +72,8 @@ pub(crate) fn not_found() -> Response<Body> {
 /// The response for a path with a malformed escape. The body is etcd's, so a header explains it.
 pub(crate) fn malformed_path() -> Response<Body> {
     let mut response = complete(StatusCode::BAD_REQUEST, TEXT, "400 Bad Request");
-    let cause = HeaderValue::from_static("a % in the path is not followed by two hexadecimal digits");
+    let cause =
+        HeaderValue::from_static("a % in the path is not followed by two hexadecimal digits");
     response.headers_mut().insert("x-quorate-cause", cause);
     response
 }
@@ -74,11 +87,20 @@ pub(crate) fn redirect_to_clean(head: &Parts, decoded: &[u8]) -> Option<Response
     if clean == decoded {
         return None;
     }
-    let query = head.uri.query().map(|query| format!("?{query}")).unwrap_or_default();
-    let Ok(location) = HeaderValue::try_from(format!("{}{query}", percent_encode(&clean, ESCAPED))) else {
+    let query = head
+        .uri
+        .query()
+        .map(|query| format!("?{query}"))
+        .unwrap_or_default();
+    let Ok(location) = HeaderValue::try_from(format!("{}{query}", percent_encode(&clean, ESCAPED)))
+    else {
         return Some(not_found());
     };
-    let mut response = complete(StatusCode::MOVED_PERMANENTLY, "text/html; charset=utf-8", "");
+    let mut response = complete(
+        StatusCode::MOVED_PERMANENTLY,
+        "text/html; charset=utf-8",
+        "",
+    );
     response.headers_mut().insert(LOCATION, location);
     if !matches!(head.method, Method::GET | Method::HEAD) {
         response.headers_mut().remove(CONTENT_TYPE);
@@ -122,9 +144,19 @@ impl Serialize for Timed<'_, Node> {
             }
         }
         if !node.children.is_empty() {
-            map.serialize_entry("nodes", &node.children.iter().map(|child| Timed(child, now)).collect::<Vec<_>>())?;
+            map.serialize_entry(
+                "nodes",
+                &node
+                    .children
+                    .iter()
+                    .map(|child| Timed(child, now))
+                    .collect::<Vec<_>>(),
+            )?;
         }
-        for (name, index) in [("modifiedIndex", node.modified), ("createdIndex", node.created)] {
+        for (name, index) in [
+            ("modifiedIndex", node.modified),
+            ("createdIndex", node.created),
+        ] {
             if index != 0 {
                 map.serialize_entry(name, &index)?;
             }

@@ -9,7 +9,10 @@ use bytes::Bytes;
 use http::StatusCode;
 use quorate_proto::{
     authpb::{Permission, permission::Type},
-    etcdserverpb::{AuthRoleAddRequest, AuthRoleDeleteRequest, AuthRoleGrantPermissionRequest, AuthRoleRevokePermissionRequest},
+    etcdserverpb::{
+        AuthRoleAddRequest, AuthRoleDeleteRequest, AuthRoleGrantPermissionRequest,
+        AuthRoleRevokePermissionRequest,
+    },
 };
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -25,7 +28,8 @@ use quorate_state::{
     tree::path,
 };
 
-/// The body of a PUT. `permissions` is for a new role; `grant` and `revoke` are for an existing one.
+/// The body of a PUT. `permissions` is for a new role; `grant` and `revoke` are for an existing
+/// one.
 #[derive(Deserialize)]
 pub(crate) struct RoleChange {
     role: String,
@@ -68,8 +72,16 @@ pub(crate) fn list(auth: &AuthStore) -> Value {
 
 pub(crate) fn describe(auth: &AuthStore, name: &str) -> Result<Value, Error> {
     let grants = held_by(auth, name).ok_or_else(|| missing("Role", name))?;
-    let patterns = |kind| grants.iter().filter(|grant| grant.1 == kind).map(|(range, _)| pattern_of(range)).collect::<Vec<_>>();
-    Ok(json!({"role": shown_name(name), "permissions": {"kv": {"read": patterns(Type::Read), "write": patterns(Type::Write)}}}))
+    let patterns = |kind| {
+        grants
+            .iter()
+            .filter(|grant| grant.1 == kind)
+            .map(|(range, _)| pattern_of(range))
+            .collect::<Vec<_>>()
+    };
+    Ok(
+        json!({"role": shown_name(name), "permissions": {"kv": {"read": patterns(Type::Read), "write": patterns(Type::Write)}}}),
+    )
 }
 
 /// Creates or changes a role.
@@ -78,22 +90,38 @@ pub(crate) async fn put(admin: Admin<'_>, name: &str, change: RoleChange) -> Ans
         return Err(Invalid::Field.because("Role JSON name does not match the name in the URL"));
     }
     check_changeable(name)?;
-    let (initial, granted, revoked) = (parse(change.permissions)?, parse(change.grant)?, parse(change.revoke)?);
+    let (initial, granted, revoked) = (
+        parse(change.permissions)?,
+        parse(change.grant)?,
+        parse(change.revoke)?,
+    );
     let creates = granted.is_empty() && revoked.is_empty();
     let (status, commands) = match admin.read(|auth| held_by(auth, name)) {
         None if creates => (StatusCode::CREATED, add(stored_name(name), &initial)),
         None => return Err(missing("Role", name)),
-        Some(_) if creates || !initial.is_empty() => return Err(conflict(&format!("Role {name} already exists."))),
-        Some(held) => (StatusCode::OK, replace(stored_name(name), &held, &(&(&held | &granted) - &revoked))),
+        Some(_) if creates || !initial.is_empty() => {
+            return Err(conflict(&format!("Role {name} already exists.")));
+        }
+        Some(held) => (
+            StatusCode::OK,
+            replace(stored_name(name), &held, &(&(&held | &granted) - &revoked)),
+        ),
     };
     admin.change(commands).await?;
-    Ok(response::json(status, &admin.read(|auth| describe(auth, name))?))
+    Ok(response::json(
+        status,
+        &admin.read(|auth| describe(auth, name))?,
+    ))
 }
 
 pub(crate) async fn delete(admin: Admin<'_>, name: &str) -> Result<(), Error> {
     check_changeable(name)?;
     admin.read(|auth| describe(auth, name))?;
-    admin.change(vec![AuthCommand::RoleDelete(AuthRoleDeleteRequest { role: stored_name(name).to_owned() })]).await
+    admin
+        .change(vec![AuthCommand::RoleDelete(AuthRoleDeleteRequest {
+            role: stored_name(name).to_owned(),
+        })])
+        .await
 }
 
 /// Returns the commands that add the role of guests, with access to all paths.
@@ -102,31 +130,64 @@ pub(crate) fn add_guest() -> Vec<AuthCommand> {
 }
 
 fn check_changeable(name: &str) -> Result<(), Error> {
-    if name == ROOT { Err(Error::new(StatusCode::FORBIDDEN, "auth: Cannot modify role root: is root role.")) } else { Ok(()) }
+    if name == ROOT {
+        Err(Error::new(
+            StatusCode::FORBIDDEN,
+            "auth: Cannot modify role root: is root role.",
+        ))
+    } else {
+        Ok(())
+    }
 }
 
 fn add(role: &str, grants: &Grants) -> Vec<AuthCommand> {
-    let add = AuthCommand::RoleAdd(AuthRoleAddRequest { name: role.to_owned() });
-    [add].into_iter().chain(replace(role, &Grants::new(), grants)).collect()
+    let add = AuthCommand::RoleAdd(AuthRoleAddRequest {
+        name: role.to_owned(),
+    });
+    [add]
+        .into_iter()
+        .chain(replace(role, &Grants::new(), grants))
+        .collect()
 }
 
 /// Returns the commands that change the grants of a role from `before` to `after`.
 fn replace(role: &str, before: &Grants, after: &Grants) -> Vec<AuthCommand> {
-    let ranges = |grants: Grants| grants.into_iter().map(|(range, _)| range).collect::<BTreeSet<_>>();
+    let ranges = |grants: Grants| {
+        grants
+            .into_iter()
+            .map(|(range, _)| range)
+            .collect::<BTreeSet<_>>()
+    };
     let mut commands = Vec::new();
     // A range is revoked as a whole, and what remains of it is granted again.
     for (key, range_end) in ranges(before - after) {
-        commands.push(AuthCommand::RoleRevokePermission(AuthRoleRevokePermissionRequest { role: role.into(), key, range_end }));
+        commands.push(AuthCommand::RoleRevokePermission(
+            AuthRoleRevokePermissionRequest {
+                role: role.into(),
+                key,
+                range_end,
+            },
+        ));
     }
     for range in ranges(before ^ after) {
-        let kind = match [Type::Read, Type::Write].map(|kind| after.contains(&(range.clone(), kind))) {
-            [true, true] => Type::Readwrite,
-            [true, false] => Type::Read,
-            [false, true] => Type::Write,
-            [false, false] => continue,
-        };
-        let perm = Some(Permission { perm_type: kind.into(), key: range.0, range_end: range.1 });
-        commands.push(AuthCommand::RoleGrantPermission(AuthRoleGrantPermissionRequest { name: role.into(), perm }));
+        let kind =
+            match [Type::Read, Type::Write].map(|kind| after.contains(&(range.clone(), kind))) {
+                [true, true] => Type::Readwrite,
+                [true, false] => Type::Read,
+                [false, true] => Type::Write,
+                [false, false] => continue,
+            };
+        let perm = Some(Permission {
+            perm_type: kind.into(),
+            key: range.0,
+            range_end: range.1,
+        });
+        commands.push(AuthCommand::RoleGrantPermission(
+            AuthRoleGrantPermissionRequest {
+                name: role.into(),
+                perm,
+            },
+        ));
     }
     commands
 }
@@ -137,14 +198,18 @@ fn held_by(auth: &AuthStore, name: &str) -> Option<Grants> {
     }
     let mut grants = Grants::new();
     for held in &auth.role(stored_name(name))?.key_permission {
-        let kinds = [Type::Read, Type::Write].into_iter().filter(|kind| [*kind, Type::Readwrite].contains(&held.perm_type()));
+        let kinds = [Type::Read, Type::Write]
+            .into_iter()
+            .filter(|kind| [*kind, Type::Readwrite].contains(&held.perm_type()));
         grants.extend(kinds.map(|kind| ((held.key.clone(), held.range_end.clone()), kind)));
     }
     Some(grants)
 }
 
 fn all_paths() -> Grants {
-    [Type::Read, Type::Write].map(|kind| (path::range_below(b""), kind)).into()
+    [Type::Read, Type::Write]
+        .map(|kind| (path::range_below(b""), kind))
+        .into()
 }
 
 fn parse(permissions: Option<Permissions>) -> Result<Grants, Error> {
@@ -152,7 +217,8 @@ fn parse(permissions: Option<Permissions>) -> Result<Grants, Error> {
     let mut grants = Grants::new();
     for (patterns, kind) in [(read, Type::Read), (write, Type::Write)] {
         for pattern in patterns.unwrap_or_default() {
-            let invalid = || Invalid::Field.because(format!("auth: {pattern:?} must be /KEY or /PREFIX*"));
+            let invalid =
+                || Invalid::Field.because(format!("auth: {pattern:?} must be /KEY or /PREFIX*"));
             grants.insert((range_of(&pattern).ok_or_else(invalid)?, kind));
         }
     }
@@ -162,7 +228,11 @@ fn parse(permissions: Option<Permissions>) -> Result<Grants, Error> {
 fn range_of(pattern: &str) -> Option<Range> {
     let pattern = if pattern == "*" { "/*" } else { pattern };
     let key = pattern.strip_suffix('*').unwrap_or(pattern);
-    let end = if key == pattern { Bytes::new() } else { prefix_end(key.as_bytes()).unwrap_or_default() };
+    let end = if key == pattern {
+        Bytes::new()
+    } else {
+        prefix_end(key.as_bytes()).unwrap_or_default()
+    };
     (key.starts_with('/') && !key.contains('*')).then(|| (key.to_owned().into(), end))
 }
 

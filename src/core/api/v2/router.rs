@@ -49,14 +49,20 @@ impl KeysApi {
 
     pub(crate) async fn answer(&self, request: Request<Incoming>) -> Response<Body> {
         let (head, body) = request.into_parts();
-        let Some(path) = request::unescape(head.uri.path().as_bytes()) else { return response::malformed_path() };
+        let Some(path) = request::unescape(head.uri.path().as_bytes()) else {
+            return response::malformed_path();
+        };
         if let Some(redirect) = response::redirect_to_clean(&head, &path) {
             return redirect;
         }
-        let Some((service, path, methods)) = route(&path) else { return response::not_found() };
+        let Some((service, path, methods)) = route(&path) else {
+            return response::not_found();
+        };
         if !methods.split(',').any(|method| head.method == method) {
             let mut response = failure(StatusCode::METHOD_NOT_ALLOWED, "Method Not Allowed");
-            response.headers_mut().insert(ALLOW, HeaderValue::from_static(methods));
+            response
+                .headers_mut()
+                .insert(ALLOW, HeaderValue::from_static(methods));
             return response;
         }
         let answer = match service {
@@ -64,9 +70,16 @@ impl KeysApi {
             _ => self.log_in_and_serve(service, head, path, body).await,
         };
         let is_denied = answer.as_ref().is_err_and(Error::is_denied);
-        let mut response = answer.unwrap_or_else(if service == Service::Keys { Error::with_code } else { Error::with_message });
-        if service == Service::Keys || (matches!(service, Service::Members | Service::Auth) && !is_denied) {
-            let id = HeaderValue::try_from(format!("{:x}", self.server.identity.cluster_id)).expect("digits are valid");
+        let mut response = answer.unwrap_or_else(if service == Service::Keys {
+            Error::with_code
+        } else {
+            Error::with_message
+        });
+        if service == Service::Keys
+            || (matches!(service, Service::Members | Service::Auth) && !is_denied)
+        {
+            let id = HeaderValue::try_from(format!("{:x}", self.server.identity.cluster_id))
+                .expect("digits are valid");
             response.headers_mut().insert("x-etcd-cluster-id", id);
         }
         response
@@ -74,12 +87,19 @@ impl KeysApi {
 
     /// Serves a request. Repeats it if it was denied because this member had outdated users or
     /// roles.
-    async fn log_in_and_serve(&self, service: Service, head: Parts, path: Bytes, body: Incoming) -> Answer {
+    async fn log_in_and_serve(
+        &self,
+        service: Service,
+        head: Parts,
+        path: Bytes,
+        body: Incoming,
+    ) -> Answer {
         let server = &self.server;
         let mut users = login::users_version(server);
         // The login may wait long, so the body is read afterwards.
         let mut login = login::log_in(server, &head).await;
-        let body = request::read_body(body, server.limits.request_bytes_max, &self.unfinished).await?;
+        let body =
+            request::read_body(body, server.limits.request_bytes_max, &self.unfinished).await?;
         let call = Call { head, path, body };
         for _ in 0..ATTEMPTS_MAX {
             let answer = async { self.serve(service, &call, &login?).await }.await;
@@ -96,14 +116,29 @@ impl KeysApi {
         Err(Error::denied())
     }
 
-    async fn serve(&self, service: Service, call: &Call, credentials: &RequestCredentials) -> Answer {
+    async fn serve(
+        &self,
+        service: Service,
+        call: &Call,
+        credentials: &RequestCredentials,
+    ) -> Answer {
         let server = &self.server;
         match service {
             Service::Keys => keys::serve(self, call, credentials).await,
-            Service::Auth => auth::serve(Admin { server, credentials }, call).await,
+            Service::Auth => {
+                auth::serve(
+                    Admin {
+                        server,
+                        credentials,
+                    },
+                    call,
+                )
+                .await
+            }
             Service::Stats => {
                 credentials.require_user(server).await?;
-                self.stats.serve(server, &call.path, self.feed.subscribers())
+                self.stats
+                    .serve(server, &call.path, self.feed.subscribers())
             }
             Service::Members | Service::Machines => {
                 credentials.require_user(server).await?;

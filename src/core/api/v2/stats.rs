@@ -1,4 +1,5 @@
-//! Serves `/v2/stats`: the role of this member, and the requests that it has served since its start.
+//! Serves `/v2/stats`: the role of this member, and the requests that it has served since its
+//! start.
 
 use std::sync::atomic::{AtomicU64, Ordering};
 
@@ -34,12 +35,16 @@ pub(crate) struct Stats {
 
 impl Stats {
     pub(crate) fn new(started_millis: u64) -> Self {
-        Self { started_millis, ..Self::default() }
+        Self {
+            started_millis,
+            ..Self::default()
+        }
     }
 
     /// Counts a request or an expiry, also in the metrics.
     pub(crate) fn count(&self, metrics: &Metrics, action: Action, succeeded: bool) {
-        self.counter(action, succeeded).fetch_add(1, Ordering::Relaxed);
+        self.counter(action, succeeded)
+            .fetch_add(1, Ordering::Relaxed);
         let (all, failed) = match action {
             Action::Expire => return metrics.v2_expires.inc_by(succeeded.into()),
             Action::Get => (&metrics.v2_reads, &metrics.v2_reads_failed),
@@ -55,7 +60,8 @@ impl Stats {
     pub(crate) async fn follow_leaders(&self, server: &ServerHandle) {
         let mut leadership = server.node.leadership();
         loop {
-            self.leader_since_millis.store(server.clock.unix_millis(), Ordering::Relaxed);
+            self.leader_since_millis
+                .store(server.clock.unix_millis(), Ordering::Relaxed);
             if leadership.changed().await.is_err() {
                 return;
             }
@@ -74,8 +80,16 @@ impl Stats {
     }
 
     fn of_member(&self, server: &ServerHandle) -> Value {
-        let (id, since) = (server.identity.member_id, self.leader_since_millis.load(Ordering::Relaxed));
-        let name = server.state.members.read().get(id).map(|member| member.name.clone());
+        let (id, since) = (
+            server.identity.member_id,
+            self.leader_since_millis.load(Ordering::Relaxed),
+        );
+        let name = server
+            .state
+            .members
+            .read()
+            .get(id)
+            .map(|member| member.name.clone());
         json!({
             "name": name.unwrap_or_default(),
             "id": format!("{id:x}"),
@@ -109,7 +123,12 @@ impl Stats {
 
 fn of_leader(server: &ServerHandle) -> Value {
     let id = server.identity.member_id;
-    let others = server.members().into_iter().filter(|member| member.id != id);
-    let followers: Map<_, _> = others.map(|member| (format!("{:x}", member.id), json!({}))).collect();
+    let others = server
+        .members()
+        .into_iter()
+        .filter(|member| member.id != id);
+    let followers: Map<_, _> = others
+        .map(|member| (format!("{:x}", member.id), json!({})))
+        .collect();
     json!({"leader": format!("{id:x}"), "followers": followers})
 }

@@ -3,7 +3,8 @@
 use base64::{Engine, prelude::BASE64_STANDARD};
 use http::StatusCode;
 use quorate_proto::etcdserverpb::{
-    AuthUserAddRequest, AuthUserChangePasswordRequest, AuthUserDeleteRequest, AuthUserGrantRoleRequest, AuthUserRevokeRoleRequest,
+    AuthUserAddRequest, AuthUserChangePasswordRequest, AuthUserDeleteRequest,
+    AuthUserGrantRoleRequest, AuthUserRevokeRoleRequest,
 };
 use serde::Deserialize;
 use serde_json::{Value, json};
@@ -34,7 +35,9 @@ pub(crate) fn list(auth: &AuthStore) -> Value {
 
 pub(crate) fn describe(auth: &AuthStore, name: &str) -> Result<Value, Error> {
     let user = auth.user(name).ok_or_else(|| missing("User", name))?;
-    Ok(json!({"user": name, "roles": user.roles().iter().flat_map(|role| roles::describe(auth, role)).collect::<Vec<_>>()}))
+    Ok(
+        json!({"user": name, "roles": user.roles().iter().flat_map(|role| roles::describe(auth, role)).collect::<Vec<_>>()}),
+    )
 }
 
 /// Creates or changes a user.
@@ -42,7 +45,8 @@ pub(crate) async fn put(admin: Admin<'_>, name: &str, change: UserChange) -> Ans
     if change.user != name {
         return Err(Invalid::Field.because("User JSON name does not match the name in the URL"));
     }
-    let [initial, granted, revoked] = [change.roles, change.grant, change.revoke].map(Option::unwrap_or_default);
+    let [initial, granted, revoked] =
+        [change.roles, change.grant, change.revoke].map(Option::unwrap_or_default);
     let is_new = admin.read(|auth| auth.user(name).is_none());
     if is_new && !(granted.is_empty() && revoked.is_empty()) {
         return Err(missing("User", name));
@@ -50,7 +54,9 @@ pub(crate) async fn put(admin: Admin<'_>, name: &str, change: UserChange) -> Ans
     if !is_new && !initial.is_empty() {
         return Err(conflict(&format!("User {name} already exists.")));
     }
-    let mut commands = Vec::from_iter(set_password(admin, name, &change.password.unwrap_or_default(), is_new).await?);
+    let mut commands = Vec::from_iter(
+        set_password(admin, name, &change.password.unwrap_or_default(), is_new).await?,
+    );
     commands.extend((name == ROOT).then(|| grant(ROOT, ROOT)));
     for role in initial.iter().chain(&granted) {
         admin.read(|auth| roles::describe(auth, role))?;
@@ -58,14 +64,26 @@ pub(crate) async fn put(admin: Admin<'_>, name: &str, change: UserChange) -> Ans
     }
     for role in &revoked {
         let role = roles::stored_name(role).to_owned();
-        commands.push(AuthCommand::UserRevokeRole(AuthUserRevokeRoleRequest { name: name.to_owned(), role }));
+        commands.push(AuthCommand::UserRevokeRole(AuthUserRevokeRoleRequest {
+            name: name.to_owned(),
+            role,
+        }));
     }
     admin.change(commands).await?;
-    let held = admin.read(|auth| auth.user(name).map(|user| user.roles().to_vec())).unwrap_or_default();
+    let held = admin
+        .read(|auth| auth.user(name).map(|user| user.roles().to_vec()))
+        .unwrap_or_default();
     let held: Vec<&str> = held.iter().map(|role| roles::shown_name(role)).collect();
     // etcd answers 200 for a new user with roles.
-    let status = if is_new && initial.is_empty() { StatusCode::CREATED } else { StatusCode::OK };
-    Ok(response::json(status, &json!({"user": name, "roles": held})))
+    let status = if is_new && initial.is_empty() {
+        StatusCode::CREATED
+    } else {
+        StatusCode::OK
+    };
+    Ok(response::json(
+        status,
+        &json!({"user": name, "roles": held}),
+    ))
 }
 
 pub(crate) async fn delete(admin: Admin<'_>, name: &str) -> Result<(), Error> {
@@ -75,25 +93,51 @@ pub(crate) async fn delete(admin: Admin<'_>, name: &str) -> Result<(), Error> {
 
 /// Returns the command that gives a role to a user.
 pub(crate) fn grant(user: &str, role: &str) -> AuthCommand {
-    AuthCommand::UserGrantRole(AuthUserGrantRoleRequest { user: user.to_owned(), role: role.to_owned() })
+    AuthCommand::UserGrantRole(AuthUserGrantRoleRequest {
+        user: user.to_owned(),
+        role: role.to_owned(),
+    })
 }
 
 /// Returns the command that deletes a user.
 fn remove(name: &str) -> AuthCommand {
-    AuthCommand::UserDelete(AuthUserDeleteRequest { name: name.to_owned() })
+    AuthCommand::UserDelete(AuthUserDeleteRequest {
+        name: name.to_owned(),
+    })
 }
 
 /// Returns the command that adds the user or changes the password.
-async fn set_password(admin: Admin<'_>, name: &str, password: &str, is_new: bool) -> Result<Option<AuthCommand>, Error> {
+async fn set_password(
+    admin: Admin<'_>,
+    name: &str,
+    password: &str,
+    is_new: bool,
+) -> Result<Option<AuthCommand>, Error> {
     if password.is_empty() {
         let cause = format!("auth: Cannot create user {name} with an empty password");
-        return if is_new { Err(Invalid::Field.because(cause)) } else { Ok(None) };
+        return if is_new {
+            Err(Invalid::Field.because(cause))
+        } else {
+            Ok(None)
+        };
     }
-    let hashed_password = BASE64_STANDARD.encode(hash_password(admin.server, password).await.map_err(Status::from)?);
+    let hashed_password = BASE64_STANDARD.encode(
+        hash_password(admin.server, password)
+            .await
+            .map_err(Status::from)?,
+    );
     let name = name.to_owned();
     Ok(Some(if is_new {
-        AuthCommand::UserAdd(AuthUserAddRequest { name, hashed_password, ..Default::default() })
+        AuthCommand::UserAdd(AuthUserAddRequest {
+            name,
+            hashed_password,
+            ..Default::default()
+        })
     } else {
-        AuthCommand::UserChangePassword(AuthUserChangePasswordRequest { name, hashed_password, ..Default::default() })
+        AuthCommand::UserChangePassword(AuthUserChangePasswordRequest {
+            name,
+            hashed_password,
+            ..Default::default()
+        })
     }))
 }

@@ -22,7 +22,10 @@ use super::{
     response,
 };
 use crate::{
-    api::grpc::{blocking::run_blocking, credentials::RequestCredentials, error::read_fault, reads::admit_long_read},
+    api::grpc::{
+        blocking::run_blocking, credentials::RequestCredentials, error::read_fault,
+        reads::admit_long_read,
+    },
     listener::http::Body,
     server::ServerHandle,
 };
@@ -36,18 +39,30 @@ use quorate_state::{
 const STREAM_ENDS_AFTER: Duration = Duration::from_secs(1);
 
 /// Begins a wait.
-pub(crate) async fn serve(api: &KeysApi, call: &Call, parameters: &Parameters, credentials: &RequestCredentials) -> Answer {
+pub(crate) async fn serve(
+    api: &KeysApi,
+    call: &Call,
+    parameters: &Parameters,
+    credentials: &RequestCredentials,
+) -> Answer {
     let server = &api.server;
     let author = credentials.caller(server).await?.author;
     let scope = Scope::for_reading(&server.state.auth.read(), &author, &call.path)?;
     let wanted = i64::try_from(parameters.wait_index).unwrap_or(i64::MAX);
-    let subscription = api.feed.subscribe(call.path.clone(), parameters.recursive, wanted);
+    let subscription = api
+        .feed
+        .subscribe(call.path.clone(), parameters.recursive, wanted);
     let index = subscription.began_at;
     let mut wait = Wait {
         server: server.clone(),
         credentials: credentials.clone(),
         user: author.user,
-        filter: EventFilter { path: call.path.clone(), recursive: parameters.recursive, hidden_until: index, scope },
+        filter: EventFilter {
+            path: call.path.clone(),
+            recursive: parameters.recursive,
+            hidden_until: index,
+            scope,
+        },
         is_stream: parameters.stream,
         next: if wanted == 0 { index + 1 } else { wanted },
         subscription,
@@ -57,11 +72,16 @@ pub(crate) async fn serve(api: &KeysApi, call: &Call, parameters: &Parameters, c
         return Err(wait.history_cleared());
     }
     let stage = match wait.first_event(index).await? {
-        Some(line) if !wait.is_stream => return Ok(response::success(server, StatusCode::OK, index, line)),
+        Some(line) if !wait.is_stream => {
+            return Ok(response::success(server, StatusCode::OK, index, line));
+        }
         Some(line) => Stage::PastEvent(line),
         None => Stage::Waiting,
     };
-    Ok(response::success(server, StatusCode::OK, index, Bytes::new()).map(|_| wait.into_body(stage, api.stop.child_token())))
+    Ok(
+        response::success(server, StatusCode::OK, index, Bytes::new())
+            .map(|_| wait.into_body(stage, api.stop.child_token())),
+    )
 }
 
 struct Wait {
@@ -111,7 +131,14 @@ impl Wait {
                 None
             }
             Stage::Waiting => Some(match self.next_event().await {
-                Ok(line) => (line, if self.is_stream { Stage::Waiting } else { Stage::Ended }),
+                Ok(line) => (
+                    line,
+                    if self.is_stream {
+                        Stage::Waiting
+                    } else {
+                        Stage::Ended
+                    },
+                ),
                 Err(error) => (error.line(), Stage::Ended),
             }),
             Stage::Ended => None,
@@ -132,10 +159,22 @@ impl Wait {
     /// Checks the permissions that the user has now.
     fn check_permission(&mut self) -> Result<(), Error> {
         let auth = self.server.state.auth.read();
-        let author = Author { user: self.user.clone(), revision: auth.revision() };
-        let EventFilter { path, recursive, scope, .. } = &mut self.filter;
+        let author = Author {
+            user: self.user.clone(),
+            revision: auth.revision(),
+        };
+        let EventFilter {
+            path,
+            recursive,
+            scope,
+            ..
+        } = &mut self.filter;
         *scope = Scope::for_reading(&auth, &author, path)?;
-        if *recursive && !scope.has_directory(path) { Err(Error::denied()) } else { Ok(()) }
+        if *recursive && !scope.has_directory(path) {
+            Err(Error::denied())
+        } else {
+            Ok(())
+        }
     }
 
     /// Returns the first event in the revisions up to `last`.
@@ -167,7 +206,9 @@ impl Wait {
 }
 
 fn oldest_revision(server: &ServerHandle, current: i64) -> i64 {
-    (current - HISTORY_REVISIONS + 1).max(server.state.store.compact_revision()).max(server.state.tree.records.read().oldest())
+    (current - HISTORY_REVISIONS + 1)
+        .max(server.state.store.compact_revision())
+        .max(server.state.tree.records.read().oldest())
 }
 
 /// Finds the first event. With `repeats_delete`, the deletion of the watched node is sent twice, as
@@ -184,11 +225,18 @@ fn search(
             .tree
             .read_at(revision, filter.scope, |tree| filter.event(tree))
             .map_err(|error| read_fault(server, error))?;
-        let Ok((event, _)) = read else { return Ok(Search::Compacted) };
+        let Ok((event, _)) = read else {
+            return Ok(Search::Compacted);
+        };
         if let Some(event) = event {
             let line = response::event_line(server, &event);
-            let is_repeated = repeats_delete && event.action.deletes() && event.node.path == filter.path;
-            return Ok(Search::Found(if is_repeated { line.repeat(2).into() } else { line }));
+            let is_repeated =
+                repeats_delete && event.action.deletes() && event.node.path == filter.path;
+            return Ok(Search::Found(if is_repeated {
+                line.repeat(2).into()
+            } else {
+                line
+            }));
         }
     }
     Ok(Search::Nothing)

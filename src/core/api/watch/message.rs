@@ -35,14 +35,20 @@ pub struct WatchMessage {
 
 impl WatchMessage {
     pub fn new(header: ResponseHeader, delivery: Delivery) -> Self {
-        Self { header, delivery, is_fragment: false }
+        Self {
+            header,
+            delivery,
+            is_fragment: false,
+        }
     }
 
     /// Splits a response into fragments if it has `limit` bytes or more and the client accepts
     /// fragments.
     pub fn pieces(self, limit: usize) -> Vec<Self> {
         let events = match &self.delivery.notice {
-            Notice::Events(events) if self.delivery.may_fragment && self.encoded_len() >= limit => events,
+            Notice::Events(events) if self.delivery.may_fragment && self.encoded_len() >= limit => {
+                events
+            }
             _ => return vec![self],
         };
         let overhead = self.encoded_len() - events.encoded_len();
@@ -50,17 +56,33 @@ impl WatchMessage {
             .into_iter()
             .map(|events| Self {
                 header: self.header,
-                delivery: Delivery { notice: Notice::Events(events), ..self.delivery.clone() },
+                delivery: Delivery {
+                    notice: Notice::Events(events),
+                    ..self.delivery.clone()
+                },
                 is_fragment: true,
             })
             .collect();
-        pieces.last_mut().expect("there is at least one piece").is_fragment = false;
+        pieces
+            .last_mut()
+            .expect("there is at least one piece")
+            .is_fragment = false;
         pieces
     }
 
     fn header(&self) -> [(u8, u64); 4] {
-        let ResponseHeader { cluster_id, member_id, raft_term, .. } = self.header;
-        [(CLUSTER_ID, cluster_id), (MEMBER_ID, member_id), (REVISION, self.delivery.revision as u64), (RAFT_TERM, raft_term)]
+        let ResponseHeader {
+            cluster_id,
+            member_id,
+            raft_term,
+            ..
+        } = self.header;
+        [
+            (CLUSTER_ID, cluster_id),
+            (MEMBER_ID, member_id),
+            (REVISION, self.delivery.revision as u64),
+            (RAFT_TERM, raft_term),
+        ]
     }
 
     /// The numeric fields in the order of their tags. Zeros are not written.
@@ -90,7 +112,11 @@ impl WatchMessage {
             }
             _ => 0,
         };
-        1 + encoded_len_varint(header as u64) + header + numbers_len(&self.numbers()) + 2 * usize::from(self.is_fragment) + rest
+        1 + encoded_len_varint(header as u64)
+            + header
+            + numbers_len(&self.numbers())
+            + 2 * usize::from(self.is_fragment)
+            + rest
     }
 
     /// Appends the encoded `WatchResponse` to `out`.
@@ -127,7 +153,11 @@ impl StreamMessage for WatchMessage {
 }
 
 fn numbers_len(fields: &[(u8, u64)]) -> usize {
-    fields.iter().filter(|(_, value)| *value != 0).map(|(_, value)| 1 + encoded_len_varint(*value)).sum()
+    fields
+        .iter()
+        .filter(|(_, value)| *value != 0)
+        .map(|(_, value)| 1 + encoded_len_varint(*value))
+        .sum()
 }
 
 fn write_numbers(fields: &[(u8, u64)], out: &mut impl BufMut) {
@@ -149,10 +179,23 @@ mod tests {
     use super::*;
     use crate::watch::{Events, Rejection};
 
-    const MEMBER: ResponseHeader = ResponseHeader { cluster_id: u64::MAX, member_id: 7, revision: 0, raft_term: 300 };
+    const MEMBER: ResponseHeader = ResponseHeader {
+        cluster_id: u64::MAX,
+        member_id: 7,
+        revision: 0,
+        raft_term: 300,
+    };
 
     fn message(watch_id: i64, revision: i64, notice: Notice) -> WatchMessage {
-        WatchMessage::new(MEMBER, Delivery { watch_id, revision, may_fragment: true, notice })
+        WatchMessage::new(
+            MEMBER,
+            Delivery {
+                watch_id,
+                revision,
+                may_fragment: true,
+                notice,
+            },
+        )
     }
 
     fn decode(message: &WatchMessage) -> WatchResponse {
@@ -163,45 +206,117 @@ mod tests {
     }
 
     fn response(watch_id: i64, revision: i64) -> WatchResponse {
-        let header = ResponseHeader { cluster_id: MEMBER.cluster_id, member_id: 7, revision, raft_term: 300 };
-        WatchResponse { header: Some(header), watch_id, ..WatchResponse::default() }
+        let header = ResponseHeader {
+            cluster_id: MEMBER.cluster_id,
+            member_id: 7,
+            revision,
+            raft_term: 300,
+        };
+        WatchResponse {
+            header: Some(header),
+            watch_id,
+            ..WatchResponse::default()
+        }
     }
 
     fn events(count: usize, value: usize) -> Vec<Event> {
-        let kv = KeyValue { key: Bytes::from("k"), value: vec![7; value].into(), mod_revision: 5, ..KeyValue::default() };
-        vec![Event { r#type: 0, kv: Some(kv), prev_kv: None }; count]
+        let kv = KeyValue {
+            key: Bytes::from("k"),
+            value: vec![7; value].into(),
+            mod_revision: 5,
+            ..KeyValue::default()
+        };
+        vec![
+            Event {
+                r#type: 0,
+                kv: Some(kv),
+                prev_kv: None
+            };
+            count
+        ]
     }
 
     #[test]
     fn notices_are_encoded_as_watch_responses() {
-        assert_eq!(decode(&message(0, 9, Notice::Created)), WatchResponse { created: true, ..response(0, 9) });
+        assert_eq!(
+            decode(&message(0, 9, Notice::Created)),
+            WatchResponse {
+                created: true,
+                ..response(0, 9)
+            }
+        );
         assert_eq!(decode(&message(-1, 9, Notice::Progress)), response(-1, 9));
         assert_eq!(
-            decode(&message(3, 9, Notice::Canceled { compact_revision: 0 })),
-            WatchResponse { canceled: true, ..response(3, 9) }
+            decode(&message(
+                3,
+                9,
+                Notice::Canceled {
+                    compact_revision: 0
+                }
+            )),
+            WatchResponse {
+                canceled: true,
+                ..response(3, 9)
+            }
         );
         assert_eq!(
-            decode(&message(3, 0, Notice::Canceled { compact_revision: 5 })),
-            WatchResponse { canceled: true, compact_revision: 5, ..response(3, 0) }
+            decode(&message(
+                3,
+                0,
+                Notice::Canceled {
+                    compact_revision: 5
+                }
+            )),
+            WatchResponse {
+                canceled: true,
+                compact_revision: 5,
+                ..response(3, 0)
+            }
         );
         let cancel_reason = "mvcc: watcher range is empty".to_owned();
         assert_eq!(
             decode(&message(-1, 9, Notice::Rejected(Rejection::EmptyRange))),
-            WatchResponse { created: true, canceled: true, cancel_reason, ..response(-1, 9) }
+            WatchResponse {
+                created: true,
+                canceled: true,
+                cancel_reason,
+                ..response(-1, 9)
+            }
         );
     }
 
     #[test]
     fn large_responses_are_sent_in_marked_pieces_below_the_limit() {
-        let whole = WatchResponse { events: events(10, 100), ..response(1, 9) };
-        let encoded = WatchResponse { events: whole.events.clone(), ..WatchResponse::default() }.encode_to_vec();
+        let whole = WatchResponse {
+            events: events(10, 100),
+            ..response(1, 9)
+        };
+        let encoded = WatchResponse {
+            events: whole.events.clone(),
+            ..WatchResponse::default()
+        }
+        .encode_to_vec();
         let message = || message(1, 9, Notice::Events(Events::One(encoded.clone().into())));
         assert_eq!(decode(&message()), whole);
         assert_eq!(message().pieces(whole.encoded_len() + 1).len(), 1);
         let pieces: Vec<WatchResponse> = message().pieces(400).iter().map(decode).collect();
-        assert_eq!(pieces.iter().map(|piece| piece.events.len()).collect::<Vec<_>>(), [3, 3, 3, 1]);
-        assert_eq!(pieces.iter().map(|piece| piece.fragment).collect::<Vec<_>>(), [true, true, true, false]);
-        assert!(pieces.iter().all(|piece| piece.encoded_len() < 400 && piece.header == whole.header && piece.watch_id == 1));
+        assert_eq!(
+            pieces
+                .iter()
+                .map(|piece| piece.events.len())
+                .collect::<Vec<_>>(),
+            [3, 3, 3, 1]
+        );
+        assert_eq!(
+            pieces
+                .iter()
+                .map(|piece| piece.fragment)
+                .collect::<Vec<_>>(),
+            [true, true, true, false]
+        );
+        assert!(pieces.iter().all(|piece| piece.encoded_len() < 400
+            && piece.header == whole.header
+            && piece.watch_id == 1));
         let mut unmarked = message();
         unmarked.delivery.may_fragment = false;
         assert_eq!(unmarked.pieces(400).len(), 1);

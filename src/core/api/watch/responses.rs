@@ -43,14 +43,30 @@ impl ResponseStream {
         task: AbortHandle,
         usage: Option<Arc<ConnectionUsage>>,
     ) -> Self {
-        Self { server, responses, pieces: VecDeque::new(), task, usage, pause: None }
+        Self {
+            server,
+            responses,
+            pieces: VecDeque::new(),
+            task,
+            usage,
+            pause: None,
+        }
     }
 
     /// Waits while the connection is congested. Each of its streams would buffer more events
     /// otherwise.
     fn poll_connection(&mut self, cx: &mut Context<'_>) -> Poll<()> {
-        while self.usage.as_ref().is_some_and(|usage| usage.is_congested()) {
-            ready!(self.pause.get_or_insert_with(|| Box::pin(sleep(CONGESTION_PAUSE))).as_mut().poll(cx));
+        while self
+            .usage
+            .as_ref()
+            .is_some_and(|usage| usage.is_congested())
+        {
+            ready!(
+                self.pause
+                    .get_or_insert_with(|| Box::pin(sleep(CONGESTION_PAUSE)))
+                    .as_mut()
+                    .poll(cx)
+            );
             self.pause = None;
         }
         Poll::Ready(())
@@ -74,7 +90,9 @@ impl Stream for ResponseStream {
         if !may_fragment {
             return Poll::Ready(Some(Ok(message)));
         }
-        self.pieces = message.pieces(self.server.limits.message_bytes_max()).into();
+        self.pieces = message
+            .pieces(self.server.limits.message_bytes_max())
+            .into();
         Poll::Ready(self.pieces.pop_front().map(Ok))
     }
 }

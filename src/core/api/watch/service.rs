@@ -56,8 +56,19 @@ impl WatchService {
         let credentials = RequestCredentials::of_stream(&head.headers, &head.extensions);
         let usage = credentials.usage().cloned();
         let (hub, responses) = self.hub.open_stream();
-        let task = spawn_task(serve_requests(self.server.clone(), credentials, incoming, hub, self.progress_interval));
-        Ok(ResponseStream::new(self.server.clone(), responses, task.abort_handle(), usage))
+        let task = spawn_task(serve_requests(
+            self.server.clone(),
+            credentials,
+            incoming,
+            hub,
+            self.progress_interval,
+        ));
+        Ok(ResponseStream::new(
+            self.server.clone(),
+            responses,
+            task.abort_handle(),
+            usage,
+        ))
     }
 }
 
@@ -91,13 +102,15 @@ async fn serve_requests(
             Err(status) => return hub.end(status),
         };
         match request {
-            Some(RequestUnion::CreateRequest(create)) => match check_permission(&server, &credentials, &create).await {
-                Ok(()) => {
-                    wants_progress |= create.progress_notify;
-                    hub.create(spec(create)).await;
+            Some(RequestUnion::CreateRequest(create)) => {
+                match check_permission(&server, &credentials, &create).await {
+                    Ok(()) => {
+                        wants_progress |= create.progress_notify;
+                        hub.create(spec(create)).await;
+                    }
+                    Err(rejection) => hub.reject(rejection).await,
                 }
-                Err(rejection) => hub.reject(rejection).await,
-            },
+            }
             Some(RequestUnion::CancelRequest(cancel)) => hub.cancel(cancel.watch_id).await,
             Some(RequestUnion::ProgressRequest(_)) => hub.progress().await,
             None => {}
@@ -118,15 +131,29 @@ async fn check_permission(
     if create.start_revision < 0 {
         return Ok(());
     }
-    let key = if create.key.is_empty() { Bytes::from_static(&[0]) } else { create.key.clone() };
-    let verdict = credentials.check_watch(server, &key, &create.range_end).await;
+    let key = if create.key.is_empty() {
+        Bytes::from_static(&[0])
+    } else {
+        create.key.clone()
+    };
+    let verdict = credentials
+        .check_watch(server, &key, &create.range_end)
+        .await;
     verdict.map_err(|status| {
         let code = match status.code() {
             Code::Unauthenticated => "Unauthenticated",
             Code::InvalidArgument => "InvalidArgument",
-            _ => return Rejection::Denied("rpc error: code = PermissionDenied desc = etcdserver: permission denied".into()),
+            _ => {
+                return Rejection::Denied(
+                    "rpc error: code = PermissionDenied desc = etcdserver: permission denied"
+                        .into(),
+                );
+            }
         };
-        Rejection::Denied(format!("rpc error: code = {code} desc = {}", status.message()))
+        Rejection::Denied(format!(
+            "rpc error: code = {code} desc = {}",
+            status.message()
+        ))
     })
 }
 
@@ -155,7 +182,10 @@ fn ticks(period: Duration) -> Interval {
 }
 
 /// Adds up to 10 %, so that streams that were opened together do not all tick together.
-#[expect(clippy::disallowed_methods, reason = "when a stream ticks is no part of the state")]
+#[expect(
+    clippy::disallowed_methods,
+    reason = "when a stream ticks is no part of the state"
+)]
 fn jittered(period: Duration) -> Duration {
     period + period.mul_f64(rand::random_range(0.0..0.1))
 }

@@ -8,8 +8,8 @@ use super::{
 };
 use quorate_state::etcd::for_each_record;
 
-/// Calls `each` with each encoded record of a backup, in the order of revisions, until it returns `false`.
-/// The file is read page by page, so it need not fit into memory.
+/// Calls `each` with each encoded record of a backup, in the order of revisions, until it returns
+/// `false`. The file is read page by page, so it need not fit into memory.
 ///
 /// # Errors
 /// The file cannot be read, or is not a valid backup. Its checksum is not checked.

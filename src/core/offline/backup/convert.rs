@@ -35,22 +35,31 @@ const ENTRIES_PER_WRITE: usize = 256;
 ///
 /// A database without data and without a log is removed. etcd leaves one if its first start fails.
 pub fn needs_conversion(paths: &DataPaths) -> Result<bool, BackupError> {
-    let (root, wal_dir, database) = (&paths.data_dir, paths.wal_dir.as_deref(), state_file(&paths.data_dir));
+    let (root, wal_dir, database) = (
+        &paths.data_dir,
+        paths.wal_dir.as_deref(),
+        state_file(&paths.data_dir),
+    );
     if !has_etcd_files(root, wal_dir)? {
         return Ok(false);
     }
     check_no_own_files(root, wal_dir)?;
-    if has_etcd_log_or_snapshot(root, wal_dir) || !is_unused(&open(&database, false)?).map_err(at(&database))? {
+    if has_etcd_log_or_snapshot(root, wal_dir)
+        || !is_unused(&open(&database, false)?).map_err(at(&database))?
+    {
         return Ok(true);
     }
-    fs::remove_file(&database).map(|()| false).map_err(io_at(&database))
+    fs::remove_file(&database)
+        .map(|()| false)
+        .map_err(io_at(&database))
 }
 
 /// Converts the directory that `etcd` was opened from. `progress` is called with the bytes that are
 /// converted, and the size of the database.
 ///
 /// # Errors
-/// If the data is damaged, the disk lacks space, or only etcd's file fits `quota_bytes`. The directory is still etcd's then.
+/// If the data is damaged, the disk lacks space, or only etcd's file fits `quota_bytes`. The
+/// directory is still etcd's then.
 pub fn convert(
     etcd: EtcdMember,
     paths: &DataPaths,
@@ -58,7 +67,10 @@ pub fn convert(
     quota_bytes: Option<u64>,
     progress: &mut dyn FnMut(u64, u64),
 ) -> Result<(), BackupError> {
-    etcd.check_space(paths, bytes_to_copy(&paths.data_dir, paths.wal_dir.as_deref())?)?;
+    etcd.check_space(
+        paths,
+        bytes_to_copy(&paths.data_dir, paths.wal_dir.as_deref())?,
+    )?;
     let dir = DataDir::begin_conversion(&paths.data_dir, paths.wal_dir.as_deref())?;
     let mut fill = || {
         let state = write_state(&etcd, &dir, quota_bytes, progress)?;
@@ -81,9 +93,15 @@ fn write_state(
     let (path, total) = (dir.new_state_path(), etcd.database.bytes());
     let state: Arc<dyn Durable> = Arc::new(Lmdb::open_unsynced(&path)?);
     let file = File::open(&path).map_err(io_at(&path))?;
-    import_member(&etcd.database, (&etcd.members, etcd.log.start), &state, &mut |bytes| progress(bytes, total))
-        .map_err(at(&etcd.path))?;
-    // The quota counts pages of 4 KiB, and etcd may have had larger ones. An alarm would stop the writes of all members.
+    import_member(
+        &etcd.database,
+        (&etcd.members, etcd.log.start),
+        &state,
+        &mut |bytes| progress(bytes, total),
+    )
+    .map_err(at(&etcd.path))?;
+    // The quota counts pages of 4 KiB, and etcd may have had larger ones. An alarm would stop the
+    // writes of all members.
     let charged = state.sizes()?.charged;
     if let Some(quota) = quota_bytes.filter(|quota| total < *quota && charged >= *quota) {
         return Err(BackupError::OverQuota { charged, quota });
@@ -94,12 +112,30 @@ fn write_state(
 }
 
 fn write_log(etcd: &EtcdMember, dir: &DataDir) -> Result<(), BackupError> {
-    let (log, start, old) = (EngineLog::open(dir.log())?, etcd.log.start, etcd.log.hard_state);
-    log.write(&[LogWrite { reset: Some(start), ..LogWrite::default() }])?;
+    let (log, start, old) = (
+        EngineLog::open(dir.log())?,
+        etcd.log.start,
+        etcd.log.hard_state,
+    );
+    log.write(&[LogWrite {
+        reset: Some(start),
+        ..LogWrite::default()
+    }])?;
     for entries in etcd.entries.chunks(ENTRIES_PER_WRITE) {
-        log.write(&[LogWrite { entries: entries.to_vec(), ..LogWrite::default() }])?;
+        log.write(&[LogWrite {
+            entries: entries.to_vec(),
+            ..LogWrite::default()
+        }])?;
     }
-    // etcd writes the commit index later than the database. A log without a term would count as lost.
-    let hard_state = Some(HardState { term: old.term.max(1), vote: old.vote, commit: old.commit.max(start.index) });
-    Ok(log.write(&[LogWrite { hard_state, ..LogWrite::default() }])?)
+    // etcd writes the commit index later than the database. A log without a term would count as
+    // lost.
+    let hard_state = Some(HardState {
+        term: old.term.max(1),
+        vote: old.vote,
+        commit: old.commit.max(start.index),
+    });
+    Ok(log.write(&[LogWrite {
+        hard_state,
+        ..LogWrite::default()
+    }])?)
 }

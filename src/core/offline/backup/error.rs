@@ -5,7 +5,9 @@ use std::{io, path::Path};
 use crate::offline::recovery::RecoveryError;
 use quorate_raft::LogFault;
 use quorate_state::etcd::EtcdFileError;
-use quorate_storage::{backend::BackendError, bbolt::BboltError, data_dir::DataDirError, etcd_log::EtcdLogError};
+use quorate_storage::{
+    backend::BackendError, bbolt::BboltError, data_dir::DataDirError, etcd_log::EtcdLogError,
+};
 
 /// Why a backup or a directory cannot be read or written.
 #[derive(Debug, thiserror::Error)]
@@ -33,15 +35,23 @@ pub enum BackupError {
     #[error(
         "the database in {path} ends with entry {applied}, but its log continues after {snapshot}; replace this member, or import another one"
     )]
-    OlderThanLog { path: String, applied: u64, snapshot: u64 },
+    OlderThanLog {
+        path: String,
+        applied: u64,
+        snapshot: u64,
+    },
     #[error(
         "{path} is not in etcd mode, or is leaving it, so etcd cannot continue as this member; without --in-place, `quorate migrate export` makes a new \
          etcd cluster"
     )]
     NotInEtcdMode { path: String },
-    #[error("{path} has received nothing from its cluster; empty it, and start etcd with --initial-cluster-state existing")]
+    #[error(
+        "{path} has received nothing from its cluster; empty it, and start etcd with --initial-cluster-state existing"
+    )]
     NothingReceived { path: String },
-    #[error("the log in {path} has entries that etcd cannot take over; start the cluster once more, and stop it with SIGTERM")]
+    #[error(
+        "the log in {path} has entries that etcd cannot take over; start the cluster once more, and stop it with SIGTERM"
+    )]
     NeedsCleanStop { path: String },
     #[error(
         "the data counts as {charged} bytes in quorate, and the space quota is {quota}; the directory is still etcd's. Give a higher \
@@ -52,7 +62,9 @@ pub enum BackupError {
     InUse { path: String },
     #[error("{path} has no storage version; run etcd 3.5 on it first")]
     NoStorageVersion { path: String },
-    #[error("entry {index} of the write-ahead log is of an unknown kind: it may come from a newer etcd")]
+    #[error(
+        "entry {index} of the write-ahead log is of an unknown kind: it may come from a newer etcd"
+    )]
     UnknownEntry { index: u64 },
     #[error("--bump-revision and --mark-compacted must be given together")]
     BumpAlone,
@@ -74,15 +86,23 @@ pub enum BackupError {
 
 /// Returns a function that adds `path` to an I/O error.
 pub(super) fn io_at(path: &Path) -> impl Fn(io::Error) -> BackupError {
-    move |source| BackupError::Io { path: path.display().to_string(), source }
+    move |source| BackupError::Io {
+        path: path.display().to_string(),
+        source,
+    }
 }
 
 /// Returns a function that adds `path` to an error about the contents of a file.
 pub(super) fn at<E: Into<EtcdFileError>>(path: &Path) -> impl Fn(E) -> BackupError {
     move |error| match error.into() {
         EtcdFileError::File(BboltError::Io(source)) => io_at(path)(source),
-        EtcdFileError::File(BboltError::NoDigest) => BackupError::NoDigest { path: path.display().to_string() },
+        EtcdFileError::File(BboltError::NoDigest) => BackupError::NoDigest {
+            path: path.display().to_string(),
+        },
         EtcdFileError::Backend(error) => error.into(),
-        source => BackupError::File { path: path.display().to_string(), source },
+        source => BackupError::File {
+            path: path.display().to_string(),
+            source,
+        },
     }
 }

@@ -31,8 +31,12 @@ use quorate_storage::{
 /// Where etcd's data is.
 #[derive(Clone, Debug)]
 pub enum Source {
-    /// A backup. With `skip_hash_check` it may also be a copy of `member/snap/db`, which has no SHA-256.
-    Backup { path: PathBuf, skip_hash_check: bool },
+    /// A backup. With `skip_hash_check` it may also be a copy of `member/snap/db`, which has no
+    /// SHA-256.
+    Backup {
+        path: PathBuf,
+        skip_hash_check: bool,
+    },
     /// The data directory of a member that does not run.
     Member(DataPaths),
 }
@@ -67,9 +71,17 @@ impl EtcdMember {
     pub fn open(source: &Source) -> Result<Self, BackupError> {
         let (log, entries, members) = Default::default();
         match source {
-            Source::Backup { path, skip_hash_check } => {
-                Ok(Self { database: open(path, !skip_hash_check)?, path: path.clone(), log, entries, members, _replaced: None })
-            }
+            Source::Backup {
+                path,
+                skip_hash_check,
+            } => Ok(Self {
+                database: open(path, !skip_hash_check)?,
+                path: path.clone(),
+                log,
+                entries,
+                members,
+                _replaced: None,
+            }),
             Source::Member(paths) => Self::open_dir(&paths.data_dir, paths.wal_dir.as_deref()),
         }
     }
@@ -77,10 +89,17 @@ impl EtcdMember {
     fn open_dir(root: &Path, wal_dir: Option<&Path>) -> Result<Self, BackupError> {
         let (mut path, mut replaced) = (state_file(root), None);
         if !path.exists() {
-            return Err(BackupError::NoEtcdMember { path: root.display().to_string() });
+            return Err(BackupError::NoEtcdMember {
+                path: root.display().to_string(),
+            });
         }
-        let no_log = || BackupError::NoEtcdLog { path: log_dir(root, wal_dir).display().to_string() };
-        let (wal, mut database) = (etcd_log_dir(root, wal_dir).ok_or_else(no_log)?, open(&path, false)?);
+        let no_log = || BackupError::NoEtcdLog {
+            path: log_dir(root, wal_dir).display().to_string(),
+        };
+        let (wal, mut database) = (
+            etcd_log_dir(root, wal_dir).ok_or_else(no_log)?,
+            open(&path, false)?,
+        );
         let applied = applied_index(&database).map_err(at(&path))?;
         let log = read_etcd_log(&wal, applied)?;
         if log.snapshot.index > applied {
@@ -97,27 +116,53 @@ impl EtcdMember {
         }
         let v2_store = || {
             let file = fs::read(state_dir(root).join(snapshot::file_name(log.snapshot)));
-            file.ok().and_then(|file| snapshot::v2_store(&file)).ok_or(EtcdFileError::V2Store)
+            file.ok()
+                .and_then(|file| snapshot::v2_store(&file))
+                .ok_or(EtcdFileError::V2Store)
         };
         let members = read_cluster(&database, &log, v2_store).map_err(at(root))?;
         let entries = log
             .entries
             .iter()
-            .map(|entry| to_log_entry(entry).ok_or(BackupError::UnknownEntry { index: entry.index }))
+            .map(|entry| {
+                to_log_entry(entry).ok_or(BackupError::UnknownEntry { index: entry.index })
+            })
             .collect::<Result<_, _>>()?;
-        Ok(Self { database, path, log, entries, members, _replaced: replaced })
+        Ok(Self {
+            database,
+            path,
+            log,
+            entries,
+            members,
+            _replaced: replaced,
+        })
     }
 
     /// Returns the peer URLs of the other members, including those that the log adds.
     pub fn peer_urls(&self) -> Vec<String> {
-        let changes = self.entries.iter().filter_map(|entry| MemberChange::from_context(&entry.context));
-        let members = self.members.iter().cloned().chain(changes.map(|change| change.member()));
-        members.filter(|member| member.id != self.log.member_id).flat_map(|member| member.peer_urls).collect()
+        let changes = self
+            .entries
+            .iter()
+            .filter_map(|entry| MemberChange::from_context(&entry.context));
+        let members = self
+            .members
+            .iter()
+            .cloned()
+            .chain(changes.map(|change| change.member()));
+        members
+            .filter(|member| member.id != self.log.member_id)
+            .flat_map(|member| member.peer_urls)
+            .collect()
     }
 
     /// Checks that `to` has space for the converted data, and for this many further bytes.
     pub(super) fn check_space(&self, to: &DataPaths, further: u64) -> Result<(), BackupError> {
-        let further = further + self.entries.iter().map(|entry| entry.weight() as u64).sum::<u64>();
+        let further = further
+            + self
+                .entries
+                .iter()
+                .map(|entry| entry.weight() as u64)
+                .sum::<u64>();
         // Our records and their index need up to one and a half times the space.
         if disk_space::check(to, self.database.bytes() / 2 * 3 + further).is_err() {
             // They may still fit, because records are compressed. Only a trial shows that.

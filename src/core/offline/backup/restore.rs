@@ -3,7 +3,8 @@
 //! 1. Open the data and check it.
 //! 2. Mark the directory as unfinished. Servers refuse it from now on.
 //! 3. Import the database into a new state file, and apply the rest of the log if there is one.
-//! 4. Set members, revision and position in the log, remove the alarms, sync the state and put it in use.
+//! 4. Set members, revision and position in the log, remove the alarms, sync the state and put it
+//!    in use.
 //! 5. Start an empty log after it.
 //! 6. Write the identity, which completes the directory.
 //!
@@ -43,8 +44,8 @@ pub struct Restore {
     pub bump_revision: i64,
     /// Whether to compact all history. It must be set exactly if `bump_revision` is not 0.
     pub mark_compacted: bool,
-    /// Whether a moment of a continuous backup keeps its revision and history without `bump_revision`. Otherwise it
-    /// is raised as its file says, and compacted.
+    /// Whether a moment of a continuous backup keeps its revision and history without
+    /// `bump_revision`. Otherwise it is raised as its file says, and compacted.
     pub keeps_revision: bool,
 }
 
@@ -55,7 +56,8 @@ pub struct Restored {
     pub data_revision: i64,
     /// The revision of the new cluster.
     pub revision: i64,
-    /// The highest revision that clients are known to have seen. Only a continuous backup records it.
+    /// The highest revision that clients are known to have seen. Only a continuous backup records
+    /// it.
     pub seen_revision: Option<i64>,
     /// The alarms of the old members, which were removed, with the ids of these members.
     pub alarms: Vec<(AlarmKind, u64)>,
@@ -67,7 +69,10 @@ pub struct Restored {
 /// # Errors
 /// If the source is damaged or in use, or the target is not empty or lacks space. No server starts
 /// on an incomplete directory.
-pub fn restore(wanted: &Restore, progress: &mut dyn FnMut(u64, u64)) -> Result<Restored, BackupError> {
+pub fn restore(
+    wanted: &Restore,
+    progress: &mut dyn FnMut(u64, u64),
+) -> Result<Restored, BackupError> {
     if (wanted.bump_revision != 0) != wanted.mark_compacted {
         return Err(BackupError::BumpAlone);
     }
@@ -80,7 +85,10 @@ pub fn restore(wanted: &Restore, progress: &mut dyn FnMut(u64, u64)) -> Result<R
     let path = dir.new_state_path();
     let state = Arc::new(Lmdb::open_unsynced(&path)?);
     let file = File::open(&path).map_err(io_at(&path))?;
-    import(&etcd.database, state.as_ref(), &mut |bytes| progress(bytes, total)).map_err(at(&etcd.path))?;
+    import(&etcd.database, state.as_ref(), &mut |bytes| {
+        progress(bytes, total)
+    })
+    .map_err(at(&etcd.path))?;
     if !etcd.entries.is_empty() {
         apply_log(&etcd, &state)?;
     }
@@ -91,8 +99,12 @@ pub fn restore(wanted: &Restore, progress: &mut dyn FnMut(u64, u64)) -> Result<R
     let alarms = Alarms::load(state.read()?.as_ref())?.iter().collect();
     clear(state.as_ref(), Table::Alarm)?;
     let cluster = &wanted.cluster;
-    // The log of an empty founder has one entry for each member. It must be behind, so that it gets a snapshot.
-    let begin = LogPoint { index: cluster.members.len() as u64 + 1, term: 1 };
+    // The log of an empty founder has one entry for each member. It must be behind, so that it gets
+    // a snapshot.
+    let begin = LogPoint {
+        index: cluster.members.len() as u64 + 1,
+        term: 1,
+    };
     cluster.take_over(state.as_ref(), begin, revision, revision > data_revision)?;
     drop(state);
     file.sync_all().map_err(io_at(&path))?;
@@ -100,7 +112,12 @@ pub fn restore(wanted: &Restore, progress: &mut dyn FnMut(u64, u64)) -> Result<R
     start_log(&dir, begin, begin.term)?;
     dir.set_identity(cluster.cluster_id, cluster.own, &cluster.name)?;
     dir.end_filling()?;
-    Ok(Restored { data_revision, revision, seen_revision: raise.map(|raise| raise.seen), alarms })
+    Ok(Restored {
+        data_revision,
+        revision,
+        seen_revision: raise.map(|raise| raise.seen),
+        alarms,
+    })
 }
 
 impl Restore {
@@ -109,19 +126,34 @@ impl Restore {
         if let Some(raise) = raise.filter(|_| self.bump_revision == 0 && !self.keeps_revision) {
             return Ok(raise.to.max(data_revision));
         }
-        let bumped = data_revision.checked_add(self.bump_revision).filter(|_| self.bump_revision >= 0);
-        bumped.ok_or(RecoveryError::Bump { revision: data_revision, bump: self.bump_revision })
+        let bumped = data_revision
+            .checked_add(self.bump_revision)
+            .filter(|_| self.bump_revision >= 0);
+        bumped.ok_or(RecoveryError::Bump {
+            revision: data_revision,
+            bump: self.bump_revision,
+        })
     }
 }
 
 /// Applies all entries, as if this member became the leader. The commit index in the log cannot be
-/// used, because it lags behind acknowledged writes. Then it removes what belongs to the old cluster.
+/// used, because it lags behind acknowledged writes. Then it removes what belongs to the old
+/// cluster.
 fn apply_log(etcd: &EtcdMember, state: &Arc<Lmdb>) -> Result<(), BackupError> {
-    begin_etcd_mode(&etcd.members, etcd.log.start, &(state.clone() as _)).map_err(at(&etcd.path))?;
+    begin_etcd_mode(&etcd.members, etcd.log.start, &(state.clone() as _))
+        .map_err(at(&etcd.path))?;
     let mut replay = Replay::begin(Arc::new(Backend::open(state.clone())?))?;
     replay.apply(etcd.entries.clone())?;
     replay.flush()?;
     clear(state.as_ref(), Table::Token)?;
-    let rows = [meta::ETCD_MODE, meta::CLUSTER_ORIGIN, meta::CLUSTER_VERSION, meta::DOWNGRADE];
-    Ok(state.commit(&mut |batch| rows.iter().try_for_each(|row| batch.delete(Table::Meta, row)))?)
+    let rows = [
+        meta::ETCD_MODE,
+        meta::CLUSTER_ORIGIN,
+        meta::CLUSTER_VERSION,
+        meta::DOWNGRADE,
+    ];
+    Ok(state.commit(&mut |batch| {
+        rows.iter()
+            .try_for_each(|row| batch.delete(Table::Meta, row))
+    })?)
 }

@@ -39,7 +39,13 @@ impl IncomingBackup {
         let temporary = PathBuf::from(temporary);
         disk_space::check_file(path.parent().unwrap_or(path), expected)?;
         let file = DigestWriter::new(create_locked(&temporary).map_err(io_at(&temporary))?);
-        Ok(Self { path: path.to_path_buf(), temporary, file, last: Vec::new(), writeback: Writeback::default() })
+        Ok(Self {
+            path: path.to_path_buf(),
+            temporary,
+            file,
+            last: Vec::new(),
+            writeback: Writeback::default(),
+        })
     }
 
     /// Adds a piece. The last piece must be the digest alone.
@@ -47,7 +53,9 @@ impl IncomingBackup {
     /// # Errors
     /// If the file cannot be written.
     pub fn add(&mut self, piece: &[u8]) -> Result<(), BackupError> {
-        self.file.write_all(&self.last).map_err(io_at(&self.temporary))?;
+        self.file
+            .write_all(&self.last)
+            .map_err(io_at(&self.temporary))?;
         self.writeback.start(self.file.get_mut());
         piece.clone_into(&mut self.last);
         Ok(())
@@ -66,20 +74,35 @@ impl IncomingBackup {
             return Err(BackupError::DamagedInTransit);
         }
         let file = self.file.get_mut();
-        file.write_all(&self.last).and_then(|()| file.sync_all()).map_err(io_at(&self.temporary))?;
+        file.write_all(&self.last)
+            .and_then(|()| file.sync_all())
+            .map_err(io_at(&self.temporary))?;
         fs::rename(&self.temporary, &self.path).map_err(io_at(&self.path))?;
-        let folder = self.path.parent().filter(|folder| !folder.as_os_str().is_empty()).unwrap_or(Path::new("."));
-        File::open(folder).and_then(|folder| folder.sync_all()).map_err(io_at(folder))
+        let folder = self
+            .path
+            .parent()
+            .filter(|folder| !folder.as_os_str().is_empty())
+            .unwrap_or(Path::new("."));
+        File::open(folder)
+            .and_then(|folder| folder.sync_all())
+            .map_err(io_at(folder))
     }
 }
 
 /// Creates or empties a file, unless another command writes to it. The lock keeps two commands from
 /// mixing their bytes.
 fn create_locked(path: &Path) -> io::Result<File> {
-    let file = File::options().write(true).create(true).truncate(false).mode(0o600).open(path)?;
+    let file = File::options()
+        .write(true)
+        .create(true)
+        .truncate(false)
+        .mode(0o600)
+        .open(path)?;
     // Some file systems have no locks. A backup must work there too.
     if matches!(file.try_lock(), Err(TryLockError::WouldBlock)) || !has_name(&file, path) {
-        return Err(io::Error::other("another command saves a snapshot under this name; wait for it, or choose another name"));
+        return Err(io::Error::other(
+            "another command saves a snapshot under this name; wait for it, or choose another name",
+        ));
     }
     file.set_len(0)?;
     Ok(file)
@@ -124,13 +147,25 @@ mod tests {
             incoming.finish()
         };
         let sum = digest(&SHA256, b"first second");
-        assert!(matches!(save(&[b"first ", b"second"]), Err(BackupError::Unfinished)));
-        assert!(matches!(save(&[b"first ", b"Second", sum.as_ref()]), Err(BackupError::DamagedInTransit)));
+        assert!(matches!(
+            save(&[b"first ", b"second"]),
+            Err(BackupError::Unfinished)
+        ));
+        assert!(matches!(
+            save(&[b"first ", b"Second", sum.as_ref()]),
+            Err(BackupError::DamagedInTransit)
+        ));
         assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 0);
         save(&[b"first ", b"second", sum.as_ref()]).unwrap();
-        assert_eq!(fs::read(&path).unwrap(), [b"first second", sum.as_ref()].concat());
+        assert_eq!(
+            fs::read(&path).unwrap(),
+            [b"first second", sum.as_ref()].concat()
+        );
         assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 1);
         let error = IncomingBackup::create(&path, u64::MAX).err().unwrap();
-        assert!(matches!(error, BackupError::Recovery(RecoveryError::NoSpace { .. })), "{error}");
+        assert!(
+            matches!(error, BackupError::Recovery(RecoveryError::NoSpace { .. })),
+            "{error}"
+        );
     }
 }

@@ -40,7 +40,11 @@ pub enum VersionChange {
 ///
 /// # Errors
 /// If the directory is in use or damaged. Without `force`, also if it is older than 3.5.
-pub fn set_storage_version(dir: &Path, version: Option<&str>, force: bool) -> Result<VersionChange, BackupError> {
+pub fn set_storage_version(
+    dir: &Path,
+    version: Option<&str>,
+    force: bool,
+) -> Result<VersionChange, BackupError> {
     if data_dir::is_used(dir) && !data_dir::etcd_files::has_etcd_files(dir, None)? {
         return Ok(VersionChange::NotNeeded);
     }
@@ -49,7 +53,9 @@ pub fn set_storage_version(dir: &Path, version: Option<&str>, force: bool) -> Re
     let mut meta = meta_rows(&database).map_err(at(&path))?;
     let old = meta.remove(VERSION);
     if old.is_none() && !meta.contains_key(&b"term"[..]) && !force {
-        return Err(BackupError::NoStorageVersion { path: path.display().to_string() });
+        return Err(BackupError::NoStorageVersion {
+            path: path.display().to_string(),
+        });
     }
     if old.as_deref() == version.map(str::as_bytes) {
         return Ok(VersionChange::UpToDate);
@@ -59,7 +65,9 @@ pub fn set_storage_version(dir: &Path, version: Option<&str>, force: bool) -> Re
     disk_space::check_file(&path, bytes)?;
     let replace = || {
         // etcd removes leftovers with this prefix at its start.
-        let new = tempfile::Builder::new().prefix("db.tmp.").tempfile_in(&folder)?;
+        let new = tempfile::Builder::new()
+            .prefix("db.tmp.")
+            .tempfile_in(&folder)?;
         let owner = path.metadata()?;
         fchown(new.as_file(), Some(owner.uid()), Some(owner.gid()))?;
         let mut out = BufWriter::new(new.reopen()?);
@@ -70,12 +78,19 @@ pub fn set_storage_version(dir: &Path, version: Option<&str>, force: bool) -> Re
         Ok::<_, EtcdFileError>(())
     };
     replace().map_err(at(&path))?;
-    File::open(&folder).and_then(|folder| folder.sync_all()).map_err(io_at(&folder))?;
+    File::open(&folder)
+        .and_then(|folder| folder.sync_all())
+        .map_err(io_at(&folder))?;
     Ok(VersionChange::Changed)
 }
 
 fn meta_rows(database: &Database<File>) -> Result<Rows, EtcdFileError> {
-    let (mut rows, mut cursor) = (Rows::new(), database.bucket(META)?.ok_or(EtcdFileError::NoBucket("meta"))?);
+    let (mut rows, mut cursor) = (
+        Rows::new(),
+        database
+            .bucket(META)?
+            .ok_or(EtcdFileError::NoBucket("meta"))?,
+    );
     while let Some((key, value)) = cursor.next()? {
         rows.insert(key.to_vec(), value.to_vec());
     }
@@ -86,7 +101,8 @@ fn copy(database: &Database<File>, meta: &Rows, to: &mut dyn Buckets) -> Result<
     for name in database.buckets()? {
         to.bucket(&name)?;
         if name == META {
-            meta.iter().try_for_each(|(key, value)| to.row(key, value))?;
+            meta.iter()
+                .try_for_each(|(key, value)| to.row(key, value))?;
         } else if let Some(mut cursor) = database.bucket(&name)? {
             while let Some((key, value)) = cursor.next()? {
                 to.row(key, value)?;

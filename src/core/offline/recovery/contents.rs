@@ -46,7 +46,8 @@ impl Facts {
         let revision_on_disk = StoredRevisions::read(survivor.state.read()?.as_ref())?.current;
         let backend = Arc::new(Backend::open(Arc::clone(&survivor.state) as _)?);
         let mut replay = Replay::begin(backend)?;
-        let is_complete = replay.apply_in_memory(survivor.log.as_ref(), &survivor.log_state, REPLAY_BYTES_MAX)?;
+        let is_complete =
+            replay.apply_in_memory(survivor.log.as_ref(), &survivor.log_state, REPLAY_BYTES_MAX)?;
         let state = &replay.state;
         Ok(Self {
             identity: survivor.identity().clone(),
@@ -67,7 +68,9 @@ impl Facts {
 
     /// Returns the number of entries that this member does not know to be committed. They are kept.
     pub fn uncommitted(&self) -> u64 {
-        self.last.index.saturating_sub(self.hard_state.commit.max(self.applied_index))
+        self.last
+            .index
+            .saturating_sub(self.hard_state.commit.max(self.applied_index))
     }
 
     /// Returns the key for comparing survivors; elections use the same order.

@@ -46,9 +46,19 @@ pub(crate) fn needed(state: u64) -> u64 {
 pub(crate) fn check(to: &DataPaths, state: u64) -> Result<(), RecoveryError> {
     let root = &to.data_dir;
     let log = log_dir(root, to.wal_dir.as_deref());
-    let reclaimable = |folder: &Path| if is_unfinished(root) { bytes_in(folder) } else { Ok(0) };
+    let reclaimable = |folder: &Path| {
+        if is_unfinished(root) {
+            bytes_in(folder)
+        } else {
+            Ok(0)
+        }
+    };
     let demands = [
-        demand(&state_dir(root), reclaimable(&state_dir(root))?, state + STATE_RESERVE_BYTES)?,
+        demand(
+            &state_dir(root),
+            reclaimable(&state_dir(root))?,
+            state + STATE_RESERVE_BYTES,
+        )?,
         demand(&log, reclaimable(&log)?, LOG_BYTES)?,
     ];
     check_each_file_system(&demands)
@@ -61,14 +71,25 @@ pub(crate) fn check_file(path: &Path, needed: u64) -> Result<(), RecoveryError> 
 
 /// Like [`check_file`], for several files.
 pub(crate) fn check_files(files: &[(&Path, u64)]) -> Result<(), RecoveryError> {
-    check_each_file_system(&files.iter().map(|(path, needed)| demand(path, 0, *needed)).collect::<Result<Vec<_>, _>>()?)
+    check_each_file_system(
+        &files
+            .iter()
+            .map(|(path, needed)| demand(path, 0, *needed))
+            .collect::<Result<Vec<_>, _>>()?,
+    )
 }
 
 fn demand(path: &Path, reclaimable: u64, needed: u64) -> Result<Demand, RecoveryError> {
     let directory = nearest_existing(path)?;
     let disk = rustix::fs::statvfs(&directory).map_err(|error| at(path)(error.into()))?;
     let device = directory.metadata().map_err(at(path))?.dev();
-    Ok(Demand { path: path.to_path_buf(), device, free: disk.f_bavail.saturating_mul(disk.f_frsize), reclaimable, needed })
+    Ok(Demand {
+        path: path.to_path_buf(),
+        device,
+        free: disk.f_bavail.saturating_mul(disk.f_frsize),
+        reclaimable,
+        needed,
+    })
 }
 
 /// Adds up the demands on each file system and compares them with its free space.
@@ -83,10 +104,21 @@ fn check_each_file_system(demands: &[Demand]) -> Result<(), RecoveryError> {
             })
             .or_insert_with(|| demand.clone());
     }
-    for Demand { path, free, reclaimable, needed, .. } in by_device.into_values() {
+    for Demand {
+        path,
+        free,
+        reclaimable,
+        needed,
+        ..
+    } in by_device.into_values()
+    {
         let available = free.saturating_add(reclaimable);
         if available < needed {
-            return Err(RecoveryError::NoSpace { path: path.display().to_string(), available, needed });
+            return Err(RecoveryError::NoSpace {
+                path: path.display().to_string(),
+                available,
+                needed,
+            });
         }
     }
     Ok(())
@@ -101,7 +133,9 @@ fn bytes_in(folder: &Path) -> Result<u64, RecoveryError> {
     };
     let mut bytes = 0;
     for entry in entries {
-        let metadata = entry.and_then(|entry| entry.metadata()).map_err(at(folder))?;
+        let metadata = entry
+            .and_then(|entry| entry.metadata())
+            .map_err(at(folder))?;
         bytes += metadata.blocks() * STAT_BLOCK_BYTES;
     }
     Ok(bytes)
@@ -111,7 +145,11 @@ fn bytes_in(folder: &Path) -> Result<u64, RecoveryError> {
 pub(crate) fn nearest_existing(path: &Path) -> Result<PathBuf, RecoveryError> {
     let mut nearest = path;
     loop {
-        match fs::canonicalize(if nearest.as_os_str().is_empty() { Path::new(".") } else { nearest }) {
+        match fs::canonicalize(if nearest.as_os_str().is_empty() {
+            Path::new(".")
+        } else {
+            nearest
+        }) {
             Ok(real) => return Ok(real),
             Err(error) if error.kind() == io::ErrorKind::NotFound && nearest.parent().is_some() => {
                 nearest = nearest.parent().expect("just seen");
@@ -122,7 +160,13 @@ pub(crate) fn nearest_existing(path: &Path) -> Result<PathBuf, RecoveryError> {
 }
 
 fn at(path: &Path) -> impl Fn(io::Error) -> RecoveryError {
-    move |source| DataDirError::Io { path: path.display().to_string(), source }.into()
+    move |source| {
+        DataDirError::Io {
+            path: path.display().to_string(),
+            source,
+        }
+        .into()
+    }
 }
 
 #[cfg(test)]
@@ -131,14 +175,24 @@ mod tests {
     use quorate_storage::data_dir::DataDir;
 
     fn demand(path: &str, device: u64, free: u64, needed: u64) -> Demand {
-        Demand { path: path.into(), device, free, reclaimable: 0, needed }
+        Demand {
+            path: path.into(),
+            device,
+            free,
+            reclaimable: 0,
+            needed,
+        }
     }
 
     /// Returns path, available and needed bytes, if there is not enough space.
     fn refused(demands: &[Demand]) -> Option<(String, u64, u64)> {
         match check_each_file_system(demands) {
             Ok(()) => None,
-            Err(RecoveryError::NoSpace { path, available, needed }) => Some((path, available, needed)),
+            Err(RecoveryError::NoSpace {
+                path,
+                available,
+                needed,
+            }) => Some((path, available, needed)),
             Err(other) => panic!("{other}"),
         }
     }
@@ -147,9 +201,18 @@ mod tests {
     fn each_file_system_needs_enough_space() {
         let [state, log] = [demand("data", 1, 100, 90), demand("log", 2, 20, 15)];
         assert_eq!(refused(&[state.clone(), log.clone()]), None);
-        let full = Demand { free: 14, ..log.clone() };
-        assert_eq!(refused(&[state.clone(), full]), Some(("log".into(), 14, 15)));
-        let full = Demand { free: 89, ..state.clone() };
+        let full = Demand {
+            free: 14,
+            ..log.clone()
+        };
+        assert_eq!(
+            refused(&[state.clone(), full]),
+            Some(("log".into(), 14, 15))
+        );
+        let full = Demand {
+            free: 89,
+            ..state.clone()
+        };
         assert_eq!(refused(&[full, log]), Some(("data".into(), 89, 90)));
     }
 
@@ -157,11 +220,24 @@ mod tests {
     fn demands_on_one_file_system_are_added() {
         let both = [demand("data", 1, 100, 90), demand("log", 1, 100, 15)];
         assert_eq!(refused(&both), Some(("data".into(), 100, 105)));
-        assert_eq!(refused(&[demand("data", 1, 105, 90), demand("log", 1, 105, 15)]), None);
-        let reclaimable = both.clone().map(|demand| Demand { reclaimable: 3, ..demand });
-        assert_eq!(refused(&reclaimable), None, "what an interrupted attempt left is removed first");
+        assert_eq!(
+            refused(&[demand("data", 1, 105, 90), demand("log", 1, 105, 15)]),
+            None
+        );
+        let reclaimable = both.clone().map(|demand| Demand {
+            reclaimable: 3,
+            ..demand
+        });
+        assert_eq!(
+            refused(&reclaimable),
+            None,
+            "what an interrupted attempt left is removed first"
+        );
         let error = check_each_file_system(&both).unwrap_err().to_string();
-        assert!(error.contains("data has 100 bytes of free space, 105 are needed"), "{error}");
+        assert!(
+            error.contains("data has 100 bytes of free space, 105 are needed"),
+            "{error}"
+        );
     }
 
     #[test]
@@ -170,7 +246,10 @@ mod tests {
         let _dir = DataDir::open(root.path(), None).unwrap();
         assert_eq!(bytes_in(&root.path().join("member/snap")).unwrap(), 0);
         fs::write(root.path().join("member/snap/000001.mdb"), vec![1; 1 << 20]).unwrap();
-        fs::File::open(root.path().join("member/snap/000001.mdb")).unwrap().sync_all().unwrap();
+        fs::File::open(root.path().join("member/snap/000001.mdb"))
+            .unwrap()
+            .sync_all()
+            .unwrap();
         assert!(bytes_in(&root.path().join("member/snap")).unwrap() >= 1 << 20);
         assert_eq!(bytes_in(&root.path().join("absent")).unwrap(), 0);
     }
@@ -178,10 +257,19 @@ mod tests {
     #[test]
     fn missing_directories_use_the_file_system_of_their_parent() {
         let root = tempfile::tempdir().unwrap();
-        let to = DataPaths { data_dir: root.path().join("deep/data"), wal_dir: Some(root.path().join("deep/log")) };
+        let to = DataPaths {
+            data_dir: root.path().join("deep/data"),
+            wal_dir: Some(root.path().join("deep/log")),
+        };
         assert!(check(&to, 0).is_ok());
         let full = check(&to, u64::MAX / 2).unwrap_err();
-        assert!(matches!(&full, RecoveryError::NoSpace { path, .. } if path.ends_with("deep/data/member/snap")), "{full}");
-        assert_eq!(nearest_existing(&to.data_dir).unwrap(), root.path().canonicalize().unwrap());
+        assert!(
+            matches!(&full, RecoveryError::NoSpace { path, .. } if path.ends_with("deep/data/member/snap")),
+            "{full}"
+        );
+        assert_eq!(
+            nearest_existing(&to.data_dir).unwrap(),
+            root.path().canonicalize().unwrap()
+        );
     }
 }

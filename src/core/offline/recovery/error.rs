@@ -18,7 +18,9 @@ pub enum RecoveryError {
     Apply(#[from] Fault),
     #[error(transparent)]
     Bootstrap(#[from] BootstrapError),
-    #[error("no directory for temporary files can be made ({0}); set TMPDIR to one that can be written to")]
+    #[error(
+        "no directory for temporary files can be made ({0}); set TMPDIR to one that can be written to"
+    )]
     Scratch(std::io::Error),
     #[error("{path} lies inside {from}, which must not be changed; choose another directory")]
     Inside { path: String, from: String },
@@ -26,8 +28,15 @@ pub enum RecoveryError {
     Nothing { path: String },
     #[error("{entries} entries were not applied, because they may depend on lost rows")]
     Incomplete { entries: u64 },
-    #[error("the directories belong to different clusters: {first} to {first_cluster:x}, {second} to {second_cluster:x}")]
-    DifferentClusters { first: String, first_cluster: u64, second: String, second_cluster: u64 },
+    #[error(
+        "the directories belong to different clusters: {first} to {first_cluster:x}, {second} to {second_cluster:x}"
+    )]
+    DifferentClusters {
+        first: String,
+        first_cluster: u64,
+        second: String,
+        second_cluster: u64,
+    },
     #[error("{first} and {second} are the same directory")]
     Twice { first: String, second: String },
     #[error(
@@ -35,18 +44,32 @@ pub enum RecoveryError {
          that members of both never mix"
     )]
     SameIds { cluster: u64 },
-    #[error("member {member:x} was removed from its cluster, so its log cannot start a new one; recover from another member")]
+    #[error(
+        "member {member:x} was removed from its cluster, so its log cannot start a new one; recover from another member"
+    )]
     NoMember { member: u64 },
-    #[error("--bump-revision needs --mark-compacted: otherwise clients get no error for the revisions that are left out")]
+    #[error(
+        "--bump-revision needs --mark-compacted: otherwise clients get no error for the revisions that are left out"
+    )]
     BumpAlone,
     #[error("revision {revision} cannot be raised by {bump}")]
     Bump { revision: i64, bump: i64 },
-    #[error("{path} has {available} bytes of free space, {needed} are needed; free space, or choose another directory")]
-    NoSpace { path: String, available: u64, needed: u64 },
+    #[error(
+        "{path} has {available} bytes of free space, {needed} are needed; free space, or choose another directory"
+    )]
+    NoSpace {
+        path: String,
+        available: u64,
+        needed: u64,
+    },
     #[error(
         "{path} is the data directory of member {member:x} of cluster {cluster:x}; choose one that is empty or does not exist yet"
     )]
-    Other { path: String, cluster: u64, member: u64 },
+    Other {
+        path: String,
+        cluster: u64,
+        member: u64,
+    },
     /// A test has interrupted the work.
     #[cfg(test)]
     #[error("interrupted")]

@@ -16,7 +16,9 @@ use bytes::Bytes;
 use prost::Message as _;
 
 use super::{error::RecoveryError, replay::Replay};
-use quorate_raft::{Configuration, HardState, LogStore, LogWrite, MembershipChange, change_entry, recover};
+use quorate_raft::{
+    Configuration, HardState, LogStore, LogWrite, MembershipChange, change_entry, recover,
+};
 use quorate_state::membership::{Member, MemberChange, Operation};
 use quorate_storage::backend::{Backend, Durable};
 
@@ -30,18 +32,31 @@ pub(super) const TERMS_AHEAD: u64 = 1000;
 /// # Errors
 /// If the log cannot be read or applied, if `own` is not a member at its end, or if the write
 /// fails. Nothing is changed then.
-pub fn force_new_cluster(durable: Arc<dyn Durable>, log: &dyn LogStore, own: u64) -> Result<Vec<u64>, RecoveryError> {
+pub fn force_new_cluster(
+    durable: Arc<dyn Durable>,
+    log: &dyn LogStore,
+    own: u64,
+) -> Result<Vec<u64>, RecoveryError> {
     // The log is applied to a separate state in memory, because the member will apply these entries
     // itself.
     let mut replay = Replay::begin(Arc::new(Backend::open(durable)?))?;
     let state = recover(log, replay.applier.applied())?;
     replay.apply_in_memory(log, &state, u64::MAX)?;
     let configuration = replay.applier.applied().configuration.clone();
-    let members: BTreeSet<u64> = replay.state.members.read().iter().map(|member| member.id).collect();
+    let members: BTreeSet<u64> = replay
+        .state
+        .members
+        .read()
+        .iter()
+        .map(|member| member.id)
+        .collect();
     if !members.contains(&own) {
         return Err(RecoveryError::NoMember { member: own });
     }
-    let alone = Configuration { voters: vec![own], ..Configuration::default() };
+    let alone = Configuration {
+        voters: vec![own],
+        ..Configuration::default()
+    };
     let others: Vec<u64> = members.into_iter().filter(|id| *id != own).collect();
     if configuration == alone && others.is_empty() {
         return Ok(others);
@@ -50,19 +65,46 @@ pub fn force_new_cluster(durable: Arc<dyn Durable>, log: &dyn LogStore, own: u64
     if !configuration.voters.contains(&own) {
         changes.push((MembershipChange::AddVoter(own), Operation::Promote, own));
     }
-    changes.extend(others.iter().map(|&id| (MembershipChange::Remove(id), Operation::Remove, id)));
+    changes.extend(
+        others
+            .iter()
+            .map(|&id| (MembershipChange::Remove(id), Operation::Remove, id)),
+    );
     let term = state.hard_state.term.max(state.last.term) + TERMS_AHEAD;
-    let context =
-        |operation, id| -> Bytes { MemberChange::new(operation, Member { id, ..Member::default() }).encode_to_vec().into() };
+    let context = |operation, id| -> Bytes {
+        MemberChange::new(
+            operation,
+            Member {
+                id,
+                ..Member::default()
+            },
+        )
+        .encode_to_vec()
+        .into()
+    };
     let entries: Vec<_> = (state.last.index + 1..)
         .zip(changes)
-        .map(|(index, (change, operation, id))| change_entry(index, term, change, context(operation, id)))
+        .map(|(index, (change, operation, id))| {
+            change_entry(index, term, change, context(operation, id))
+        })
         .collect();
     // Applies the entries now, to check the resulting configuration before they are written.
     replay.apply(entries.clone())?;
-    assert_eq!(replay.applier.applied().configuration, alone, "what was appended leads to a configuration of one");
+    assert_eq!(
+        replay.applier.applied().configuration,
+        alone,
+        "what was appended leads to a configuration of one"
+    );
     let commit = replay.applier.applied().index;
-    log.write(&[LogWrite { entries, hard_state: Some(HardState { term, vote: own, commit }), ..LogWrite::default() }])?;
+    log.write(&[LogWrite {
+        entries,
+        hard_state: Some(HardState {
+            term,
+            vote: own,
+            commit,
+        }),
+        ..LogWrite::default()
+    }])?;
     tracing::warn!(
         members = ?others.iter().map(|id| format!("{id:x}")).collect::<Vec<_>>(),
         commit,

@@ -56,12 +56,24 @@ pub struct Plan {
 /// If they belong to different clusters, or one is listed twice.
 pub fn plan(places: &[DataPaths]) -> Result<Plan, RecoveryError> {
     refuse_duplicates(places)?;
-    let examine = |place: &DataPaths| Survivor::open(place).and_then(|survivor| Facts::of(&survivor));
-    let found: Vec<Found> = places.iter().map(|place| Found { place: place.clone(), facts: examine(place) }).collect();
-    let intact: Vec<(usize, &Facts)> =
-        found.iter().enumerate().filter_map(|(at, found)| Some((at, found.facts.as_ref().ok()?))).collect();
+    let examine =
+        |place: &DataPaths| Survivor::open(place).and_then(|survivor| Facts::of(&survivor));
+    let found: Vec<Found> = places
+        .iter()
+        .map(|place| Found {
+            place: place.clone(),
+            facts: examine(place),
+        })
+        .collect();
+    let intact: Vec<(usize, &Facts)> = found
+        .iter()
+        .enumerate()
+        .filter_map(|(at, found)| Some((at, found.facts.as_ref().ok()?)))
+        .collect();
     if let [(first, one), others @ ..] = intact.as_slice()
-        && let Some((second, other)) = others.iter().find(|(_, other)| other.identity.cluster_id != one.identity.cluster_id)
+        && let Some((second, other)) = others
+            .iter()
+            .find(|(_, other)| other.identity.cluster_id != one.identity.cluster_id)
     {
         let path = |at: usize| found[at].place.data_dir.display().to_string();
         return Err(RecoveryError::DifferentClusters {
@@ -72,24 +84,46 @@ pub fn plan(places: &[DataPaths]) -> Result<Plan, RecoveryError> {
         });
     }
     // `max_by_key` returns the last of equal items, so the reverse order chooses the first.
-    let best = intact.iter().rev().max_by_key(|(_, facts)| facts.rank()).copied();
+    let best = intact
+        .iter()
+        .rev()
+        .max_by_key(|(_, facts)| facts.rank())
+        .copied();
     let quorum = best.map(|(_, facts)| {
-        let here: BTreeSet<u64> = intact.iter().map(|(_, facts)| facts.identity.member_id).collect();
+        let here: BTreeSet<u64> = intact
+            .iter()
+            .map(|(_, facts)| facts.identity.member_id)
+            .collect();
         let voters = facts.configuration.voters.clone();
-        let surviving = voters.iter().copied().filter(|id| here.contains(id)).collect();
+        let surviving = voters
+            .iter()
+            .copied()
+            .filter(|id| here.contains(id))
+            .collect();
         Quorum { voters, surviving }
     });
     let (best, token) = (best.map(|(at, _)| at), best.map(|(_, facts)| token(facts)));
-    Ok(Plan { found, best, quorum, token })
+    Ok(Plan {
+        found,
+        best,
+        quorum,
+        token,
+    })
 }
 
 fn refuse_duplicates(places: &[DataPaths]) -> Result<(), RecoveryError> {
     // Paths that cannot be resolved are reported when they are opened.
     let real = |path: &PathBuf| fs::canonicalize(path).unwrap_or_else(|_| path.clone());
     for (at, place) in places.iter().enumerate() {
-        if let Some(before) = places[..at].iter().find(|before| real(&before.data_dir) == real(&place.data_dir)) {
+        if let Some(before) = places[..at]
+            .iter()
+            .find(|before| real(&before.data_dir) == real(&place.data_dir))
+        {
             let path = |place: &DataPaths| place.data_dir.display().to_string();
-            return Err(RecoveryError::Twice { first: path(before), second: path(place) });
+            return Err(RecoveryError::Twice {
+                first: path(before),
+                second: path(place),
+            });
         }
     }
     Ok(())

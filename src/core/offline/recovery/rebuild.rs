@@ -81,7 +81,10 @@ pub enum Step {
 /// Returns the default token of a cluster that is recovered from this survivor. It differs from the
 /// old cluster's token, and from that of a recovery from a survivor with more or fewer entries.
 pub fn token(facts: &Facts) -> String {
-    format!("recovered-{:x}-{}-{}", facts.identity.cluster_id, facts.last.term, facts.last.index)
+    format!(
+        "recovered-{:x}-{}-{}",
+        facts.identity.cluster_id, facts.last.term, facts.last.index
+    )
 }
 
 /// Creates the new data directory, or with `dry_run` returns what it would contain.
@@ -101,19 +104,30 @@ pub(super) fn rebuild_in_steps(
     if wanted.bump_revision > 0 && !wanted.mark_compacted {
         return Err(RecoveryError::BumpAlone);
     }
-    [&wanted.to.data_dir].into_iter().chain(&wanted.to.wal_dir).try_for_each(|to| refuse_inside(&wanted.from, to))?;
+    [&wanted.to.data_dir]
+        .into_iter()
+        .chain(&wanted.to.wal_dir)
+        .try_for_each(|to| refuse_inside(&wanted.from, to))?;
     let survivor = Survivor::open(&wanted.from)?;
     // Applies the log in memory first, so that errors appear before anything is written.
     let facts = Facts::of(&survivor)?;
     let token = wanted.token.clone().unwrap_or_else(|| token(&facts));
-    let cluster = NewCluster::of(&wanted.name, &wanted.advertise_peer_urls, &wanted.initial_cluster, &token)?;
+    let cluster = NewCluster::of(
+        &wanted.name,
+        &wanted.advertise_peer_urls,
+        &wanted.initial_cluster,
+        &token,
+    )?;
     refuse_old_ids(&cluster, &facts)?;
     let state_bytes = facts.state_bytes + facts.tail_bytes * STATE_PER_LOG;
     let mut rebuilt = Rebuilt {
         cluster_id: cluster.cluster_id,
         member_id: cluster.own,
         token,
-        revision: facts.revision.map(|revision| add_bump(revision, wanted.bump_revision)).transpose()?,
+        revision: facts
+            .revision
+            .map(|revision| add_bump(revision, wanted.bump_revision))
+            .transpose()?,
         needed_bytes: disk_space::needed(state_bytes),
         already: false,
         facts,
@@ -168,15 +182,24 @@ fn add_bump(revision: i64, by: i64) -> Result<i64, RecoveryError> {
 
 /// Refuses a new cluster that shares an id with the old one.
 fn refuse_old_ids(cluster: &NewCluster, facts: &Facts) -> Result<(), RecoveryError> {
-    let is_old = |id| facts.members.iter().any(|old| old.id == id) || facts.identity.member_id == id;
-    if cluster.cluster_id == facts.identity.cluster_id || cluster.members.iter().any(|member| is_old(member.id)) {
-        return Err(RecoveryError::SameIds { cluster: cluster.cluster_id });
+    let is_old =
+        |id| facts.members.iter().any(|old| old.id == id) || facts.identity.member_id == id;
+    if cluster.cluster_id == facts.identity.cluster_id
+        || cluster.members.iter().any(|member| is_old(member.id))
+    {
+        return Err(RecoveryError::SameIds {
+            cluster: cluster.cluster_id,
+        });
     }
     Ok(())
 }
 
 /// Returns whether an earlier run has completed the directory.
-fn is_complete(wanted: &Rebuild, cluster: &NewCluster, dry_run: bool) -> Result<bool, RecoveryError> {
+fn is_complete(
+    wanted: &Rebuild,
+    cluster: &NewCluster,
+    dry_run: bool,
+) -> Result<bool, RecoveryError> {
     let root = &wanted.to.data_dir;
     let path = || root.display().to_string();
     if is_unfinished(root) || is_vacant(root)? {
@@ -187,7 +210,11 @@ fn is_complete(wanted: &Rebuild, cluster: &NewCluster, dry_run: bool) -> Result<
     }
     let found = ReadOnlyDir::open(root)?.identity().clone();
     if (found.cluster_id, found.member_id) != (cluster.cluster_id, cluster.own) {
-        return Err(RecoveryError::Other { path: path(), cluster: found.cluster_id, member: found.member_id });
+        return Err(RecoveryError::Other {
+            path: path(),
+            cluster: found.cluster_id,
+            member: found.member_id,
+        });
     }
     if !dry_run {
         DataDir::open(root, wanted.to.wal_dir.as_deref())?.end_filling()?;

@@ -30,11 +30,21 @@ impl Replay {
         let mut applier = Applier::open(state.clone())?;
         // The member's own limit is not known here. It may have accepted any learner.
         applier.etcd_settings.learners_max = u64::MAX;
-        Ok(Self { state, applier, bytes: 0, backend })
+        Ok(Self {
+            state,
+            applier,
+            bytes: 0,
+            backend,
+        })
     }
 
     /// Applies the log in memory, up to `bytes_max`. Returns whether it reached the end.
-    pub(crate) fn apply_in_memory(&mut self, log: &dyn LogStore, to: &LogState, bytes_max: u64) -> Result<bool, RecoveryError> {
+    pub(crate) fn apply_in_memory(
+        &mut self,
+        log: &dyn LogStore,
+        to: &LogState,
+        bytes_max: u64,
+    ) -> Result<bool, RecoveryError> {
         while self.applier.applied().index < to.last.index {
             if self.bytes >= bytes_max {
                 return Ok(false);
@@ -45,7 +55,11 @@ impl Replay {
     }
 
     /// Applies the whole log and flushes the state to disk.
-    pub(crate) fn apply_to_disk(&mut self, log: &dyn LogStore, to: &LogState) -> Result<(), RecoveryError> {
+    pub(crate) fn apply_to_disk(
+        &mut self,
+        log: &dyn LogStore,
+        to: &LogState,
+    ) -> Result<(), RecoveryError> {
         while self.applier.applied().index < to.last.index {
             self.apply_slice(log, to)?;
             if self.backend.state().active.bytes() >= FLUSH_BYTES {
@@ -56,7 +70,11 @@ impl Replay {
     }
 
     fn apply_slice(&mut self, log: &dyn LogStore, to: &LogState) -> Result<(), RecoveryError> {
-        self.apply(log.entries(self.applier.applied().index + 1, to.last.index + 1, SLICE_BYTES)?)
+        self.apply(log.entries(
+            self.applier.applied().index + 1,
+            to.last.index + 1,
+            SLICE_BYTES,
+        )?)
     }
 
     pub(crate) fn apply(&mut self, entries: Vec<LogEntry>) -> Result<(), RecoveryError> {
@@ -69,7 +87,10 @@ impl Replay {
     }
 
     pub(crate) fn flush(&mut self) -> Result<(), RecoveryError> {
-        let closed = self.applier.close_generation().expect("each generation is written before the next is closed");
+        let closed = self
+            .applier
+            .close_generation()
+            .expect("each generation is written before the next is closed");
         let flush = Flush::new(closed.state, closed.generation, None);
         flush.commit()?;
         flush.finish(&self.backend);
@@ -79,9 +100,25 @@ impl Replay {
 
 /// Converts a log entry for the state machine.
 fn as_committed(entry: LogEntry) -> Committed {
-    let LogEntry { index, term, kind, data, context } = entry;
+    let LogEntry {
+        index,
+        term,
+        kind,
+        data,
+        context,
+    } = entry;
     match kind {
-        LogKind::Proposal => Committed { index, term, kind: EntryKind::Proposal, data },
-        LogKind::ConfChange => Committed { index, term, kind: EntryKind::ConfChange, data: context },
+        LogKind::Proposal => Committed {
+            index,
+            term,
+            kind: EntryKind::Proposal,
+            data,
+        },
+        LogKind::ConfChange => Committed {
+            index,
+            term,
+            kind: EntryKind::ConfChange,
+            data: context,
+        },
     }
 }

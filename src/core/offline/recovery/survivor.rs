@@ -14,11 +14,15 @@ use std::{
 use tempfile::TempDir;
 
 use super::{disk_space, error::RecoveryError, replay::Replay};
-use quorate_raft::{AppliedState, HardState, LogEntry, LogFault, LogState, LogStore, LogWrite, recover};
+use quorate_raft::{
+    AppliedState, HardState, LogEntry, LogFault, LogState, LogStore, LogWrite, recover,
+};
 use quorate_state::apply::read_applied;
 use quorate_storage::{
     backend::{Backend, Durable, Lmdb, index},
-    data_dir::{DataDirError, StoredIdentity, notes, paths::stored_log_dir, unchanged::ReadOnlyDir},
+    data_dir::{
+        DataDirError, StoredIdentity, notes, paths::stored_log_dir, unchanged::ReadOnlyDir,
+    },
     wal::EngineLog,
 };
 
@@ -33,7 +37,10 @@ pub struct DataPaths {
 impl DataPaths {
     /// A data directory that contains its log.
     pub fn of(data_dir: &Path) -> Self {
-        Self { data_dir: data_dir.to_path_buf(), wal_dir: None }
+        Self {
+            data_dir: data_dir.to_path_buf(),
+            wal_dir: None,
+        }
     }
 }
 
@@ -60,11 +67,17 @@ impl Survivor {
     pub fn open(place: &DataPaths) -> Result<Self, RecoveryError> {
         let dir = ReadOnlyDir::open(&place.data_dir)?;
         if let Some(reason) = notes::damage(&place.data_dir)? {
-            return Err(DataDirError::MarkedDamaged { path: place.data_dir.display().to_string(), reason }.into());
+            return Err(DataDirError::MarkedDamaged {
+                path: place.data_dir.display().to_string(),
+                reason,
+            }
+            .into());
         }
         let mut state = dir.open_state()?;
         let applied = read_applied(state.read()?.as_ref())?;
-        let scratch = tempfile::Builder::new().prefix("quorate-recover-").tempdir();
+        let scratch = tempfile::Builder::new()
+            .prefix("quorate-recover-")
+            .tempdir();
         let scratch = scratch.map_err(RecoveryError::Scratch)?;
         let (log, log_state) = open_log(place, scratch.path(), &applied)?;
         // The index of an earlier build must be converted, but this directory must not change.
@@ -75,7 +88,15 @@ impl Survivor {
             index::convert(&*state)?;
         }
         let hard_state = log.state()?.hard_state;
-        Ok(Self { state, log, log_state, hard_state, applied, dir, _scratch: scratch })
+        Ok(Self {
+            state,
+            log,
+            log_state,
+            hard_state,
+            applied,
+            dir,
+            _scratch: scratch,
+        })
     }
 
     /// Copies the state to a new file, and applies the whole log to the copy.
@@ -84,7 +105,11 @@ impl Survivor {
         let copy = Arc::new(Lmdb::open(to)?);
         let mut replay = Replay::begin(Arc::new(Backend::open(Arc::clone(&copy) as _)?))?;
         replay.apply_to_disk(self.log.as_ref(), &self.log_state)?;
-        assert_eq!(replay.applier.applied().point(), self.log_state.last, "the whole log is applied");
+        assert_eq!(
+            replay.applier.applied().point(),
+            self.log_state.last,
+            "the whole log is applied"
+        );
         Ok(copy)
     }
 
@@ -94,14 +119,18 @@ impl Survivor {
     }
 }
 
-/// Opens the log through links in `scratch`. Returns it with its state after the repairs of a normal start.
+/// Opens the log through links in `scratch`. Returns it with its state after the repairs of a
+/// normal start.
 pub(crate) fn open_log(
     place: &DataPaths,
     scratch: &Path,
     applied: &AppliedState,
 ) -> Result<(Arc<EngineLog>, LogState), RecoveryError> {
     let folder = stored_log_dir(&place.data_dir, place.wal_dir.as_deref());
-    let log_lost = || DataDirError::LogLost { log: folder.display().to_string(), data_dir: place.data_dir.display().to_string() };
+    let log_lost = || DataDirError::LogLost {
+        log: folder.display().to_string(),
+        data_dir: place.data_dir.display().to_string(),
+    };
     // A member with `--wal-dir` has no such folder in its data directory.
     if folder.try_exists().is_ok_and(|exists| !exists) {
         return Err(log_lost().into());
@@ -109,7 +138,9 @@ pub(crate) fn open_log(
     let log = Arc::new(EngineLog::open_read_only(&folder, scratch)?);
     if log.state()?.is_empty() {
         return Err(match applied.index {
-            0 => RecoveryError::Nothing { path: place.data_dir.display().to_string() },
+            0 => RecoveryError::Nothing {
+                path: place.data_dir.display().to_string(),
+            },
             _ => log_lost().into(),
         });
     }
@@ -121,9 +152,14 @@ pub(crate) fn open_log(
 pub(crate) fn refuse_inside(from: &DataPaths, to: &Path) -> Result<(), RecoveryError> {
     for from in [&from.data_dir].into_iter().chain(&from.wal_dir) {
         // Missing paths are reported when they are opened.
-        let Ok(real_from) = fs::canonicalize(from) else { continue };
+        let Ok(real_from) = fs::canonicalize(from) else {
+            continue;
+        };
         if disk_space::nearest_existing(to)?.starts_with(&real_from) {
-            return Err(RecoveryError::Inside { path: to.display().to_string(), from: from.display().to_string() });
+            return Err(RecoveryError::Inside {
+                path: to.display().to_string(),
+                from: from.display().to_string(),
+            });
         }
     }
     Ok(())

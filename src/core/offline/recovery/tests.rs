@@ -11,7 +11,9 @@ use std::{
 
 use bytes::Bytes;
 use prost::Message as _;
-use quorate_proto::etcdserverpb::{AlarmRequest, AlarmType, LeaseGrantRequest, PutRequest, alarm_request::AlarmAction};
+use quorate_proto::etcdserverpb::{
+    AlarmRequest, AlarmType, LeaseGrantRequest, PutRequest, alarm_request::AlarmAction,
+};
 use tempfile::TempDir;
 
 use super::{force::TERMS_AHEAD, rebuild::rebuild_in_steps, replay::Replay, survivor::Survivor, *};
@@ -20,8 +22,8 @@ use crate::{
     startup::open_member,
 };
 use quorate_raft::{
-    Configuration, HardState, LogEntry, LogKind, LogPoint, LogState, LogStore, LogWrite, MembershipChange, bootstrap,
-    change_entry,
+    Configuration, HardState, LogEntry, LogKind, LogPoint, LogState, LogStore, LogWrite,
+    MembershipChange, bootstrap, change_entry,
 };
 use quorate_state::{
     apply::{Command, Proposal},
@@ -55,13 +57,23 @@ fn urls(id: u64) -> Vec<String> {
 fn command(index: u64) -> Command {
     match index {
         4 => Command::LeaseGrant(LeaseGrantRequest { id: 77, ttl: 600 }),
-        20 => {
-            Command::Alarm(AlarmRequest { action: AlarmAction::Activate as i32, member_id: 2, alarm: AlarmType::Nospace as i32 })
-        }
+        20 => Command::Alarm(AlarmRequest {
+            action: AlarmAction::Activate as i32,
+            member_id: 2,
+            alarm: AlarmType::Nospace as i32,
+        }),
         index => {
             let lease = if index == 5 { 77 } else { 0 };
-            let (key, value) = (Bytes::from(format!("k{index}")), Bytes::from(format!("v{index}")));
-            Command::Put(PutRequest { key, value, lease, ..PutRequest::default() })
+            let (key, value) = (
+                Bytes::from(format!("k{index}")),
+                Bytes::from(format!("v{index}")),
+            );
+            Command::Put(PutRequest {
+                key,
+                value,
+                lease,
+                ..PutRequest::default()
+            })
         }
     }
 }
@@ -70,24 +82,63 @@ fn craft(root: &Path, of: &Crafted) {
     let dir = DataDir::open(root, None).unwrap();
     let state = dir.open_state().unwrap();
     let log = EngineLog::open(dir.log()).unwrap();
-    let member = |id| Member { id, name: format!("m{id}"), peer_urls: urls(id), ..Member::default() };
-    bootstrap(&log, (1..=3).map(|id| (id, member(id).encode().into())).collect()).unwrap();
+    let member = |id| Member {
+        id,
+        name: format!("m{id}"),
+        peer_urls: urls(id),
+        ..Member::default()
+    };
+    bootstrap(
+        &log,
+        (1..=3).map(|id| (id, member(id).encode().into())).collect(),
+    )
+    .unwrap();
     let entry = |(index, &term): (u64, &u64)| {
-        let data = Proposal { id: index, author: Default::default(), command: command(index) }.encode();
-        LogEntry { index, term, kind: LogKind::Proposal, data, context: Bytes::new() }
+        let data = Proposal {
+            id: index,
+            author: Default::default(),
+            command: command(index),
+        }
+        .encode();
+        LogEntry {
+            index,
+            term,
+            kind: LogKind::Proposal,
+            data,
+            context: Bytes::new(),
+        }
     };
     let entries: Vec<_> = (4..).zip(&of.terms).map(entry).collect();
     let term = of.terms.iter().copied().max().unwrap_or(1);
-    let hard_state = Some(HardState { term, vote: of.id, commit: of.commit });
-    log.write(&[LogWrite { entries, hard_state, ..LogWrite::default() }]).unwrap();
+    let hard_state = Some(HardState {
+        term,
+        vote: of.id,
+        commit: of.commit,
+    });
+    log.write(&[LogWrite {
+        entries,
+        hard_state,
+        ..LogWrite::default()
+    }])
+    .unwrap();
     let mut replay = Replay::begin(Arc::new(Backend::open(state as _).unwrap())).unwrap();
-    let until = LogPoint { index: of.applied, term: 0 };
+    let until = LogPoint {
+        index: of.applied,
+        term: 0,
+    };
     // One entry per slice, so that the state ends at the right index.
     while replay.applier.applied().index < of.applied {
-        let to = LogState { last: LogPoint { index: replay.applier.applied().index + 1, ..until }, ..LogState::default() };
+        let to = LogState {
+            last: LogPoint {
+                index: replay.applier.applied().index + 1,
+                ..until
+            },
+            ..LogState::default()
+        };
         replay.apply_to_disk(&log, &to).unwrap();
     }
-    dir.set_identity(CLUSTER, of.id, &format!("m{}", of.id)).unwrap();
+    dir.set_identity(CLUSTER, of.id, &format!("m{}", of.id))
+        .unwrap();
 }
 
 /// Returns names, contents, modification times and types of all files.
@@ -96,11 +147,28 @@ fn fingerprint(root: &Path) -> BTreeMap<PathBuf, (u32, u64, u32, i64, i64)> {
     let mut open = vec![root.to_path_buf()];
     while let Some(path) = open.pop() {
         let meta = path.symlink_metadata().unwrap();
-        let sum = if meta.is_file() { crc32c::crc32c(&fs::read(&path).unwrap()) } else { 0 };
+        let sum = if meta.is_file() {
+            crc32c::crc32c(&fs::read(&path).unwrap())
+        } else {
+            0
+        };
         if meta.is_dir() {
-            open.extend(fs::read_dir(&path).unwrap().map(|entry| entry.unwrap().path()));
+            open.extend(
+                fs::read_dir(&path)
+                    .unwrap()
+                    .map(|entry| entry.unwrap().path()),
+            );
         }
-        found.insert(path, (sum, meta.len(), meta.mode(), meta.mtime(), meta.mtime_nsec()));
+        found.insert(
+            path,
+            (
+                sum,
+                meta.len(),
+                meta.mode(),
+                meta.mtime(),
+                meta.mtime_nsec(),
+            ),
+        );
     }
     found
 }
@@ -108,8 +176,13 @@ fn fingerprint(root: &Path) -> BTreeMap<PathBuf, (u32, u64, u32, i64, i64)> {
 /// Creates several directories beside each other.
 fn survivors(all: &[Crafted]) -> (TempDir, Vec<DataPaths>) {
     let root = tempfile::tempdir().unwrap();
-    let places: Vec<_> = all.iter().map(|of| DataPaths::of(&root.path().join(format!("m{}", of.id)))).collect();
-    all.iter().zip(&places).for_each(|(of, place)| craft(&place.data_dir, of));
+    let places: Vec<_> = all
+        .iter()
+        .map(|of| DataPaths::of(&root.path().join(format!("m{}", of.id))))
+        .collect();
+    all.iter()
+        .zip(&places)
+        .for_each(|(of, place)| craft(&place.data_dir, of));
     (root, places)
 }
 
@@ -120,7 +193,10 @@ fn wanted(from: &DataPaths, to: &Path) -> Rebuild {
         to: DataPaths::of(to),
         name: "new".into(),
         advertise_peer_urls: peer_urls.clone(),
-        initial_cluster: vec![InitialMember { name: "new".into(), peer_urls }],
+        initial_cluster: vec![InitialMember {
+            name: "new".into(),
+            peer_urls,
+        }],
         token: None,
         bump_revision: 1000,
         mark_compacted: true,
@@ -139,26 +215,56 @@ fn opened(wanted: &Rebuild, rebuilt: &Rebuilt) -> (Vec<String>, i64, i64, usize,
         ..ServerConfig::default()
     };
     let member = open_member(&config, FileSizes::default()).unwrap();
-    assert_eq!((member.identity.cluster_id, member.identity.member_id), (rebuilt.cluster_id, rebuilt.member_id));
-    assert_eq!(member.applier.applied().configuration.voters, [rebuilt.member_id]);
+    assert_eq!(
+        (member.identity.cluster_id, member.identity.member_id),
+        (rebuilt.cluster_id, rebuilt.member_id)
+    );
+    assert_eq!(
+        member.applier.applied().configuration.voters,
+        [rebuilt.member_id]
+    );
     let state = &member.state;
     let (view, _) = state.store.view_at(0).unwrap();
-    let mut scan = view.scan(&KeyRange::From(Bytes::from_static(b"\0"))).unwrap();
+    let mut scan = view
+        .scan(&KeyRange::From(Bytes::from_static(b"\0")))
+        .unwrap();
     let mut keys = Vec::new();
     while let Some((key, _)) = scan.next_key().unwrap() {
         keys.push(String::from_utf8(key.to_vec()).unwrap());
     }
-    let members = state.members.read().iter().map(|member| member.id).collect();
+    let members = state
+        .members
+        .read()
+        .iter()
+        .map(|member| member.id)
+        .collect();
     let leases = state.lessor.read().len();
     let alarms = state.alarms.read().iter().count();
-    (keys, state.store.current_revision(), state.store.compact_revision(), leases, members, alarms)
+    (
+        keys,
+        state.store.current_revision(),
+        state.store.compact_revision(),
+        leases,
+        members,
+        alarms,
+    )
 }
 
 #[test]
 fn the_newest_term_wins_over_the_longest_log() {
     let (root, places) = survivors(&[
-        Crafted { id: 1, terms: vec![1; 20], commit: 12, applied: 4 },
-        Crafted { id: 2, terms: vec![1, 1, 1, 2], commit: 4, applied: 4 },
+        Crafted {
+            id: 1,
+            terms: vec![1; 20],
+            commit: 12,
+            applied: 4,
+        },
+        Crafted {
+            id: 2,
+            terms: vec![1, 1, 1, 2],
+            commit: 4,
+            applied: 4,
+        },
     ]);
     let before = fingerprint(root.path());
     let plan = plan(&places).unwrap();
@@ -166,22 +272,44 @@ fn the_newest_term_wins_over_the_longest_log() {
     let facts = plan.found[1].facts.as_ref().unwrap();
     assert_eq!((facts.rank(), facts.uncommitted()), ((2, 7), 3));
     let quorum = plan.quorum.unwrap();
-    assert_eq!((quorum.voters.len(), quorum.surviving.as_slice(), quorum.is_lost()), (3, [1, 2].as_slice(), false));
+    assert_eq!(
+        (
+            quorum.voters.len(),
+            quorum.surviving.as_slice(),
+            quorum.is_lost()
+        ),
+        (3, [1, 2].as_slice(), false)
+    );
     assert_eq!(fingerprint(root.path()), before);
 }
 
 #[test]
 fn the_longest_log_wins_within_a_term() {
     let (_root, places) = survivors(&[
-        Crafted { id: 1, terms: vec![1, 2], commit: 5, applied: 5 },
-        Crafted { id: 3, terms: vec![1, 2, 2], commit: 3, applied: 3 },
+        Crafted {
+            id: 1,
+            terms: vec![1, 2],
+            commit: 5,
+            applied: 5,
+        },
+        Crafted {
+            id: 3,
+            terms: vec![1, 2, 2],
+            commit: 3,
+            applied: 3,
+        },
     ]);
     assert_eq!(plan(&places).unwrap().best, Some(1));
 }
 
 #[test]
 fn copies_of_one_member_do_not_form_a_quorum() {
-    let one = || Crafted { id: 1, terms: vec![1], commit: 4, applied: 4 };
+    let one = || Crafted {
+        id: 1,
+        terms: vec![1],
+        commit: 4,
+        applied: 4,
+    };
     let (root, mut places) = survivors(&[one()]);
     assert!(plan(&places).unwrap().quorum.unwrap().is_lost());
     places.push(DataPaths::of(&root.path().join("copy")));
@@ -193,23 +321,61 @@ fn copies_of_one_member_do_not_form_a_quorum() {
 
 #[test]
 fn directories_of_different_clusters_are_refused() {
-    let (root, mut places) = survivors(&[Crafted { id: 1, terms: vec![1], commit: 4, applied: 4 }]);
+    let (root, mut places) = survivors(&[Crafted {
+        id: 1,
+        terms: vec![1],
+        commit: 4,
+        applied: 4,
+    }]);
     let other = root.path().join("other");
-    craft(&other, &Crafted { id: 2, terms: vec![1], commit: 4, applied: 4 });
-    DataDir::open(&other, None).unwrap().set_identity(0xc2, 2, "m2").unwrap();
+    craft(
+        &other,
+        &Crafted {
+            id: 2,
+            terms: vec![1],
+            commit: 4,
+            applied: 4,
+        },
+    );
+    DataDir::open(&other, None)
+        .unwrap()
+        .set_identity(0xc2, 2, "m2")
+        .unwrap();
     places.push(DataPaths::of(&other));
-    let Err(error) = plan(&places) else { panic!("two clusters were mixed") };
-    assert!(error.to_string().contains(" to c1,") && error.to_string().contains(" to c2"), "{error}");
+    let Err(error) = plan(&places) else {
+        panic!("two clusters were mixed")
+    };
+    assert!(
+        error.to_string().contains(" to c1,") && error.to_string().contains(" to c2"),
+        "{error}"
+    );
 }
 
 #[test]
 fn damaged_and_running_survivors_are_reported() {
     let (_root, places) = survivors(&[
-        Crafted { id: 1, terms: vec![1; 9], commit: 9, applied: 4 },
-        Crafted { id: 2, terms: vec![1; 5], commit: 8, applied: 8 },
-        Crafted { id: 3, terms: vec![1; 3], commit: 6, applied: 6 },
+        Crafted {
+            id: 1,
+            terms: vec![1; 9],
+            commit: 9,
+            applied: 4,
+        },
+        Crafted {
+            id: 2,
+            terms: vec![1; 5],
+            commit: 8,
+            applied: 8,
+        },
+        Crafted {
+            id: 3,
+            terms: vec![1; 3],
+            commit: 6,
+            applied: 6,
+        },
     ]);
-    let log = places[0].data_dir.join("member/wal/0000000000000001.raftlog");
+    let log = places[0]
+        .data_dir
+        .join("member/wal/0000000000000001.raftlog");
     let mut bytes = fs::read(&log).unwrap();
     let at = bytes.windows(3).position(|three| three == b"v10").unwrap();
     bytes[at] ^= 1;
@@ -217,27 +383,59 @@ fn damaged_and_running_survivors_are_reported() {
     let _running = DataDir::open(&places[1].data_dir, None).unwrap();
     let plan = plan(&places).unwrap();
     let text = |at: usize| plan.found[at].facts.as_ref().unwrap_err().to_string();
-    assert!(text(0).contains("damaged") && text(0).contains("m1"), "{}", text(0));
+    assert!(
+        text(0).contains("damaged") && text(0).contains("m1"),
+        "{}",
+        text(0)
+    );
     assert!(text(1).contains("used by another process"), "{}", text(1));
     assert_eq!(plan.best, Some(2));
     let to = places[0].data_dir.with_file_name("new");
-    assert!(rebuild(&wanted(&places[0], &to), false).is_err() && rebuild(&wanted(&places[1], &to), false).is_err());
+    assert!(
+        rebuild(&wanted(&places[0], &to), false).is_err()
+            && rebuild(&wanted(&places[1], &to), false).is_err()
+    );
     assert!(!to.exists());
 }
 
 #[test]
 fn a_torn_last_record_is_not_repaired_on_disk() {
-    let (root, places) = survivors(&[Crafted { id: 1, terms: vec![1; 5], commit: 4, applied: 4 }]);
+    let (root, places) = survivors(&[Crafted {
+        id: 1,
+        terms: vec![1; 5],
+        commit: 4,
+        applied: 4,
+    }]);
     let dir = &places[0].data_dir;
     {
         let log = EngineLog::open(&dir.join("member/wal")).unwrap();
-        let data = Proposal { id: 9, author: Default::default(), command: command(9) }.encode();
-        let entry = LogEntry { index: 9, term: 1, kind: LogKind::Proposal, data, context: Bytes::new() };
-        log.write(&[LogWrite { entries: vec![entry], ..LogWrite::default() }]).unwrap();
+        let data = Proposal {
+            id: 9,
+            author: Default::default(),
+            command: command(9),
+        }
+        .encode();
+        let entry = LogEntry {
+            index: 9,
+            term: 1,
+            kind: LogKind::Proposal,
+            data,
+            context: Bytes::new(),
+        };
+        log.write(&[LogWrite {
+            entries: vec![entry],
+            ..LogWrite::default()
+        }])
+        .unwrap();
     }
     let log = dir.join("member/wal/0000000000000001.raftlog");
     let length = fs::metadata(&log).unwrap().len();
-    fs::OpenOptions::new().write(true).open(&log).unwrap().set_len(length - 3).unwrap();
+    fs::OpenOptions::new()
+        .write(true)
+        .open(&log)
+        .unwrap()
+        .set_len(length - 3)
+        .unwrap();
     // A power failure also removes the end mark, which is not synced.
     fs::remove_file(dir.join("member/wal/durable")).unwrap();
     let before = fingerprint(root.path());
@@ -248,18 +446,29 @@ fn a_torn_last_record_is_not_repaired_on_disk() {
 #[test]
 fn the_whole_log_is_kept_and_old_revisions_are_compacted() {
     let terms = [vec![1; 9], vec![2; 8]].concat();
-    let (root, places) = survivors(&[Crafted { id: 1, terms, commit: 10, applied: 7 }]);
+    let (root, places) = survivors(&[Crafted {
+        id: 1,
+        terms,
+        commit: 10,
+        applied: 7,
+    }]);
     let before = fingerprint(&places[0].data_dir);
     let wanted = wanted(&places[0], &root.path().join("new"));
     let dry = rebuild(&wanted, true).unwrap();
     assert!(!wanted.to.data_dir.exists());
     assert_eq!(dry.facts.alarms.len(), 1);
     let rebuilt = rebuild(&wanted, false).unwrap();
-    assert_eq!((dry.cluster_id, dry.revision), (rebuilt.cluster_id, rebuilt.revision));
+    assert_eq!(
+        (dry.cluster_id, dry.revision),
+        (rebuilt.cluster_id, rebuilt.revision)
+    );
     assert_eq!(fingerprint(&places[0].data_dir), before);
     let (mut keys, revision, compact, leases, members, alarms) = opened(&wanted, &rebuilt);
     keys.sort_by_key(|key| key[1..].parse::<u64>().unwrap());
-    assert_eq!(keys, (5..20).map(|index| format!("k{index}")).collect::<Vec<_>>());
+    assert_eq!(
+        keys,
+        (5..20).map(|index| format!("k{index}")).collect::<Vec<_>>()
+    );
     assert_eq!((revision, compact, leases, alarms), (1016, 1016, 1, 0));
     assert_eq!(members, [rebuilt.member_id]);
     assert_ne!(rebuilt.cluster_id, CLUSTER);
@@ -267,21 +476,46 @@ fn the_whole_log_is_kept_and_old_revisions_are_compacted() {
 
 #[test]
 fn recovery_completes_after_an_interruption_at_any_step() {
-    let (root, places) = survivors(&[Crafted { id: 1, terms: vec![1; 2], commit: 4, applied: 4 }]);
-    for last in [Step::Begun, Step::Copied, Step::Rewritten, Step::Installed, Step::Logged, Step::Identified] {
+    let (root, places) = survivors(&[Crafted {
+        id: 1,
+        terms: vec![1; 2],
+        commit: 4,
+        applied: 4,
+    }]);
+    for last in [
+        Step::Begun,
+        Step::Copied,
+        Step::Rewritten,
+        Step::Installed,
+        Step::Logged,
+        Step::Identified,
+    ] {
         let wanted = wanted(&places[0], &root.path().join(format!("{last:?}")));
         let stopped = rebuild_in_steps(&wanted, false, &mut |step| {
-            if step == last { Err(RecoveryError::Interrupted) } else { Ok(()) }
+            if step == last {
+                Err(RecoveryError::Interrupted)
+            } else {
+                Ok(())
+            }
         });
-        assert!(matches!(stopped, Err(RecoveryError::Interrupted)), "{last:?}");
-        let config = ServerConfig { data_dir: wanted.to.data_dir.clone(), ..ServerConfig::default() };
+        assert!(
+            matches!(stopped, Err(RecoveryError::Interrupted)),
+            "{last:?}"
+        );
+        let config = ServerConfig {
+            data_dir: wanted.to.data_dir.clone(),
+            ..ServerConfig::default()
+        };
         let started = open_member(&config, FileSizes::default());
         if last == Step::Identified {
             assert!(started.is_ok());
             drop(started);
         } else {
             let text = started.err().unwrap().to_string();
-            assert!(text.contains("is incomplete") && text.contains("again"), "{last:?}: {text}");
+            assert!(
+                text.contains("is incomplete") && text.contains("again"),
+                "{last:?}: {text}"
+            );
         }
         let rebuilt = rebuild(&wanted, false).unwrap();
         assert_eq!(rebuilt.already, last == Step::Identified);
@@ -294,29 +528,62 @@ fn recovery_completes_after_an_interruption_at_any_step() {
 #[test]
 fn non_empty_directories_are_not_changed() {
     let (root, places) = survivors(&[
-        Crafted { id: 1, terms: vec![1], commit: 4, applied: 4 },
-        Crafted { id: 2, terms: vec![1], commit: 4, applied: 4 },
+        Crafted {
+            id: 1,
+            terms: vec![1],
+            commit: 4,
+            applied: 4,
+        },
+        Crafted {
+            id: 2,
+            terms: vec![1],
+            commit: 4,
+            applied: 4,
+        },
     ]);
     let before = fingerprint(&places[1].data_dir);
-    assert!(matches!(rebuild(&wanted(&places[0], &places[1].data_dir), false), Err(RecoveryError::Other { member: 2, .. })));
+    assert!(matches!(
+        rebuild(&wanted(&places[0], &places[1].data_dir), false),
+        Err(RecoveryError::Other { member: 2, .. })
+    ));
     assert_eq!(fingerprint(&places[1].data_dir), before);
     let inside = places[0].data_dir.join("deep/new");
-    assert!(matches!(rebuild(&wanted(&places[0], &inside), false), Err(RecoveryError::Inside { .. })));
+    assert!(matches!(
+        rebuild(&wanted(&places[0], &inside), false),
+        Err(RecoveryError::Inside { .. })
+    ));
     let full = root.path().join("full");
     fs::create_dir(&full).unwrap();
     fs::write(full.join("letter"), "dear").unwrap();
-    assert!(rebuild(&wanted(&places[0], &full), false).unwrap_err().to_string().contains("not empty"));
+    assert!(
+        rebuild(&wanted(&places[0], &full), false)
+            .unwrap_err()
+            .to_string()
+            .contains("not empty")
+    );
     let mut elsewhere = wanted(&places[0], &root.path().join("new"));
     elsewhere.to.wal_dir = Some(full.clone());
-    assert!(rebuild(&elsewhere, false).unwrap_err().to_string().contains("not empty"));
+    assert!(
+        rebuild(&elsewhere, false)
+            .unwrap_err()
+            .to_string()
+            .contains("not empty")
+    );
     assert_eq!(fs::read(full.join("letter")).unwrap(), b"dear");
 }
 
 #[test]
 fn all_members_of_a_new_cluster_get_the_same_data() {
-    let (root, places) = survivors(&[Crafted { id: 1, terms: vec![1], commit: 4, applied: 3 }]);
-    let initial =
-        |name: &str, port: u16| InitialMember { name: name.into(), peer_urls: vec![format!("http://127.0.0.1:{port}")] };
+    let (root, places) = survivors(&[Crafted {
+        id: 1,
+        terms: vec![1],
+        commit: 4,
+        applied: 3,
+    }]);
+    let initial = |name: &str, port: u16| InitialMember {
+        name: name.into(),
+        peer_urls: vec![format!("http://127.0.0.1:{port}")],
+    };
     let list = vec![initial("a", 11), initial("b", 12), initial("c", 13)];
     let made: Vec<_> = list
         .iter()
@@ -330,27 +597,64 @@ fn all_members_of_a_new_cluster_get_the_same_data() {
             rebuild(&wanted, false).unwrap()
         })
         .collect();
-    assert!(made.iter().all(|one| one.cluster_id == made[0].cluster_id && one.revision == made[0].revision));
+    assert!(
+        made.iter()
+            .all(|one| one.cluster_id == made[0].cluster_id && one.revision == made[0].revision)
+    );
     let ids: std::collections::BTreeSet<_> = made.iter().map(|one| one.member_id).collect();
     assert_eq!(ids.len(), 3);
 }
 
 #[test]
 fn old_ids_are_refused() {
-    let (root, places) = survivors(&[Crafted { id: 1, terms: vec![1], commit: 4, applied: 4 }]);
+    let (root, places) = survivors(&[Crafted {
+        id: 1,
+        terms: vec![1],
+        commit: 4,
+        applied: 4,
+    }]);
     let first = wanted(&places[0], &root.path().join("new"));
     let rebuilt = rebuild(&first, false).unwrap();
-    let again = Rebuild { token: Some(rebuilt.token), ..wanted(&first.to, &root.path().join("newer")) };
-    assert!(matches!(rebuild(&again, false), Err(RecoveryError::SameIds { .. })));
-    assert!(rebuild(&Rebuild { token: None, ..again }, false).is_ok());
+    let again = Rebuild {
+        token: Some(rebuilt.token),
+        ..wanted(&first.to, &root.path().join("newer"))
+    };
+    assert!(matches!(
+        rebuild(&again, false),
+        Err(RecoveryError::SameIds { .. })
+    ));
+    assert!(
+        rebuild(
+            &Rebuild {
+                token: None,
+                ..again
+            },
+            false
+        )
+        .is_ok()
+    );
 }
 
 #[test]
 fn bumped_revision_needs_compaction() {
-    let (root, places) = survivors(&[Crafted { id: 1, terms: vec![1], commit: 4, applied: 4 }]);
-    let alone = Rebuild { mark_compacted: false, ..wanted(&places[0], &root.path().join("new")) };
-    assert!(matches!(rebuild(&alone, false), Err(RecoveryError::BumpAlone)));
-    let neither = Rebuild { bump_revision: 0, ..alone };
+    let (root, places) = survivors(&[Crafted {
+        id: 1,
+        terms: vec![1],
+        commit: 4,
+        applied: 4,
+    }]);
+    let alone = Rebuild {
+        mark_compacted: false,
+        ..wanted(&places[0], &root.path().join("new"))
+    };
+    assert!(matches!(
+        rebuild(&alone, false),
+        Err(RecoveryError::BumpAlone)
+    ));
+    let neither = Rebuild {
+        bump_revision: 0,
+        ..alone
+    };
     assert_eq!(rebuild(&neither, false).unwrap().revision, Some(1));
 }
 
@@ -364,14 +668,40 @@ fn forced(place: &DataPaths, own: u64) -> Result<(Vec<u64>, LogState), RecoveryE
 
 #[test]
 fn forced_cluster_keeps_the_whole_log() {
-    let (_root, places) = survivors(&[Crafted { id: 2, terms: vec![1, 1, 1, 4], commit: 4, applied: 3 }]);
+    let (_root, places) = survivors(&[Crafted {
+        id: 2,
+        terms: vec![1, 1, 1, 4],
+        commit: 4,
+        applied: 3,
+    }]);
     let (others, state) = forced(&places[0], 2).unwrap();
     assert_eq!(others, [1, 3]);
     let term = 4 + TERMS_AHEAD;
-    assert_eq!((state.last, state.hard_state), (LogPoint { index: 9, term }, HardState { term, vote: 2, commit: 9 }));
+    assert_eq!(
+        (state.last, state.hard_state),
+        (
+            LogPoint { index: 9, term },
+            HardState {
+                term,
+                vote: 2,
+                commit: 9
+            }
+        )
+    );
     let facts = Facts::of(&Survivor::open(&places[0]).unwrap()).unwrap();
-    assert_eq!((facts.configuration.voters, facts.members.len(), facts.revision), (vec![2], 1, Some(4)));
-    assert_eq!(forced(&places[0], 2).unwrap(), (vec![], state), "nothing is left to do");
+    assert_eq!(
+        (
+            facts.configuration.voters,
+            facts.members.len(),
+            facts.revision
+        ),
+        (vec![2], 1, Some(4))
+    );
+    assert_eq!(
+        forced(&places[0], 2).unwrap(),
+        (vec![], state),
+        "nothing is left to do"
+    );
 }
 
 /// Appends the addition of member 4 as a learner to its own log: the survivor of a cluster that was
@@ -380,50 +710,123 @@ fn added_as_learner(place: &DataPaths) {
     let dir = DataDir::open(&place.data_dir, None).unwrap();
     let log = EngineLog::open(dir.log()).unwrap();
     let LogPoint { index, term } = log.state().unwrap().last;
-    let learner = Member { id: 4, peer_urls: urls(4), is_learner: true, ..Member::default() };
+    let learner = Member {
+        id: 4,
+        peer_urls: urls(4),
+        is_learner: true,
+        ..Member::default()
+    };
     let mut change = MemberChange::new(Operation::Add, learner);
     change.learners_max = 1;
-    let entry = change_entry(index + 1, term, MembershipChange::AddLearner(4), change.encode_to_vec().into());
-    log.write(&[LogWrite { entries: vec![entry], ..LogWrite::default() }]).unwrap();
+    let entry = change_entry(
+        index + 1,
+        term,
+        MembershipChange::AddLearner(4),
+        change.encode_to_vec().into(),
+    );
+    log.write(&[LogWrite {
+        entries: vec![entry],
+        ..LogWrite::default()
+    }])
+    .unwrap();
 }
 
 #[test]
 fn forced_learner_becomes_the_only_voter() {
-    let (root, places) = survivors(&[Crafted { id: 4, terms: vec![1, 1], commit: 5, applied: 4 }]);
+    let (root, places) = survivors(&[Crafted {
+        id: 4,
+        terms: vec![1, 1],
+        commit: 5,
+        applied: 4,
+    }]);
     added_as_learner(&places[0]);
     let found = plan(&places).unwrap();
     let before = found.found[0].facts.as_ref().unwrap();
-    assert_eq!((&before.configuration.voters[..], &before.configuration.learners[..]), (&[1, 2, 3][..], &[4][..]));
-    assert!(found.quorum.unwrap().surviving.is_empty(), "it does not count as one of the voters");
+    assert_eq!(
+        (
+            &before.configuration.voters[..],
+            &before.configuration.learners[..]
+        ),
+        (&[1, 2, 3][..], &[4][..])
+    );
+    assert!(
+        found.quorum.unwrap().surviving.is_empty(),
+        "it does not count as one of the voters"
+    );
 
     let rebuilt = rebuild(&wanted(&places[0], &root.path().join("new")), false).unwrap();
-    let after = Facts::of(&Survivor::open(&DataPaths::of(&root.path().join("new"))).unwrap()).unwrap();
-    assert_eq!(after.configuration, Configuration { voters: vec![rebuilt.member_id], ..Configuration::default() });
-    assert!(matches!(&after.members[..], [own] if own.id == rebuilt.member_id && !own.is_learner), "{after:?}");
+    let after =
+        Facts::of(&Survivor::open(&DataPaths::of(&root.path().join("new"))).unwrap()).unwrap();
+    assert_eq!(
+        after.configuration,
+        Configuration {
+            voters: vec![rebuilt.member_id],
+            ..Configuration::default()
+        }
+    );
+    assert!(
+        matches!(&after.members[..], [own] if own.id == rebuilt.member_id && !own.is_learner),
+        "{after:?}"
+    );
 
     assert_eq!(forced(&places[0], 4).unwrap().0, [1, 2, 3]);
     let after = Facts::of(&Survivor::open(&places[0]).unwrap()).unwrap();
-    assert_eq!(after.configuration, Configuration { voters: vec![4], ..Configuration::default() });
-    assert!(matches!(&after.members[..], [own] if own.id == 4 && !own.is_learner), "{after:?}");
-    assert_eq!(forced(&places[0], 4).unwrap().0, Vec::<u64>::new(), "nothing is left to do");
+    assert_eq!(
+        after.configuration,
+        Configuration {
+            voters: vec![4],
+            ..Configuration::default()
+        }
+    );
+    assert!(
+        matches!(&after.members[..], [own] if own.id == 4 && !own.is_learner),
+        "{after:?}"
+    );
+    assert_eq!(
+        forced(&places[0], 4).unwrap().0,
+        Vec::<u64>::new(),
+        "nothing is left to do"
+    );
 }
 
 #[test]
 fn removed_members_cannot_force_a_new_cluster() {
-    let (_root, places) = survivors(&[Crafted { id: 2, terms: vec![1], commit: 4, applied: 3 }]);
-    assert!(matches!(forced(&places[0], 7), Err(RecoveryError::NoMember { member: 7 })));
+    let (_root, places) = survivors(&[Crafted {
+        id: 2,
+        terms: vec![1],
+        commit: 4,
+        applied: 3,
+    }]);
+    assert!(matches!(
+        forced(&places[0], 7),
+        Err(RecoveryError::NoMember { member: 7 })
+    ));
     assert_eq!(Survivor::open(&places[0]).unwrap().log_state.last.index, 4);
 }
 
 #[test]
 fn start_and_recovery_report_a_lost_log_alike() {
-    let (_root, places) = survivors(&[Crafted { id: 1, terms: vec![1], commit: 4, applied: 4 }]);
+    let (_root, places) = survivors(&[Crafted {
+        id: 1,
+        terms: vec![1],
+        commit: 4,
+        applied: 4,
+    }]);
     for entry in fs::read_dir(places[0].data_dir.join("member/wal")).unwrap() {
         fs::remove_file(entry.unwrap().path()).unwrap();
     }
     let recovered = Survivor::open(&places[0]).err().unwrap().to_string();
-    let config = ServerConfig { data_dir: places[0].data_dir.clone(), ..ServerConfig::default() };
-    let started = open_member(&config, FileSizes::default()).err().unwrap().to_string();
+    let config = ServerConfig {
+        data_dir: places[0].data_dir.clone(),
+        ..ServerConfig::default()
+    };
+    let started = open_member(&config, FileSizes::default())
+        .err()
+        .unwrap()
+        .to_string();
     assert_eq!(recovered, started);
-    assert!(started.contains("is empty, but the state in") && started.contains("put it back"), "{started}");
+    assert!(
+        started.contains("is empty, but the state in") && started.contains("put it back"),
+        "{started}"
+    );
 }

@@ -12,7 +12,10 @@ use futures_util::future::try_join_all;
 use http::{Method, Response, StatusCode, header::AUTHORIZATION, request};
 use prost::Message;
 use quorate_proto::{
-    etcdserverpb::{LeaseKeepAliveRequest, LeaseKeepAliveResponse, LeaseTimeToLiveRequest, LeaseTimeToLiveResponse},
+    etcdserverpb::{
+        LeaseKeepAliveRequest, LeaseKeepAliveResponse, LeaseTimeToLiveRequest,
+        LeaseTimeToLiveResponse,
+    },
     peer::{self as wire, PromoteVerdict},
 };
 use serde::{Deserialize, Serialize};
@@ -28,8 +31,16 @@ const HASH_ATTEMPTS: (usize, Duration) = (20, Duration::from_millis(100));
 
 /// The refusals of a promotion, with the status and the text by which etcd recognizes them.
 pub(super) const PROMOTE_REFUSALS: [(PromoteVerdict, StatusCode, &str); 5] = [
-    (PromoteVerdict::MemberNotFound, StatusCode::NOT_FOUND, "membership: ID not found"),
-    (PromoteVerdict::MemberNotLearner, StatusCode::PRECONDITION_FAILED, "membership: can only promote a learner member"),
+    (
+        PromoteVerdict::MemberNotFound,
+        StatusCode::NOT_FOUND,
+        "membership: ID not found",
+    ),
+    (
+        PromoteVerdict::MemberNotLearner,
+        StatusCode::PRECONDITION_FAILED,
+        "membership: can only promote a learner member",
+    ),
     (
         PromoteVerdict::LearnerNotReady,
         StatusCode::PRECONDITION_FAILED,
@@ -40,7 +51,11 @@ pub(super) const PROMOTE_REFUSALS: [(PromoteVerdict, StatusCode, &str); 5] = [
         StatusCode::INTERNAL_SERVER_ERROR,
         "etcdserver: re-configuration failed due to not enough started members",
     ),
-    (PromoteVerdict::NotLeader, StatusCode::INTERNAL_SERVER_ERROR, "etcdserver: not leader"),
+    (
+        PromoteVerdict::NotLeader,
+        StatusCode::INTERNAL_SERVER_ERROR,
+        "etcdserver: not leader",
+    ),
 ];
 
 /// The body of a request to `/leases/internal`.
@@ -76,77 +91,144 @@ impl HttpPeer {
     /// Renews the first leases of `ids`. Returns their TTLs in seconds, or 0 for an unknown one.
     pub(in crate::peer) async fn renew(&self, ids: &[i64]) -> Result<Vec<i64>, Status> {
         let renew = async |&id| {
-            let renewed = self.lease_call::<LeaseKeepAliveResponse>("/leases", &LeaseKeepAliveRequest { id }).await?;
+            let renewed = self
+                .lease_call::<LeaseKeepAliveResponse>("/leases", &LeaseKeepAliveRequest { id })
+                .await?;
             Ok(renewed.map_or(0, |renewed| renewed.ttl))
         };
         try_join_all(ids.iter().take(RENEWALS_AT_ONCE).map(renew)).await
     }
 
-    pub(in crate::peer) async fn time_to_live(&self, id: i64, keys: bool) -> Result<wire::LeaseTimeToLiveReply, Status> {
-        let request = TimeToLiveRequest { request: LeaseTimeToLiveRequest { id, keys } };
+    pub(in crate::peer) async fn time_to_live(
+        &self,
+        id: i64,
+        keys: bool,
+    ) -> Result<wire::LeaseTimeToLiveReply, Status> {
+        let request = TimeToLiveRequest {
+            request: LeaseTimeToLiveRequest { id, keys },
+        };
         Ok(match self.lease_call("/leases/internal", &request).await? {
-            Some(TimeToLiveResponse { response }) => {
-                wire::LeaseTimeToLiveReply { ttl_secs: response.ttl, granted_ttl_secs: response.granted_ttl, keys: response.keys }
-            }
-            None => wire::LeaseTimeToLiveReply { ttl_secs: -1, ..Default::default() },
+            Some(TimeToLiveResponse { response }) => wire::LeaseTimeToLiveReply {
+                ttl_secs: response.ttl,
+                granted_ttl_secs: response.granted_ttl,
+                keys: response.keys,
+            },
+            None => wire::LeaseTimeToLiveReply {
+                ttl_secs: -1,
+                ..Default::default()
+            },
         })
     }
 
     /// Returns `None` if the lease does not exist.
-    async fn lease_call<A: Message + Default>(&self, path: &str, request: &impl Message) -> Result<Option<A>, Status> {
-        let response = self.ask(self.request(Method::POST, path), request.encode_to_vec()).await?;
+    async fn lease_call<A: Message + Default>(
+        &self,
+        path: &str,
+        request: &impl Message,
+    ) -> Result<Option<A>, Status> {
+        let response = self
+            .ask(self.request(Method::POST, path), request.encode_to_vec())
+            .await?;
         match response.status() {
-            StatusCode::OK => A::decode(response.into_body()).map(Some).map_err(|error| Status::unavailable(error.to_string())),
+            StatusCode::OK => A::decode(response.into_body())
+                .map(Some)
+                .map_err(|error| Status::unavailable(error.to_string())),
             // Any other program at this address would answer so too, but with another text.
             StatusCode::NOT_FOUND if response.body().starts_with(b"lease not found") => Ok(None),
             _ => Err(Status::unavailable(refusal(&response))),
         }
     }
 
-    /// Asks the leader for a promotion. etcd checks the permission again, so it needs the client's token.
-    pub(in crate::peer) async fn promote(&self, id: u64, token: Option<String>) -> Result<PromoteVerdict, Status> {
+    /// Asks the leader for a promotion. etcd checks the permission again, so it needs the client's
+    /// token.
+    pub(in crate::peer) async fn promote(
+        &self,
+        id: u64,
+        token: Option<String>,
+    ) -> Result<PromoteVerdict, Status> {
         let request = self.request(Method::POST, &format!("/members/promote/{id}"));
-        let response =
-            self.ask(token.into_iter().fold(request, |request, token| request.header(AUTHORIZATION, token)), Vec::new()).await?;
+        let response = self
+            .ask(
+                token.into_iter().fold(request, |request, token| {
+                    request.header(AUTHORIZATION, token)
+                }),
+                Vec::new(),
+            )
+            .await?;
         let text = String::from_utf8_lossy(response.body());
-        match PROMOTE_REFUSALS.iter().find(|(.., known)| text.trim().ends_with(known)) {
+        match PROMOTE_REFUSALS
+            .iter()
+            .find(|(.., known)| text.trim().ends_with(known))
+        {
             _ if response.status() == StatusCode::OK => Ok(PromoteVerdict::Promoted),
             Some((verdict, ..)) => Ok(*verdict),
             None => Err(Status::unavailable(refusal(&response))),
         }
     }
 
-    /// Asks for a hash. `FailedPrecondition` if the revision is compacted, and `Unimplemented` for the
-    /// hash of changes.
-    pub(in crate::peer) async fn hash(&self, cluster_id: u64, scope: HashScope) -> Result<wire::HashReply, Status> {
+    /// Asks for a hash. `FailedPrecondition` if the revision is compacted, and `Unimplemented` for
+    /// the hash of changes.
+    pub(in crate::peer) async fn hash(
+        &self,
+        cluster_id: u64,
+        scope: HashScope,
+    ) -> Result<wire::HashReply, Status> {
         // For the revision of a recent compaction, etcd returns the hash that it made then.
         let (HashScope::History(revision) | HashScope::Compaction(revision)) = scope else {
             return Err(Status::unimplemented("etcd hashes only its whole history"));
         };
-        let HashResponse { hash, compact_revision, .. } = self.hash_at(cluster_id, revision).await?;
-        Ok(wire::HashReply { hash, compact_revision })
+        let HashResponse {
+            hash,
+            compact_revision,
+            ..
+        } = self.hash_at(cluster_id, revision).await?;
+        Ok(wire::HashReply {
+            hash,
+            compact_revision,
+        })
     }
 
     /// Revision 0 is the current one.
-    pub(in crate::peer) async fn hash_at(&self, cluster_id: u64, revision: i64) -> Result<HashResponse, Status> {
+    pub(in crate::peer) async fn hash_at(
+        &self,
+        cluster_id: u64,
+        revision: i64,
+    ) -> Result<HashResponse, Status> {
         let mut attempts = HASH_ATTEMPTS.0;
         loop {
-            let request = self.request(Method::GET, "/members/hashkv").header(CLUSTER_ID, format!("{cluster_id:x}"));
-            let response = self.ask(request, serde_json::to_vec(&Revision { revision }).expect("a number is JSON")).await?;
+            let request = self
+                .request(Method::GET, "/members/hashkv")
+                .header(CLUSTER_ID, format!("{cluster_id:x}"));
+            let response = self
+                .ask(
+                    request,
+                    serde_json::to_vec(&Revision { revision }).expect("a number is JSON"),
+                )
+                .await?;
             attempts -= 1;
             match (
-                serde_json::from_slice(response.body()).ok().filter(|_| response.status() == StatusCode::OK),
+                serde_json::from_slice(response.body())
+                    .ok()
+                    .filter(|_| response.status() == StatusCode::OK),
                 refusal(&response),
             ) {
                 (Some(response), _) => return Ok(response),
-                (None, text) if text.contains("future revision") && attempts > 0 => tokio::time::sleep(HASH_ATTEMPTS.1).await,
-                (None, text) if text.contains("compacted") => return Err(Status::failed_precondition(text)),
+                (None, text) if text.contains("future revision") && attempts > 0 => {
+                    tokio::time::sleep(HASH_ATTEMPTS.1).await
+                }
+                (None, text) if text.contains("compacted") => {
+                    return Err(Status::failed_precondition(text));
+                }
                 (None, text) => return Err(Status::unavailable(text)),
             }
         }
     }
 
-    async fn ask(&self, request: request::Builder, body: Vec<u8>) -> Result<Response<Bytes>, Status> {
+    async fn ask(
+        &self,
+        request: request::Builder,
+        body: Vec<u8>,
+    ) -> Result<Response<Bytes>, Status> {
         self.call(request, body).await.map_err(Status::unavailable)
     }
 }

@@ -48,7 +48,10 @@ pub(crate) struct Versions {
 impl HttpPeer {
     pub(in crate::peer) fn new(connector: Connector) -> Self {
         let mut builder = Client::builder(TokioExecutor::new());
-        builder.pool_timer(TokioTimer::new()).pool_idle_timeout(IDLE_MAX).pool_max_idle_per_host(REQUESTS_MAX);
+        builder
+            .pool_timer(TokioTimer::new())
+            .pool_idle_timeout(IDLE_MAX)
+            .pool_max_idle_per_host(REQUESTS_MAX);
         Self {
             uri: connector.uri(),
             client: builder.build(connector.with_http_1()),
@@ -57,44 +60,87 @@ impl HttpPeer {
     }
 
     pub(super) fn request(&self, method: Method, path: &str) -> request::Builder {
-        let (scheme, host) = (self.uri.scheme_str().unwrap_or_default(), self.uri.authority().map_or("", |host| host.as_str()));
-        Request::builder().method(method).uri(format!("{scheme}://{host}{path}"))
+        let (scheme, host) = (
+            self.uri.scheme_str().unwrap_or_default(),
+            self.uri.authority().map_or("", |host| host.as_str()),
+        );
+        Request::builder()
+            .method(method)
+            .uri(format!("{scheme}://{host}{path}"))
     }
 
     /// Sends a request, and returns when the head of its response has arrived.
-    pub(super) async fn open(&self, request: request::Builder, body: Body) -> Result<Response<Incoming>, String> {
+    pub(super) async fn open(
+        &self,
+        request: request::Builder,
+        body: Body,
+    ) -> Result<Response<Incoming>, String> {
         let request = request.body(body).map_err(|error| error.to_string())?;
-        self.client.request(request).await.map_err(|error| causes(&error))
+        self.client
+            .request(request)
+            .await
+            .map_err(|error| causes(&error))
     }
 
     /// Sends a short request, and reads its whole response.
-    pub(super) async fn call(&self, request: request::Builder, body: Vec<u8>) -> Result<Response<Bytes>, String> {
-        let _turn = self.turns.acquire().await.expect("the semaphore is never closed");
+    pub(super) async fn call(
+        &self,
+        request: request::Builder,
+        body: Vec<u8>,
+    ) -> Result<Response<Bytes>, String> {
+        let _turn = self
+            .turns
+            .acquire()
+            .await
+            .expect("the semaphore is never closed");
         let (head, body) = self.open(request, full(body)).await?.into_parts();
-        let body = Limited::new(body, RECEIVE_BYTES_MAX).collect().await.map_err(|error| causes(&*error))?;
+        let body = Limited::new(body, RECEIVE_BYTES_MAX)
+            .collect()
+            .await
+            .map_err(|error| causes(&*error))?;
         Ok(Response::from_parts(head, body.to_bytes()))
     }
 
     /// Returns the versions if etcd answers, and `None` if another program does.
     pub(in crate::peer) async fn etcd_versions(&self) -> Result<Option<Versions>, String> {
-        let page = self.call(self.request(Method::GET, "/version"), Vec::new()).await?;
+        let page = self
+            .call(self.request(Method::GET, "/version"), Vec::new())
+            .await?;
         let is_etcd = page.status() == StatusCode::OK && !page.headers().contains_key(SERVER);
         Ok(serde_json::from_slice(page.body()).ok().filter(|_| is_etcd))
     }
 
     /// Asks etcd for its cluster. It reports neither its term nor removed members.
-    pub(in crate::peer) async fn cluster(&self, versions: Versions) -> Result<wire::ClusterAnswer, String> {
-        let page = self.call(self.request(Method::GET, "/members"), Vec::new()).await?;
-        let members = Member::list_from_json(page.body()).zip(hex_header(page.headers(), CLUSTER_ID));
+    pub(in crate::peer) async fn cluster(
+        &self,
+        versions: Versions,
+    ) -> Result<wire::ClusterAnswer, String> {
+        let page = self
+            .call(self.request(Method::GET, "/members"), Vec::new())
+            .await?;
+        let members =
+            Member::list_from_json(page.body()).zip(hex_header(page.headers(), CLUSTER_ID));
         let (members, cluster_id) = members.ok_or_else(|| refusal(&page))?;
-        let members = members.into_iter().map(|Member { id, name, peer_urls, client_urls, is_learner }| wire::ClusterMember {
-            id,
-            name,
-            peer_urls,
-            client_urls,
-            is_learner,
-        });
-        let cluster_version = if versions.cluster == "not_decided" { String::new() } else { versions.cluster };
+        let members = members.into_iter().map(
+            |Member {
+                 id,
+                 name,
+                 peer_urls,
+                 client_urls,
+                 is_learner,
+             }| wire::ClusterMember {
+                id,
+                name,
+                peer_urls,
+                client_urls,
+                is_learner,
+            },
+        );
+        let cluster_version = if versions.cluster == "not_decided" {
+            String::new()
+        } else {
+            versions.cluster
+        };
         Ok(wire::ClusterAnswer {
             cluster_id,
             members: members.collect(),

@@ -1,4 +1,5 @@
-//! etcd's Raft messages, and the frames of its two streams. All numbers in frames are big-endian u64.
+//! etcd's Raft messages, and the frames of its two streams. All numbers in frames are big-endian
+//! u64.
 //!
 //! ```text
 //! message   length, message                       a heartbeat without sender keeps the stream alive
@@ -42,8 +43,15 @@ impl StreamKind {
 
     /// Returns a frame that only keeps the stream alive.
     pub(super) fn keep_alive(self) -> Bytes {
-        let heartbeat = RaftMessage { kind: HEARTBEAT, ..RaftMessage::default() };
-        if self == Self::Append { Bytes::from_static(&[0]) } else { self.frames([&heartbeat]) }
+        let heartbeat = RaftMessage {
+            kind: HEARTBEAT,
+            ..RaftMessage::default()
+        };
+        if self == Self::Append {
+            Bytes::from_static(&[0])
+        } else {
+            self.frames([&heartbeat])
+        }
     }
 
     pub(super) fn frames<'a>(self, messages: impl IntoIterator<Item = &'a RaftMessage>) -> Bytes {
@@ -87,7 +95,8 @@ pub(super) struct RaftMessage {
     context: Bytes,
 }
 
-/// etcd puts at most 1 MiB of entries into a message, or a single larger one. A decoded entry takes 100 bytes.
+/// etcd puts at most 1 MiB of entries into a message, or a single larger one. A decoded entry takes
+/// 100 bytes.
 const ENTRIES_MAX: usize = 1 << 18;
 
 impl RaftMessage {
@@ -98,7 +107,12 @@ impl RaftMessage {
             #[prost(message, repeated, tag = "7")]
             entries: Vec<()>,
         }
-        if bytes.len() > 2 * ENTRIES_MAX && Entries::decode(bytes).map_err(|error| error.to_string())?.entries.len() > ENTRIES_MAX
+        if bytes.len() > 2 * ENTRIES_MAX
+            && Entries::decode(bytes)
+                .map_err(|error| error.to_string())?
+                .entries
+                .len()
+                > ENTRIES_MAX
         {
             return Err(format!("a message has more than {ENTRIES_MAX} entries"));
         }
@@ -107,13 +121,46 @@ impl RaftMessage {
 
     /// Converts a message, without its snapshot. `None` if it has an entry that etcd does not know.
     pub(super) fn of(message: wire::Message) -> Option<Self> {
-        let wire::Message { r#type: kind, to, from, term, log_term, index, commit, reject, reject_hint, context, .. } = message;
-        let convert = |wire::Entry { r#type, term, index, data, context }| match kind {
-            APPEND | PROPOSE => to_etcd_entry(LogEntry { index, term, kind: LogKind::from_number(r#type)?, data, context }),
+        let wire::Message {
+            r#type: kind,
+            to,
+            from,
+            term,
+            log_term,
+            index,
+            commit,
+            reject,
+            reject_hint,
+            context,
+            ..
+        } = message;
+        let convert = |wire::Entry {
+                           r#type,
+                           term,
+                           index,
+                           data,
+                           context,
+                       }| match kind {
+            APPEND | PROPOSE => to_etcd_entry(LogEntry {
+                index,
+                term,
+                kind: LogKind::from_number(r#type)?,
+                data,
+                context,
+            }),
             // The entry of a read has its context as data.
-            _ => Some(EtcdEntry { kind: 0, term, index, data }),
+            _ => Some(EtcdEntry {
+                kind: 0,
+                term,
+                index,
+                data,
+            }),
         };
-        let entries = message.entries.into_iter().map(convert).collect::<Option<_>>()?;
+        let entries = message
+            .entries
+            .into_iter()
+            .map(convert)
+            .collect::<Option<_>>()?;
         Some(Self {
             kind,
             to,
@@ -133,34 +180,91 @@ impl RaftMessage {
     /// Converts a message that `member` has received, other than a snapshot.
     pub(super) fn received_by(self, member: u64) -> Result<wire::Message, String> {
         if matches!(route(self.kind), Route::Snapshot | Route::Local) {
-            return Err(format!("a message of type {} cannot be sent in this way", self.kind));
+            return Err(format!(
+                "a message of type {} cannot be sent in this way",
+                self.kind
+            ));
         }
         self.convert(member)
     }
 
     /// Converts the message of a snapshot. Also returns the snapshot's position and its v2 store.
-    pub(super) fn snapshot_for(self, member: u64) -> Result<(wire::Message, AppliedState, Vec<u8>), String> {
+    pub(super) fn snapshot_for(
+        self,
+        member: u64,
+    ) -> Result<(wire::Message, AppliedState, Vec<u8>), String> {
         let found = snapshot::decode_message(&self.snapshot).filter(|_| self.kind == SNAPSHOT);
         let (applied, v2_store) = found.ok_or("the message has no snapshot")?;
-        let (voters, learners) = (applied.configuration.voters.clone(), applied.configuration.learners.clone());
-        let snapshot = Some(wire::Snapshot { index: applied.index, term: applied.term, voters, learners, ..Default::default() });
-        Ok((wire::Message { snapshot, ..self.convert(member)? }, applied, v2_store))
+        let (voters, learners) = (
+            applied.configuration.voters.clone(),
+            applied.configuration.learners.clone(),
+        );
+        let snapshot = Some(wire::Snapshot {
+            index: applied.index,
+            term: applied.term,
+            voters,
+            learners,
+            ..Default::default()
+        });
+        Ok((
+            wire::Message {
+                snapshot,
+                ..self.convert(member)?
+            },
+            applied,
+            v2_store,
+        ))
     }
 
     fn convert(self, member: u64) -> Result<wire::Message, String> {
-        let Self { kind, to, from, term, log_term, index, entries, commit, snapshot: _, reject, reject_hint, context } = self;
+        let Self {
+            kind,
+            to,
+            from,
+            term,
+            log_term,
+            index,
+            entries,
+            commit,
+            snapshot: _,
+            reject,
+            reject_hint,
+            context,
+        } = self;
         if to != member {
             return Err(format!("a message for member {to:x} came to {member:x}"));
         }
         let convert = |entry: EtcdEntry| {
             if !matches!(kind, APPEND | PROPOSE) {
-                return Ok(wire::Entry { data: entry.data, ..wire::Entry::default() });
+                return Ok(wire::Entry {
+                    data: entry.data,
+                    ..wire::Entry::default()
+                });
             }
-            let LogEntry { index, term, kind, data, context } = to_log_entry(&entry)
-                .ok_or_else(|| format!("entry {} has an operation that this build does not know", entry.index))?;
-            Ok(wire::Entry { r#type: kind as i32, term, index, data, context })
+            let LogEntry {
+                index,
+                term,
+                kind,
+                data,
+                context,
+            } = to_log_entry(&entry).ok_or_else(|| {
+                format!(
+                    "entry {} has an operation that this build does not know",
+                    entry.index
+                )
+            })?;
+            Ok(wire::Entry {
+                r#type: kind as i32,
+                term,
+                index,
+                data,
+                context,
+            })
         };
-        let entries = entries.into_iter().map(convert).collect::<Result<_, String>>()?;
+        let entries = entries
+            .into_iter()
+            .map(convert)
+            .collect::<Result<_, String>>()?;
         Ok(wire::Message {
             r#type: kind,
             to,
@@ -194,13 +298,23 @@ enum NoFrame {
 
 impl StreamDecoder {
     pub fn new(kind: StreamKind, from: u64, to: u64) -> Self {
-        Self { kind, buffer: BytesMut::new(), next_append: RaftMessage { kind: APPEND, from, to, ..RaftMessage::default() } }
+        Self {
+            kind,
+            buffer: BytesMut::new(),
+            next_append: RaftMessage {
+                kind: APPEND,
+                from,
+                to,
+                ..RaftMessage::default()
+            },
+        }
     }
 
     /// Adds the next bytes of the stream, and returns the messages that are complete.
     ///
     /// # Errors
-    /// A frame is malformed or above 64 MiB, or a message is for another member. The stream must end then.
+    /// A frame is malformed or above 64 MiB, or a message is for another member. The stream must
+    /// end then.
     pub fn add(&mut self, bytes: &[u8]) -> Result<Vec<wire::Message>, String> {
         self.buffer.extend_from_slice(bytes);
         let mut messages = Vec::new();
@@ -211,8 +325,12 @@ impl StreamDecoder {
                     self.buffer.advance(self.buffer.len() - rest.len());
                     messages.extend(message.map(|message| self.take(message)).transpose()?);
                 }
-                Err(NoFrame::Incomplete) if self.buffer.len() <= RECEIVE_BYTES_MAX => return Ok(messages),
-                Err(NoFrame::Incomplete) => return Err(format!("a frame has more than {RECEIVE_BYTES_MAX} bytes")),
+                Err(NoFrame::Incomplete) if self.buffer.len() <= RECEIVE_BYTES_MAX => {
+                    return Ok(messages);
+                }
+                Err(NoFrame::Incomplete) => {
+                    return Err(format!("a frame has more than {RECEIVE_BYTES_MAX} bytes"));
+                }
                 Err(NoFrame::Invalid(reason)) => return Err(reason),
             }
         }
@@ -221,13 +339,20 @@ impl StreamDecoder {
     fn take(&mut self, message: RaftMessage) -> Result<wire::Message, String> {
         let next = &mut self.next_append;
         (next.term, next.log_term) = (message.term, message.term);
-        next.index = message.entries.last().map_or(message.index, |last| last.index);
+        next.index = message
+            .entries
+            .last()
+            .map_or(message.index, |last| last.index);
         message.received_by(next.to)
     }
 
     /// Reads one frame. `None` if it only keeps the stream alive.
     fn frame(&self, rest: &mut &[u8]) -> Result<Option<RaftMessage>, NoFrame> {
-        let kind = if self.kind == StreamKind::Append { rest.try_get_u8().map_err(|_| NoFrame::Incomplete)? } else { 2 };
+        let kind = if self.kind == StreamKind::Append {
+            rest.try_get_u8().map_err(|_| NoFrame::Incomplete)?
+        } else {
+            2
+        };
         match kind {
             0 => Ok(None),
             1 => {
@@ -236,12 +361,23 @@ impl StreamDecoder {
                 if count > ENTRIES_MAX as u64 {
                     return Err(NoFrame::Invalid(format!("a frame has {count} entries")));
                 }
-                let entries = (0..count).map(|_| with_length(rest)).collect::<Result<Vec<_>, _>>()?;
-                let (commit, entries) = (number(rest)?, entries.into_iter().map(decode).collect::<Result<_, _>>()?);
-                Ok(Some(RaftMessage { entries, commit, ..self.next_append.clone() }))
+                let entries = (0..count)
+                    .map(|_| with_length(rest))
+                    .collect::<Result<Vec<_>, _>>()?;
+                let (commit, entries) = (
+                    number(rest)?,
+                    entries.into_iter().map(decode).collect::<Result<_, _>>()?,
+                );
+                Ok(Some(RaftMessage {
+                    entries,
+                    commit,
+                    ..self.next_append.clone()
+                }))
             }
-            2 => Ok(Some(RaftMessage::read(with_length(rest)?).map_err(NoFrame::Invalid)?)
-                .filter(|message| (message.kind, message.from) != (HEARTBEAT, 0))),
+            2 => Ok(
+                Some(RaftMessage::read(with_length(rest)?).map_err(NoFrame::Invalid)?)
+                    .filter(|message| (message.kind, message.from) != (HEARTBEAT, 0)),
+            ),
             _ => Err(NoFrame::Invalid(format!("unknown type {kind} of a frame"))),
         }
     }
@@ -253,7 +389,9 @@ fn number(rest: &mut &[u8]) -> Result<u64, NoFrame> {
 
 fn with_length<'a>(rest: &mut &'a [u8]) -> Result<&'a [u8], NoFrame> {
     match number(rest)? {
-        length if length > RECEIVE_BYTES_MAX as u64 => Err(NoFrame::Invalid(format!("a frame has {length} bytes"))),
+        length if length > RECEIVE_BYTES_MAX as u64 => {
+            Err(NoFrame::Invalid(format!("a frame has {length} bytes")))
+        }
         length => rest.split_off(..length as usize).ok_or(NoFrame::Incomplete),
     }
 }
@@ -273,41 +411,90 @@ mod tests {
         wire::Entry {
             term: 3,
             index,
-            data: Proposal { id: index, author: Default::default(), command }.encode(),
+            data: Proposal {
+                id: index,
+                author: Default::default(),
+                command,
+            }
+            .encode(),
             ..Default::default()
         }
     }
 
     fn append(index: u64, commit: u64) -> wire::Message {
-        let entries = vec![entry(index + 1, Command::Put(PutRequest { key: "k".into(), ..PutRequest::default() }))];
-        wire::Message { r#type: APPEND, from: 1, to: 2, term: 3, log_term: 3, index, entries, commit, ..Default::default() }
+        let entries = vec![entry(
+            index + 1,
+            Command::Put(PutRequest {
+                key: "k".into(),
+                ..PutRequest::default()
+            }),
+        )];
+        wire::Message {
+            r#type: APPEND,
+            from: 1,
+            to: 2,
+            term: 3,
+            log_term: 3,
+            index,
+            entries,
+            commit,
+            ..Default::default()
+        }
     }
 
     #[test]
     fn entries_of_a_message_are_limited() {
-        let with = |count| RaftMessage { entries: vec![EtcdEntry::default(); count], ..RaftMessage::default() }.encode_to_vec();
+        let with = |count| {
+            RaftMessage {
+                entries: vec![EtcdEntry::default(); count],
+                ..RaftMessage::default()
+            }
+            .encode_to_vec()
+        };
         assert!(RaftMessage::read(&with(ENTRIES_MAX)).is_ok());
         assert!(RaftMessage::read(&with(ENTRIES_MAX + 1)).is_err());
     }
 
     /// Returns a stream with a whole append, a sign of life, and a frame that continues the append.
     fn appends() -> Vec<u8> {
-        let [first, second] = [append(7, 5), append(8, 6)].map(|message| RaftMessage::of(message).unwrap());
+        let [first, second] =
+            [append(7, 5), append(8, 6)].map(|message| RaftMessage::of(message).unwrap());
         let (number, entry) = (u64::to_be_bytes, second.entries[0].encode_to_vec());
-        [&StreamKind::Append.frames([&first])[..], &[0, 1], &number(1), &number(entry.len() as u64), &entry, &number(6)].concat()
+        [
+            &StreamKind::Append.frames([&first])[..],
+            &[0, 1],
+            &number(1),
+            &number(entry.len() as u64),
+            &entry,
+            &number(6),
+        ]
+        .concat()
     }
 
     #[test]
     fn streams_are_decoded_across_any_boundary() {
-        let messages =
-            [&StreamKind::Message.keep_alive()[..], &StreamKind::Message.frames(&RaftMessage::of(append(7, 5)))].concat();
+        let messages = [
+            &StreamKind::Message.keep_alive()[..],
+            &StreamKind::Message.frames(&RaftMessage::of(append(7, 5))),
+        ]
+        .concat();
         for (kind, stream, expected) in [
-            (StreamKind::Append, appends(), vec![append(7, 5), append(8, 6)]),
+            (
+                StreamKind::Append,
+                appends(),
+                vec![append(7, 5), append(8, 6)],
+            ),
             (StreamKind::Message, messages, vec![append(7, 5)]),
         ] {
             for size in 1..=stream.len() {
                 let mut decoder = StreamDecoder::new(kind, 1, 2);
-                assert_eq!(stream.chunks(size).flat_map(|bytes| decoder.add(bytes).unwrap()).collect::<Vec<_>>(), expected);
+                assert_eq!(
+                    stream
+                        .chunks(size)
+                        .flat_map(|bytes| decoder.add(bytes).unwrap())
+                        .collect::<Vec<_>>(),
+                    expected
+                );
             }
         }
     }
@@ -318,7 +505,13 @@ mod tests {
         let mut forged = RaftMessage::of(append(7, 5)).unwrap();
         forged.entries[0].data = end.data.clone();
         assert!(forged.received_by(2).unwrap_err().contains("entry 8"));
-        assert_eq!(RaftMessage::of(wire::Message { entries: vec![end], ..append(7, 5) }), None);
+        assert_eq!(
+            RaftMessage::of(wire::Message {
+                entries: vec![end],
+                ..append(7, 5)
+            }),
+            None
+        );
     }
 
     #[test]

@@ -1,9 +1,11 @@
 //! The link to a member that runs etcd.
 //!
 //! As between members of Quorate, each peer has a task for each route. It sends the messages of its
-//! queue, and reads one of etcd's two streams. etcd counts a peer as active only while both are open.
+//! queue, and reads one of etcd's two streams. etcd counts a peer as active only while both are
+//! open.
 //!
-//! While this member cannot connect to the peer, [`send_without_link`] takes the messages of the queue.
+//! While this member cannot connect to the peer, [`send_without_link`] takes the messages of the
+//! queue.
 
 use std::{convert::Infallible, pin::Pin, sync::Arc, time::Duration};
 
@@ -43,7 +45,8 @@ use crate::{
     security::tls::connect::Connector,
 };
 
-/// A stream on which nothing moves for this long is given up. etcd writes to it three times as often.
+/// A stream on which nothing moves for this long is given up. etcd writes to it three times as
+/// often.
 const SILENCE_MAX: Duration = Duration::from_secs(5);
 /// Batches of frames that may wait for a stream's connection. Further messages wait in the queue.
 const FRAMES_QUEUED_MAX: usize = 2;
@@ -69,15 +72,28 @@ impl Streams {
     }
 
     fn get(&self, kind: StreamKind) -> Option<mpsc::Sender<Bytes>> {
-        self.0[kind as usize].lock().clone().filter(|frames| !frames.is_closed())
+        self.0[kind as usize]
+            .lock()
+            .clone()
+            .filter(|frames| !frames.is_closed())
     }
 
     /// Writes frames to a stream, and ends it if it takes none.
-    async fn write(&self, kind: StreamKind, stream: &mpsc::Sender<Bytes>, frames: Bytes) -> Result<(), String> {
-        stream.send_timeout(frames, SILENCE_MAX).await.map_err(|error| {
-            self.0[kind as usize].lock().take_if(|current| current.same_channel(stream));
-            error.to_string()
-        })
+    async fn write(
+        &self,
+        kind: StreamKind,
+        stream: &mpsc::Sender<Bytes>,
+        frames: Bytes,
+    ) -> Result<(), String> {
+        stream
+            .send_timeout(frames, SILENCE_MAX)
+            .await
+            .map_err(|error| {
+                self.0[kind as usize]
+                    .lock()
+                    .take_if(|current| current.same_channel(stream));
+                error.to_string()
+            })
     }
 }
 
@@ -89,7 +105,9 @@ pub(in crate::peer) async fn identify(peer: &Peer) -> Result<Option<HttpPeer>, D
     let (dialer, mut last) = (&peer.dialer, DialError::NoUrl);
     for url in peer.urls() {
         let connector = match Connector::new(&url, dialer.tls.as_ref()) {
-            Ok(connector) => connector.with_source(dialer.source_address).with_tcp_timeout(dialer.attempt_timeout / 4),
+            Ok(connector) => connector
+                .with_source(dialer.source_address)
+                .with_tcp_timeout(dialer.attempt_timeout / 4),
             Err(refused) => {
                 last = refused.into();
                 continue;
@@ -98,12 +116,17 @@ pub(in crate::peer) async fn identify(peer: &Peer) -> Result<Option<HttpPeer>, D
         let client = HttpPeer::new(connector);
         last = match timeout(dialer.attempt_timeout, client.etcd_versions()).await {
             Ok(Ok(Some(versions))) if let Err(refusal) = check_etcd_release(&versions.server) => {
-                DialError::Refused { url, reason: refusal.to_string() }
+                DialError::Refused {
+                    url,
+                    reason: refusal.to_string(),
+                }
             }
             Ok(Ok(versions)) => {
                 let client = versions.as_ref().map(|_| client);
                 peer.etcd.store(client.clone().map(Arc::new));
-                versions.into_iter().for_each(|versions| peer.version.store(Some(Arc::new(versions.server))));
+                versions
+                    .into_iter()
+                    .for_each(|versions| peer.version.store(Some(Arc::new(versions.server))));
                 return Ok(client);
             }
             Ok(Err(reason)) => DialError::Connect { url, reason },
@@ -132,7 +155,10 @@ impl EtcdLink<'_> {
 
     /// Begins a request below `/raft`.
     pub(super) fn request(&self, method: Method, path: &str) -> Result<request::Builder, String> {
-        let (ids, mode) = (self.peer.dialer.ids, self.inbound.etcd_mode().ok_or("etcd mode has ended")?);
+        let (ids, mode) = (
+            self.peer.dialer.ids,
+            self.inbound.etcd_mode().ok_or("etcd mode has ended")?,
+        );
         let headers = [
             ("x-server-from", format!("{:x}", ids.member_id)),
             ("x-server-version", mode.version),
@@ -141,19 +167,32 @@ impl EtcdLink<'_> {
             ("x-raft-to", format!("{:x}", self.peer.id)),
             (CLUSTER_ID, format!("{:x}", ids.cluster_id)),
         ];
-        Ok(headers.into_iter().fold(self.client.request(method, path), |request, (name, value)| request.header(name, value)))
+        Ok(headers.into_iter().fold(
+            self.client.request(method, path),
+            |request, (name, value)| request.header(name, value),
+        ))
     }
 
     async fn receive(&self, route: Route) -> Result<Infallible, String> {
         let (own, id) = (self.peer.dialer.ids.member_id, self.peer.id);
-        let kind = if route == Route::Control { StreamKind::Message } else { StreamKind::Append };
+        let kind = if route == Route::Control {
+            StreamKind::Message
+        } else {
+            StreamKind::Append
+        };
         let (mut body, mut decoder) = (self.open(kind).await?, StreamDecoder::new(kind, id, own));
         if self.peer.connectivity.link_up(route, Side::Own) {
             info!(peer = %format_args!("{id:x}"), direction = "outbound", runs = "etcd", "{CONNECTED}");
         }
         loop {
-            let frame = timeout(SILENCE_MAX, Pin::new(&mut body).frame()).await.map_err(|_| "the peer stopped sending data")?;
-            let bytes = frame.ok_or("closed by the peer")?.map_err(|error| causes(&error))?.into_data().unwrap_or_default();
+            let frame = timeout(SILENCE_MAX, Pin::new(&mut body).frame())
+                .await
+                .map_err(|_| "the peer stopped sending data")?;
+            let bytes = frame
+                .ok_or("closed by the peer")?
+                .map_err(|error| causes(&error))?
+                .into_data()
+                .unwrap_or_default();
             let messages = decoder.add(&bytes).inspect_err(|reason| {
                 self.inbound.link_event(id, LinkEvent::ReceiveFailed);
                 if self.peer.warnings.is_due("malformed") {
@@ -167,14 +206,21 @@ impl EtcdLink<'_> {
         }
     }
 
-    /// Opens a stream of the peer. One that is joining has none until it has applied the list of members.
+    /// Opens a stream of the peer. One that is joining has none until it has applied the list of
+    /// members.
     async fn open(&self, kind: StreamKind) -> Result<Incoming, String> {
         loop {
-            let request = self.request(Method::GET, &format!("{}{:x}", kind.path(), self.peer.dialer.ids.member_id))?;
-            let response =
-                timeout(SILENCE_MAX, self.client.open(request, Body::empty())).await.map_err(|_| "no answer in time")??;
+            let request = self.request(
+                Method::GET,
+                &format!("{}{:x}", kind.path(), self.peer.dialer.ids.member_id),
+            )?;
+            let response = timeout(SILENCE_MAX, self.client.open(request, Body::empty()))
+                .await
+                .map_err(|_| "no answer in time")??;
             match response.status() {
-                _ if response.headers().contains_key(http::header::SERVER) => return Err("it runs Quorate now".into()),
+                _ if response.headers().contains_key(http::header::SERVER) => {
+                    return Err("it runs Quorate now".into());
+                }
                 StatusCode::OK => return Ok(response.into_body()),
                 StatusCode::NOT_FOUND => sleep(RETRY_PAUSE_UNREACHABLE).await,
                 StatusCode::GONE => {
@@ -192,20 +238,36 @@ impl EtcdLink<'_> {
     }
 
     async fn post(&self, message: RaftMessage) -> Result<(), String> {
-        let request = self.request(Method::POST, "/raft")?.header(CONTENT_TYPE, "application/protobuf");
+        let request = self
+            .request(Method::POST, "/raft")?
+            .header(CONTENT_TYPE, "application/protobuf");
         let body = message.encode_to_vec();
         let limit = SILENCE_MAX + Duration::from_secs((body.len() / POST_BYTES_PER_SEC_MIN) as u64);
-        let response = timeout(limit, self.client.call(request, body)).await.map_err(|_| "no answer in time")??;
-        if response.status().is_success() { Ok(()) } else { Err(refusal(&response)) }
+        let response = timeout(limit, self.client.call(request, body))
+            .await
+            .map_err(|_| "no answer in time")??;
+        if response.status().is_success() {
+            Ok(())
+        } else {
+            Err(refusal(&response))
+        }
     }
 }
 
-/// Starts a task that sends messages over the peer's streams whenever this member has no link to it. The caller
-/// aborts the task when the stream of this kind ends.
+/// Starts a task that sends messages over the peer's streams whenever this member has no link to
+/// it. The caller aborts the task when the stream of this kind ends.
 ///
 /// As in etcd, such a peer does not count as connected: it can get no snapshot, and answer no call.
-pub(super) fn send_without_link(peer: Arc<Peer>, kind: StreamKind, inbound: Arc<dyn Inbound>) -> AbortHandle {
-    let route = if kind == StreamKind::Message { Route::Control } else { Route::Replicate };
+pub(super) fn send_without_link(
+    peer: Arc<Peer>,
+    kind: StreamKind,
+    inbound: Arc<dyn Inbound>,
+) -> AbortHandle {
+    let route = if kind == StreamKind::Message {
+        Route::Control
+    } else {
+        Route::Replicate
+    };
     let outgoing = peer.attach_stream_of_etcd(route);
     spawn_task(async move { send(&peer, &*inbound, outgoing, None).await }).abort_handle()
 }
@@ -227,19 +289,34 @@ async fn send(
 }
 
 /// Writes messages to the peer's streams. Those without a stream are posted over the link.
-async fn send_batch(peer: &Peer, batch: wire::Batch, link: Option<&EtcdLink<'_>>) -> Result<(), String> {
-    let messages = batch.messages.into_iter().map(RaftMessage::of).collect::<Option<Vec<_>>>();
-    let (appends, others): (Vec<_>, Vec<_>) =
-        messages.ok_or("etcd does not know an entry")?.into_iter().partition(|message| message.kind == APPEND);
+async fn send_batch(
+    peer: &Peer,
+    batch: wire::Batch,
+    link: Option<&EtcdLink<'_>>,
+) -> Result<(), String> {
+    let messages = batch
+        .messages
+        .into_iter()
+        .map(RaftMessage::of)
+        .collect::<Option<Vec<_>>>();
+    let (appends, others): (Vec<_>, Vec<_>) = messages
+        .ok_or("etcd does not know an entry")?
+        .into_iter()
+        .partition(|message| message.kind == APPEND);
     for (kind, messages) in [(StreamKind::Message, others), (StreamKind::Append, appends)] {
         if messages.is_empty() {
             continue;
         }
         if let Some(stream) = peer.streams.get(kind) {
-            peer.streams.write(kind, &stream, kind.frames(&messages)).await?;
+            peer.streams
+                .write(kind, &stream, kind.frames(&messages))
+                .await?;
         } else {
             let link = link.ok_or("the peer has no open stream")?;
-            stream::iter(messages).map(Ok).try_for_each_concurrent(POSTS_AT_ONCE, |message| link.post(message)).await?;
+            stream::iter(messages)
+                .map(Ok)
+                .try_for_each_concurrent(POSTS_AT_ONCE, |message| link.post(message))
+                .await?;
         }
     }
     Ok(())

@@ -1,7 +1,7 @@
 //! etcd's peer protocol, for a cluster in etcd mode in which some members run etcd.
 //!
-//! The protocol is chosen for each peer. Before a link connects, it asks the peer for `/version`. Two
-//! members of Quorate always use their own protocol, so the end of etcd mode changes no link.
+//! The protocol is chosen for each peer. Before a link connects, it asks the peer for `/version`.
+//! Two members of Quorate always use their own protocol, so the end of etcd mode changes no link.
 //!
 //! ```text
 //!               ┌─► body of the peer's GET /raft/stream/…, also if this member cannot connect to it

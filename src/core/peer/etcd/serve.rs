@@ -1,6 +1,8 @@
-//! Answers the requests that members of etcd send to the peer port. Without etcd mode there are none.
+//! Answers the requests that members of etcd send to the peer port. Without etcd mode there are
+//! none.
 //!
-//! etcd takes the statuses 403 and 410 for its removal from the cluster, and 404 on a lease for its end.
+//! etcd takes the statuses 403 and 410 for its removal from the cluster, and 404 on a lease for its
+//! end.
 
 use std::{convert::Infallible, sync::Arc, time::Duration};
 
@@ -11,7 +13,9 @@ use http_body::Frame;
 use http_body_util::{BodyExt, Limited, StreamBody};
 use prost::Message;
 use quorate_proto::{
-    etcdserverpb::{LeaseKeepAliveRequest, LeaseKeepAliveResponse, LeaseTimeToLiveResponse, ResponseHeader},
+    etcdserverpb::{
+        LeaseKeepAliveRequest, LeaseKeepAliveResponse, LeaseTimeToLiveResponse, ResponseHeader,
+    },
     peer::PromoteVerdict,
 };
 use tokio::{sync::watch, time::timeout};
@@ -38,7 +42,8 @@ use crate::{
     },
 };
 
-/// A stream without messages sends a sign of life after this time. etcd gives it up after 5 seconds.
+/// A stream without messages sends a sign of life after this time. etcd gives it up after 5
+/// seconds.
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_millis(1500);
 
 /// The status and the text of a refused request.
@@ -54,19 +59,38 @@ pub(in crate::peer) struct EtcdService {
 }
 
 impl EtcdService {
-    pub(in crate::peer) async fn answer(self, request: Request<Body>, mode: EtcdMode) -> Response<Body> {
+    pub(in crate::peer) async fn answer(
+        self,
+        request: Request<Body>,
+        mode: EtcdMode,
+    ) -> Response<Body> {
         let (head, body) = request.into_parts();
         let answered = self.route(&head, body, &mode).await;
         let (status, body) = answered.unwrap_or_else(|(status, text)| (status, full(text + "\n")));
-        let response = Response::builder().status(status).header(CLUSTER_ID, format!("{:x}", self.ids.cluster_id));
-        response.header("x-server-version", mode.version).body(body).unwrap_or_default()
+        let response = Response::builder()
+            .status(status)
+            .header(CLUSTER_ID, format!("{:x}", self.ids.cluster_id));
+        response
+            .header("x-server-version", mode.version)
+            .body(body)
+            .unwrap_or_default()
     }
 
-    async fn route(&self, head: &Parts, body: Body, mode: &EtcdMode) -> Result<(StatusCode, Body), Refusal> {
+    async fn route(
+        &self,
+        head: &Parts,
+        body: Body,
+        mode: &EtcdMode,
+    ) -> Result<(StatusCode, Body), Refusal> {
         let path = head.uri.path();
         let ok = |body: Vec<u8>| Ok((StatusCode::OK, full(body)));
-        if head.headers.contains_key(CLUSTER_ID) && hex_header(&head.headers, CLUSTER_ID) != Some(self.ids.cluster_id) {
-            return Err((StatusCode::PRECONDITION_FAILED, "cluster ID mismatch".into()));
+        if head.headers.contains_key(CLUSTER_ID)
+            && hex_header(&head.headers, CLUSTER_ID) != Some(self.ids.cluster_id)
+        {
+            return Err((
+                StatusCode::PRECONDITION_FAILED,
+                "cluster ID mismatch".into(),
+            ));
         }
         match (&head.method, path) {
             (&Method::POST, "/raft") => {
@@ -78,8 +102,12 @@ impl EtcdService {
                 Ok((StatusCode::NO_CONTENT, Body::empty()))
             }
             (&Method::POST, "/raft/snapshot") => {
-                let (from, _busy) =
-                    (self.admit(head, StatusCode::FORBIDDEN)?, head.extensions.get::<LongRequests>().map(LongRequests::begin));
+                let (from, _busy) = (
+                    self.admit(head, StatusCode::FORBIDDEN)?,
+                    head.extensions
+                        .get::<LongRequests>()
+                        .map(LongRequests::begin),
+                );
                 snapshot::receive(&self.inbound, (from, self.ids.member_id), body)
                     .await
                     .map(|()| (StatusCode::NO_CONTENT, Body::empty()))
@@ -89,37 +117,64 @@ impl EtcdService {
                 ok(format!(r#"{{"OK":true,"Now":"{now}"}}"#).into())
             }
             (&Method::GET, "/downgrade/enabled") => ok(mode.is_downgrading.to_string().into()),
-            (&Method::POST, "/leases") => ok(self.renew(decode(body).await?).await?.encode_to_vec()),
-            (&Method::POST, "/leases/internal") => ok(self.time_to_live(decode(body).await?).await?.encode_to_vec()),
+            (&Method::POST, "/leases") => {
+                ok(self.renew(decode(body).await?).await?.encode_to_vec())
+            }
+            (&Method::POST, "/leases/internal") => ok(self
+                .time_to_live(decode(body).await?)
+                .await?
+                .encode_to_vec()),
             (&Method::GET, "/members/hashkv") => {
-                let _busy = head.extensions.get::<LongRequests>().map(LongRequests::begin);
-                let Revision { revision } = serde_json::from_slice(&read(body).await?).map_err(bad_request)?;
+                let _busy = head
+                    .extensions
+                    .get::<LongRequests>()
+                    .map(LongRequests::begin);
+                let Revision { revision } =
+                    serde_json::from_slice(&read(body).await?).map_err(bad_request)?;
                 ok(serde_json::to_vec(&self.hash(revision).await?).expect("numbers are JSON"))
             }
             (&Method::POST, _) if let Some(id) = path.strip_prefix("/members/promote/") => {
                 self.promote(id.parse().map_err(bad_request)?).await?;
                 ok(members_page(&self.inbound.cluster(0).members).into())
             }
-            (&Method::GET, _) if let Some(kind) = StreamKind::ALL.into_iter().find(|kind| path.starts_with(kind.path())) => {
+            (&Method::GET, _)
+                if let Some(kind) = StreamKind::ALL
+                    .into_iter()
+                    .find(|kind| path.starts_with(kind.path())) =>
+            {
                 Ok((StatusCode::OK, self.stream(head, kind)?))
             }
             _ => Err((StatusCode::NOT_FOUND, "404 page not found".into())),
         }
     }
 
-    /// Checks a request below `/raft`, and returns its sender. A removed one gets the status `if_removed`.
+    /// Checks a request below `/raft`, and returns its sender. A removed one gets the status
+    /// `if_removed`.
     fn admit(&self, head: &Parts, if_removed: StatusCode) -> Result<u64, Refusal> {
-        let from = hex_header(&head.headers, "x-server-from").filter(|_| head.headers.contains_key(CLUSTER_ID));
+        let from = hex_header(&head.headers, "x-server-from")
+            .filter(|_| head.headers.contains_key(CLUSTER_ID));
         let from = from.ok_or_else(|| bad_request("the request names no sender or no cluster"))?;
         if self.inbound.is_removed(from) {
-            return Err((if_removed, "the member has been permanently removed from the cluster".into()));
+            return Err((
+                if_removed,
+                "the member has been permanently removed from the cluster".into(),
+            ));
         }
         // etcd sends its messages also to a member that refuses to dial it.
-        let version = head.headers.get("x-server-version").and_then(|version| version.to_str().ok()).unwrap_or_default();
-        check_etcd_release(version).map_err(|refusal| (StatusCode::PRECONDITION_FAILED, refusal.to_string()))?;
+        let version = head
+            .headers
+            .get("x-server-version")
+            .and_then(|version| version.to_str().ok())
+            .unwrap_or_default();
+        check_etcd_release(version)
+            .map_err(|refusal| (StatusCode::PRECONDITION_FAILED, refusal.to_string()))?;
         if let Some(outbox) = &self.outbox {
             // This member may not have applied yet that the sender was added.
-            if let Some(urls) = head.headers.get("x-peerurls").and_then(|urls| urls.to_str().ok()) {
+            if let Some(urls) = head
+                .headers
+                .get("x-peerurls")
+                .and_then(|urls| urls.to_str().ok())
+            {
                 outbox.add_caller(from, urls.split(',').map(str::to_owned).collect());
             }
             outbox.retry_now(from);
@@ -136,39 +191,82 @@ impl EtcdService {
         let peer = self.outbox.as_ref().and_then(|outbox| outbox.peer(from));
         let peer = peer.ok_or((StatusCode::NOT_FOUND, "error sender not found".into()))?;
         let frames = peer.streams.open(kind);
-        let sending = scopeguard::guard(send_without_link(peer, kind, Arc::clone(&self.inbound)), |task| task.abort());
-        let busy = head.extensions.get::<LongRequests>().map(LongRequests::begin);
-        let frames =
-            stream::unfold((frames, self.clone(), (sending, busy)), move |(mut frames, mut service, guards)| async move {
+        let sending = scopeguard::guard(
+            send_without_link(peer, kind, Arc::clone(&self.inbound)),
+            |task| task.abort(),
+        );
+        let busy = head
+            .extensions
+            .get::<LongRequests>()
+            .map(LongRequests::begin);
+        let frames = stream::unfold(
+            (frames, self.clone(), (sending, busy)),
+            move |(mut frames, mut service, guards)| async move {
                 let next = tokio::select! {
-                    // Messages that are queued, such as those that hand leadership over, are still sent.
+                    // Messages that are queued, such as those that hand leadership over, are still
+                    // sent.
                     biased;
                     next = timeout(KEEP_ALIVE_INTERVAL, frames.recv()) => next,
                     _ = service.stopping.wait_for(|stopping| *stopping) => return None,
                 };
-                let next = next.unwrap_or_else(|_| service.inbound.etcd_mode().map(|_| kind.keep_alive()))?;
+                let next = next
+                    .unwrap_or_else(|_| service.inbound.etcd_mode().map(|_| kind.keep_alive()))?;
                 Some((next, (frames, service, guards)))
-            });
+            },
+        );
         let frames = stream::iter([kind.keep_alive()]).chain(frames);
-        Ok(Body::new(StreamBody::new(frames.map(|bytes| Ok::<_, Infallible>(Frame::data(bytes))))))
+        Ok(Body::new(StreamBody::new(
+            frames.map(|bytes| Ok::<_, Infallible>(Frame::data(bytes))),
+        )))
     }
 
-    async fn renew(&self, LeaseKeepAliveRequest { id }: LeaseKeepAliveRequest) -> Result<LeaseKeepAliveResponse, Refusal> {
-        match self.inbound.lease_keep_alive(vec![id]).await.map_err(failure)?[..] {
-            [ttl] if ttl > 0 => Ok(LeaseKeepAliveResponse { header: None, id, ttl }),
+    async fn renew(
+        &self,
+        LeaseKeepAliveRequest { id }: LeaseKeepAliveRequest,
+    ) -> Result<LeaseKeepAliveResponse, Refusal> {
+        match self
+            .inbound
+            .lease_keep_alive(vec![id])
+            .await
+            .map_err(failure)?[..]
+        {
+            [ttl] if ttl > 0 => Ok(LeaseKeepAliveResponse {
+                header: None,
+                id,
+                ttl,
+            }),
             _ => Err(unknown_lease()),
         }
     }
 
-    async fn time_to_live(&self, TimeToLiveRequest { request }: TimeToLiveRequest) -> Result<TimeToLiveResponse, Refusal> {
-        let found = self.inbound.lease_time_to_live(request.id, request.keys).await.map_err(failure)?;
+    async fn time_to_live(
+        &self,
+        TimeToLiveRequest { request }: TimeToLiveRequest,
+    ) -> Result<TimeToLiveResponse, Refusal> {
+        let found = self
+            .inbound
+            .lease_time_to_live(request.id, request.keys)
+            .await
+            .map_err(failure)?;
         if found.ttl_secs < 0 && found.granted_ttl_secs == 0 {
             return Err(unknown_lease());
         }
         // The caller fills the header in, and needs it for that.
-        let (header, id, ttl, granted_ttl) =
-            (Some(ResponseHeader::default()), request.id, found.ttl_secs, found.granted_ttl_secs);
-        Ok(TimeToLiveResponse { response: LeaseTimeToLiveResponse { header, id, ttl, granted_ttl, keys: found.keys } })
+        let (header, id, ttl, granted_ttl) = (
+            Some(ResponseHeader::default()),
+            request.id,
+            found.ttl_secs,
+            found.granted_ttl_secs,
+        );
+        Ok(TimeToLiveResponse {
+            response: LeaseTimeToLiveResponse {
+                header,
+                id,
+                ttl,
+                granted_ttl,
+                keys: found.keys,
+            },
+        })
     }
 
     async fn promote(&self, id: u64) -> Result<(), Refusal> {
@@ -179,27 +277,46 @@ impl EtcdService {
             .map_or(Ok(()), |(_, status, text)| Err((*status, (*text).into())))
     }
 
-    /// Returns the hash that was made for a compaction at this revision, or else that of the history.
+    /// Returns the hash that was made for a compaction at this revision, or else that of the
+    /// history.
     async fn hash(&self, revision: i64) -> Result<HashResponse, Refusal> {
         let found = match self.inbound.hash(HashScope::Compaction(revision)).await {
             // etcd would compare only a hash of all data.
-            Ok(found) if found.compact_revision < -1 => Err(Status::failed_precondition("compacted")),
-            Err(status) if status.code() == Code::FailedPrecondition => self.inbound.hash(HashScope::History(revision)).await,
+            Ok(found) if found.compact_revision < -1 => {
+                Err(Status::failed_precondition("compacted"))
+            }
+            Err(status) if status.code() == Code::FailedPrecondition => {
+                self.inbound.hash(HashScope::History(revision)).await
+            }
             found => found,
         };
         let found = found.map_err(|status| match status.message() {
-            text if text.contains("future") => bad_request("mvcc: required revision is a future revision"),
-            text if text.contains("compacted") => bad_request("mvcc: required revision has been compacted"),
+            text if text.contains("future") => {
+                bad_request("mvcc: required revision is a future revision")
+            }
+            text if text.contains("compacted") => {
+                bad_request("mvcc: required revision has been compacted")
+            }
             _ => failure(status),
         })?;
-        // etcd raises an alarm if the revision in the header is above its own. That of its request never is.
+        // etcd raises an alarm if the revision in the header is above its own. That of its request
+        // never is.
         let (hash, compact_revision) = (found.hash, found.compact_revision);
-        Ok(HashResponse { header: Revision { revision }, hash, compact_revision, hash_revision: revision })
+        Ok(HashResponse {
+            header: Revision { revision },
+            hash,
+            compact_revision,
+            hash_revision: revision,
+        })
     }
 }
 
 async fn read(body: Body) -> Result<Bytes, Refusal> {
-    Ok(Limited::new(body, RECEIVE_BYTES_MAX).collect().await.map_err(bad_request)?.to_bytes())
+    Ok(Limited::new(body, RECEIVE_BYTES_MAX)
+        .collect()
+        .await
+        .map_err(bad_request)?
+        .to_bytes())
 }
 
 async fn decode<M: Message + Default>(body: Body) -> Result<M, Refusal> {
@@ -216,5 +333,8 @@ fn unknown_lease() -> Refusal {
 
 /// etcd tries again after this status, also with another leader.
 fn failure(status: Status) -> Refusal {
-    (StatusCode::INTERNAL_SERVER_ERROR, status.message().to_owned())
+    (
+        StatusCode::INTERNAL_SERVER_ERROR,
+        status.message().to_owned(),
+    )
 }

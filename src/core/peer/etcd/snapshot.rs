@@ -1,7 +1,7 @@
 //! Snapshots between this member and a member of etcd.
 //!
-//! The body of `POST /raft/snapshot` has a length (big-endian u64), the Raft message, and then etcd's
-//! database to its end. It has no digest, and an interrupted transfer begins again.
+//! The body of `POST /raft/snapshot` has a length (big-endian u64), the Raft message, and then
+//! etcd's database to its end. It has no digest, and an interrupted transfer begins again.
 //!
 //! Source: etcd 3.7, `snapshot_sender.go` and `http.go` in `server/etcdserver/api/rafthttp`.
 
@@ -45,13 +45,16 @@ use super::{
 };
 use crate::peer::{
     inbound::Inbound,
-    limits::{CHUNK_BYTES, CHUNKS_QUEUED_MAX, RECEIVE_BYTES_MAX, SNAPSHOT_FINISH_TIMEOUT, SNAPSHOT_STALL_TIMEOUT},
+    limits::{
+        CHUNK_BYTES, CHUNKS_QUEUED_MAX, RECEIVE_BYTES_MAX, SNAPSHOT_FINISH_TIMEOUT,
+        SNAPSHOT_STALL_TIMEOUT,
+    },
     link::Peer,
     snapshot::{send::Report, traits::SnapshotSource, transfer_metrics::TransferMetrics},
 };
 
-/// Sends the newest durable state. The caller has set `is_sending_snapshot`, which is cleared when the
-/// state is closed again.
+/// Sends the newest durable state. The caller has set `is_sending_snapshot`, which is cleared when
+/// the state is closed again.
 pub(in crate::peer) async fn send(
     peer: Arc<Peer>,
     client: Arc<HttpPeer>,
@@ -59,24 +62,53 @@ pub(in crate::peer) async fn send(
     message: wire::Message,
     report: Report,
 ) {
-    let (metrics, id) = (TransferMetrics::sending(Arc::clone(&report.inbound), peer.id), peer.id);
-    let ((chunks, body), (began, beginning)) = (mpsc::channel(CHUNKS_QUEUED_MAX), oneshot::channel());
+    let (metrics, id) = (
+        TransferMetrics::sending(Arc::clone(&report.inbound), peer.id),
+        peer.id,
+    );
+    let ((chunks, body), (began, beginning)) =
+        (mpsc::channel(CHUNKS_QUEUED_MAX), oneshot::channel());
     let (is_sending, runtime) = (Arc::clone(&peer.is_sending_snapshot), Handle::current());
     let writing = spawn_blocking(move || {
         scopeguard::defer!(is_sending.store(false, Ordering::Release));
-        let out = BufWriter::with_capacity(CHUNK_BYTES, Chunks { chunks, source: &*source, runtime });
+        let out = BufWriter::with_capacity(
+            CHUNK_BYTES,
+            Chunks {
+                chunks,
+                source: &*source,
+                runtime,
+            },
+        );
         write(&*source.read()?, message, began, out).map_err(|error| error.to_string())
     });
     let posting = async {
         // etcd waits only 5 seconds for the first byte, and measuring the state may take longer.
         beginning.await.map_err(|_| "the state cannot be read")?;
-        let request =
-            EtcdLink { peer: &peer, client: &client, inbound: &*report.inbound }.request(Method::POST, "/raft/snapshot")?;
-        // Without its empty last chunk the body ends with an error, or etcd would take a part for the whole.
-        let body = ReceiverStream::new(body).map(Ok).chain(stream::iter([Err(io::Error::other("the state cannot be read"))]));
-        let body = body.try_take_while(|chunk: &Bytes| ready(Ok(!chunk.is_empty()))).map_ok(Frame::data);
-        let status = client.open(request, Body::new(StreamBody::new(body))).await?.status();
-        if status.is_success() { Ok(()) } else { Err(format!("etcd answered {status}")) }
+        let request = EtcdLink {
+            peer: &peer,
+            client: &client,
+            inbound: &*report.inbound,
+        }
+        .request(Method::POST, "/raft/snapshot")?;
+        // Without its empty last chunk the body ends with an error, or etcd would take a part for
+        // the whole.
+        let body = ReceiverStream::new(body)
+            .map(Ok)
+            .chain(stream::iter([Err(io::Error::other(
+                "the state cannot be read",
+            ))]));
+        let body = body
+            .try_take_while(|chunk: &Bytes| ready(Ok(!chunk.is_empty())))
+            .map_ok(Frame::data);
+        let status = client
+            .open(request, Body::new(StreamBody::new(body)))
+            .await?
+            .status();
+        if status.is_success() {
+            Ok(())
+        } else {
+            Err(format!("etcd answered {status}"))
+        }
     };
     let ended = async {
         writing.await.map_err(|error| error.to_string())??;
@@ -86,8 +118,12 @@ pub(in crate::peer) async fn send(
     let result = tokio::select! { biased; failed = ended => failed, posted = posting => posted };
     let seconds = metrics.end(result.is_ok()).as_secs_f64();
     match &result {
-        Ok(()) => info!(peer = %format_args!("{id:x}"), seconds, runs = "etcd", "sent a snapshot to a peer"),
-        Err(error) => info!(peer = %format_args!("{id:x}"), error, runs = "etcd", "could not send a snapshot to a peer"),
+        Ok(()) => {
+            info!(peer = %format_args!("{id:x}"), seconds, runs = "etcd", "sent a snapshot to a peer")
+        }
+        Err(error) => {
+            info!(peer = %format_args!("{id:x}"), error, runs = "etcd", "could not send a snapshot to a peer")
+        }
     }
     report.end(result.is_ok());
 }
@@ -100,10 +136,13 @@ fn write(
     mut out: BufWriter<Chunks<'_>>,
 ) -> Result<(), EtcdFileError> {
     let mut message = RaftMessage::of(message).expect("the message of a snapshot has no entries");
-    message.snapshot = encode_message(&read_applied(disk)?, v2_store(&Membership::load(disk)?)).into();
+    message.snapshot =
+        encode_message(&read_applied(disk)?, v2_store(&Membership::load(disk)?)).into();
     let fill = |file: &mut dyn Buckets| export_member(disk, file);
     let bytes = bbolt::measure(fill)?;
-    began.send(()).map_err(|()| io::Error::other("the transfer was cancelled"))?;
+    began
+        .send(())
+        .map_err(|()| io::Error::other("the transfer was cancelled"))?;
     out.write_all(&StreamKind::Message.frames([&message]))?;
     bbolt::write(&mut out, bytes, fill)?;
     out.flush()?;
@@ -142,30 +181,52 @@ impl Write for Chunks<'_> {
 /// Stores and converts a snapshot, and passes it to consensus.
 ///
 /// etcd keeps its log while the request is open. So it is answered only at the end.
-pub(super) async fn receive(inbound: &Arc<dyn Inbound>, (from, own): (u64, u64), body: Body) -> Result<(), Refusal> {
-    let chunks = tokio_stream::StreamExt::timeout(body.into_data_stream().map_err(io::Error::other), SNAPSHOT_STALL_TIMEOUT);
+pub(super) async fn receive(
+    inbound: &Arc<dyn Inbound>,
+    (from, own): (u64, u64),
+    body: Body,
+) -> Result<(), Refusal> {
+    let chunks = tokio_stream::StreamExt::timeout(
+        body.into_data_stream().map_err(io::Error::other),
+        SNAPSHOT_STALL_TIMEOUT,
+    );
     let mut body = SyncIoBridge::new(StreamReader::new(Box::pin(chunks.map(|chunk| chunk?))));
-    let (metrics, inbound) = (TransferMetrics::receiving(Arc::clone(inbound), from), Arc::clone(inbound));
+    let (metrics, inbound) = (
+        TransferMetrics::receiving(Arc::clone(inbound), from),
+        Arc::clone(inbound),
+    );
     let received = spawn_blocking(move || {
-        let (header, applied, v2_store) = read_message(&mut body).map_err(|error| error.to_string())?.snapshot_for(own)?;
-        let mut sink = inbound.begin_snapshot(&header).ok_or("another snapshot is being received")?;
+        let (header, applied, v2_store) = read_message(&mut body)
+            .map_err(|error| error.to_string())?
+            .snapshot_for(own)?;
+        let mut sink = inbound
+            .begin_snapshot(&header)
+            .ok_or("another snapshot is being received")?;
         sink.etcd_database(&mut body, &applied, v2_store)?;
         sink.finish()
     });
     let received = received.await.map_err(bad_request)?;
     let seconds = metrics.end(received.is_ok()).as_secs_f64();
     match &received {
-        Ok(index) => info!(peer = %format_args!("{from:x}"), index, seconds, runs = "etcd", "received a snapshot from a peer"),
-        Err(reason) => warn!(peer = %format_args!("{from:x}"), reason, "failed to receive a snapshot from a peer"),
+        Ok(index) => {
+            info!(peer = %format_args!("{from:x}"), index, seconds, runs = "etcd", "received a snapshot from a peer")
+        }
+        Err(reason) => {
+            warn!(peer = %format_args!("{from:x}"), reason, "failed to receive a snapshot from a peer")
+        }
     }
-    received.map(drop).map_err(|reason| (StatusCode::INTERNAL_SERVER_ERROR, reason))
+    received
+        .map(drop)
+        .map_err(|reason| (StatusCode::INTERNAL_SERVER_ERROR, reason))
 }
 
 fn read_message(body: &mut impl Read) -> io::Result<RaftMessage> {
     let (mut length, mut message) = ([0; 8], Vec::new());
     body.read_exact(&mut length)?;
     let length = (&length[..]).get_u64();
-    if length > RECEIVE_BYTES_MAX as u64 || body.take(length).read_to_end(&mut message)? as u64 != length {
+    if length > RECEIVE_BYTES_MAX as u64
+        || body.take(length).read_to_end(&mut message)? as u64 != length
+    {
         return Err(io::Error::other("the message is incomplete or too large"));
     }
     RaftMessage::read(&message).map_err(io::Error::other)

@@ -59,7 +59,9 @@ impl ProgressReports {
 
     fn send(&self, stored: wire::SnapshotTally) {
         // A lost report does no harm, because each later one replaces it.
-        let _ = self.answers.try_send(Ok(wire::SnapshotAnswer { answer: Some(Answer::Stored(stored)) }));
+        let _ = self.answers.try_send(Ok(wire::SnapshotAnswer {
+            answer: Some(Answer::Stored(stored)),
+        }));
     }
 }
 
@@ -81,7 +83,9 @@ pub(crate) async fn receive(
     answers: &Answers,
 ) -> Result<u64, Status> {
     let Some(Part::Header(header)) = next(&mut stream).await.map_err(StreamEnd::status)? else {
-        return Err(Status::invalid_argument("a snapshot begins with its header"));
+        return Err(Status::invalid_argument(
+            "a snapshot begins with its header",
+        ));
     };
     check_header(&header, ids, from)?;
     let metrics = TransferMetrics::receiving(Arc::clone(inbound), from);
@@ -106,18 +110,26 @@ async fn receive_parts(
     let (parts, waiting) = mpsc::channel(CHUNKS_QUEUED_MAX);
     let (keep, is_kept) = oneshot::channel();
     let (end, ended) = oneshot::channel();
-    let reports = Arc::new(ProgressReports { answers: answers.clone(), last: Mutex::new(None) });
+    let reports = Arc::new(ProgressReports {
+        answers: answers.clone(),
+        last: Mutex::new(None),
+    });
     let storing = {
         let (inbound, reports) = (Arc::clone(inbound), Arc::clone(&reports));
         move || {
             let begun = resume_or_begin(inbound.as_ref(), from, &header, previous);
-            let outcome = begun.map_or_else(StoreResult::Rejected, |receiving| store(receiving, waiting, &reports, is_kept));
+            let outcome = begun.map_or_else(StoreResult::Rejected, |receiving| {
+                store(receiving, waiting, &reports, is_kept)
+            });
             // This fails only while the member is stopping. The stored rows are dropped here then.
             drop(end.send(outcome));
         }
     };
-    background::spawn_background("state-store", storing)
-        .map_err(|error| Status::internal(format!("cannot start a thread to store the snapshot: {error}")))?;
+    background::spawn_background("state-store", storing).map_err(|error| {
+        Status::internal(format!(
+            "cannot start a thread to store the snapshot: {error}"
+        ))
+    })?;
     let stream_end = tokio::select! {
         stream_end = forward_parts(&mut stream, &parts) => stream_end,
         () = guard.cancelled() => Some(StreamEnd::Broken(Status::aborted("a newer transfer replaced this one"))),
@@ -130,15 +142,23 @@ async fn receive_parts(
         drop(keep);
     }
     drop(parts);
-    let stored = ended.await.map_err(|_| Status::internal("storing the snapshot failed"))?;
+    let stored = ended
+        .await
+        .map_err(|_| Status::internal("storing the snapshot failed"))?;
     match (stored, stream_end) {
         (StoreResult::Complete { index, bytes }, _) => Ok((index, bytes)),
-        (StoreResult::Rejected(status), _) | (StoreResult::Discarded, Some(StreamEnd::Invalid(status))) => Err(status),
-        (StoreResult::Partial(receiving), Some(StreamEnd::Broken(status) | StreamEnd::Invalid(status))) => {
+        (StoreResult::Rejected(status), _)
+        | (StoreResult::Discarded, Some(StreamEnd::Invalid(status))) => Err(status),
+        (
+            StoreResult::Partial(receiving),
+            Some(StreamEnd::Broken(status) | StreamEnd::Invalid(status)),
+        ) => {
             keep_partial(guard, receiving);
             Err(Status::aborted(status.message()))
         }
-        (StoreResult::Partial(_) | StoreResult::Discarded, _) => Err(Status::data_loss("the snapshot stream ended early")),
+        (StoreResult::Partial(_) | StoreResult::Discarded, _) => {
+            Err(Status::data_loss("the snapshot stream ended early"))
+        }
     }
 }
 
@@ -168,7 +188,10 @@ impl StreamEnd {
 }
 
 /// Passes on each part until the trailer or the end of the stream.
-async fn forward_parts(stream: &mut Streaming<wire::SnapshotChunk>, parts: &mpsc::Sender<Part>) -> Option<StreamEnd> {
+async fn forward_parts(
+    stream: &mut Streaming<wire::SnapshotChunk>,
+    parts: &mpsc::Sender<Part>,
+) -> Option<StreamEnd> {
     loop {
         match next(stream).await {
             Ok(Some(part)) => {
@@ -189,12 +212,14 @@ async fn next(stream: &mut Streaming<wire::SnapshotChunk>) -> Result<Option<Part
     let chunk = tokio::time::timeout(SNAPSHOT_STALL_TIMEOUT, stream.message()).await;
     match chunk {
         Ok(Ok(Some(wire::SnapshotChunk { part: Some(part) }))) => Ok(Some(part)),
-        Ok(Ok(Some(wire::SnapshotChunk { part: None }))) => {
-            Err(StreamEnd::Invalid(Status::invalid_argument("a chunk of a snapshot is empty")))
-        }
+        Ok(Ok(Some(wire::SnapshotChunk { part: None }))) => Err(StreamEnd::Invalid(
+            Status::invalid_argument("a chunk of a snapshot is empty"),
+        )),
         Ok(Ok(None)) => Ok(None),
         Ok(Err(status)) => Err(StreamEnd::Broken(status)),
-        Err(_) => Err(StreamEnd::Invalid(Status::deadline_exceeded(format!("no chunk within {SNAPSHOT_STALL_TIMEOUT:?}")))),
+        Err(_) => Err(StreamEnd::Invalid(Status::deadline_exceeded(format!(
+            "no chunk within {SNAPSHOT_STALL_TIMEOUT:?}"
+        )))),
     }
 }
 
@@ -204,10 +229,16 @@ fn check_header(header: &wire::SnapshotHeader, ids: Ids, from: u64) -> Result<()
         return refuse("the header of a snapshot has no message".to_owned());
     };
     if message.r#type != message_type::SNAPSHOT {
-        return refuse(format!("the header of a snapshot has message type {}", message.r#type));
+        return refuse(format!(
+            "the header of a snapshot has message type {}",
+            message.r#type
+        ));
     }
     if message.to != ids.member_id || message.from != from {
-        return refuse(format!("the header of a snapshot is from {:x} to {:x}", message.from, message.to));
+        return refuse(format!(
+            "the header of a snapshot is from {:x} to {:x}",
+            message.from, message.to
+        ));
     }
     match &message.snapshot {
         Some(snapshot) if snapshot.index > 0 => Ok(()),
@@ -228,8 +259,12 @@ fn resume_or_begin(
         Previous::Other(receiving) => drop(receiving),
         Previous::None => {}
     }
-    let sink = header.message.as_ref().and_then(|message| inbound.begin_snapshot(message));
-    let sink = sink.ok_or_else(|| Status::unavailable("this member cannot accept a snapshot now"))?;
+    let sink = header
+        .message
+        .as_ref()
+        .and_then(|message| inbound.begin_snapshot(message));
+    let sink =
+        sink.ok_or_else(|| Status::unavailable("this member cannot accept a snapshot now"))?;
     Ok(SnapshotReceiver::new(from, header.nonce, sink))
 }
 
@@ -259,7 +294,9 @@ fn store(
     reports.report(receiving.tally().into());
     while let Some(part) = parts.blocking_recv() {
         match part {
-            Part::Header(_) => return StoreResult::Rejected(Status::invalid_argument("a snapshot has one header")),
+            Part::Header(_) => {
+                return StoreResult::Rejected(Status::invalid_argument("a snapshot has one header"));
+            }
             Part::Rows(chunk) => {
                 if let Err(status) = receiving.take(&chunk) {
                     return StoreResult::Rejected(status);
@@ -270,9 +307,16 @@ fn store(
                 let bytes = receiving.bytes();
                 return receiving
                     .finish(trailer)
-                    .map_or_else(StoreResult::Rejected, |index| StoreResult::Complete { index, bytes });
+                    .map_or_else(StoreResult::Rejected, |index| StoreResult::Complete {
+                        index,
+                        bytes,
+                    });
             }
         }
     }
-    if is_kept.blocking_recv().is_ok() { StoreResult::Partial(receiving) } else { StoreResult::Discarded }
+    if is_kept.blocking_recv().is_ok() {
+        StoreResult::Partial(receiving)
+    } else {
+        StoreResult::Discarded
+    }
 }

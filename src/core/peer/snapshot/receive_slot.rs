@@ -70,7 +70,11 @@ pub(crate) enum Previous {
 impl ReceiveSlot {
     /// Creates an empty slot. Interrupted snapshots are kept for `keep_for`.
     pub(crate) fn new(keep_for: Duration) -> Self {
-        Self { keep_for, current: Mutex::default(), changed: Notify::new() }
+        Self {
+            keep_for,
+            current: Mutex::default(),
+            changed: Notify::new(),
+        }
     }
 
     /// Acquires the slot for the snapshot that `from` announces. Cancels an active attempt that
@@ -96,27 +100,50 @@ impl ReceiveSlot {
             }
         };
         let late = |_| Status::unavailable("another attempt to send a snapshot has not ended yet");
-        tokio::time::timeout(SNAPSHOT_CANCEL_TIMEOUT, acquiring).await.map_err(late)?
+        tokio::time::timeout(SNAPSHOT_CANCEL_TIMEOUT, acquiring)
+            .await
+            .map_err(late)?
     }
 
-    fn try_acquire(self: &Arc<Self>, from: u64, header: &wire::SnapshotHeader) -> Result<Option<(SlotGuard, Previous)>, Status> {
+    fn try_acquire(
+        self: &Arc<Self>,
+        from: u64,
+        header: &wire::SnapshotHeader,
+    ) -> Result<Option<(SlotGuard, Previous)>, Status> {
         let term = header.message.as_ref().map_or(0, |message| message.term);
         let mut current = self.current.lock();
-        if let Stage::Active { from: other, term: others, cancel } = &current.stage {
+        if let Stage::Active {
+            from: other,
+            term: others,
+            cancel,
+        } = &current.stage
+        {
             if *other != from && *others >= term {
-                return Err(Status::unavailable("this member is receiving a snapshot from another member"));
+                return Err(Status::unavailable(
+                    "this member is receiving a snapshot from another member",
+                ));
             }
             cancel.send_replace(true);
             return Ok(None);
         }
         let (cancel, cancelled) = watch::channel(false);
-        let previous = match std::mem::replace(&mut current.stage, Stage::Active { from, term, cancel }) {
-            Stage::Interrupted(receiving) if receiving.is_of(from, header) => Previous::Same(receiving),
-            Stage::Interrupted(receiving) => Previous::Other(receiving),
-            Stage::Empty | Stage::Active { .. } => Previous::None,
-        };
+        let previous =
+            match std::mem::replace(&mut current.stage, Stage::Active { from, term, cancel }) {
+                Stage::Interrupted(receiving) if receiving.is_of(from, header) => {
+                    Previous::Same(receiving)
+                }
+                Stage::Interrupted(receiving) => Previous::Other(receiving),
+                Stage::Empty | Stage::Active { .. } => Previous::None,
+            };
         current.attempts += 1;
-        Ok(Some((SlotGuard { slot: Arc::clone(self), number: current.attempts, cancel: cancelled }, previous)))
+        Ok(Some((
+            SlotGuard {
+                slot: Arc::clone(self),
+                number: current.attempts,
+                cancel: cancelled,
+            },
+            previous,
+        )))
     }
 
     /// Discards an interrupted snapshot, unless there was a newer attempt.
@@ -125,9 +152,14 @@ impl ReceiveSlot {
         if current.attempts != attempt || !matches!(current.stage, Stage::Interrupted(_)) {
             return;
         }
-        let Stage::Interrupted(receiving) = std::mem::take(&mut current.stage) else { return };
+        let Stage::Interrupted(receiving) = std::mem::take(&mut current.stage) else {
+            return;
+        };
         drop(current);
-        info!(rows = receiving.tally().rows(), "discarded a partial snapshot whose transfer was not resumed");
+        info!(
+            rows = receiving.tally().rows(),
+            "discarded a partial snapshot whose transfer was not resumed"
+        );
         // Removing a large file takes long, so it happens on another thread. If no thread can be
         // started, the file is removed here.
         if let Err(error) = background::spawn_background("state-drop", move || drop(receiving)) {
@@ -148,7 +180,8 @@ impl SlotGuard {
     /// Keeps the stored chunks for the next attempt. Must be called on a runtime with a timer.
     pub(crate) fn keep_partial(self, receiving: SnapshotReceiver) {
         self.slot.current.lock().stage = Stage::Interrupted(receiving);
-        let (slot, number, keep_for) = (Arc::downgrade(&self.slot), self.number, self.slot.keep_for);
+        let (slot, number, keep_for) =
+            (Arc::downgrade(&self.slot), self.number, self.slot.keep_for);
         // Holds no strong reference. So when the member stops, the snapshot is dropped with the
         // service.
         background::spawn_task(async move {
@@ -177,7 +210,13 @@ mod tests {
     use super::*;
 
     fn header(term: u64) -> wire::SnapshotHeader {
-        wire::SnapshotHeader { message: Some(wire::Message { term, ..wire::Message::default() }), nonce: 1 }
+        wire::SnapshotHeader {
+            message: Some(wire::Message {
+                term,
+                ..wire::Message::default()
+            }),
+            nonce: 1,
+        }
     }
 
     /// Regression test: a guard that had kept its chunks freed the slot of the next attempt when it
@@ -190,7 +229,10 @@ mod tests {
         slot.current.lock().stage = Stage::Empty;
         let (second, _) = slot.try_acquire(1, &header(5)).unwrap().unwrap();
         drop(first);
-        assert!(slot.try_acquire(2, &header(5)).is_err(), "the second one is under way");
+        assert!(
+            slot.try_acquire(2, &header(5)).is_err(),
+            "the second one is under way"
+        );
         drop(second);
         assert!(slot.try_acquire(2, &header(5)).unwrap().is_some());
     }

@@ -24,7 +24,13 @@ pub struct SnapshotReceiver {
 impl SnapshotReceiver {
     /// Begins a new snapshot.
     pub fn new(from: u64, nonce: u64, sink: Box<dyn SnapshotSink>) -> Self {
-        Self { from, nonce, sink, tally: Tally::default(), bytes: 0 }
+        Self {
+            from,
+            nonce,
+            sink,
+            tally: Tally::default(),
+            bytes: 0,
+        }
     }
 
     /// Returns whether this header continues the same transfer.
@@ -50,7 +56,11 @@ impl SnapshotReceiver {
     pub fn take(&mut self, chunk: &wire::Rows) -> Result<(), Status> {
         let rows = PackedRows::check(chunk).map_err(|error| {
             let text = format!("a chunk of the snapshot is corrupt: {error}");
-            if matches!(error, ChunkError::Damaged { .. }) { Status::data_loss(text) } else { Status::invalid_argument(text) }
+            if matches!(error, ChunkError::Damaged { .. }) {
+                Status::data_loss(text)
+            } else {
+                Status::invalid_argument(text)
+            }
         })?;
         self.tally.add(rows.count(), chunk.crc32c);
         self.bytes += rows.bytes() as u64;
@@ -65,7 +75,11 @@ impl SnapshotReceiver {
     /// cannot be installed.
     pub fn finish(self, trailer: wire::SnapshotTally) -> Result<u64, Status> {
         if self.tally != Tally::from(trailer) {
-            let text = format!("the snapshot is incomplete: {} rows, expected {}", self.tally.rows(), trailer.rows);
+            let text = format!(
+                "the snapshot is incomplete: {} rows, expected {}",
+                self.tally.rows(),
+                trailer.rows
+            );
             return Err(Status::data_loss(text));
         }
         self.sink.finish().map_err(Status::internal)

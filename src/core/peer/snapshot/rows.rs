@@ -23,7 +23,12 @@ pub struct Block {
 impl Block {
     /// Creates an empty block. It is full at `capacity` bytes, but its last row may exceed that.
     pub fn new(capacity: usize) -> Self {
-        Self { capacity, bytes: BytesMut::new(), rows: 0, last_key: (0, 0) }
+        Self {
+            capacity,
+            bytes: BytesMut::new(),
+            rows: 0,
+            last_key: (0, 0),
+        }
     }
 
     /// Adds a row.
@@ -31,7 +36,11 @@ impl Block {
     /// # Panics
     /// If the key or value has 4 GiB or more. The store accepts no such rows.
     pub fn push(&mut self, key: &[u8], value: &[u8]) {
-        let length = |bytes: &[u8]| u32::try_from(bytes.len()).expect("keys and values are shorter than 4 GiB").to_le_bytes();
+        let length = |bytes: &[u8]| {
+            u32::try_from(bytes.len())
+                .expect("keys and values are shorter than 4 GiB")
+                .to_le_bytes()
+        };
         if self.bytes.is_empty() {
             // Reserves a little more, for the row that exceeds the capacity.
             self.bytes.reserve(self.capacity + self.capacity / 16);
@@ -61,7 +70,11 @@ impl Block {
 
     /// Converts the block to a chunk with a checksum.
     pub fn seal(self, table: String) -> wire::Rows {
-        let mut rows = wire::Rows { table, rows: self.bytes.freeze(), crc32c: 0 };
+        let mut rows = wire::Rows {
+            table,
+            rows: self.bytes.freeze(),
+            crc32c: 0,
+        };
         rows.crc32c = checksum(&rows);
         rows
     }
@@ -98,14 +111,20 @@ impl PackedRows {
     pub fn check(chunk: &wire::Rows) -> Result<Self, ChunkError> {
         let found = checksum(chunk);
         if found != chunk.crc32c {
-            return Err(ChunkError::Damaged { found, expected: chunk.crc32c });
+            return Err(ChunkError::Damaged {
+                found,
+                expected: chunk.crc32c,
+            });
         }
         let (mut rest, mut count) = (&chunk.rows[..], 0);
         while !rest.is_empty() {
             rest = split_row(rest).ok_or(ChunkError::Malformed)?.1;
             count += 1;
         }
-        Ok(Self { bytes: chunk.rows.clone(), count })
+        Ok(Self {
+            bytes: chunk.rows.clone(),
+            count,
+        })
     }
 
     pub fn count(&self) -> u64 {
@@ -166,13 +185,27 @@ impl Tally {
 
 impl From<Tally> for wire::SnapshotTally {
     fn from(Tally { chunks, rows, crc }: Tally) -> Self {
-        Self { chunks, rows, crc32c: crc }
+        Self {
+            chunks,
+            rows,
+            crc32c: crc,
+        }
     }
 }
 
 impl From<wire::SnapshotTally> for Tally {
-    fn from(wire::SnapshotTally { chunks, rows, crc32c }: wire::SnapshotTally) -> Self {
-        Self { chunks, rows, crc: crc32c }
+    fn from(
+        wire::SnapshotTally {
+            chunks,
+            rows,
+            crc32c,
+        }: wire::SnapshotTally,
+    ) -> Self {
+        Self {
+            chunks,
+            rows,
+            crc: crc32c,
+        }
     }
 }
 
@@ -182,20 +215,36 @@ mod tests {
 
     fn block(rows: &[(&str, &str)]) -> Block {
         let mut block = Block::new(100);
-        rows.iter().for_each(|(key, value)| block.push(key.as_bytes(), value.as_bytes()));
+        rows.iter()
+            .for_each(|(key, value)| block.push(key.as_bytes(), value.as_bytes()));
         block
     }
 
     #[test]
     fn packed_rows_read_back_in_order() {
-        let rows = [("a", "1"), ("", ""), ("key", ""), ("", "value"), ("z", "26")];
+        let rows = [
+            ("a", "1"),
+            ("", ""),
+            ("key", ""),
+            ("", "value"),
+            ("z", "26"),
+        ];
         let block = block(&rows);
         assert_eq!(block.last_key(), Some(&b"z"[..]));
         let packed = PackedRows::check(&block.seal("kv".into())).unwrap();
         assert_eq!(packed.count(), 5);
-        assert!(packed.iter().eq(rows.iter().map(|(key, value)| (key.as_bytes(), value.as_bytes()))));
+        assert!(
+            packed.iter().eq(rows
+                .iter()
+                .map(|(key, value)| (key.as_bytes(), value.as_bytes())))
+        );
         assert_eq!(Block::new(100).last_key(), None);
-        assert_eq!(PackedRows::check(&Block::new(100).seal("kv".into())).unwrap().count(), 0);
+        assert_eq!(
+            PackedRows::check(&Block::new(100).seal("kv".into()))
+                .unwrap()
+                .count(),
+            0
+        );
     }
 
     #[test]
@@ -215,16 +264,35 @@ mod tests {
         for at in 0..whole.rows.len() {
             let mut bytes = whole.rows.to_vec();
             bytes[at] ^= 1;
-            let changed = wire::Rows { rows: bytes.into(), ..whole.clone() };
-            assert!(matches!(PackedRows::check(&changed), Err(ChunkError::Damaged { .. })), "byte {at}");
+            let changed = wire::Rows {
+                rows: bytes.into(),
+                ..whole.clone()
+            };
+            assert!(
+                matches!(PackedRows::check(&changed), Err(ChunkError::Damaged { .. })),
+                "byte {at}"
+            );
         }
-        let renamed = wire::Rows { table: "kw".into(), ..whole.clone() };
-        assert!(matches!(PackedRows::check(&renamed), Err(ChunkError::Damaged { .. })));
+        let renamed = wire::Rows {
+            table: "kw".into(),
+            ..whole.clone()
+        };
+        assert!(matches!(
+            PackedRows::check(&renamed),
+            Err(ChunkError::Damaged { .. })
+        ));
         // Wrong lengths are detected even if the checksum is right.
         for length in (0..whole.rows.len()).filter(|length| ![0, 11].contains(length)) {
-            let mut cut = wire::Rows { rows: whole.rows.slice(..length), ..whole.clone() };
+            let mut cut = wire::Rows {
+                rows: whole.rows.slice(..length),
+                ..whole.clone()
+            };
             cut.crc32c = checksum(&cut);
-            assert_eq!(PackedRows::check(&cut).unwrap_err(), ChunkError::Malformed, "length {length}");
+            assert_eq!(
+                PackedRows::check(&cut).unwrap_err(),
+                ChunkError::Malformed,
+                "length {length}"
+            );
         }
     }
 
@@ -239,7 +307,9 @@ mod tests {
             of("kv", &[]),
             of("k", &[("ab", "c")]),
         ];
-        all.iter().enumerate().for_each(|(at, crc)| assert!(!all[..at].contains(crc), "{at} equals an earlier one"));
+        all.iter()
+            .enumerate()
+            .for_each(|(at, crc)| assert!(!all[..at].contains(crc), "{at} equals an earlier one"));
     }
 
     #[test]
@@ -249,7 +319,13 @@ mod tests {
             chunks.iter().for_each(|(rows, crc)| tally.add(*rows, *crc));
             tally
         };
-        assert_eq!((tally(&[(1, 7), (2, 9)]).chunks(), tally(&[(1, 7), (2, 9)]).rows()), (2, 3));
+        assert_eq!(
+            (
+                tally(&[(1, 7), (2, 9)]).chunks(),
+                tally(&[(1, 7), (2, 9)]).rows()
+            ),
+            (2, 3)
+        );
         assert_ne!(tally(&[(1, 7), (2, 9)]), tally(&[(2, 9), (1, 7)]));
         assert_ne!(tally(&[(1, 7), (1, 7)]), tally(&[(2, 7)]));
     }
@@ -263,11 +339,18 @@ mod tests {
         let good = block.seal("record".into()).rows.to_vec();
         quorate_testing::mangle::never_panics(&[good], |bytes| {
             // The checksum is made to fit, so that only the lengths can be wrong.
-            let mut chunk = wire::Rows { table: "record".into(), rows: Bytes::copy_from_slice(bytes), crc32c: 0 };
+            let mut chunk = wire::Rows {
+                table: "record".into(),
+                rows: Bytes::copy_from_slice(bytes),
+                crc32c: 0,
+            };
             chunk.crc32c = checksum(&chunk);
             if let Ok(packed) = PackedRows::check(&chunk) {
                 assert_eq!(packed.iter().count() as u64, packed.count());
-                let inside: usize = packed.iter().map(|(key, value)| key.len() + value.len() + LENGTHS_BYTES).sum();
+                let inside: usize = packed
+                    .iter()
+                    .map(|(key, value)| key.len() + value.len() + LENGTHS_BYTES)
+                    .sum();
                 assert_eq!(inside, packed.bytes());
             }
         });

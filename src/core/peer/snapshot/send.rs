@@ -28,8 +28,9 @@ use super::{
         dial::{Client, DialError, Dialled, causes, dial},
         inbound::Inbound,
         limits::{
-            CHUNK_BYTES, CHUNKS_QUEUED_MAX, KEEP_ALIVE_TIMEOUT_BULK, RETRY_PAUSE_MAX, RETRY_PAUSE_MIN, SNAPSHOT_FINISH_TIMEOUT,
-            SNAPSHOT_RESUME_TIMEOUT, SNAPSHOT_STALL_TIMEOUT,
+            CHUNK_BYTES, CHUNKS_QUEUED_MAX, KEEP_ALIVE_TIMEOUT_BULK, RETRY_PAUSE_MAX,
+            RETRY_PAUSE_MIN, SNAPSHOT_FINISH_TIMEOUT, SNAPSHOT_RESUME_TIMEOUT,
+            SNAPSHOT_STALL_TIMEOUT,
         },
         link::Peer,
     },
@@ -75,7 +76,11 @@ impl SendError {
     /// connection has a cause, and may be transient.
     fn from_status(status: &Status) -> Self {
         use std::error::Error;
-        if status.source().is_some() { Self::Broken(causes(status)) } else { Self::Peer(causes(status)) }
+        if status.source().is_some() {
+            Self::Broken(causes(status))
+        } else {
+            Self::Peer(causes(status))
+        }
     }
 }
 
@@ -88,7 +93,11 @@ pub(crate) struct Report {
 
 impl Report {
     pub(crate) fn new(inbound: Arc<dyn Inbound>, member: u64) -> Self {
-        Self { inbound, member, ok: false }
+        Self {
+            inbound,
+            member,
+            ok: false,
+        }
     }
 
     pub(crate) fn end(mut self, ok: bool) {
@@ -106,7 +115,12 @@ impl Drop for Report {
 ///
 /// The caller has set `is_sending_snapshot`. It is cleared only when the source is closed too, so
 /// that threads do not pile up on a disk that hangs.
-pub(crate) async fn send(peer: Arc<Peer>, source: Arc<dyn SnapshotSource>, message: wire::Message, report: Report) {
+pub(crate) async fn send(
+    peer: Arc<Peer>,
+    source: Arc<dyn SnapshotSource>,
+    message: wire::Message,
+    report: Report,
+) {
     let metrics = TransferMetrics::sending(Arc::clone(&report.inbound), peer.id);
     let id = peer.id;
     let (mut end, ended) = oneshot::channel();
@@ -122,8 +136,12 @@ pub(crate) async fn send(peer: Arc<Peer>, source: Arc<dyn SnapshotSource>, messa
     };
     let seconds = metrics.end(result.is_ok()).as_secs_f64();
     match &result {
-        Ok(index) => info!(peer = %format_args!("{id:x}"), index, seconds, "sent a snapshot to a peer"),
-        Err(error) => info!(peer = %format_args!("{id:x}"), %error, "could not send a snapshot to a peer"),
+        Ok(index) => {
+            info!(peer = %format_args!("{id:x}"), index, seconds, "sent a snapshot to a peer")
+        }
+        Err(error) => {
+            info!(peer = %format_args!("{id:x}"), %error, "could not send a snapshot to a peer")
+        }
     }
     report.end(result.is_ok());
 }
@@ -138,7 +156,10 @@ fn on_runtime(
     source: Arc<dyn SnapshotSource>,
     message: wire::Message,
 ) -> Outcome {
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_all().build().map_err(SendError::Thread)?;
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_all()
+        .build()
+        .map_err(SendError::Thread)?;
     let outcome = runtime.block_on(async {
         tokio::select! {
             outcome = transfer(&peer, Arc::clone(&source), message) => outcome,
@@ -165,8 +186,11 @@ async fn must_close(source: &dyn SnapshotSource) -> String {
 /// Connects, opens the snapshot, and sends it in as many attempts as needed.
 async fn transfer(peer: &Peer, source: Arc<dyn SnapshotSource>, message: wire::Message) -> Outcome {
     // Allows the next snapshot to this peer when dropped.
-    let busy = scopeguard::guard(Arc::clone(&peer.is_sending_snapshot), |flag| flag.store(false, Ordering::Release));
-    let Dialled { mut client, .. } = dial(&peer.urls(), &peer.dialer, peer.id, KEEP_ALIVE_TIMEOUT_BULK).await?;
+    let busy = scopeguard::guard(Arc::clone(&peer.is_sending_snapshot), |flag| {
+        flag.store(false, Ordering::Release)
+    });
+    let Dialled { mut client, .. } =
+        dial(&peer.urls(), &peer.dialer, peer.id, KEEP_ALIVE_TIMEOUT_BULK).await?;
     let mut reading = ReaderThread::start(source, message, busy)?;
     let header = reading.header().await?;
     let mut pause = RETRY_PAUSE_MIN;
@@ -191,7 +215,9 @@ async fn transfer(peer: &Peer, source: Arc<dyn SnapshotSource>, message: wire::M
             match dial(&peer.urls(), &peer.dialer, peer.id, KEEP_ALIVE_TIMEOUT_BULK).await {
                 Ok(dialled) => break dialled.client,
                 Err(error) if error.is_permanent() => return Err(error.into()),
-                Err(error) => debug!(peer = %format_args!("{:x}", peer.id), %error, "cannot continue a snapshot yet"),
+                Err(error) => {
+                    debug!(peer = %format_args!("{:x}", peer.id), %error, "cannot continue a snapshot yet")
+                }
             }
         };
     }
@@ -226,7 +252,11 @@ struct SharedProgress {
 }
 
 impl ReaderThread {
-    fn start(source: Arc<dyn SnapshotSource>, message: wire::Message, busy: impl Send + 'static) -> Result<Self, SendError> {
+    fn start(
+        source: Arc<dyn SnapshotSource>,
+        message: wire::Message,
+        busy: impl Send + 'static,
+    ) -> Result<Self, SendError> {
         // One slot is enough: the next request is sent only after the previous attempt has ended.
         let (requests, queued) = mpsc::channel(1);
         let (open, opened) = oneshot::channel();
@@ -239,20 +269,33 @@ impl ReaderThread {
                 if let Err(reason) = read(source.as_ref(), message, open, queued, &shared)
                     && let Err(reason) = fail.send(reason)
                 {
-                    debug!(reason, "the snapshot of a cancelled transfer cannot be read");
+                    debug!(
+                        reason,
+                        "the snapshot of a cancelled transfer cannot be read"
+                    );
                 }
             }
         };
         background::spawn_background("state-read", reading).map_err(SendError::Thread)?;
         let (opened, last_progress) = (Some(opened), clock::now());
-        Ok(Self { requests, opened, failed, shared, confirmed: 0, last_progress, has_progressed: false })
+        Ok(Self {
+            requests,
+            opened,
+            failed,
+            shared,
+            confirmed: 0,
+            last_progress,
+            has_progressed: false,
+        })
     }
 
     async fn header(&mut self) -> Result<wire::SnapshotHeader, SendError> {
         let opened = self.opened.take().ok_or(SendError::Cancelled)?;
         match tokio::time::timeout(SNAPSHOT_STALL_TIMEOUT, opened).await {
             Ok(Ok(header)) => Ok(header),
-            Ok(Err(_)) => Err(self.failure().map_or(SendError::Cancelled, SendError::Source)),
+            Ok(Err(_)) => Err(self
+                .failure()
+                .map_or(SendError::Cancelled, SendError::Source)),
             Err(_) => Err(SendError::Stalled(SNAPSHOT_STALL_TIMEOUT)),
         }
     }
@@ -266,11 +309,20 @@ impl ReaderThread {
     /// snapshot.
     async fn attempt(&mut self, client: &mut Client, header: &wire::SnapshotHeader) -> Outcome {
         let (chunks, body) = mpsc::channel(CHUNKS_QUEUED_MAX);
-        let first = wire::SnapshotChunk { part: Some(Part::Header(header.clone())) };
+        let first = wire::SnapshotChunk {
+            part: Some(Part::Header(header.clone())),
+        };
         chunks.try_send(first).expect("a new channel has room");
-        let calling = tokio::time::timeout(SNAPSHOT_STALL_TIMEOUT, client.snapshot(ReceiverStream::new(body)));
-        let response = calling.await.map_err(|_| SendError::Stalled(SNAPSHOT_STALL_TIMEOUT))?;
-        let mut answers = response.map_err(|status| SendError::from_status(&status))?.into_inner();
+        let calling = tokio::time::timeout(
+            SNAPSHOT_STALL_TIMEOUT,
+            client.snapshot(ReceiverStream::new(body)),
+        );
+        let response = calling
+            .await
+            .map_err(|_| SendError::Stalled(SNAPSHOT_STALL_TIMEOUT))?;
+        let mut answers = response
+            .map_err(|status| SendError::from_status(&status))?
+            .into_inner();
         let mut chunks = Some(chunks);
         self.shared.is_all_read.store(false, Ordering::Relaxed);
         loop {
@@ -278,14 +330,23 @@ impl ReaderThread {
                 Answer::Result(result) => return Ok(result.applied_index),
                 Answer::Stored(stored) => {
                     if stored.chunks > self.confirmed {
-                        (self.confirmed, self.last_progress, self.has_progressed) = (stored.chunks, clock::now(), true);
-                        self.shared.confirmed.store(stored.chunks, Ordering::Relaxed);
+                        (self.confirmed, self.last_progress, self.has_progressed) =
+                            (stored.chunks, clock::now(), true);
+                        self.shared
+                            .confirmed
+                            .store(stored.chunks, Ordering::Relaxed);
                     }
                     // The first response says where to continue.
                     if let Some(chunks) = chunks.take()
-                        && self.requests.send(ReadRequest { stored, chunks }).await.is_err()
+                        && self
+                            .requests
+                            .send(ReadRequest { stored, chunks })
+                            .await
+                            .is_err()
                     {
-                        return Err(self.failure().map_or(SendError::Cancelled, SendError::Source));
+                        return Err(self
+                            .failure()
+                            .map_or(SendError::Cancelled, SendError::Source));
                     }
                 }
             }
@@ -293,20 +354,41 @@ impl ReaderThread {
     }
 
     /// Returns the next response that reports progress. Fails if there is none in time.
-    async fn answer(&self, answers: &mut tonic::Streaming<wire::SnapshotAnswer>, is_first: bool) -> Result<Answer, SendError> {
+    async fn answer(
+        &self,
+        answers: &mut tonic::Streaming<wire::SnapshotAnswer>,
+        is_first: bool,
+    ) -> Result<Answer, SendError> {
         let since = clock::now();
         loop {
             let is_all_read = self.shared.is_all_read.load(Ordering::Relaxed);
-            let limit = if is_all_read { SNAPSHOT_FINISH_TIMEOUT } else { SNAPSHOT_STALL_TIMEOUT };
-            match tokio::time::timeout(limit.saturating_sub(since.elapsed()), answers.message()).await {
+            let limit = if is_all_read {
+                SNAPSHOT_FINISH_TIMEOUT
+            } else {
+                SNAPSHOT_STALL_TIMEOUT
+            };
+            match tokio::time::timeout(limit.saturating_sub(since.elapsed()), answers.message())
+                .await
+            {
                 // This is a repeated report, which is only a keep-alive.
-                Ok(Ok(Some(wire::SnapshotAnswer { answer: Some(Answer::Stored(stored)) })))
-                    if !is_first && stored.chunks <= self.confirmed => {}
-                Ok(Ok(Some(wire::SnapshotAnswer { answer: Some(answer) }))) => return Ok(answer),
-                Ok(Ok(Some(wire::SnapshotAnswer { answer: None }))) => return Err(SendError::Peer("an empty answer".into())),
-                Ok(Ok(None)) => return Err(SendError::Broken("the stream ended without a response".into())),
+                Ok(Ok(Some(wire::SnapshotAnswer {
+                    answer: Some(Answer::Stored(stored)),
+                }))) if !is_first && stored.chunks <= self.confirmed => {}
+                Ok(Ok(Some(wire::SnapshotAnswer {
+                    answer: Some(answer),
+                }))) => return Ok(answer),
+                Ok(Ok(Some(wire::SnapshotAnswer { answer: None }))) => {
+                    return Err(SendError::Peer("an empty answer".into()));
+                }
+                Ok(Ok(None)) => {
+                    return Err(SendError::Broken(
+                        "the stream ended without a response".into(),
+                    ));
+                }
                 Ok(Err(status)) => return Err(SendError::from_status(&status)),
-                Err(_) if self.shared.is_all_read.load(Ordering::Relaxed) && since.elapsed() < SNAPSHOT_FINISH_TIMEOUT => {}
+                Err(_)
+                    if self.shared.is_all_read.load(Ordering::Relaxed)
+                        && since.elapsed() < SNAPSHOT_FINISH_TIMEOUT => {}
                 Err(_) => return Err(SendError::Stalled(since.elapsed())),
             }
         }
@@ -333,7 +415,11 @@ fn read(
             let part = sending.next_part()?;
             let is_last = matches!(part, Part::Trailer(_));
             shared.is_all_read.store(is_last, Ordering::Relaxed);
-            if chunks.blocking_send(wire::SnapshotChunk { part: Some(part) }).is_err() || is_last {
+            if chunks
+                .blocking_send(wire::SnapshotChunk { part: Some(part) })
+                .is_err()
+                || is_last
+            {
                 break;
             }
         }

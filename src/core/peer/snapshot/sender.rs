@@ -38,11 +38,28 @@ impl SnapshotSender {
     ///
     /// # Errors
     /// When the snapshot cannot be read.
-    pub fn open(source: &dyn SnapshotSource, message: wire::Message, nonce: u64, chunk_bytes: usize) -> Result<Self, String> {
+    pub fn open(
+        source: &dyn SnapshotSource,
+        message: wire::Message,
+        nonce: u64,
+        chunk_bytes: usize,
+    ) -> Result<Self, String> {
         let OpenSnapshot { header, reader } = source.open(message)?;
-        let header = wire::SnapshotHeader { message: Some(header), nonce };
-        let resume_points = VecDeque::from([ResumePoint { tally: Tally::default(), last_row: None }]);
-        Ok(Self { header, reader, chunk_bytes, tally: Tally::default(), resume_points })
+        let header = wire::SnapshotHeader {
+            message: Some(header),
+            nonce,
+        };
+        let resume_points = VecDeque::from([ResumePoint {
+            tally: Tally::default(),
+            last_row: None,
+        }]);
+        Ok(Self {
+            header,
+            reader,
+            chunk_bytes,
+            tally: Tally::default(),
+            resume_points,
+        })
     }
 
     /// The header that starts each attempt.
@@ -56,8 +73,16 @@ impl SnapshotSender {
     /// When `stored` matches no resume point. Then the receiver has lost chunks that it had
     /// confirmed, or has chunks of another snapshot.
     pub fn resume_at(&mut self, stored: wire::SnapshotTally) -> Result<(), String> {
-        let at = self.resume_points.iter().position(|point| point.tally == stored.into());
-        let at = at.ok_or_else(|| format!("the peer continues at chunk {}, which matches no resume point", stored.chunks))?;
+        let at = self
+            .resume_points
+            .iter()
+            .position(|point| point.tally == stored.into());
+        let at = at.ok_or_else(|| {
+            format!(
+                "the peer continues at chunk {}, which matches no resume point",
+                stored.chunks
+            )
+        })?;
         self.resume_points.truncate(at + 1);
         let ResumePoint { tally, last_row } = &self.resume_points[at];
         self.tally = *tally;
@@ -66,7 +91,11 @@ impl SnapshotSender {
 
     /// Records that the receiver has this many chunks. It will not ask for them again.
     pub fn confirm(&mut self, chunks: u64) {
-        while self.resume_points.get(1).is_some_and(|point| point.tally.chunks() <= chunks) {
+        while self
+            .resume_points
+            .get(1)
+            .is_some_and(|point| point.tally.chunks() <= chunks)
+        {
             self.resume_points.pop_front();
         }
     }
@@ -80,12 +109,20 @@ impl SnapshotSender {
         let Some(table) = self.reader.read(&mut block)? else {
             return Ok(Part::Trailer(self.tally.into()));
         };
-        let last = block.last_key().ok_or_else(|| format!("table {table:?} gave no rows"))?;
-        let last_row = RowPosition { table: table.clone(), key: last.to_vec() };
+        let last = block
+            .last_key()
+            .ok_or_else(|| format!("table {table:?} gave no rows"))?;
+        let last_row = RowPosition {
+            table: table.clone(),
+            key: last.to_vec(),
+        };
         let rows = block.rows();
         let chunk = block.seal(table);
         self.tally.add(rows, chunk.crc32c);
-        self.resume_points.push_back(ResumePoint { tally: self.tally, last_row: Some(last_row) });
+        self.resume_points.push_back(ResumePoint {
+            tally: self.tally,
+            last_row: Some(last_row),
+        });
         Ok(Part::Rows(chunk))
     }
 }

@@ -1,4 +1,5 @@
-//! Where a transfer reads its rows and where it stores them. `server/disk/snapshots.rs` implements both.
+//! Where a transfer reads its rows and where it stores them. `server/disk/snapshots.rs` implements
+//! both.
 
 use std::io::Read;
 
@@ -61,7 +62,12 @@ pub trait SnapshotSink: Send {
     /// Stores rows of one table in key order. Each table is complete before the next one begins.
     fn rows(&mut self, table: &str, rows: PackedRows) -> Result<(), String>;
     /// Stores etcd's database instead of rows. `applied` and `v2_store` are from its Raft message.
-    fn etcd_database(&mut self, _database: &mut dyn Read, _applied: &AppliedState, _v2_store: Vec<u8>) -> Result<(), String> {
+    fn etcd_database(
+        &mut self,
+        _database: &mut dyn Read,
+        _applied: &AppliedState,
+        _v2_store: Vec<u8>,
+    ) -> Result<(), String> {
         Err("this member cannot store a database of etcd".into())
     }
 

@@ -21,13 +21,25 @@ impl TransferMetrics {
     /// Begins a transfer to `member`.
     pub(crate) fn sending(inbound: Arc<dyn Inbound>, member: u64) -> Self {
         inbound.snapshot_transfer(member, SnapshotTransferEvent::SendBegan);
-        Self { inbound, member, is_sent: true, began: clock::now(), ok: false }
+        Self {
+            inbound,
+            member,
+            is_sent: true,
+            began: clock::now(),
+            ok: false,
+        }
     }
 
     /// Begins a transfer from `member`.
     pub(crate) fn receiving(inbound: Arc<dyn Inbound>, member: u64) -> Self {
         inbound.snapshot_transfer(member, SnapshotTransferEvent::ReceiveBegan);
-        Self { inbound, member, is_sent: false, began: clock::now(), ok: false }
+        Self {
+            inbound,
+            member,
+            is_sent: false,
+            began: clock::now(),
+            ok: false,
+        }
     }
 
     /// Ends the transfer. Returns how long it took.

@@ -35,13 +35,18 @@ async fn connection_without_http2_preface_times_out() {
     let began = Instant::now();
     for byte in PREFACE {
         tokio::time::sleep(LIMITS.half_open_timeout / 20).await;
-        if slow.write_all(&[*byte]).await.is_err() || began.elapsed() > LIMITS.half_open_timeout + DEADLINE {
+        if slow.write_all(&[*byte]).await.is_err()
+            || began.elapsed() > LIMITS.half_open_timeout + DEADLINE
+        {
             break;
         }
     }
     assert!(is_closed_within(&mut slow, DEADLINE).await);
     for (mut stream, bytes) in silent {
-        assert!(is_closed_within(&mut stream, DEADLINE).await, "{bytes} bytes of it");
+        assert!(
+            is_closed_within(&mut stream, DEADLINE).await,
+            "{bytes} bytes of it"
+        );
     }
     member.stop().await;
 }
@@ -53,12 +58,22 @@ async fn silent_connections_evict_the_oldest_and_never_block_a_member() {
     for _ in 0..=LIMITS.half_open_max {
         silent.push(connect(&one, b"").await);
     }
-    assert!(is_closed_within(&mut silent[0], DEADLINE).await, "the oldest goes");
+    assert!(
+        is_closed_within(&mut silent[0], DEADLINE).await,
+        "the oldest goes"
+    );
     introduce(&[&one, &two]);
     two.connected_to(1).await;
     // The very last one may have been refused, because all slots were taken.
-    let is_closed = is_closed_within(&mut silent[LIMITS.half_open_max - 1], Duration::from_millis(10)).await;
-    assert!(!is_closed, "the member waited until the silent connections timed out");
+    let is_closed = is_closed_within(
+        &mut silent[LIMITS.half_open_max - 1],
+        Duration::from_millis(10),
+    )
+    .await;
+    assert!(
+        !is_closed,
+        "the member waited until the silent connections timed out"
+    );
     one.stop().await;
     two.stop().await;
 }
@@ -71,12 +86,17 @@ async fn established_connections_are_limited_and_their_slots_reused() {
         let mut stream = connect(&one, PREFACE).await;
         // The SETTINGS frame of the server shows that the connection was accepted.
         let mut answer = [0; 9];
-        timeout(DEADLINE, stream.read_exact(&mut answer)).await.unwrap().unwrap();
+        timeout(DEADLINE, stream.read_exact(&mut answer))
+            .await
+            .unwrap()
+            .unwrap();
         open.push(stream);
     }
     let mut surplus = connect(&one, PREFACE).await;
     let mut answer = Vec::new();
-    let ended = timeout(DEADLINE, surplus.read_to_end(&mut answer)).await.expect("it is closed at once");
+    let ended = timeout(DEADLINE, surplus.read_to_end(&mut answer))
+        .await
+        .expect("it is closed at once");
     assert!(ended.is_err() || answer.is_empty(), "{answer:?}");
     drop(open);
     introduce(&[&one, &two]);

@@ -17,7 +17,11 @@ use crate::peer::{
 
 #[tokio::test]
 async fn three_members_exchange_messages_in_order_each_way() {
-    let members = [Member::start(1).await, Member::start(2).await, Member::start(3).await];
+    let members = [
+        Member::start(1).await,
+        Member::start(2).await,
+        Member::start(3).await,
+    ];
     introduce(&members.each_ref());
     for member in &members {
         for peer in members.iter().filter(|peer| peer.id() != member.id()) {
@@ -30,20 +34,29 @@ async fn three_members_exchange_messages_in_order_each_way() {
             // As Raft does: appends and heartbeats for several peers in one call.
             let messages = peers.flat_map(|peer| {
                 let (from, to) = (member.id(), peer.id());
-                [append(from, to, 2 * round, 10), append(from, to, 2 * round + 1, 10), message(kind::HEARTBEAT, from, to, round)]
+                [
+                    append(from, to, 2 * round, 10),
+                    append(from, to, 2 * round + 1, 10),
+                    message(kind::HEARTBEAT, from, to, round),
+                ]
             });
             member.outbox.send(messages.collect());
         }
         tokio::task::yield_now().await;
     }
     for member in &members {
-        until("all arrived", || member.recorded.count(kind::APPEND) == 800 && member.recorded.count(kind::HEARTBEAT) == 400)
-            .await;
+        until("all arrived", || {
+            member.recorded.count(kind::APPEND) == 800
+                && member.recorded.count(kind::HEARTBEAT) == 400
+        })
+        .await;
         for peer in members.iter().filter(|peer| peer.id() != member.id()) {
             let recorded = member.recorded.0.lock();
             let from_peer = |kind| {
-                let messages =
-                    recorded.messages.iter().filter(move |message| message.r#type == kind && message.from == peer.id());
+                let messages = recorded
+                    .messages
+                    .iter()
+                    .filter(move |message| message.r#type == kind && message.from == peer.id());
                 messages.map(|message| message.index).collect::<Vec<_>>()
             };
             assert_eq!(from_peer(kind::APPEND), (0..400).collect::<Vec<_>>());
@@ -61,13 +74,26 @@ async fn burst_of_messages_spawns_no_task_per_message() {
     let runtime = Handle::current();
     let (mut sent, mut tasks_max) = (0, 0);
     while sent < 50_000 {
-        one.outbox.send((sent..sent + 50).map(|index| append(1, 2, index, 100)).collect());
+        one.outbox.send(
+            (sent..sent + 50)
+                .map(|index| append(1, 2, index, 100))
+                .collect(),
+        );
         sent += 50;
-        until("the peer keeps up", || two.recorded.0.lock().messages.len() + 2000 > sent as usize).await;
+        until("the peer keeps up", || {
+            two.recorded.0.lock().messages.len() + 2000 > sent as usize
+        })
+        .await;
         tasks_max = tasks_max.max(runtime.metrics().num_alive_tasks());
     }
-    until("all arrived", || two.recorded.0.lock().messages.len() == 50_000).await;
-    assert_eq!(two.recorded.indexes(kind::APPEND), (0..50_000).collect::<Vec<_>>());
+    until("all arrived", || {
+        two.recorded.0.lock().messages.len() == 50_000
+    })
+    .await;
+    assert_eq!(
+        two.recorded.indexes(kind::APPEND),
+        (0..50_000).collect::<Vec<_>>()
+    );
     assert!(tasks_max < 50, "{tasks_max} tasks");
 }
 
@@ -82,7 +108,11 @@ async fn append_of_40_mib_arrives_complete() {
     assert!(two.recorded.0.lock().messages[0] == large);
     assert!(one.recorded.0.lock().unreachable.is_empty());
     one.outbox.send(vec![append(1, 2, 9, 64 << 20)]);
-    assert_eq!(one.recorded.0.lock().unreachable, [2], "what the peer would refuse is not sent");
+    assert_eq!(
+        one.recorded.0.lock().unreachable,
+        [2],
+        "what the peer would refuse is not sent"
+    );
 }
 
 #[tokio::test]
@@ -96,18 +126,31 @@ async fn heartbeats_pass_a_full_append_queue() {
     while one.recorded.0.lock().unreachable.is_empty() {
         one.outbox.send(vec![append(1, 2, sent as u64, 16 << 10)]);
         sent += 1;
-        assert!(sent < 2 * REPLICATE_QUEUE_MESSAGES_MAX, "the queue takes any number");
+        assert!(
+            sent < 2 * REPLICATE_QUEUE_MESSAGES_MAX,
+            "the queue takes any number"
+        );
         tokio::task::yield_now().await;
     }
     // 32 MiB in the queue, and what fits in the HTTP/2 windows.
     assert!((2000..3500).contains(&sent), "full after {sent}");
     assert_eq!(one.recorded.0.lock().unreachable, [2]);
     for index in 0..10 {
-        one.outbox.send(vec![append(1, 2, 0, 16 << 10), message(kind::HEARTBEAT, 1, 2, index)]);
-        until("the heartbeat arrived", || recorded.count(kind::HEARTBEAT) as u64 == index + 1).await;
+        one.outbox.send(vec![
+            append(1, 2, 0, 16 << 10),
+            message(kind::HEARTBEAT, 1, 2, index),
+        ]);
+        until("the heartbeat arrived", || {
+            recorded.count(kind::HEARTBEAT) as u64 == index + 1
+        })
+        .await;
     }
     assert_eq!(recorded.count(kind::APPEND), 0);
-    assert_eq!(one.recorded.0.lock().unreachable.len(), 11, "each drop is reported");
+    assert_eq!(
+        one.recorded.0.lock().unreachable.len(),
+        11,
+        "each drop is reported"
+    );
 }
 
 #[tokio::test]
@@ -120,24 +163,41 @@ async fn restarted_peer_is_reconnected() {
     let (ids, address) = (two.ids, two.address);
 
     two.stop().await;
-    until("the loss is noticed", || one.outbox.active_since(2).is_none()).await;
+    until("the loss is noticed", || {
+        one.outbox.active_since(2).is_none()
+    })
+    .await;
     one.outbox.send(vec![append(1, 2, 1, 10)]);
-    until("what could not be sent is reported", || one.recorded.0.lock().unreachable.contains(&2)).await;
+    until("what could not be sent is reported", || {
+        one.recorded.0.lock().unreachable.contains(&2)
+    })
+    .await;
 
     let two = Member::start_with(ids, address, Source::default()).await;
     one.connected_to(2).await;
     assert!(one.outbox.active_since(2).unwrap() > since);
     one.outbox.send(vec![append(1, 2, 2, 10)]);
-    until("a new message arrived", || two.recorded.indexes(kind::APPEND).contains(&2)).await;
-    assert_eq!(two.recorded.indexes(kind::APPEND), [2], "what was reported lost does not turn up late");
+    until("a new message arrived", || {
+        two.recorded.indexes(kind::APPEND).contains(&2)
+    })
+    .await;
+    assert_eq!(
+        two.recorded.indexes(kind::APPEND),
+        [2],
+        "what was reported lost does not turn up late"
+    );
 }
 
 #[tokio::test]
 async fn messages_sent_during_the_first_connection_attempt_are_kept() {
     let (one, two) = (Member::start(1).await, Member::start(2).await);
     introduce(&[&one, &two]);
-    one.outbox.send(vec![message(kind::REQUEST_PRE_VOTE, 1, 2, 5)]);
-    until("the vote arrived", || two.recorded.indexes(kind::REQUEST_PRE_VOTE) == [5]).await;
+    one.outbox
+        .send(vec![message(kind::REQUEST_PRE_VOTE, 1, 2, 5)]);
+    until("the vote arrived", || {
+        two.recorded.indexes(kind::REQUEST_PRE_VOTE) == [5]
+    })
+    .await;
 }
 
 #[tokio::test]
@@ -147,31 +207,75 @@ async fn incoming_call_ends_the_retry_pause() {
     let reserved = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let address = reserved.local_addr().unwrap();
     drop(reserved);
-    one.outbox.set_peers(vec![(2, vec![format!("http://{address}")])]);
+    one.outbox
+        .set_peers(vec![(2, vec![format!("http://{address}")])]);
     let peer = one.outbox.peer(2).unwrap();
     let mut pause = std::pin::pin!(crate::peer::link::wait(&peer, Duration::from_secs(3600)));
     assert!(futures_util::FutureExt::now_or_never(&mut pause).is_none());
-    let two = Member::start_with(Ids { cluster_id: CLUSTER, member_id: 2 }, address, Source::default()).await;
-    two.outbox.set_peers(vec![(1, vec![format!("http://{}", one.address)])]);
-    tokio::time::timeout(DEADLINE, pause).await.expect("the call ends the pause");
+    let two = Member::start_with(
+        Ids {
+            cluster_id: CLUSTER,
+            member_id: 2,
+        },
+        address,
+        Source::default(),
+    )
+    .await;
+    two.outbox
+        .set_peers(vec![(1, vec![format!("http://{}", one.address)])]);
+    tokio::time::timeout(DEADLINE, pause)
+        .await
+        .expect("the call ends the pause");
     one.connected_to(2).await;
 }
 
 #[tokio::test]
 async fn wrong_cluster_id_and_wrong_member_id_are_refused() {
     let one = Member::start(1).await;
-    let strange = Ids { cluster_id: 0xbad, member_id: 2 };
-    let stranger = Member::start_with(strange, "127.0.0.1:0".parse().unwrap(), Source::default()).await;
+    let strange = Ids {
+        cluster_id: 0xbad,
+        member_id: 2,
+    };
+    let stranger =
+        Member::start_with(strange, "127.0.0.1:0".parse().unwrap(), Source::default()).await;
     introduce(&[&one, &stranger]);
-    let error = dial(&[one.url()], &caller(strange), 1, KEEP_ALIVE_TIMEOUT).await.unwrap_err();
-    let DialError::Refused { reason, .. } = &error else { panic!("{error:?}") };
-    assert_eq!(reason, "cluster id mismatch: the call is for bad, this is c1");
+    let error = dial(&[one.url()], &caller(strange), 1, KEEP_ALIVE_TIMEOUT)
+        .await
+        .unwrap_err();
+    let DialError::Refused { reason, .. } = &error else {
+        panic!("{error:?}")
+    };
+    assert_eq!(
+        reason,
+        "cluster id mismatch: the call is for bad, this is c1"
+    );
 
-    let error = dial(&[one.url()], &caller(Ids { cluster_id: CLUSTER, member_id: 2 }), 3, KEEP_ALIVE_TIMEOUT).await.unwrap_err();
-    assert!(error.to_string().ends_with("member id mismatch: the call is for 3, this is 1"), "{error}");
+    let error = dial(
+        &[one.url()],
+        &caller(Ids {
+            cluster_id: CLUSTER,
+            member_id: 2,
+        }),
+        3,
+        KEEP_ALIVE_TIMEOUT,
+    )
+    .await
+    .unwrap_err();
+    assert!(
+        error
+            .to_string()
+            .ends_with("member id mismatch: the call is for 3, this is 1"),
+        "{error}"
+    );
 
-    stranger.outbox.send(vec![append(2, 1, 1, 1), message(kind::REQUEST_VOTE, 2, 1, 1)]);
-    until("the drop is reported", || stranger.recorded.0.lock().unreachable.contains(&1)).await;
+    stranger.outbox.send(vec![
+        append(2, 1, 1, 1),
+        message(kind::REQUEST_VOTE, 2, 1, 1),
+    ]);
+    until("the drop is reported", || {
+        stranger.recorded.0.lock().unreachable.contains(&1)
+    })
+    .await;
     assert!(one.recorded.0.lock().messages.is_empty());
     assert!(one.outbox.active_since(2).is_none() && stranger.outbox.active_since(1).is_none());
 }
@@ -182,12 +286,28 @@ async fn removed_member_is_notified_and_its_messages_are_dropped() {
     introduce(&[&one, &two]);
     two.connected_to(1).await;
     two.outbox.send(vec![append(2, 1, 1, 1)]);
-    until("the first message arrives", || one.recorded.count(kind::APPEND) == 1).await;
+    until("the first message arrives", || {
+        one.recorded.count(kind::APPEND) == 1
+    })
+    .await;
     one.recorded.0.lock().removed.push(2);
     // An open stream ends with the next message. New ones are refused.
     two.outbox.send(vec![append(2, 1, 2, 1)]);
-    until("it is told", || two.recorded.0.lock().removal_reported.contains(&(1, true))).await;
-    let error = dial(&[one.url()], &caller(Ids { cluster_id: CLUSTER, member_id: 2 }), 1, KEEP_ALIVE_TIMEOUT).await.unwrap_err();
+    until("it is told", || {
+        two.recorded.0.lock().removal_reported.contains(&(1, true))
+    })
+    .await;
+    let error = dial(
+        &[one.url()],
+        &caller(Ids {
+            cluster_id: CLUSTER,
+            member_id: 2,
+        }),
+        1,
+        KEEP_ALIVE_TIMEOUT,
+    )
+    .await
+    .unwrap_err();
     assert!(matches!(error, DialError::Removed { .. }), "{error}");
     assert_eq!(one.recorded.indexes(kind::APPEND), [1]);
     assert!(one.recorded.0.lock().removal_reported.is_empty());
@@ -202,7 +322,10 @@ async fn removed_member_that_sends_nothing_is_notified() {
     two.connected_to(1).await;
     one.recorded.0.lock().is_learner = true;
     one.recorded.0.lock().removed.push(2);
-    until("it is told", || two.recorded.0.lock().removal_reported.contains(&(1, false))).await;
+    until("it is told", || {
+        two.recorded.0.lock().removal_reported.contains(&(1, false))
+    })
+    .await;
 }
 
 /// Regression test: a leader called a member that did not know it yet, and got no response. This
@@ -210,7 +333,8 @@ async fn removed_member_that_sends_nothing_is_notified() {
 #[tokio::test]
 async fn unknown_caller_is_reached_at_its_advertised_url() {
     let (one, two) = (Member::start(1).await, Member::start(2).await);
-    two.outbox.set_peers(vec![(1, vec![one.url()]), (2, vec![two.url()])]);
+    two.outbox
+        .set_peers(vec![(1, vec![one.url()]), (2, vec![two.url()])]);
     one.connected_to(2).await;
     one.outbox.send(vec![append(1, 2, 1, 1)]);
     until("it is answered", || two.recorded.count(kind::APPEND) == 1).await;
@@ -225,21 +349,48 @@ async fn promote_request_reaches_the_leader() {
     let (one, two) = (Member::start(1).await, Member::start(2).await);
     introduce(&[&one, &two]);
     two.connected_to(1).await;
-    assert_eq!(two.outbox.promote_member(1, 7, None).await.unwrap(), wire::PromoteVerdict::Promoted);
-    assert_eq!(two.outbox.promote_member(1, 13, None).await.unwrap(), wire::PromoteVerdict::LearnerNotReady);
-    assert_eq!(two.outbox.promote_member(9, 7, None).await.unwrap_err().code(), Code::Unavailable);
+    assert_eq!(
+        two.outbox.promote_member(1, 7, None).await.unwrap(),
+        wire::PromoteVerdict::Promoted
+    );
+    assert_eq!(
+        two.outbox.promote_member(1, 13, None).await.unwrap(),
+        wire::PromoteVerdict::LearnerNotReady
+    );
+    assert_eq!(
+        two.outbox
+            .promote_member(9, 7, None)
+            .await
+            .unwrap_err()
+            .code(),
+        Code::Unavailable
+    );
 }
 
 #[tokio::test]
 async fn misdirected_message_ends_the_stream() {
     let one = Member::start(1).await;
-    let ids = Ids { cluster_id: CLUSTER, member_id: 2 };
-    let Dialled { client, .. } = dial(&[one.url()], &caller(ids), 1, KEEP_ALIVE_TIMEOUT).await.unwrap();
-    for wrong in
-        [message(kind::HUP, 2, 1, 0), message(kind::SNAPSHOT, 2, 1, 0), append(2, 1, 0, 1), message(kind::HEARTBEAT, 2, 3, 0)]
-    {
-        let batch = wire::Batch { messages: vec![message(kind::HEARTBEAT, 2, 1, 0), wrong] };
-        let answers = client.clone().control(tokio_stream::once(batch)).await.unwrap();
+    let ids = Ids {
+        cluster_id: CLUSTER,
+        member_id: 2,
+    };
+    let Dialled { client, .. } = dial(&[one.url()], &caller(ids), 1, KEEP_ALIVE_TIMEOUT)
+        .await
+        .unwrap();
+    for wrong in [
+        message(kind::HUP, 2, 1, 0),
+        message(kind::SNAPSHOT, 2, 1, 0),
+        append(2, 1, 0, 1),
+        message(kind::HEARTBEAT, 2, 3, 0),
+    ] {
+        let batch = wire::Batch {
+            messages: vec![message(kind::HEARTBEAT, 2, 1, 0), wrong],
+        };
+        let answers = client
+            .clone()
+            .control(tokio_stream::once(batch))
+            .await
+            .unwrap();
         let status = answers.into_inner().message().await.unwrap_err();
         assert_eq!(status.code(), Code::InvalidArgument);
     }
@@ -251,7 +402,10 @@ async fn all_urls_of_a_peer_are_tried() {
     let (one, two) = (Member::start(1).await, Member::start(2).await);
     let closed = "http://127.0.0.1:1".to_owned();
     // The first URL is closed, the second cannot be used, and the third belongs to another member.
-    one.outbox.set_peers(vec![(2, vec![closed, "https://127.0.0.1:2".into(), one.url(), two.url()])]);
+    one.outbox.set_peers(vec![(
+        2,
+        vec![closed, "https://127.0.0.1:2".into(), one.url(), two.url()],
+    )]);
     one.connected_to(2).await;
 }
 
@@ -259,12 +413,26 @@ async fn all_urls_of_a_peer_are_tried() {
 async fn members_reach_each_other_through_a_unix_socket() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("peer");
-    let (ids, recorded) = (Ids { cluster_id: CLUSTER, member_id: 2 }, Recorder::default());
+    let (ids, recorded) = (
+        Ids {
+            cluster_id: CLUSTER,
+            member_id: 2,
+        },
+        Recorder::default(),
+    );
     let listener = UnixListener::bind(&path).unwrap();
-    let serving = serve(vec![listener.into()], Arc::new(recorded.clone()), ids, None, LIMITS, std::future::pending());
+    let serving = serve(
+        vec![listener.into()],
+        Arc::new(recorded.clone()),
+        ids,
+        None,
+        LIMITS,
+        std::future::pending(),
+    );
     tokio::spawn(serving);
     let one = Member::start(1).await;
-    one.outbox.set_peers(vec![(2, vec![format!("unix://{}", path.display())])]);
+    one.outbox
+        .set_peers(vec![(2, vec![format!("unix://{}", path.display())])]);
     one.connected_to(2).await;
     one.outbox.send(vec![append(1, 2, 4, 1)]);
     until("it arrived", || recorded.indexes(kind::APPEND) == [4]).await;
@@ -280,7 +448,10 @@ async fn removed_peer_is_disconnected_and_gets_no_messages() {
     assert!(one.outbox.active_since(2).is_none());
     one.outbox.send(vec![append(1, 2, 1, 1)]);
     two.outbox.send(vec![append(2, 1, 2, 1)]);
-    until("the other way still stands", || one.recorded.indexes(kind::APPEND) == [2]).await;
+    until("the other way still stands", || {
+        one.recorded.indexes(kind::APPEND) == [2]
+    })
+    .await;
     assert!(two.recorded.0.lock().messages.is_empty());
 }
 
@@ -288,28 +459,46 @@ async fn removed_peer_is_disconnected_and_gets_no_messages() {
 async fn dropped_links_close_their_connections() {
     let (one, two) = (Member::start(1).await, Member::start(2).await);
     let runtime = Handle::current();
-    until("both are listening", || runtime.metrics().num_alive_tasks() == 2).await;
+    until("both are listening", || {
+        runtime.metrics().num_alive_tasks() == 2
+    })
+    .await;
     introduce(&[&one, &two]);
     one.connected_to(2).await;
     two.connected_to(1).await;
     assert!(runtime.metrics().num_alive_tasks() > 2);
     one.outbox.set_peers(Vec::new());
     two.outbox.set_peers(Vec::new());
-    until("only the listeners are left", || runtime.metrics().num_alive_tasks() == 2).await;
+    until("only the listeners are left", || {
+        runtime.metrics().num_alive_tasks() == 2
+    })
+    .await;
 }
 
 #[tokio::test]
 async fn lease_calls_return_the_leaders_response_or_refusal() {
     let (one, two) = (Member::start(1).await, Member::start(2).await);
     let status = one.outbox.lease_keep_alive(2, vec![7]).await.unwrap_err();
-    assert_eq!((status.code(), status.message()), (Code::Unavailable, "no connection to member 2"));
+    assert_eq!(
+        (status.code(), status.message()),
+        (Code::Unavailable, "no connection to member 2")
+    );
     introduce(&[&one, &two]);
     one.connected_to(2).await;
-    assert_eq!(one.outbox.lease_keep_alive(2, vec![7, 8, 9]).await.unwrap(), [70, 80, 90]);
+    assert_eq!(
+        one.outbox.lease_keep_alive(2, vec![7, 8, 9]).await.unwrap(),
+        [70, 80, 90]
+    );
     let status = one.outbox.lease_keep_alive(2, vec![13]).await.unwrap_err();
-    assert_eq!((status.code(), status.message()), (Code::Unavailable, "not leader"));
+    assert_eq!(
+        (status.code(), status.message()),
+        (Code::Unavailable, "not leader")
+    );
     let reply = one.outbox.lease_time_to_live(2, 5, true).await.unwrap();
-    assert_eq!((reply.ttl_secs, reply.granted_ttl_secs, reply.keys), (5, 60, vec![Bytes::from_static(b"k")]));
+    assert_eq!(
+        (reply.ttl_secs, reply.granted_ttl_secs, reply.keys),
+        (5, 60, vec![Bytes::from_static(b"k")])
+    );
 }
 
 /// Regression test: etcd's Go client got `Unknown` and did not try again.
@@ -326,10 +515,14 @@ async fn lease_call_returns_unavailable_when_its_connection_breaks() {
             carried.spawn(async move { tokio::io::copy_bidirectional(&mut near, &mut far).await });
         }
     });
-    one.outbox.set_peers(vec![(2, vec![format!("http://{between}")])]);
+    one.outbox
+        .set_peers(vec![(2, vec![format!("http://{between}")])]);
     one.connected_to(2).await;
     let call = tokio::spawn(one.outbox.lease_keep_alive(2, vec![UNANSWERED]));
-    until("the leader has the call", || two.recorded.0.lock().unanswered == 1).await;
+    until("the leader has the call", || {
+        two.recorded.0.lock().unanswered == 1
+    })
+    .await;
     carrying.abort();
     let status = call.await.unwrap().unwrap_err();
     assert_eq!(status.code(), Code::Unavailable, "{status}");
@@ -366,13 +559,20 @@ async fn frozen_connection_is_detected_and_replaced() {
     let (one, two) = (Member::start(1).await, Member::start(2).await);
     let (freeze, is_frozen) = watch::channel(false);
     let proxy = freezing_proxy(two.address, is_frozen).await;
-    one.outbox.set_peers(vec![(2, vec![format!("http://{proxy}")])]);
+    one.outbox
+        .set_peers(vec![(2, vec![format!("http://{proxy}")])]);
     one.outbox.send(vec![message(kind::HEARTBEAT, 1, 2, 1)]);
-    until("the heartbeat arrives", || two.recorded.count(kind::HEARTBEAT) == 1).await;
+    until("the heartbeat arrives", || {
+        two.recorded.count(kind::HEARTBEAT) == 1
+    })
+    .await;
 
     freeze.send_replace(true);
     one.outbox.send(vec![message(kind::HEARTBEAT, 1, 2, 2)]);
-    until("the loss is noticed", || one.recorded.0.lock().unreachable.contains(&2)).await;
+    until("the loss is noticed", || {
+        one.recorded.0.lock().unreachable.contains(&2)
+    })
+    .await;
     freeze.send_replace(false);
     until("a heartbeat arrives again", || {
         one.outbox.send(vec![message(kind::HEARTBEAT, 1, 2, 3)]);
@@ -389,26 +589,54 @@ async fn member_that_cannot_connect_sends_over_the_connections_of_its_peer() {
     let one = Member::start(1).await;
     let closed = "http://127.0.0.1:1".to_owned();
     // The URL that it advertises does not work either.
-    let (ids, recorded) = (Ids { cluster_id: CLUSTER, member_id: 3 }, Recorder::default());
-    let hidden =
-        Outbox::new(ids, Arc::new(recorded.clone()), Arc::new(Source::default()), Handle::current(), vec![closed.clone()]);
-    one.outbox.set_peers(vec![(1, vec![one.url()]), (3, vec![closed])]);
+    let (ids, recorded) = (
+        Ids {
+            cluster_id: CLUSTER,
+            member_id: 3,
+        },
+        Recorder::default(),
+    );
+    let hidden = Outbox::new(
+        ids,
+        Arc::new(recorded.clone()),
+        Arc::new(Source::default()),
+        Handle::current(),
+        vec![closed.clone()],
+    );
+    one.outbox
+        .set_peers(vec![(1, vec![one.url()]), (3, vec![closed])]);
     hidden.set_peers(vec![(1, vec![one.url()])]);
-    until("the other one has connected", || one.outbox.active_since(3).is_some()).await;
+    until("the other one has connected", || {
+        one.outbox.active_since(3).is_some()
+    })
+    .await;
     for index in 0..50 {
-        one.outbox.send(vec![append(1, 3, index, 1000), message(kind::HEARTBEAT, 1, 3, index)]);
+        one.outbox.send(vec![
+            append(1, 3, index, 1000),
+            message(kind::HEARTBEAT, 1, 3, index),
+        ]);
     }
-    until("all arrive", || recorded.count(kind::APPEND) == 50 && recorded.count(kind::HEARTBEAT) == 50).await;
+    until("all arrive", || {
+        recorded.count(kind::APPEND) == 50 && recorded.count(kind::HEARTBEAT) == 50
+    })
+    .await;
     assert_eq!(recorded.indexes(kind::APPEND), (0..50).collect::<Vec<_>>());
     drop(hidden);
-    until("the loss is noticed", || one.outbox.active_since(3).is_none()).await;
+    until("the loss is noticed", || {
+        one.outbox.active_since(3).is_none()
+    })
+    .await;
 }
 
 #[tokio::test]
 async fn moved_member_is_reached_at_its_advertised_url() {
     let (one, two) = (Member::start(1).await, Member::start(2).await);
-    one.outbox.set_peers(vec![(1, vec![one.url()]), (2, vec!["http://127.0.0.1:1".into()])]);
-    two.outbox.set_peers(vec![(1, vec![one.url()]), (2, vec![two.url()])]);
+    one.outbox.set_peers(vec![
+        (1, vec![one.url()]),
+        (2, vec!["http://127.0.0.1:1".into()]),
+    ]);
+    two.outbox
+        .set_peers(vec![(1, vec![one.url()]), (2, vec![two.url()])]);
     // Calls to the leader need a connection that member 1 has made itself.
     let answer = async || one.outbox.lease_keep_alive(2, vec![7]).await.ok();
     let started = Instant::now();
@@ -421,10 +649,16 @@ async fn moved_member_is_reached_at_its_advertised_url() {
 /// Regression: both only knew the other's old URL, until an operator updated the cluster.
 #[tokio::test]
 async fn two_moved_members_find_each_other_through_a_third() {
-    let (one, two, three) = (Member::start(1).await, Member::start(2).await, Member::start(3).await);
+    let (one, two, three) = (
+        Member::start(1).await,
+        Member::start(2).await,
+        Member::start(3).await,
+    );
     let nowhere = || vec!["http://127.0.0.1:1".to_owned()];
     for member in [&one, &two, &three] {
-        member.outbox.set_peers(vec![(1, vec![one.url()]), (2, nowhere()), (3, nowhere())]);
+        member
+            .outbox
+            .set_peers(vec![(1, vec![one.url()]), (2, nowhere()), (3, nowhere())]);
     }
     two.connected_to(3).await;
     three.connected_to(2).await;
@@ -443,12 +677,25 @@ async fn members_with_mismatched_data_directories_exchange_no_messages() {
     introduce(&[&one, &two, &old]);
     until("all have noticed", || {
         let recorded = |member: &Member, by| member.recorded.0.lock().disagreeing.contains(&by);
-        recorded(&old, (1, false)) && recorded(&old, (2, false)) && recorded(&one, (3, true)) && recorded(&two, (3, true))
+        recorded(&old, (1, false))
+            && recorded(&old, (2, false))
+            && recorded(&one, (3, true))
+            && recorded(&two, (3, true))
     })
     .await;
     for (from, to) in [(&one, 3), (&two, 3), (&old, 1), (&old, 2)] {
-        from.outbox.send(vec![append(from.id(), to, 1, 1), message(kind::REQUEST_VOTE, from.id(), to, 1)]);
-        until("the drop is reported", || from.recorded.0.lock().unreachable.contains(&to)).await;
+        from.outbox.send(vec![
+            append(from.id(), to, 1, 1),
+            message(kind::REQUEST_VOTE, from.id(), to, 1),
+        ]);
+        until("the drop is reported", || {
+            from.recorded.0.lock().unreachable.contains(&to)
+        })
+        .await;
     }
-    assert!([&one, &two, &old].iter().all(|member| member.recorded.0.lock().messages.is_empty()));
+    assert!(
+        [&one, &two, &old]
+            .iter()
+            .all(|member| member.recorded.0.lock().messages.is_empty())
+    );
 }

@@ -19,14 +19,18 @@ use quorate_proto::peer as wire;
 use tokio::{net::TcpListener, runtime::Handle, sync::oneshot, task::JoinHandle};
 
 use super::{
-    AcceptLimits, Block, Directories, DirectoryIds, DirectoryMismatch, Ids, Inbound, LeaderFuture, OpenSnapshot, Outbox,
-    PackedRows, RowPosition, SnapshotReader, SnapshotSink, SnapshotSource, SnapshotTransferEvent, Transport, dial::Dialer,
-    message_type as kind, serve,
+    AcceptLimits, Block, Directories, DirectoryIds, DirectoryMismatch, Ids, Inbound, LeaderFuture,
+    OpenSnapshot, Outbox, PackedRows, RowPosition, SnapshotReader, SnapshotSink, SnapshotSource,
+    SnapshotTransferEvent, Transport, dial::Dialer, message_type as kind, serve,
 };
 
 const CLUSTER: u64 = 0xc1;
 /// Low limits, so that the tests that reach them end soon.
-const LIMITS: AcceptLimits = AcceptLimits { half_open_max: 32, half_open_timeout: Duration::from_secs(5), connections_max: 32 };
+const LIMITS: AcceptLimits = AcceptLimits {
+    half_open_max: 32,
+    half_open_timeout: Duration::from_secs(5),
+    connections_max: 32,
+};
 /// Far longer than any step takes on a busy machine.
 const DEADLINE: Duration = Duration::from_secs(120);
 
@@ -34,18 +38,34 @@ const DEADLINE: Duration = Duration::from_secs(120);
 async fn until(what: &str, condition: impl Fn() -> bool) {
     let started = Instant::now();
     while !condition() {
-        assert!(started.elapsed() < DEADLINE, "not within {DEADLINE:?}: {what}");
+        assert!(
+            started.elapsed() < DEADLINE,
+            "not within {DEADLINE:?}: {what}"
+        );
         tokio::time::sleep(Duration::from_millis(2)).await;
     }
 }
 
 fn message(r#type: i32, from: u64, to: u64, index: u64) -> wire::Message {
-    wire::Message { r#type, from, to, index, ..Default::default() }
+    wire::Message {
+        r#type,
+        from,
+        to,
+        index,
+        ..Default::default()
+    }
 }
 
 fn append(from: u64, to: u64, index: u64, bytes: usize) -> wire::Message {
-    let entry = wire::Entry { index, data: vec![b'x'; bytes].into(), ..Default::default() };
-    wire::Message { entries: vec![entry], ..message(kind::APPEND, from, to, index) }
+    let entry = wire::Entry {
+        index,
+        data: vec![b'x'; bytes].into(),
+        ..Default::default()
+    };
+    wire::Message {
+        entries: vec![entry],
+        ..message(kind::APPEND, from, to, index)
+    }
 }
 
 /// The calls that a member has received.
@@ -86,11 +106,22 @@ struct Recorder(Arc<Mutex<Recorded>>);
 impl Recorder {
     /// Indexes of the messages of one type, in the order of arrival.
     fn indexes(&self, kind: i32) -> Vec<u64> {
-        self.0.lock().messages.iter().filter(|message| message.r#type == kind).map(|message| message.index).collect()
+        self.0
+            .lock()
+            .messages
+            .iter()
+            .filter(|message| message.r#type == kind)
+            .map(|message| message.index)
+            .collect()
     }
 
     fn count(&self, kind: i32) -> usize {
-        self.0.lock().messages.iter().filter(|message| message.r#type == kind).count()
+        self.0
+            .lock()
+            .messages
+            .iter()
+            .filter(|message| message.r#type == kind)
+            .count()
     }
 }
 
@@ -119,23 +150,42 @@ impl Inbound for Recorder {
         recorded.begun += 1;
         drop(recorded);
         let index = header.snapshot.as_ref()?.index;
-        Some(Box::new(Sink { recorded: self.clone(), index, is_finished: false }))
+        Some(Box::new(Sink {
+            recorded: self.clone(),
+            index,
+            is_finished: false,
+        }))
     }
 
     fn lease_keep_alive(&self, ids: Vec<i64>) -> LeaderFuture<Vec<i64>> {
         match ids[0] {
-            13 => Box::pin(std::future::ready(Err(tonic::Status::unavailable("not leader")))),
+            13 => Box::pin(std::future::ready(Err(tonic::Status::unavailable(
+                "not leader",
+            )))),
             UNANSWERED => {
                 self.0.lock().unanswered += 1;
                 Box::pin(std::future::pending())
             }
-            _ => Box::pin(std::future::ready(Ok(ids.into_iter().map(|id| id * 10).collect()))),
+            _ => Box::pin(std::future::ready(Ok(ids
+                .into_iter()
+                .map(|id| id * 10)
+                .collect()))),
         }
     }
 
     fn lease_time_to_live(&self, id: i64, keys: bool) -> LeaderFuture<wire::LeaseTimeToLiveReply> {
-        let keys = if keys { vec![Bytes::from_static(b"k")] } else { Vec::new() };
-        Box::pin(async move { Ok(wire::LeaseTimeToLiveReply { ttl_secs: id, granted_ttl_secs: 60, keys }) })
+        let keys = if keys {
+            vec![Bytes::from_static(b"k")]
+        } else {
+            Vec::new()
+        };
+        Box::pin(async move {
+            Ok(wire::LeaseTimeToLiveReply {
+                ttl_secs: id,
+                granted_ttl_secs: 60,
+                keys,
+            })
+        })
     }
 
     fn repair_step(&self, _: u64, _: super::RepairStep) -> LeaderFuture<bool> {
@@ -147,11 +197,21 @@ impl Inbound for Recorder {
     }
 
     fn cluster(&self, member: u64) -> wire::ClusterAnswer {
-        wire::ClusterAnswer { cluster_id: 0xc1, was_removed: member == 13, ..wire::ClusterAnswer::default() }
+        wire::ClusterAnswer {
+            cluster_id: 0xc1,
+            was_removed: member == 13,
+            ..wire::ClusterAnswer::default()
+        }
     }
 
     fn promote_member(&self, id: u64) -> LeaderFuture<wire::PromoteVerdict> {
-        Box::pin(async move { Ok(if id == 13 { wire::PromoteVerdict::LearnerNotReady } else { wire::PromoteVerdict::Promoted }) })
+        Box::pin(async move {
+            Ok(if id == 13 {
+                wire::PromoteVerdict::LearnerNotReady
+            } else {
+                wire::PromoteVerdict::Promoted
+            })
+        })
     }
 
     fn is_removed(&self, member: u64) -> bool {
@@ -168,7 +228,10 @@ impl Inbound for Recorder {
 
     fn directories_compared(&self, member: u64, verdict: Result<(), &DirectoryMismatch>) {
         if let Err(disagreement) = verdict {
-            self.0.lock().disagreeing.push((member, disagreement.knew_this_member));
+            self.0
+                .lock()
+                .disagreeing
+                .push((member, disagreement.knew_this_member));
         }
     }
 }
@@ -184,7 +247,9 @@ impl SnapshotSink for Sink {
         while self.recorded.0.lock().is_disk_stuck {
             std::thread::yield_now();
         }
-        let rows = rows.iter().map(|(key, value)| (table.to_owned(), key.to_vec(), value.to_vec()));
+        let rows = rows
+            .iter()
+            .map(|(key, value)| (table.to_owned(), key.to_vec(), value.to_vec()));
         self.recorded.0.lock().rows.extend(rows);
         Ok(())
     }
@@ -215,7 +280,10 @@ struct Source {
 
 impl Source {
     fn new(rows: impl IntoIterator<Item = Result<Row, String>>) -> Self {
-        Self { rows: Arc::new(rows.into_iter().collect()), ..Self::default() }
+        Self {
+            rows: Arc::new(rows.into_iter().collect()),
+            ..Self::default()
+        }
     }
 
     /// All rows. Panics if one is an error.
@@ -226,7 +294,13 @@ impl Source {
 
 impl SnapshotSource for Source {
     fn open(&self, message: wire::Message) -> Result<OpenSnapshot, String> {
-        Ok(OpenSnapshot { header: message, reader: Box::new(Reader { source: self.clone(), next: 0 }) })
+        Ok(OpenSnapshot {
+            header: message,
+            reader: Box::new(Reader {
+                source: self.clone(),
+                next: 0,
+            }),
+        })
     }
 }
 
@@ -259,7 +333,14 @@ impl SnapshotReader for Reader {
     fn continue_after(&mut self, behind: Option<&RowPosition>) -> Result<(), String> {
         let is_behind = |row: &Result<Row, String>, place: &RowPosition| matches!(row, Ok((table, key, _)) if (table, key) == (&place.table, &place.key));
         self.next = match behind {
-            Some(place) => self.source.rows.iter().position(|row| is_behind(row, place)).ok_or("no such row")? + 1,
+            Some(place) => {
+                self.source
+                    .rows
+                    .iter()
+                    .position(|row| is_behind(row, place))
+                    .ok_or("no such row")?
+                    + 1
+            }
             None => 0,
         };
         Ok(())
@@ -290,7 +371,15 @@ struct Member {
 
 impl Member {
     async fn start(member_id: u64) -> Self {
-        Self::start_with(Ids { cluster_id: CLUSTER, member_id }, "127.0.0.1:0".parse().unwrap(), Source::default()).await
+        Self::start_with(
+            Ids {
+                cluster_id: CLUSTER,
+                member_id,
+            },
+            "127.0.0.1:0".parse().unwrap(),
+            Source::default(),
+        )
+        .await
     }
 
     async fn start_with(ids: Ids, address: SocketAddr, source: Source) -> Self {
@@ -299,17 +388,37 @@ impl Member {
 
     /// Starts a member that others cannot reach at the URL that it advertises.
     async fn start_hidden(member_id: u64) -> Self {
-        let ids = Ids { cluster_id: CLUSTER, member_id };
+        let ids = Ids {
+            cluster_id: CLUSTER,
+            member_id,
+        };
         let (address, nowhere) = ("127.0.0.1:0".parse().unwrap(), Some("http://127.0.0.1:1"));
-        Self::start_on(ids, address, Source::default(), Directories::unknown(), nowhere).await
+        Self::start_on(
+            ids,
+            address,
+            Source::default(),
+            Directories::unknown(),
+            nowhere,
+        )
+        .await
     }
 
     /// Starts a member that knows these data directory ids.
     async fn start_with_directories(member_id: u64, known: &[(u64, u64)]) -> Self {
         let known: DirectoryIds = known.iter().copied().collect();
         let directories = Directories::new(member_id, known, Box::new(|_| Ok(())));
-        let ids = Ids { cluster_id: CLUSTER, member_id };
-        Self::start_on(ids, "127.0.0.1:0".parse().unwrap(), Source::default(), directories, None).await
+        let ids = Ids {
+            cluster_id: CLUSTER,
+            member_id,
+        };
+        Self::start_on(
+            ids,
+            "127.0.0.1:0".parse().unwrap(),
+            Source::default(),
+            directories,
+            None,
+        )
+        .await
     }
 
     async fn start_on(
@@ -322,8 +431,15 @@ impl Member {
         let listener = TcpListener::bind(address).await.unwrap();
         let address = listener.local_addr().unwrap();
         let recorded = Recorder::default();
-        let own_urls = vec![advertised_url.map_or_else(|| format!("http://{address}"), str::to_owned)];
-        let outbox = Outbox::new(ids, Arc::new(recorded.clone()), Arc::new(source), Handle::current(), own_urls);
+        let own_urls =
+            vec![advertised_url.map_or_else(|| format!("http://{address}"), str::to_owned)];
+        let outbox = Outbox::new(
+            ids,
+            Arc::new(recorded.clone()),
+            Arc::new(source),
+            Handle::current(),
+            own_urls,
+        );
         let outbox = Arc::new(outbox.with_directories(directories));
         let (stop, stopped) = oneshot::channel();
         let shutdown = async { stopped.await.unwrap_or_default() };
@@ -335,7 +451,14 @@ impl Member {
             LIMITS,
             shutdown,
         ));
-        Self { ids, address, recorded, outbox, stop: Some(stop), serving: Some(serving) }
+        Self {
+            ids,
+            address,
+            recorded,
+            outbox,
+            stop: Some(stop),
+            serving: Some(serving),
+        }
     }
 
     fn url(&self) -> String {
@@ -354,13 +477,25 @@ impl Member {
 
     /// Waits until both streams are up, over connections that this member has made.
     async fn connected_to(&self, peer: u64) {
-        let has_own = || self.outbox.peer(peer).is_some_and(|peer| peer.client.load().is_some());
-        until("connected", || self.outbox.active_since(peer).is_some() && has_own()).await;
+        let has_own = || {
+            self.outbox
+                .peer(peer)
+                .is_some_and(|peer| peer.client.load().is_some())
+        };
+        until("connected", || {
+            self.outbox.active_since(peer).is_some() && has_own()
+        })
+        .await;
     }
 }
 
 /// Gives every member the URLs of all.
 fn introduce(members: &[&Member]) {
-    let peers: Vec<_> = members.iter().map(|member| (member.id(), vec![member.url()])).collect();
-    members.iter().for_each(|member| member.outbox.set_peers(peers.clone()));
+    let peers: Vec<_> = members
+        .iter()
+        .map(|member| (member.id(), vec![member.url()]))
+        .collect();
+    members
+        .iter()
+        .for_each(|member| member.outbox.set_peers(peers.clone()));
 }

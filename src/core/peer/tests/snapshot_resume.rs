@@ -23,7 +23,11 @@ use crate::peer::{
 
 /// A small snapshot with many chunks. The tests interrupt it after each of them.
 fn small_snapshot() -> Source {
-    Source::new(rows("record", 9, 30).chain(rows("index", 4, 10)).chain(rows("meta", 1, 5)))
+    Source::new(
+        rows("record", 9, 30)
+            .chain(rows("index", 4, 10))
+            .chain(rows("meta", 1, 5)),
+    )
 }
 
 const SMALL_CHUNK: usize = 70;
@@ -34,7 +38,11 @@ fn sink(recorded: &Recorder) -> Box<dyn SnapshotSink> {
 
 /// Transfers until the receiver has `chunks` chunks. Returns the applied index if the snapshot is
 /// complete before that.
-fn transfer(sending: &mut SnapshotSender, receiving: SnapshotReceiver, chunks: u64) -> Result<u64, SnapshotReceiver> {
+fn transfer(
+    sending: &mut SnapshotSender,
+    receiving: SnapshotReceiver,
+    chunks: u64,
+) -> Result<u64, SnapshotReceiver> {
     let mut receiving = receiving;
     while receiving.tally().chunks() < chunks {
         match sending.next_part().unwrap() {
@@ -58,7 +66,13 @@ fn snapshot_resumes_after_any_chunk() {
             *source.read.lock() = 0;
             let recorded = Recorder::default();
             let mut sending = SnapshotSender::open(&source, request(1, 2), 7, SMALL_CHUNK).unwrap();
-            let Err(receiving) = transfer(&mut sending, SnapshotReceiver::new(1, 7, sink(&recorded)), chunks) else { break };
+            let Err(receiving) = transfer(
+                &mut sending,
+                SnapshotReceiver::new(1, 7, sink(&recorded)),
+                chunks,
+            ) else {
+                break;
+            };
             let taken = recorded.0.lock().rows.len();
             for _ in 0..lost {
                 sending.next_part().unwrap();
@@ -69,8 +83,15 @@ fn snapshot_resumes_after_any_chunk() {
             let read = *source.read.lock();
             sending.resume_at(receiving.tally().into()).unwrap();
             assert_eq!(transfer(&mut sending, receiving, u64::MAX).ok(), Some(42));
-            assert!(recorded.0.lock().rows == all, "broken behind chunk {chunks}");
-            assert_eq!(*source.read.lock(), read + all.len() - taken, "what had arrived is not read again");
+            assert!(
+                recorded.0.lock().rows == all,
+                "broken behind chunk {chunks}"
+            );
+            assert_eq!(
+                *source.read.lock(),
+                read + all.len() - taken,
+                "what had arrived is not read again"
+            );
             chunks += 1;
         }
         assert!(chunks > 6, "only {chunks} places");
@@ -82,23 +103,43 @@ fn unknown_or_confirmed_resume_point_is_refused() {
     let source = small_snapshot();
     let mut sending = SnapshotSender::open(&source, request(1, 2), 7, SMALL_CHUNK).unwrap();
     let recorded = Recorder::default();
-    let Err(receiving) = transfer(&mut sending, SnapshotReceiver::new(1, 7, sink(&recorded)), 3) else {
+    let Err(receiving) = transfer(
+        &mut sending,
+        SnapshotReceiver::new(1, 7, sink(&recorded)),
+        3,
+    ) else {
         panic!("longer than that")
     };
     let at: wire::SnapshotTally = receiving.tally().into();
     for wrong in [
-        wire::SnapshotTally { crc32c: at.crc32c ^ 1, ..at },
-        wire::SnapshotTally { rows: at.rows + 1, ..at },
-        wire::SnapshotTally { chunks: at.chunks + 1, ..at },
+        wire::SnapshotTally {
+            crc32c: at.crc32c ^ 1,
+            ..at
+        },
+        wire::SnapshotTally {
+            rows: at.rows + 1,
+            ..at
+        },
+        wire::SnapshotTally {
+            chunks: at.chunks + 1,
+            ..at
+        },
     ] {
         assert!(sending.resume_at(wrong).is_err());
     }
     sending.resume_at(wire::SnapshotTally::default()).unwrap();
-    let Err(receiving) = transfer(&mut sending, SnapshotReceiver::new(1, 7, sink(&recorded)), 3) else {
+    let Err(receiving) = transfer(
+        &mut sending,
+        SnapshotReceiver::new(1, 7, sink(&recorded)),
+        3,
+    ) else {
         panic!("longer than that")
     };
     sending.confirm(3);
-    assert!(sending.resume_at(wire::SnapshotTally::default()).is_err(), "a receiver that lost what it had wants a newer state");
+    assert!(
+        sending.resume_at(wire::SnapshotTally::default()).is_err(),
+        "a receiver that lost what it had wants a newer state"
+    );
     sending.resume_at(receiving.tally().into()).unwrap();
 }
 
@@ -122,15 +163,30 @@ impl CuttingProxy {
             while let Ok((near, _)) = listener.accept().await {
                 if !shuts || count.load(Ordering::Relaxed) < cuts {
                     let far = TcpStream::connect(to).await.unwrap();
-                    tokio::spawn(Self::pass(near, far, cuts, bytes, Arc::clone(&count), Arc::clone(&all)));
+                    tokio::spawn(Self::pass(
+                        near,
+                        far,
+                        cuts,
+                        bytes,
+                        Arc::clone(&count),
+                        Arc::clone(&all),
+                    ));
                 }
             }
         });
         Self { url, made, passed }
     }
 
-    async fn pass(near: TcpStream, far: TcpStream, cuts: usize, bytes: usize, made: Arc<AtomicUsize>, all: Arc<AtomicUsize>) {
-        let ((mut near_in, mut near_out), (mut far_in, mut far_out)) = (near.into_split(), far.into_split());
+    async fn pass(
+        near: TcpStream,
+        far: TcpStream,
+        cuts: usize,
+        bytes: usize,
+        made: Arc<AtomicUsize>,
+        all: Arc<AtomicUsize>,
+    ) {
+        let ((mut near_in, mut near_out), (mut far_in, mut far_out)) =
+            (near.into_split(), far.into_split());
         let back = tokio::spawn(async move { tokio::io::copy(&mut far_in, &mut near_out).await });
         let (mut passed, mut buffer) = (0, vec![0; 16 * 1024]);
         while let Ok(count @ 1..) = near_in.read(&mut buffer).await {
@@ -156,25 +212,46 @@ impl CuttingProxy {
 async fn snapshot_survives_repeated_disconnects_without_resending_or_reporting() {
     const CUTS: usize = 5;
     let source = Source::new(rows("kv", 60_000, 1000).chain(rows("meta", 3, 10)));
-    let ids = Ids { cluster_id: CLUSTER, member_id: 1 };
+    let ids = Ids {
+        cluster_id: CLUSTER,
+        member_id: 1,
+    };
     let one = Member::start_with(ids, "127.0.0.1:0".parse().unwrap(), source.clone()).await;
     let two = Member::start(2).await;
     let proxy = CuttingProxy::start(two.address, CUTS, 10 << 20, false).await;
     one.outbox.set_peers(vec![(2, vec![proxy.url.clone()])]);
     one.connected_to(2).await;
     one.outbox.send(vec![request(1, 2)]);
-    until("sending ended", || !one.recorded.0.lock().snapshots_sent.is_empty()).await;
-    assert_eq!((one.recorded.0.lock().snapshots_sent.clone(), proxy.made()), (vec![(2, true)], CUTS));
+    until("sending ended", || {
+        !one.recorded.0.lock().snapshots_sent.is_empty()
+    })
+    .await;
+    assert_eq!(
+        (one.recorded.0.lock().snapshots_sent.clone(), proxy.made()),
+        (vec![(2, true)], CUTS)
+    );
     let recorded = two.recorded.0.lock();
-    assert_eq!((recorded.begun, recorded.installed, recorded.discarded), (1, 1, 0));
+    assert_eq!(
+        (recorded.begun, recorded.installed, recorded.discarded),
+        (1, 1, 0)
+    );
     assert!(recorded.rows == source.all());
     // Chunks in flight when a connection breaks are sent twice, and queued ones are read twice.
     // Windows and queues limit both. Without resuming, half of the snapshot would be sent again
     // each time.
-    let (passed, bytes) = (proxy.passed.load(Ordering::Relaxed), source.rows.len() * 1000);
-    assert!((bytes..bytes * 3 / 2).contains(&passed), "{passed} bytes were sent for {bytes}");
+    let (passed, bytes) = (
+        proxy.passed.load(Ordering::Relaxed),
+        source.rows.len() * 1000,
+    );
+    assert!(
+        (bytes..bytes * 3 / 2).contains(&passed),
+        "{passed} bytes were sent for {bytes}"
+    );
     let (read, rows) = (*source.read.lock(), source.rows.len());
-    assert!(read < rows + CUTS * (CHUNKS_QUEUED_MAX + 8) * CHUNK_BYTES / 1000, "{read} rows were read to send {rows}");
+    assert!(
+        read < rows + CUTS * (CHUNKS_QUEUED_MAX + 8) * CHUNK_BYTES / 1000,
+        "{read} rows were read to send {rows}"
+    );
     // One transfer, however many attempts.
     assert_eq!(one.recorded.0.lock().transfers.len(), 2);
 }
@@ -216,14 +293,32 @@ struct Attempt {
 impl Attempt {
     /// Begins an attempt. Returns what the receiver has stored.
     async fn begin(member: &Member, header: Part) -> Result<(Self, wire::SnapshotTally), Status> {
-        let Part::Header(of) = &header else { panic!("no header") };
-        let ids = Ids { cluster_id: CLUSTER, member_id: of.message.as_ref().unwrap().from };
+        let Part::Header(of) = &header else {
+            panic!("no header")
+        };
+        let ids = Ids {
+            cluster_id: CLUSTER,
+            member_id: of.message.as_ref().unwrap().from,
+        };
         let (connection, url) = Connection::start(member.address).await;
-        let Dialled { mut client, .. } = dial(&[url], &caller(ids), member.id(), KEEP_ALIVE_TIMEOUT).await.unwrap();
+        let Dialled { mut client, .. } =
+            dial(&[url], &caller(ids), member.id(), KEEP_ALIVE_TIMEOUT)
+                .await
+                .unwrap();
         let (parts, body) = mpsc::channel(16);
-        parts.try_send(wire::SnapshotChunk { part: Some(header) }).unwrap();
-        let answers = client.snapshot(ReceiverStream::new(body)).await?.into_inner();
-        let mut attempt = Self { connection, parts, answers, last: None };
+        parts
+            .try_send(wire::SnapshotChunk { part: Some(header) })
+            .unwrap();
+        let answers = client
+            .snapshot(ReceiverStream::new(body))
+            .await?
+            .into_inner();
+        let mut attempt = Self {
+            connection,
+            parts,
+            answers,
+            last: None,
+        };
         match attempt.answer().await? {
             Answer::Stored(stored) => Ok((attempt, stored)),
             Answer::Result(result) => panic!("{result:?} without rows"),
@@ -232,7 +327,12 @@ impl Attempt {
 
     async fn answer(&mut self) -> Result<Answer, Status> {
         loop {
-            let answer = self.answers.message().await?.expect("no end without a result or a status").answer;
+            let answer = self
+                .answers
+                .message()
+                .await?
+                .expect("no end without a result or a status")
+                .answer;
             if answer != self.last {
                 self.last.clone_from(&answer);
                 return Ok(answer.unwrap());
@@ -241,7 +341,10 @@ impl Attempt {
     }
 
     async fn send(&self, part: Part) {
-        self.parts.send(wire::SnapshotChunk { part: Some(part) }).await.unwrap();
+        self.parts
+            .send(wire::SnapshotChunk { part: Some(part) })
+            .await
+            .unwrap();
     }
 
     /// Sends a chunk and waits until it is stored.
@@ -272,9 +375,20 @@ async fn interrupted_snapshot_resumes_after_the_last_stored_chunk() {
     assert_eq!(Part::Trailer(stored), trailer(&[&first]));
     attempt.store(&second).await;
     // The trailer covers all attempts, not only the last.
-    assert_eq!(attempt.finish(trailer(&[&first, &second])).await.unwrap(), 42);
+    assert_eq!(
+        attempt.finish(trailer(&[&first, &second])).await.unwrap(),
+        42
+    );
     let recorded = two.recorded.0.lock();
-    assert_eq!((recorded.begun, recorded.installed, recorded.discarded, recorded.rows.len()), (1, 1, 0, 30));
+    assert_eq!(
+        (
+            recorded.begun,
+            recorded.installed,
+            recorded.discarded,
+            recorded.rows.len()
+        ),
+        (1, 1, 0, 30)
+    );
 }
 
 #[tokio::test]
@@ -286,7 +400,14 @@ async fn trailer_must_cover_all_attempts() {
     drop(attempt);
     let (mut attempt, _) = Attempt::begin(&two, header(1, 2, 7)).await.unwrap();
     attempt.store(&second).await;
-    assert_eq!(attempt.finish(trailer(&[&second])).await.unwrap_err().code(), Code::DataLoss);
+    assert_eq!(
+        attempt
+            .finish(trailer(&[&second]))
+            .await
+            .unwrap_err()
+            .code(),
+        Code::DataLoss
+    );
     until("it is forgotten", || two.recorded.0.lock().discarded == 1).await;
     // A refused snapshot is not resumed.
     let (_attempt, stored) = Attempt::begin(&two, header(1, 2, 7)).await.unwrap();
@@ -304,7 +425,10 @@ async fn new_attempt_replaces_one_on_a_dead_connection() {
     assert_eq!(Part::Trailer(stored), trailer(&[&first]));
     assert_eq!(dead.answer().await.unwrap_err().code(), Code::Aborted);
     attempt.store(&second).await;
-    assert_eq!(attempt.finish(trailer(&[&first, &second])).await.unwrap(), 42);
+    assert_eq!(
+        attempt.finish(trailer(&[&first, &second])).await.unwrap(),
+        42
+    );
 }
 
 #[tokio::test]
@@ -313,14 +437,26 @@ async fn different_snapshot_discards_an_interrupted_one() {
     let first = chunk("kv", 10);
     // Another snapshot of the same member, first with a broken connection, then with one that is
     // still open. The last one is from another member.
-    for (at, (from, nonce, is_broken)) in [(1, 8, true), (1, 9, false), (3, 9, true)].into_iter().enumerate() {
+    for (at, (from, nonce, is_broken)) in [(1, 8, true), (1, 9, false), (3, 9, true)]
+        .into_iter()
+        .enumerate()
+    {
         let (mut before, _) = Attempt::begin(&two, header(1, 2, 7)).await.unwrap();
         before.store(&first).await;
         let _held = if is_broken {
             drop(before);
-            let ended = |event: &SnapshotTransferEvent| matches!(event, SnapshotTransferEvent::ReceiveEnded { .. });
+            let ended = |event: &SnapshotTransferEvent| {
+                matches!(event, SnapshotTransferEvent::ReceiveEnded { .. })
+            };
             until("the break is noticed", || {
-                two.recorded.0.lock().transfers.iter().filter(|event| ended(event)).count() == 2 * at + 1
+                two.recorded
+                    .0
+                    .lock()
+                    .transfers
+                    .iter()
+                    .filter(|event| ended(event))
+                    .count()
+                    == 2 * at + 1
             })
             .await;
             None
@@ -340,7 +476,10 @@ async fn different_snapshot_discards_an_interrupted_one() {
 async fn active_snapshot_is_replaced_only_by_a_leader_of_a_later_term() {
     let two = Member::start(2).await;
     let of_term = |from, term| {
-        let message = Some(wire::Message { term, ..request(from, 2) });
+        let message = Some(wire::Message {
+            term,
+            ..request(from, 2)
+        });
         Part::Header(wire::SnapshotHeader { message, nonce: 1 })
     };
     let (mut attempt, _) = Attempt::begin(&two, of_term(1, 5)).await.unwrap();
@@ -361,7 +500,10 @@ async fn interrupted_snapshot_expires() {
     attempt.store(&chunk("kv", 10)).await;
     let broken = Instant::now();
     drop(attempt);
-    until("the receiver forgot", || two.recorded.0.lock().discarded == 1).await;
+    until("the receiver forgot", || {
+        two.recorded.0.lock().discarded == 1
+    })
+    .await;
     assert!(broken.elapsed() >= SNAPSHOT_RESUME_TIMEOUT);
     let (_attempt, stored) = Attempt::begin(&two, header(1, 2, 7)).await.unwrap();
     assert_eq!(stored, wire::SnapshotTally::default());
@@ -371,7 +513,10 @@ async fn interrupted_snapshot_expires() {
 #[tokio::test]
 async fn sender_closes_the_snapshot_when_its_peer_does_not_return() {
     let source = Source::new(rows("kv", 60_000, 1000));
-    let ids = Ids { cluster_id: CLUSTER, member_id: 1 };
+    let ids = Ids {
+        cluster_id: CLUSTER,
+        member_id: 1,
+    };
     let one = Member::start_with(ids, "127.0.0.1:0".parse().unwrap(), source.clone()).await;
     let two = Member::start_hidden(2).await;
     let proxy = CuttingProxy::start(two.address, 1, 10 << 20, true).await;
@@ -382,10 +527,19 @@ async fn sender_closes_the_snapshot_when_its_peer_does_not_return() {
     one.outbox.send(vec![request(1, 2)]);
     until("the connection is cut", || proxy.made() == 1).await;
     assert!(Arc::strong_count(&source.open) > closed);
-    until("sending ended", || one.recorded.0.lock().snapshots_sent == [(2, false)]).await;
-    until("the state is closed", || Arc::strong_count(&source.open) == closed).await;
+    until("sending ended", || {
+        one.recorded.0.lock().snapshots_sent == [(2, false)]
+    })
+    .await;
+    until("the state is closed", || {
+        Arc::strong_count(&source.open) == closed
+    })
+    .await;
     assert!(sent.elapsed() >= SNAPSHOT_RESUME_TIMEOUT);
-    until("the receiver forgot too", || two.recorded.0.lock().discarded == 1).await;
+    until("the receiver forgot too", || {
+        two.recorded.0.lock().discarded == 1
+    })
+    .await;
     let recorded = two.recorded.0.lock();
     assert_eq!((recorded.installed, recorded.begun), (0, 1));
 }
@@ -398,7 +552,10 @@ async fn stopping_member_discards_active_and_interrupted_snapshots() {
         attempt.store(&chunk("kv", 10)).await;
         let attempt = (!is_broken).then_some(attempt);
         let ended = |recorded: &Recorder| {
-            matches!(recorded.0.lock().transfers[..], [_, SnapshotTransferEvent::ReceiveEnded { ok: false, .. }])
+            matches!(
+                recorded.0.lock().transfers[..],
+                [_, SnapshotTransferEvent::ReceiveEnded { ok: false, .. }]
+            )
         };
         until("the break is noticed", || ended(&two.recorded) == is_broken).await;
         let recorded = two.recorded.clone();

@@ -35,19 +35,25 @@ impl Node {
             });
             let count = fits.count().max(1);
             message.mut_entries().truncate(count);
-            self.probes.may_send(message.to, (message.term, message.index), election_ticks)
+            self.probes
+                .may_send(message.to, (message.term, message.index), election_ticks)
         });
         messages
     }
 
-    /// Removes the unsent probes to a follower if `response` ends the probing. The `raft` crate then
-    /// sends their entries again, and [`Self::limit_probes`] would no longer see them as probes.
+    /// Removes the unsent probes to a follower if `response` ends the probing. The `raft` crate
+    /// then sends their entries again, and [`Self::limit_probes`] would no longer see them as
+    /// probes.
     pub(super) fn drop_obsolete_probes(&mut self, response: &Message) {
         let raft = &mut self.raw.raft;
-        let is_accepted = response.get_msg_type() == MessageType::MsgAppendResponse && !response.reject;
-        let ends_probing = |progress: &Progress| progress.state == ProgressState::Probe && response.index > progress.matched;
+        let is_accepted =
+            response.get_msg_type() == MessageType::MsgAppendResponse && !response.reject;
+        let ends_probing = |progress: &Progress| {
+            progress.state == ProgressState::Probe && response.index > progress.matched
+        };
         if is_accepted && raft.prs().get(response.from).is_some_and(ends_probing) {
-            raft.msgs.retain(|message| message.to != response.from || !carries_log_entries(message));
+            raft.msgs
+                .retain(|message| message.to != response.from || !carries_log_entries(message));
         }
     }
 
@@ -59,9 +65,13 @@ impl Node {
             if raft.state != StateRole::Leader {
                 return;
             }
-            let needs_entries = |progress: &Progress| progress.next_idx <= last && !progress.is_paused();
+            let needs_entries =
+                |progress: &Progress| progress.next_idx <= last && !progress.is_paused();
             let others = raft.prs().iter().filter(|(id, _)| **id != self.options.id);
-            let behind: Vec<u64> = others.filter(|(_, progress)| needs_entries(progress)).map(|(id, _)| *id).collect();
+            let behind: Vec<u64> = others
+                .filter(|(_, progress)| needs_entries(progress))
+                .map(|(id, _)| *id)
+                .collect();
             behind.into_iter().for_each(|id| raft.send_append(id));
         }
     }
@@ -76,7 +86,9 @@ impl Node {
         let voters = raft.prs().conf().voters().ids();
         raft.prs()
             .iter()
-            .filter(|(id, progress)| **id != self.options.id && progress.recent_active && voters.contains(**id))
+            .filter(|(id, progress)| {
+                **id != self.options.id && progress.recent_active && voters.contains(**id)
+            })
             .max_by_key(|(id, progress)| (progress.matched, **id))
             .map(|(id, _)| *id)
     }
@@ -87,7 +99,11 @@ impl Node {
         if raft.state != StateRole::Leader {
             return None;
         }
-        let mut matched: BTreeMap<_, _> = raft.prs().iter().map(|(&id, progress)| (id, progress.matched)).collect();
+        let mut matched: BTreeMap<_, _> = raft
+            .prs()
+            .iter()
+            .map(|(&id, progress)| (id, progress.matched))
+            .collect();
         // The leader's own entries count when they are durable, like those of any member.
         matched.insert(self.options.id, raft.raft_log.persisted);
         Some(Followers { matched })
@@ -114,15 +130,24 @@ mod tests {
     use quorate_proto::peer as wire;
 
     use super::*;
-    use crate::{AppliedState, NodeOptions, bootstrap, memory_log::MemoryLog, recover, removed_leader_tests::settle};
+    use crate::{
+        AppliedState, NodeOptions, bootstrap, memory_log::MemoryLog, recover,
+        removed_leader_tests::settle,
+    };
 
-    /// Regression: a follower that ran etcd acknowledged entries that it lacked, and the leader counted them.
+    /// Regression: a follower that ran etcd acknowledged entries that it lacked, and the leader
+    /// counted them.
     #[test]
     fn entries_of_an_append_follow_its_index_after_a_rejection() {
         let log = Arc::new(MemoryLog::default());
         bootstrap(&*log, (1..=3).map(|id| (id, Bytes::new())).collect()).unwrap();
         let state = recover(&*log, &AppliedState::default()).unwrap();
-        let mut node = Node::new(NodeOptions::for_tests(2), Arc::clone(&log) as _, &state, AppliedState::default());
+        let mut node = Node::new(
+            NodeOptions::for_tests(2),
+            Arc::clone(&log) as _,
+            &state,
+            AppliedState::default(),
+        );
         settle(&mut node, &log);
         node.raw.raft.become_candidate();
         node.raw.raft.become_leader();
@@ -145,9 +170,20 @@ mod tests {
 
         // The commit makes an append without entries wait for member 1, which then reports a gap.
         node.step(response(3, matched + 2));
-        node.step(wire::Message { reject: true, reject_hint: matched, log_term: term, ..response(1, matched + 2) });
+        node.step(wire::Message {
+            reject: true,
+            reject_hint: matched,
+            log_term: term,
+            ..response(1, matched + 2)
+        });
         for message in settle(&mut node, &log) {
-            assert!(message.entries.first().is_none_or(|first| first.index == message.index + 1), "{message:?}");
+            assert!(
+                message
+                    .entries
+                    .first()
+                    .is_none_or(|first| first.index == message.index + 1),
+                "{message:?}"
+            );
         }
     }
 }

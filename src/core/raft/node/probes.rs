@@ -1,4 +1,5 @@
-//! Limits how often a leader repeats a probe: an append to a follower whose log position is unknown.
+//! Limits how often a leader repeats a probe: an append to a follower whose log position is
+//! unknown.
 
 use std::collections::BTreeMap;
 
@@ -34,13 +35,27 @@ impl Probes {
     }
 
     /// Whether a probe that starts after this position may be sent now.
-    pub(super) fn may_send(&mut self, member: u64, position: (u64, u64), election_ticks: u64) -> bool {
+    pub(super) fn may_send(
+        &mut self,
+        member: u64,
+        position: (u64, u64),
+        election_ticks: u64,
+    ) -> bool {
         let wait = match self.sent.get(&member) {
-            Some(probe) if probe.position == position && self.now < probe.repeat_at => return false,
+            Some(probe) if probe.position == position && self.now < probe.repeat_at => {
+                return false;
+            }
             Some(probe) if probe.position == position => 2 * probe.wait,
             _ => election_ticks,
         };
-        self.sent.insert(member, Probe { position, repeat_at: self.now + wait, wait });
+        self.sent.insert(
+            member,
+            Probe {
+                position,
+                repeat_at: self.now + wait,
+                wait,
+            },
+        );
         true
     }
 }

@@ -21,21 +21,44 @@ impl Node {
         self.raw.mut_store().set_durable_state(state);
         let raft = &self.raw.raft;
         let others = raft.prs().iter().any(|(&id, _)| id != self.options.id);
-        let too_large = self.log_growth.index_within(self.options.kept_bytes_max).min(index);
-        let mut to = if others { index.saturating_sub(keep).max(too_large) } else { index };
+        let too_large = self
+            .log_growth
+            .index_within(self.options.kept_bytes_max)
+            .min(index);
+        let mut to = if others {
+            index.saturating_sub(keep).max(too_large)
+        } else {
+            index
+        };
         if raft.state == StateRole::Leader {
-            let lately = |id| self.last_contact.is_within(id, LOG_KEPT_FOR_ELECTIONS * self.options.election_ticks);
-            let needed = raft.prs().iter().filter(|(id, _)| **id != self.options.id && lately(**id));
-            let lowest = needed.map(|(_, progress)| progress.matched.max(progress.pending_snapshot)).min().unwrap_or(to);
+            let lately = |id| {
+                self.last_contact
+                    .is_within(id, LOG_KEPT_FOR_ELECTIONS * self.options.election_ticks)
+            };
+            let needed = raft
+                .prs()
+                .iter()
+                .filter(|(id, _)| **id != self.options.id && lately(**id));
+            let lowest = needed
+                .map(|(_, progress)| progress.matched.max(progress.pending_snapshot))
+                .min()
+                .unwrap_or(to);
             to = to.min(lowest.max(self.log_growth.index_within(LOG_KEPT_BYTES_MAX)));
         }
         to = to.min(raft.raft_log.applied);
         let start = self.raw.store().start().index;
-        let entries_min = if too_large > start { 1 } else { self.options.cut_entries_min };
+        let entries_min = if too_large > start {
+            1
+        } else {
+            self.options.cut_entries_min
+        };
         if to < start + entries_min {
             return;
         }
-        let term = raft.raft_log.term(to).expect("an entry between the start of the log and the applied index is there");
+        let term = raft
+            .raft_log
+            .term(to)
+            .expect("an entry between the start of the log and the applied index is there");
         let point = LogPoint { index: to, term };
         self.raw.mut_store().cut(point);
         self.log_growth.cut(point.index);

@@ -2,7 +2,8 @@
 //! effect afterwards.
 
 use quorate_proto::etcdserverpb::{
-    CompactionRequest, DeleteRangeRequest, PutRequest, RequestOp, TxnRequest, alarm_request::AlarmAction, request_op::Request,
+    CompactionRequest, DeleteRangeRequest, PutRequest, RequestOp, TxnRequest,
+    alarm_request::AlarmAction, request_op::Request,
 };
 use quorate_proto::storage::{TreeEntry, WriteTreeRequest, tree_entry::Action};
 use serde::Serialize;
@@ -58,18 +59,26 @@ fn is_zero(number: &usize) -> bool {
 impl Change {
     /// Creates a change that is fully described by its operation.
     pub fn plain(operation: &'static str) -> Self {
-        Self { operation, ..Self::default() }
+        Self {
+            operation,
+            ..Self::default()
+        }
     }
 
     /// Creates a change with a subject.
     pub fn of(operation: &'static str, subject: impl Into<String>) -> Self {
-        Self { operation, subject: Some(subject.into()), ..Self::default() }
+        Self {
+            operation,
+            subject: Some(subject.into()),
+            ..Self::default()
+        }
     }
 
     /// Describes a login attempt. The user may not exist.
     pub fn login(name: &str) -> Self {
         match name.char_indices().nth(LOGIN_NAME_CHARS_MAX) {
-            Some((at, _)) => Self::of("login", &name[..at]).detail(format!("shortened; the name has {} bytes", name.len())),
+            Some((at, _)) => Self::of("login", &name[..at])
+                .detail(format!("shortened; the name has {} bytes", name.len())),
             None => Self::of("login", name),
         }
     }
@@ -128,17 +137,24 @@ impl Change {
             Command::Alarm(alarm) if alarm.alarm == AlarmKind::RepairRequested as i32 => {
                 Self::of("member repair", format!("{:x}", alarm.member_id))
             }
-            Command::Alarm(alarm) => Self::of("alarm", format!("{:x}", alarm.member_id)).detail(format!(
-                "{} {}",
-                alarm.action().as_str_name(),
-                alarm.alarm().as_str_name()
-            )),
-            Command::MemberUpdate(update) => {
-                Self::of("member update", format!("{:x}", update.id)).detail(update.peer_ur_ls.join(","))
+            Command::Alarm(alarm) => {
+                Self::of("alarm", format!("{:x}", alarm.member_id)).detail(format!(
+                    "{} {}",
+                    alarm.action().as_str_name(),
+                    alarm.alarm().as_str_name()
+                ))
             }
-            Command::Quota(PrefixQuotaChange { quota, .. }) => Self::of("quota", quota.prefix.escape_ascii().to_string())
-                .detail(format!("keys {}, bytes {}", quota.keys_max, quota.bytes_max)),
-            Command::Downgrade(request) if request.enabled => Self::of("downgrade enable", request.ver.clone()),
+            Command::MemberUpdate(update) => Self::of("member update", format!("{:x}", update.id))
+                .detail(update.peer_ur_ls.join(",")),
+            Command::Quota(PrefixQuotaChange { quota, .. }) => {
+                Self::of("quota", quota.prefix.escape_ascii().to_string()).detail(format!(
+                    "keys {}, bytes {}",
+                    quota.keys_max, quota.bytes_max
+                ))
+            }
+            Command::Downgrade(request) if request.enabled => {
+                Self::of("downgrade enable", request.ver.clone())
+            }
             Command::Downgrade(_) => Self::plain("downgrade cancel"),
             Command::Auth(change) => Self::of_auth(change)?,
             Command::EndEtcdMode => Self::plain("migrate finish"),
@@ -158,18 +174,26 @@ impl Change {
     /// branches that were taken; a revoked lease lists the keys that were deleted with it.
     pub fn done(command: &Command, reply: &Reply) -> Option<Self> {
         let mut change = match (command, reply) {
-            (Command::Txn(txn), Reply::Op(OpReply::Txn(reply)) | Reply::OpTooLarge(OpReply::Txn(reply))) => {
+            (
+                Command::Txn(txn),
+                Reply::Op(OpReply::Txn(reply)) | Reply::OpTooLarge(OpReply::Txn(reply)),
+            ) => {
                 let mut change = Self::plain("txn");
                 change.add_applied_txn(txn, reply);
                 change
             }
             (Command::TreeTxn(write), Reply::Op(OpReply::Txn(reply))) => {
                 let mut change = Self::plain("txn");
-                write.txn.iter().for_each(|txn| change.add_applied_txn(txn, reply));
+                write
+                    .txn
+                    .iter()
+                    .for_each(|txn| change.add_applied_txn(txn, reply));
                 change.add_directories(if reply.succeeded { &write.entries } else { &[] });
                 change
             }
-            (Command::Tree(write), Reply::Tree(reply)) => return Some(Self::of_applied_tree(write, reply)),
+            (Command::Tree(write), Reply::Tree(reply)) => {
+                return Some(Self::of_applied_tree(write, reply));
+            }
             _ => Self::of_command(command)?,
         };
         change.revision = match reply {
@@ -183,8 +207,12 @@ impl Change {
             _ => None,
         };
         match reply {
-            Reply::LeaseRevoked { keys, .. } => keys.iter().for_each(|key| change.add("delete", key, &[])),
-            Reply::UsersChanged { auth_revision, .. } => change.auth_revision = Some(*auth_revision),
+            Reply::LeaseRevoked { keys, .. } => {
+                keys.iter().for_each(|key| change.add("delete", key, &[]))
+            }
+            Reply::UsersChanged { auth_revision, .. } => {
+                change.auth_revision = Some(*auth_revision)
+            }
             _ => {}
         }
         Some(change)
@@ -202,9 +230,10 @@ impl Change {
 
     fn of_applied_tree(write: &TreeWrite, reply: &TreeReply) -> Self {
         match &reply.result {
-            Ok(event) => {
-                Self { revision: Some(reply.revision), ..Self::of_tree(write, &event.node.path, event.node.is_directory) }
-            }
+            Ok(event) => Self {
+                revision: Some(reply.revision),
+                ..Self::of_tree(write, &event.node.path, event.node.is_directory)
+            },
             Err(_) => Self::of_tree(write, &write.path, write.recursive),
         }
     }
@@ -234,13 +263,18 @@ impl Change {
                 change
             }
             // Logins are logged by the login itself, which also sees failed attempts.
-            AuthCommand::TokenIssue(_) | AuthCommand::TokenRenew(_) | AuthCommand::Login(_) => return None,
+            AuthCommand::TokenIssue(_) | AuthCommand::TokenRenew(_) | AuthCommand::Login(_) => {
+                return None;
+            }
         })
     }
 
     #[must_use]
     pub fn detail(self, detail: impl Into<String>) -> Self {
-        Self { detail: Some(detail.into()), ..self }
+        Self {
+            detail: Some(detail.into()),
+            ..self
+        }
     }
 
     fn of_keys(operation: &'static str, key: &[u8], range_end: &[u8]) -> Self {
@@ -254,8 +288,15 @@ impl Change {
             self.more_ranges += 1;
             return;
         }
-        let (key, range_end) = (key.escape_ascii().to_string(), range_end.escape_ascii().to_string());
-        self.ranges.push(Range { operation, key, range_end });
+        let (key, range_end) = (
+            key.escape_ascii().to_string(),
+            range_end.escape_ascii().to_string(),
+        );
+        self.ranges.push(Range {
+            operation,
+            key,
+            range_end,
+        });
     }
 
     /// Adds both branches, because the transaction was not applied.
@@ -269,25 +310,44 @@ impl Change {
     }
 
     fn add_applied_txn(&mut self, txn: &TxnRequest, reply: &TxnReply) {
-        let taken = if reply.succeeded { &txn.success } else { &txn.failure };
+        let taken = if reply.succeeded {
+            &txn.success
+        } else {
+            &txn.failure
+        };
         for (RequestOp { request }, reply) in taken.iter().zip(&reply.replies) {
             match (request, reply) {
-                (Some(Request::RequestTxn(nested)), OpReply::Txn(reply)) => self.add_applied_txn(nested, reply),
+                (Some(Request::RequestTxn(nested)), OpReply::Txn(reply)) => {
+                    self.add_applied_txn(nested, reply)
+                }
                 (other, _) => self.add_op(other.as_ref()),
             }
         }
     }
 
     fn add_directories(&mut self, entries: &[TreeEntry]) {
-        for entry in entries.iter().filter(|entry| directory_path(&entry.key).is_some()) {
-            self.add(if entry.action() == Action::Remove { "delete directory" } else { "put directory" }, &entry.key, &[]);
+        for entry in entries
+            .iter()
+            .filter(|entry| directory_path(&entry.key).is_some())
+        {
+            self.add(
+                if entry.action() == Action::Remove {
+                    "delete directory"
+                } else {
+                    "put directory"
+                },
+                &entry.key,
+                &[],
+            );
         }
     }
 
     fn add_op(&mut self, request: Option<&Request>) {
         match request {
             Some(Request::RequestPut(put)) => self.add("put", &put.key, &[]),
-            Some(Request::RequestDeleteRange(delete)) => self.add("delete", &delete.key, &delete.range_end),
+            Some(Request::RequestDeleteRange(delete)) => {
+                self.add("delete", &delete.key, &delete.range_end)
+            }
             Some(Request::RequestTxn(_) | Request::RequestRange(_)) | None => {}
         }
     }
@@ -300,22 +360,31 @@ fn lease(id: i64) -> String {
 #[cfg(test)]
 mod tests {
     use quorate_proto::etcdserverpb::{
-        AuthRoleAddRequest, AuthUserAddRequest, DeleteRangeRequest, LeaseRevokeRequest, PutRequest, RangeRequest,
+        AuthRoleAddRequest, AuthUserAddRequest, DeleteRangeRequest, LeaseRevokeRequest, PutRequest,
+        RangeRequest,
     };
 
     use super::*;
     use quorate_state::apply::{DeleteReply, PutReply, RangeReply};
 
     fn op(request: Request) -> RequestOp {
-        RequestOp { request: Some(request) }
+        RequestOp {
+            request: Some(request),
+        }
     }
 
     fn put(key: &'static str) -> RequestOp {
-        op(Request::RequestPut(PutRequest { key: key.into(), ..Default::default() }))
+        op(Request::RequestPut(PutRequest {
+            key: key.into(),
+            ..Default::default()
+        }))
     }
 
     fn delete(key: &'static str) -> RequestOp {
-        op(Request::RequestDeleteRange(DeleteRangeRequest { key: key.into(), ..Default::default() }))
+        op(Request::RequestDeleteRange(DeleteRangeRequest {
+            key: key.into(),
+            ..Default::default()
+        }))
     }
 
     fn json(change: Option<Change>) -> String {
@@ -325,34 +394,73 @@ mod tests {
     /// Regression: the log reported both branches as applied.
     #[test]
     fn applied_transaction_lists_only_the_taken_branches() {
-        let nested = TxnRequest { success: vec![put("not")], failure: vec![put("yes")], ..Default::default() };
-        let read = op(Request::RequestRange(RangeRequest { key: "r".into(), ..Default::default() }));
+        let nested = TxnRequest {
+            success: vec![put("not")],
+            failure: vec![put("yes")],
+            ..Default::default()
+        };
+        let read = op(Request::RequestRange(RangeRequest {
+            key: "r".into(),
+            ..Default::default()
+        }));
         let txn = TxnRequest {
             success: vec![read, op(Request::RequestTxn(nested)), delete("d")],
             failure: vec![delete("not")],
             ..Default::default()
         };
-        let put_reply = OpReply::Put(PutReply { revision: 9, previous: None });
-        let nested = OpReply::Txn(TxnReply { revision: 0, succeeded: false, replies: vec![put_reply] });
-        let deleted = OpReply::Delete(DeleteReply { revision: 9, deleted: 1, previous: Vec::new() });
+        let put_reply = OpReply::Put(PutReply {
+            revision: 9,
+            previous: None,
+        });
+        let nested = OpReply::Txn(TxnReply {
+            revision: 0,
+            succeeded: false,
+            replies: vec![put_reply],
+        });
+        let deleted = OpReply::Delete(DeleteReply {
+            revision: 9,
+            deleted: 1,
+            previous: Vec::new(),
+        });
         let replies = vec![OpReply::Range(RangeReply::default()), nested, deleted];
-        let reply = Reply::Op(OpReply::Txn(TxnReply { revision: 9, succeeded: true, replies }));
+        let reply = Reply::Op(OpReply::Txn(TxnReply {
+            revision: 9,
+            succeeded: true,
+            replies,
+        }));
         let command = Command::Txn(txn.clone());
         assert_eq!(
             json(Change::done(&command, &reply)),
             r#"{"operation":"txn","ranges":[{"operation":"put","key":"yes"},{"operation":"delete","key":"d"}],"revision":9}"#
         );
-        let reply = Reply::Op(OpReply::Txn(TxnReply { revision: 8, succeeded: false, replies: Vec::new() }));
-        let failed = Command::Txn(TxnRequest { failure: Vec::new(), ..txn });
-        assert_eq!(json(Change::done(&failed, &reply)), r#"{"operation":"txn","revision":8}"#);
+        let reply = Reply::Op(OpReply::Txn(TxnReply {
+            revision: 8,
+            succeeded: false,
+            replies: Vec::new(),
+        }));
+        let failed = Command::Txn(TxnRequest {
+            failure: Vec::new(),
+            ..txn
+        });
+        assert_eq!(
+            json(Change::done(&failed, &reply)),
+            r#"{"operation":"txn","revision":8}"#
+        );
         let asked = json(Change::of_command(&command));
-        assert_eq!(asked.matches("not").count(), 2, "what is refused is told whole: {asked}");
+        assert_eq!(
+            asked.matches("not").count(),
+            2,
+            "what is refused is told whole: {asked}"
+        );
     }
 
     #[test]
     fn revoked_lease_lists_deleted_keys_and_role_changes_have_an_auth_revision() {
         let revoke = Command::LeaseRevoke(LeaseRevokeRequest { id: 7 });
-        let reply = Reply::LeaseRevoked { revision: 7, keys: vec!["a".into(), "b".into()] };
+        let reply = Reply::LeaseRevoked {
+            revision: 7,
+            keys: vec!["a".into(), "b".into()],
+        };
         assert_eq!(
             json(Change::done(&revoke, &reply)),
             concat!(
@@ -360,19 +468,35 @@ mod tests {
                 r#""subject":"0000000000000007","revision":7}"#
             )
         );
-        let add = Command::Auth(AuthCommand::RoleAdd(AuthRoleAddRequest { name: "r".into() }));
-        let reply = Reply::UsersChanged { revision: 9, auth_revision: 5 };
-        assert_eq!(json(Change::done(&add, &reply)), r#"{"operation":"role add","subject":"r","auth_revision":5}"#);
+        let add = Command::Auth(AuthCommand::RoleAdd(AuthRoleAddRequest {
+            name: "r".into(),
+        }));
+        let reply = Reply::UsersChanged {
+            revision: 9,
+            auth_revision: 5,
+        };
+        assert_eq!(
+            json(Change::done(&add, &reply)),
+            r#"{"operation":"role add","subject":"r","auth_revision":5}"#
+        );
     }
 
     #[test]
     fn values_and_passwords_are_not_logged() {
-        let put = PutRequest { key: "a\0\"".into(), value: "secret".into(), ..PutRequest::default() };
+        let put = PutRequest {
+            key: "a\0\"".into(),
+            value: "secret".into(),
+            ..PutRequest::default()
+        };
         assert_eq!(
             json(Change::of_command(&Command::Put(put))),
             r#"{"operation":"put","ranges":[{"operation":"put","key":"a\\x00\\\""}]}"#
         );
-        let add = AuthUserAddRequest { name: "bob".into(), hashed_password: "secret".into(), ..Default::default() };
+        let add = AuthUserAddRequest {
+            name: "bob".into(),
+            hashed_password: "secret".into(),
+            ..Default::default()
+        };
         let add = Change::of_command(&Command::Auth(AuthCommand::UserAdd(add)));
         assert_eq!(json(add), r#"{"operation":"user add","subject":"bob"}"#);
     }
@@ -381,7 +505,13 @@ mod tests {
     fn long_login_names_are_truncated() {
         assert_eq!(Change::login("alice"), Change::of("login", "alice"));
         let long = Change::login(&"ä".repeat(100_000));
-        assert_eq!(long.subject.as_ref().map(String::len), Some(2 * LOGIN_NAME_CHARS_MAX));
-        assert_eq!(long.detail.as_deref(), Some("shortened; the name has 200000 bytes"));
+        assert_eq!(
+            long.subject.as_ref().map(String::len),
+            Some(2 * LOGIN_NAME_CHARS_MAX)
+        );
+        assert_eq!(
+            long.detail.as_deref(),
+            Some("shortened; the name has 200000 bytes")
+        );
     }
 }

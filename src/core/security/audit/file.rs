@@ -29,7 +29,13 @@ pub(crate) struct AuditFile {
 impl AuditFile {
     pub(crate) fn open(path: &Path, now: Instant) -> io::Result<Self> {
         let (file, inode) = open(path)?;
-        Ok(Self { path: path.to_owned(), lines: Lines::new(file), inode, checked_at: now, error_logged_at: None })
+        Ok(Self {
+            path: path.to_owned(),
+            lines: Lines::new(file),
+            inode,
+            checked_at: now,
+            error_logged_at: None,
+        })
     }
 
     /// Writes a line, after switching to a new file if the log was rotated.
@@ -49,8 +55,9 @@ impl AuditFile {
                 (self.lines, self.inode, self.error_logged_at) = (Lines::new(file), inode, None);
             }
             Err(error) => {
-                if self.error_logged_at.is_none_or(|error_logged_at| now.duration_since(error_logged_at) >= ERROR_REPEAT_INTERVAL)
-                {
+                if self.error_logged_at.is_none_or(|error_logged_at| {
+                    now.duration_since(error_logged_at) >= ERROR_REPEAT_INTERVAL
+                }) {
                     self.error_logged_at = Some(now);
                     let path = self.path.display();
                     tracing::error!(%error, %path, "the audit log cannot continue in a new file; the old file stays in use, even under another name");
@@ -64,7 +71,12 @@ impl AuditFile {
         match fs::metadata(&self.path) {
             Ok(found) if inode(&found) == self.inode => return Ok(None),
             // Opening a pipe would block until it has a reader.
-            Ok(found) if !found.is_file() => return Err(io::Error::new(io::ErrorKind::InvalidInput, "it is not a regular file")),
+            Ok(found) if !found.is_file() => {
+                return Err(io::Error::new(
+                    io::ErrorKind::InvalidInput,
+                    "it is not a regular file",
+                ));
+            }
             Err(error) if error.kind() != io::ErrorKind::NotFound => return Err(error),
             Ok(_) | Err(_) => {}
         }
@@ -73,7 +85,11 @@ impl AuditFile {
 }
 
 fn open(path: &Path) -> io::Result<(File, (u64, u64))> {
-    let file = File::options().append(true).create(true).mode(0o600).open(path)?;
+    let file = File::options()
+        .append(true)
+        .create(true)
+        .mode(0o600)
+        .open(path)?;
     let inode = inode(&file.metadata()?);
     Ok((file, inode))
 }
@@ -91,7 +107,10 @@ pub(crate) struct Lines<W> {
 
 impl<W: Write> Lines<W> {
     pub(crate) fn new(out: W) -> Self {
-        Self { out, is_torn: false }
+        Self {
+            out,
+            is_torn: false,
+        }
     }
 
     /// Writes a line, which must end with a line feed.
@@ -137,14 +156,20 @@ mod tests {
 
     #[test]
     fn a_full_disk_damages_only_the_line_being_written() {
-        let mut lines = Lines::new(Disk { free: 10, written: Vec::new() });
+        let mut lines = Lines::new(Disk {
+            free: 10,
+            written: Vec::new(),
+        });
         lines.write(b"first\n").unwrap();
         lines.write(b"second\n").unwrap_err();
         lines.write(b"third\n").unwrap_err();
         lines.out.free = 100;
         lines.write(b"fourth\n").unwrap();
         lines.write(b"fifth\n").unwrap();
-        assert_eq!(String::from_utf8(lines.out.written).unwrap(), "first\nseco\nfourth\nfifth\n");
+        assert_eq!(
+            String::from_utf8(lines.out.written).unwrap(),
+            "first\nseco\nfourth\nfifth\n"
+        );
     }
 
     /// An audit log with a clock that the test controls.
@@ -181,10 +206,23 @@ mod tests {
         let mut log = RotatedLog::new();
         log.write("one\n", Duration::ZERO);
         fs::rename(log.path("audit"), log.path("audit.1")).unwrap();
-        log.write("two\n", CHECK_INTERVAL.saturating_sub(Duration::from_millis(1)));
+        log.write(
+            "two\n",
+            CHECK_INTERVAL.saturating_sub(Duration::from_millis(1)),
+        );
         log.write("three\n", Duration::from_millis(1));
-        assert_eq!((log.text("audit.1"), log.text("audit")), ("one\ntwo\n".into(), "three\n".into()));
-        assert_eq!(fs::metadata(log.path("audit")).unwrap().permissions().mode() & 0o777, 0o600);
+        assert_eq!(
+            (log.text("audit.1"), log.text("audit")),
+            ("one\ntwo\n".into(), "three\n".into())
+        );
+        assert_eq!(
+            fs::metadata(log.path("audit"))
+                .unwrap()
+                .permissions()
+                .mode()
+                & 0o777,
+            0o600
+        );
         fs::remove_file(log.path("audit")).unwrap();
         log.write("four\n", CHECK_INTERVAL);
         assert_eq!(log.text("audit"), "four\n");
@@ -198,7 +236,10 @@ mod tests {
         fs::rename(log.path("audit"), log.path("audit.1")).unwrap();
         fs::write(log.path("audit"), "already\n").unwrap();
         log.write("two\n", CHECK_INTERVAL);
-        assert_eq!((log.text("audit.1"), log.text("audit")), ("one\n".into(), "already\ntwo\n".into()));
+        assert_eq!(
+            (log.text("audit.1"), log.text("audit")),
+            ("one\n".into(), "already\ntwo\n".into())
+        );
         fs::write(log.path("audit"), "").unwrap();
         log.write("three\n", CHECK_INTERVAL);
         assert_eq!(log.text("audit"), "three\n");
@@ -213,7 +254,10 @@ mod tests {
         let error_logged_at = log.file.error_logged_at;
         assert!(error_logged_at.is_some());
         log.write("two\n", CHECK_INTERVAL);
-        assert_eq!(log.file.error_logged_at, error_logged_at, "once in a while is enough");
+        assert_eq!(
+            log.file.error_logged_at, error_logged_at,
+            "once in a while is enough"
+        );
         log.write("three\n", ERROR_REPEAT_INTERVAL);
         assert_ne!(log.file.error_logged_at, error_logged_at);
         assert_eq!(log.text("audit.1"), "one\ntwo\nthree\n");

@@ -106,7 +106,11 @@ impl Handshakes {
             table.open.pop_first();
         }
         table.open.insert(id, keep);
-        HalfOpen { all: Arc::downgrade(self), id, evicted }
+        HalfOpen {
+            all: Arc::downgrade(self),
+            id,
+            evicted,
+        }
     }
 
     /// Completes the TLS handshake. With `plain`, a connection that does not begin with TLS is
@@ -147,7 +151,11 @@ impl Handshakes {
         }
     }
 
-    async fn tls_handshake(&self, io: Socket, config: impl FnOnce() -> Arc<ServerConfig>) -> io::Result<TlsStream<Socket>> {
+    async fn tls_handshake(
+        &self,
+        io: Socket,
+        config: impl FnOnce() -> Arc<ServerConfig>,
+    ) -> io::Result<TlsStream<Socket>> {
         let started = LazyConfigAcceptor::new(Acceptor::default(), io).await?;
         let mut rest = Box::pin(started.into_stream(config()).into_fallible());
         loop {
@@ -165,7 +173,14 @@ impl Handshakes {
             // The poll above has registered this task's waker with the socket. So yield until the
             // socket is ready.
             let mut is_awake = false;
-            poll_fn(|_| if std::mem::replace(&mut is_awake, true) { Poll::Ready(()) } else { Poll::Pending }).await;
+            poll_fn(|_| {
+                if std::mem::replace(&mut is_awake, true) {
+                    Poll::Ready(())
+                } else {
+                    Poll::Pending
+                }
+            })
+            .await;
         }
     }
 }
@@ -193,7 +208,10 @@ async fn linger(mut io: Socket) {
 
 fn is_gone(error: &io::Error) -> bool {
     use io::ErrorKind::{BrokenPipe, ConnectionAborted, ConnectionReset};
-    matches!(error.kind(), BrokenPipe | ConnectionAborted | ConnectionReset)
+    matches!(
+        error.kind(),
+        BrokenPipe | ConnectionAborted | ConnectionReset
+    )
 }
 
 impl HalfOpen {

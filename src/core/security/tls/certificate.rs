@@ -40,16 +40,26 @@ impl PeerCertificate {
     /// Source: Go's `VerifyHostname`. webpki would reject `*.lan` for `n1.lan`, and every host name
     /// that ends in a number.
     pub(crate) fn is_valid_for(&self, host: &str) -> bool {
-        let address = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host);
+        let address = host
+            .strip_prefix('[')
+            .and_then(|host| host.strip_suffix(']'))
+            .unwrap_or(host);
         match address.parse::<IpAddr>() {
-            Ok(address) => self.ip_addresses.iter().any(|known| known.to_canonical() == address.to_canonical()),
+            Ok(address) => self
+                .ip_addresses
+                .iter()
+                .any(|known| known.to_canonical() == address.to_canonical()),
             Err(_) => self.dns_names.iter().any(|name| is_name_of(name, host)),
         }
     }
 
     /// Returns all names and addresses in the certificate.
     pub fn hosts(&self) -> Vec<String> {
-        self.dns_names.iter().cloned().chain(self.ip_addresses.iter().map(ToString::to_string)).collect()
+        self.dns_names
+            .iter()
+            .cloned()
+            .chain(self.ip_addresses.iter().map(ToString::to_string))
+            .collect()
     }
 }
 
@@ -57,16 +67,22 @@ impl PeerCertificate {
 /// that is not a valid host name must be equal.
 fn is_name_of(name: &str, host: &str) -> bool {
     let fits = |part: &str| {
-        let is_allowed = |letter: char| letter.is_ascii_alphanumeric() || letter == '-' || letter == '_';
+        let is_allowed =
+            |letter: char| letter.is_ascii_alphanumeric() || letter == '-' || letter == '_';
         !part.is_empty() && !part.starts_with('-') && part.chars().all(is_allowed)
     };
     let is_host = |name: &str| name.split('.').all(fits);
-    let (short, pattern) = (host.strip_suffix('.').unwrap_or(host), name.strip_prefix("*."));
+    let (short, pattern) = (
+        host.strip_suffix('.').unwrap_or(host),
+        name.strip_prefix("*."),
+    );
     if !is_host(short) || !is_host(pattern.unwrap_or(name)) {
         return !name.is_empty() && name != "." && name.eq_ignore_ascii_case(host);
     }
     match pattern {
-        Some(domain) => short.split_once('.').is_some_and(|(_, rest)| rest.eq_ignore_ascii_case(domain)),
+        Some(domain) => short
+            .split_once('.')
+            .is_some_and(|(_, rest)| rest.eq_ignore_ascii_case(domain)),
         None => name.eq_ignore_ascii_case(short),
     }
 }
@@ -77,7 +93,10 @@ pub(crate) fn public_key_of(certificate: &[u8]) -> Option<Vec<u8>> {
 }
 
 pub(crate) fn parse<'c>(certificate: &'c CertificateDer<'_>) -> Option<X509Certificate<'c>> {
-    X509Certificate::from_der(certificate).ok().filter(|(rest, _)| rest.is_empty()).map(|(_, parsed)| parsed)
+    X509Certificate::from_der(certificate)
+        .ok()
+        .filter(|(rest, _)| rest.is_empty())
+        .map(|(_, parsed)| parsed)
 }
 
 /// What a certificate is used for in a handshake.
@@ -102,7 +121,12 @@ impl Purpose {
         match certificate.extended_key_usage() {
             Ok(Some(usage)) => {
                 let usage = usage.value;
-                usage.any || if self == Self::ServerAuth { usage.server_auth } else { usage.client_auth }
+                usage.any
+                    || if self == Self::ServerAuth {
+                        usage.server_auth
+                    } else {
+                        usage.client_auth
+                    }
             }
             Ok(None) => true,
             Err(_) => false,
@@ -113,13 +137,19 @@ impl Purpose {
 /// Returns the last common name. If it cannot be decoded the result is empty, not the common name
 /// before it.
 pub(crate) fn common_name(name: &X509Name<'_>) -> String {
-    name.iter_common_name().last().and_then(|value| value.as_str().ok()).unwrap_or_default().to_owned()
+    name.iter_common_name()
+        .last()
+        .and_then(|value| value.as_str().ok())
+        .unwrap_or_default()
+        .to_owned()
 }
 
 /// Returns the subject alternative names and addresses.
 pub(crate) fn alternative_names(certificate: &X509Certificate<'_>) -> (Vec<String>, Vec<IpAddr>) {
     let (mut names, mut addresses) = (Vec::new(), Vec::new());
-    let Ok(Some(found)) = certificate.subject_alternative_name() else { return (names, addresses) };
+    let Ok(Some(found)) = certificate.subject_alternative_name() else {
+        return (names, addresses);
+    };
     for name in &found.value.general_names {
         match name {
             GeneralName::DNSName(name) => names.push((*name).to_owned()),
@@ -131,7 +161,10 @@ pub(crate) fn alternative_names(certificate: &X509Certificate<'_>) -> (Vec<Strin
 }
 
 fn address(bytes: &[u8]) -> Option<IpAddr> {
-    <[u8; 4]>::try_from(bytes).map(IpAddr::from).or_else(|_| <[u8; 16]>::try_from(bytes).map(IpAddr::from)).ok()
+    <[u8; 4]>::try_from(bytes)
+        .map(IpAddr::from)
+        .or_else(|_| <[u8; 16]>::try_from(bytes).map(IpAddr::from))
+        .ok()
 }
 
 /// Whether authorities must be valid now. Diagnosis ignores their dates to find further problems.
@@ -143,9 +176,14 @@ pub(crate) enum ValidityPeriod {
 
 /// Returns how many intermediates an authority allows below it.
 pub(crate) fn intermediates_max(authority: &X509Certificate<'_>) -> usize {
-    let constraints = authority.basic_constraints().ok().flatten().map(|found| found.value);
+    let constraints = authority
+        .basic_constraints()
+        .ok()
+        .flatten()
+        .map(|found| found.value);
     let most = constraints.and_then(|constraints| constraints.path_len_constraint);
-    most.and_then(|most| usize::try_from(most).ok()).unwrap_or(usize::MAX)
+    most.and_then(|most| usize::try_from(most).ok())
+        .unwrap_or(usize::MAX)
 }
 
 /// Returns whether a certificate may sign others. Source: Go's `crypto/x509`. webpki does not check
@@ -157,7 +195,10 @@ pub(crate) fn intermediates_max(authority: &X509Certificate<'_>) -> usize {
 /// names.
 pub(crate) fn may_sign(certificate: &X509Certificate<'_>) -> bool {
     let is_authority = certificate.is_ca() || certificate.version() == X509Version::V1;
-    is_authority && certificate.key_usage().is_ok_and(|found| found.is_none_or(|usage| usage.value.key_cert_sign()))
+    is_authority
+        && certificate
+            .key_usage()
+            .is_ok_and(|found| found.is_none_or(|usage| usage.value.key_cert_sign()))
 }
 
 /// Converts seconds since 1970. Earlier dates become 1970.
@@ -174,12 +215,23 @@ mod tests {
         // CN=alice as UTF8String, then CN as a BMPString, which is not UTF-8.
         let rdn = |kind: u8, value: &[u8]| {
             let inner = [&[6, 3, 0x55, 4, 3, kind, value.len() as u8][..], value].concat();
-            [&[0x31, inner.len() as u8 + 2, 0x30, inner.len() as u8][..], &inner].concat()
+            [
+                &[0x31, inner.len() as u8 + 2, 0x30, inner.len() as u8][..],
+                &inner,
+            ]
+            .concat()
         };
-        let name = |parts: &[Vec<u8>]| [&[0x30, parts.concat().len() as u8][..], &parts.concat()].concat();
+        let name =
+            |parts: &[Vec<u8>]| [&[0x30, parts.concat().len() as u8][..], &parts.concat()].concat();
         let read = |der: &[u8]| common_name(&X509Name::from_der(der).unwrap().1);
-        assert_eq!(read(&name(&[rdn(0x0c, b"alice"), rdn(0x0c, b"bob")])), "bob");
-        assert_eq!(read(&name(&[rdn(0x0c, b"alice"), rdn(0x1e, b"\0b\0o\0b")])), "");
+        assert_eq!(
+            read(&name(&[rdn(0x0c, b"alice"), rdn(0x0c, b"bob")])),
+            "bob"
+        );
+        assert_eq!(
+            read(&name(&[rdn(0x0c, b"alice"), rdn(0x1e, b"\0b\0o\0b")])),
+            ""
+        );
         assert_eq!(read(&name(&[])), "");
     }
 }

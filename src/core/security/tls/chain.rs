@@ -59,7 +59,13 @@ pub(crate) fn verify_chain(
 ) -> Result<(), Error> {
     let leaf = parse(certificate).ok_or(Error::BadDer)?;
     let sent: Vec<_> = sent.iter().filter_map(parse).collect();
-    let mut search = Search { leaf: &leaf, sent: &sent, purpose, now, signatures_left: SIGNATURES_MAX };
+    let mut search = Search {
+        leaf: &leaf,
+        sent: &sent,
+        purpose,
+        now,
+        signatures_left: SIGNATURES_MAX,
+    };
     search.check(&leaf, ValidityPeriod::Enforced)?;
     if bundle.iter().any(|trusted| **trusted == **certificate) {
         return Ok(());
@@ -79,7 +85,11 @@ pub(crate) fn verify_chain(
 impl Search<'_> {
     /// Searches for the leaf below an issuer, with at most this number of intermediates between
     /// them.
-    fn find_leaf_below(&mut self, issuer: &X509Certificate<'_>, intermediates: usize) -> Result<(), Error> {
+    fn find_leaf_below(
+        &mut self,
+        issuer: &X509Certificate<'_>,
+        intermediates: usize,
+    ) -> Result<(), Error> {
         let mut rejection = match self.check_signature(issuer, self.leaf) {
             Ok(()) => return Ok(()),
             Err(error) => error,
@@ -108,31 +118,60 @@ impl Search<'_> {
         if !intermediate.is_ca() {
             return Err(Error::EndEntityUsedAsCa);
         }
-        let left = intermediates.checked_sub(1).ok_or(Error::PathLenConstraintViolated)?;
+        let left = intermediates
+            .checked_sub(1)
+            .ok_or(Error::PathLenConstraintViolated)?;
         self.find_leaf_below(intermediate, left.min(intermediates_max(intermediate)))
     }
 
     /// Checks that a certificate names this issuer and is signed by it.
-    fn check_signature(&mut self, issuer: &X509Certificate<'_>, certificate: &X509Certificate<'_>) -> Result<(), Error> {
+    fn check_signature(
+        &mut self,
+        issuer: &X509Certificate<'_>,
+        certificate: &X509Certificate<'_>,
+    ) -> Result<(), Error> {
         if certificate.issuer().as_raw() != issuer.subject().as_raw() {
             return Err(Error::UnknownIssuer);
         }
-        self.signatures_left = self.signatures_left.checked_sub(1).ok_or(Error::MaximumSignatureChecksExceeded)?;
-        let (algorithm, message) = (&certificate.signature_algorithm, certificate.tbs_certificate.as_ref());
-        if has_signed(issuer.public_key(), algorithm, &certificate.signature_value, message) {
+        self.signatures_left = self
+            .signatures_left
+            .checked_sub(1)
+            .ok_or(Error::MaximumSignatureChecksExceeded)?;
+        let (algorithm, message) = (
+            &certificate.signature_algorithm,
+            certificate.tbs_certificate.as_ref(),
+        );
+        if has_signed(
+            issuer.public_key(),
+            algorithm,
+            &certificate.signature_value,
+            message,
+        ) {
             Ok(())
         } else {
             Err(Error::InvalidSignatureForPublicKey)
         }
     }
 
-    fn check_issuer(&self, issuer: &X509Certificate<'_>, validity_period: ValidityPeriod) -> Result<(), Error> {
+    fn check_issuer(
+        &self,
+        issuer: &X509Certificate<'_>,
+        validity_period: ValidityPeriod,
+    ) -> Result<(), Error> {
         self.check(issuer, validity_period)?;
-        if may_sign(issuer) { Ok(()) } else { Err(Error::EndEntityUsedAsCa) }
+        if may_sign(issuer) {
+            Ok(())
+        } else {
+            Err(Error::EndEntityUsedAsCa)
+        }
     }
 
     /// Checks what must hold for every certificate of a chain.
-    fn check(&self, certificate: &X509Certificate<'_>, validity_period: ValidityPeriod) -> Result<(), Error> {
+    fn check(
+        &self,
+        certificate: &X509Certificate<'_>,
+        validity_period: ValidityPeriod,
+    ) -> Result<(), Error> {
         if !is_well_formed(certificate) {
             return Err(Error::BadDer);
         }
@@ -142,12 +181,22 @@ impl Search<'_> {
         let (validity, time) = (certificate.validity(), self.now);
         let now = i64::try_from(time.as_secs()).map_err(|_| Error::BadDerTime)?;
         if validity_period == ValidityPeriod::Enforced && now < validity.not_before.timestamp() {
-            return Err(Error::CertNotValidYet { time, not_before: unix_time(validity.not_before.timestamp()) });
+            return Err(Error::CertNotValidYet {
+                time,
+                not_before: unix_time(validity.not_before.timestamp()),
+            });
         }
         if validity_period == ValidityPeriod::Enforced && now > validity.not_after.timestamp() {
-            return Err(Error::CertExpired { time, not_after: unix_time(validity.not_after.timestamp()) });
+            return Err(Error::CertExpired {
+                time,
+                not_after: unix_time(validity.not_after.timestamp()),
+            });
         }
-        if self.purpose.is_allowed_by(certificate) { Ok(()) } else { Err(lacks_usage(self.purpose)) }
+        if self.purpose.is_allowed_by(certificate) {
+            Ok(())
+        } else {
+            Err(lacks_usage(self.purpose))
+        }
     }
 }
 
@@ -157,7 +206,10 @@ fn is_well_formed(certificate: &X509Certificate<'_>) -> bool {
     certificate.signature_algorithm == certificate.tbs_certificate.signature
         && (certificate.version() == X509Version::V3 || certificate.extensions().is_empty())
         && certificate.extensions_map().is_ok()
-        && certificate.raw_serial().first().is_some_and(|first| first.leading_zeros() > 0)
+        && certificate
+            .raw_serial()
+            .first()
+            .is_some_and(|first| first.leading_zeros() > 0)
 }
 
 /// Returns whether an extension restricts nothing, or only what is checked here. Unknown extensions
@@ -183,5 +235,11 @@ fn is_understood(extension: &X509Extension<'_>) -> bool {
 /// Returns whether Go knows names of this kind. A critical extension must have at least one of
 /// them.
 fn is_compared(name: &GeneralName<'_>) -> bool {
-    matches!(name, GeneralName::DNSName(_) | GeneralName::IPAddress(_) | GeneralName::RFC822Name(_) | GeneralName::URI(_))
+    matches!(
+        name,
+        GeneralName::DNSName(_)
+            | GeneralName::IPAddress(_)
+            | GeneralName::RFC822Name(_)
+            | GeneralName::URI(_)
+    )
 }

@@ -53,7 +53,9 @@ struct ClientSetup {
 
 impl std::fmt::Debug for ClientTls {
     fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.debug_struct("ClientTls").field("server_name", &self.server_name).finish_non_exhaustive()
+        f.debug_struct("ClientTls")
+            .field("server_name", &self.server_name)
+            .finish_non_exhaustive()
     }
 }
 
@@ -63,8 +65,20 @@ impl ClientTls {
     /// # Errors
     /// If a file cannot be read or used. The error names the file.
     pub fn new(settings: &ClientTlsSettings) -> Result<Self, TlsError> {
-        let ClientTlsSettings { identity, ca, server_name, skip_verify, protocols } = settings.clone();
-        let settings = TlsSettings { client_identity: identity, ca, server_name, protocols, ..TlsSettings::default() };
+        let ClientTlsSettings {
+            identity,
+            ca,
+            server_name,
+            skip_verify,
+            protocols,
+        } = settings.clone();
+        let settings = TlsSettings {
+            client_identity: identity,
+            ca,
+            server_name,
+            protocols,
+            ..TlsSettings::default()
+        };
         Self::with("calls", &settings, skip_verify)
     }
 
@@ -73,15 +87,35 @@ impl ClientTls {
     /// It presents the server certificate unless there is a separate client certificate, and trusts
     /// the same authorities. With a self-signed certificate it accepts any server, as etcd does.
     pub(crate) fn of_member(settings: &TlsSettings) -> Result<Self, TlsError> {
-        let client_identity = settings.client_identity.clone().or_else(|| settings.identity.clone());
-        Self::with("peer calls", &TlsSettings { client_identity, ..settings.clone() }, settings.auto.is_some())
+        let client_identity = settings
+            .client_identity
+            .clone()
+            .or_else(|| settings.identity.clone());
+        Self::with(
+            "peer calls",
+            &TlsSettings {
+                client_identity,
+                ..settings.clone()
+            },
+            settings.auto.is_some(),
+        )
     }
 
-    fn with(name: &'static str, settings: &TlsSettings, skip_verify: bool) -> Result<Self, TlsError> {
+    fn with(
+        name: &'static str,
+        settings: &TlsSettings,
+        skip_verify: bool,
+    ) -> Result<Self, TlsError> {
         let settings = settings.clone();
-        let (files, server_name) = (settings.files(settings.client_identity.as_ref()), settings.server_name.clone());
+        let (files, server_name) = (
+            settings.files(settings.client_identity.as_ref()),
+            settings.server_name.clone(),
+        );
         let make = Box::new(move |contents: &Contents| make(contents, &settings, skip_verify));
-        Ok(Self { setup: Arc::new(Reloading::new(name, files, make)?), server_name })
+        Ok(Self {
+            setup: Arc::new(Reloading::new(name, files, make)?),
+            server_name,
+        })
     }
 
     /// Returns the configuration for a connection to `host`, and the server name for the handshake.
@@ -99,8 +133,13 @@ impl ClientTls {
             (Err(_), None) => (Arc::clone(config), nameless),
             (Err(_), Some(verifier)) => {
                 let mut config = ClientConfig::clone(config);
-                let verifier = ServerVerifier { host: Some(host), ..verifier.clone() };
-                config.dangerous().set_certificate_verifier(Arc::new(verifier));
+                let verifier = ServerVerifier {
+                    host: Some(host),
+                    ..verifier.clone()
+                };
+                config
+                    .dangerous()
+                    .set_certificate_verifier(Arc::new(verifier));
                 (Arc::new(config), nameless)
             }
         }
@@ -118,7 +157,11 @@ impl ClientTls {
     }
 }
 
-fn make(contents: &Contents, settings: &TlsSettings, skip_verify: bool) -> Result<(ClientSetup, Expiries), TlsError> {
+fn make(
+    contents: &Contents,
+    settings: &TlsSettings,
+    skip_verify: bool,
+) -> Result<(ClientSetup, Expiries), TlsError> {
     let provider = settings.protocols.provider();
     let mut expiries = Expiries::new();
     let builder = ClientConfig::builder_with_provider(Arc::clone(&provider))
@@ -132,7 +175,12 @@ fn make(contents: &Contents, settings: &TlsSettings, skip_verify: bool) -> Resul
             None => Trust::of_the_system()?,
         };
         let rules = rules(contents, settings, &trust, &mut expiries)?.into();
-        Some(ServerVerifier { trust: trust.into(), rules, provider: Arc::clone(&provider), host: None })
+        Some(ServerVerifier {
+            trust: trust.into(),
+            rules,
+            provider: Arc::clone(&provider),
+            host: None,
+        })
     };
     let used: Arc<dyn ServerCertVerifier> = match &verifier {
         Some(verifier) => Arc::new(verifier.clone()),
@@ -142,8 +190,13 @@ fn make(contents: &Contents, settings: &TlsSettings, skip_verify: bool) -> Resul
     let mut config = match &settings.client_identity {
         Some(files) => {
             let certified = identity::read(contents, files, &provider)?;
-            expiries.extend(Expiry::of_certificates(ExpiryKind::Certificate, &files.cert, &certified.cert));
-            // The server's hints are ignored. If it does not accept the certificate, its error says why.
+            expiries.extend(Expiry::of_certificates(
+                ExpiryKind::Certificate,
+                &files.cert,
+                &certified.cert,
+            ));
+            // The server's hints are ignored. If it does not accept the certificate, its error says
+            // why.
             builder.with_client_cert_resolver(Arc::new(SingleCertAndKey::from(certified)))
         }
         None => builder.with_no_client_auth(),
@@ -151,5 +204,11 @@ fn make(contents: &Contents, settings: &TlsSettings, skip_verify: bool) -> Resul
     config.alpn_protocols = vec![b"h2".to_vec()];
     // Connections are few and last long, so resuming sessions gains nothing.
     config.resumption = Resumption::disabled();
-    Ok((ClientSetup { config: Arc::new(config), verifier }, expiries))
+    Ok((
+        ClientSetup {
+            config: Arc::new(config),
+            verifier,
+        },
+        expiries,
+    ))
 }

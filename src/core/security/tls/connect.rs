@@ -70,12 +70,22 @@ impl Connector {
                 if path.is_empty() {
                     return Err(malformed());
                 }
-                (Target::Unix(path.into()), LOCAL_NAME.to_owned(), scheme == "unixs")
+                (
+                    Target::Unix(path.into()),
+                    LOCAL_NAME.to_owned(),
+                    scheme == "unixs",
+                )
             }
             "http" | "https" => {
                 let uri: Uri = url.parse().map_err(|_| malformed())?;
-                let host = uri.host().filter(|host| !host.is_empty()).ok_or_else(malformed)?;
-                let host = host.trim_start_matches('[').trim_end_matches(']').to_owned();
+                let host = uri
+                    .host()
+                    .filter(|host| !host.is_empty())
+                    .ok_or_else(malformed)?;
+                let host = host
+                    .trim_start_matches('[')
+                    .trim_end_matches(']')
+                    .to_owned();
                 (Target::Tcp(uri), host, scheme == "https")
             }
             _ => return Err(malformed()),
@@ -86,17 +96,29 @@ impl Connector {
         } else {
             None
         };
-        Ok(Self { target, tls, tcp_timeout: None, offers_http_2: true, source: None })
+        Ok(Self {
+            target,
+            tls,
+            tcp_timeout: None,
+            offers_http_2: true,
+            source: None,
+        })
     }
 
     /// Limits the TCP handshake, but not the TLS handshake after it.
     pub(crate) fn with_tcp_timeout(self, timeout: Duration) -> Self {
-        Self { tcp_timeout: Some(timeout), ..self }
+        Self {
+            tcp_timeout: Some(timeout),
+            ..self
+        }
     }
 
     /// Does not offer HTTP/2 in the TLS handshake. etcd's peer port would choose it, and then fail.
     pub(crate) fn with_http_1(self) -> Self {
-        Self { offers_http_2: false, ..self }
+        Self {
+            offers_http_2: false,
+            ..self
+        }
     }
 
     /// Sets the local address of TCP connections; `None` lets the system choose.
@@ -135,7 +157,9 @@ impl Connector {
             Target::Tcp(uri) => {
                 let addresses = addresses_of(uri).await?;
                 // The connector divides its timeout among the addresses.
-                let timeout = self.tcp_timeout.map(|timeout| timeout * addresses.len().min(TIMEOUTS_MAX) as u32);
+                let timeout = self
+                    .tcp_timeout
+                    .map(|timeout| timeout * addresses.len().min(TIMEOUTS_MAX) as u32);
                 let mut connector = HttpConnector::new_with_resolver(Resolved(addresses));
                 connector.enforce_http(false);
                 connector.set_nodelay(true);
@@ -145,7 +169,9 @@ impl Connector {
                 Socket::Tcp(connected.into_inner())
             }
         };
-        let Some((tls, host)) = &self.tls else { return Ok(Stream::Plain(socket)) };
+        let Some((tls, host)) = &self.tls else {
+            return Ok(Stream::Plain(socket));
+        };
         let (mut config, name) = tls.config_for(host);
         if !self.offers_http_2 {
             Arc::make_mut(&mut config).alpn_protocols.clear();
@@ -157,11 +183,18 @@ impl Connector {
     }
 }
 
-/// Up to this many addresses of a host get a whole TCP timeout each. More addresses share that time.
+/// Up to this many addresses of a host get a whole TCP timeout each. More addresses share that
+/// time.
 const TIMEOUTS_MAX: usize = 3;
 
 async fn addresses_of(uri: &Uri) -> io::Result<host_names::Addresses> {
-    host_names::look_up(uri.host().unwrap_or_default().trim_start_matches('[').trim_end_matches(']')).await
+    host_names::look_up(
+        uri.host()
+            .unwrap_or_default()
+            .trim_start_matches('[')
+            .trim_end_matches(']'),
+    )
+    .await
 }
 
 /// A resolver that returns addresses which were looked up before.
@@ -179,13 +212,19 @@ impl Service<Name> for Resolved {
 
     fn call(&mut self, _: Name) -> Self::Future {
         // The connector sets the port.
-        let addresses: Vec<_> = self.0.iter().map(|address| SocketAddr::new(*address, 0)).collect();
+        let addresses: Vec<_> = self
+            .0
+            .iter()
+            .map(|address| SocketAddr::new(*address, 0))
+            .collect();
         Box::pin(async { Ok(addresses.into_iter()) })
     }
 }
 
 /// Returns the root cause of a failed connection. The outer errors only report "transport error".
-pub fn root_cause<'e>(mut error: &'e (dyn std::error::Error + 'static)) -> &'e (dyn std::error::Error + 'static) {
+pub fn root_cause<'e>(
+    mut error: &'e (dyn std::error::Error + 'static),
+) -> &'e (dyn std::error::Error + 'static) {
     while let Some(source) = error.source() {
         error = source;
     }
@@ -231,10 +270,19 @@ mod tests {
 
     #[test]
     fn mangled_urls_are_usable_or_refused() {
-        let good = ["http://127.0.0.1:2379", "https://[::1]:1", "unix:///run/s", "unixs://s", "http://a.example"];
+        let good = [
+            "http://127.0.0.1:2379",
+            "https://[::1]:1",
+            "unix:///run/s",
+            "unixs://s",
+            "http://a.example",
+        ];
         quorate_testing::mangle::never_panics_on_text(&good, |url| {
             if let Ok(connector) = Connector::new(url, None) {
-                assert!(!url.starts_with("https") && !url.starts_with("unixs"), "no TLS is set up here: {url}");
+                assert!(
+                    !url.starts_with("https") && !url.starts_with("unixs"),
+                    "no TLS is set up here: {url}"
+                );
                 assert!(connector.uri().host().is_some(), "{url}");
             }
         });

@@ -49,23 +49,48 @@ impl ExpiryKind {
 impl Expiry {
     #[cfg(test)]
     pub fn of(kind: ExpiryKind, path: &Path, from: i64, until: i64) -> Self {
-        Self { kind, path: path.to_owned(), from, until, lifetime: until - from }
+        Self {
+            kind,
+            path: path.to_owned(),
+            from,
+            until,
+            lifetime: until - from,
+        }
     }
 
-    pub(crate) fn of_certificates(kind: ExpiryKind, path: &Path, certificates: &[CertificateDer<'_>]) -> Option<Self> {
+    pub(crate) fn of_certificates(
+        kind: ExpiryKind,
+        path: &Path,
+        certificates: &[CertificateDer<'_>],
+    ) -> Option<Self> {
         let validities = certificates.iter().filter_map(parse).map(|parsed| {
             let validity = parsed.validity();
-            (validity.not_before.timestamp(), validity.not_after.timestamp())
+            (
+                validity.not_before.timestamp(),
+                validity.not_after.timestamp(),
+            )
         });
         let from = validities.clone().map(|(from, _)| from).max()?;
         let (begun, until) = validities.min_by_key(|(_, until)| *until)?;
-        Some(Self { kind, path: path.to_owned(), from, until, lifetime: until - begun })
+        Some(Self {
+            kind,
+            path: path.to_owned(),
+            from,
+            until,
+            lifetime: until - begun,
+        })
     }
 
     pub(crate) fn of_revoked(path: &Path, revoked: &Revoked) -> Option<Self> {
         let until = revoked.next_update?;
         let from = revoked.this_update;
-        Some(Self { kind: ExpiryKind::RevocationList, path: path.to_owned(), from, until, lifetime: until - from })
+        Some(Self {
+            kind: ExpiryKind::RevocationList,
+            path: path.to_owned(),
+            from,
+            until,
+            lifetime: until - from,
+        })
     }
 
     /// Returns the warning that is due at this time.

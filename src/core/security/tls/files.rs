@@ -37,7 +37,11 @@ impl Contents {
         let mut contents = BTreeMap::new();
         for (path, FileUse(what)) in files {
             let read = file_changes::read(path);
-            let failed = |error: std::io::Error| TlsError::Read { what, path: path.clone(), reason: error.to_string() };
+            let failed = |error: std::io::Error| TlsError::Read {
+                what,
+                path: path.clone(),
+                reason: error.to_string(),
+            };
             contents.insert(path.clone(), read.map_err(failed)?);
         }
         Ok(Self(contents))
@@ -57,11 +61,19 @@ impl Contents {
     ///
     /// # Errors
     /// If there is none, or the PEM data is damaged.
-    pub fn certificates(&self, path: &Path, FileUse(what): FileUse) -> Result<Vec<CertificateDer<'static>>, TlsError> {
+    pub fn certificates(
+        &self,
+        path: &Path,
+        FileUse(what): FileUse,
+    ) -> Result<Vec<CertificateDer<'static>>, TlsError> {
         let found = CertificateDer::pem_slice_iter(self.of(path)).collect::<Result<Vec<_>, _>>();
         let found = found.map_err(|error| damaged(path, &error))?;
         if found.is_empty() {
-            let what = if what == AUTHORITIES.0 { "certificate of an authority" } else { "certificate" };
+            let what = if what == AUTHORITIES.0 {
+                "certificate of an authority"
+            } else {
+                "certificate"
+            };
             return Err(self.nothing(what, path));
         }
         Ok(found)
@@ -75,7 +87,9 @@ impl Contents {
         let bytes = self.of(path);
         match PrivateKeyDer::from_pem_slice(bytes) {
             Ok(key) => Ok(key),
-            Err(_) if is_encrypted(bytes) => Err(TlsError::EncryptedKey { path: path.to_owned() }),
+            Err(_) if is_encrypted(bytes) => Err(TlsError::EncryptedKey {
+                path: path.to_owned(),
+            }),
             Err(pem::Error::NoItemsFound) => Err(self.nothing("private key", path)),
             Err(error) => Err(damaged(path, &error)),
         }
@@ -114,16 +128,23 @@ impl Contents {
         } else {
             match <(SectionKind, Vec<u8>)>::pem_slice_iter(bytes).next() {
                 Some(Ok((SectionKind::Certificate, _))) => "; it holds a certificate",
-                Some(Ok((SectionKind::RsaPrivateKey | SectionKind::PrivateKey | SectionKind::EcPrivateKey, _))) => {
-                    "; it holds a private key"
-                }
+                Some(Ok((
+                    SectionKind::RsaPrivateKey
+                    | SectionKind::PrivateKey
+                    | SectionKind::EcPrivateKey,
+                    _,
+                ))) => "; it holds a private key",
                 Some(Ok((SectionKind::PublicKey, _))) => "; it holds a public key",
                 Some(Ok((SectionKind::Crl, _))) => "; it holds a revocation list",
                 Some(Ok((SectionKind::Csr, _))) => "; it holds a certificate signing request",
                 _ => "",
             }
         };
-        TlsError::Nothing { what, path: path.to_owned(), instead }
+        TlsError::Nothing {
+            what,
+            path: path.to_owned(),
+            instead,
+        }
     }
 }
 
@@ -136,13 +157,22 @@ fn is_encrypted(key: &[u8]) -> bool {
 fn damaged(path: &Path, error: &pem::Error) -> TlsError {
     let reason = match error {
         pem::Error::MissingSectionEnd { end_marker } => {
-            format!("it ends before the line -----END {}-----", String::from_utf8_lossy(end_marker))
+            format!(
+                "it ends before the line -----END {}-----",
+                String::from_utf8_lossy(end_marker)
+            )
         }
         pem::Error::IllegalSectionStart { line } => {
-            format!("the line {:?} is not a valid BEGIN line", String::from_utf8_lossy(line))
+            format!(
+                "the line {:?} is not a valid BEGIN line",
+                String::from_utf8_lossy(line)
+            )
         }
         pem::Error::Base64Decode(_) => "the text between BEGIN and END is not Base64".to_owned(),
         other => other.to_string(),
     };
-    TlsError::Damaged { path: path.to_owned(), reason }
+    TlsError::Damaged {
+        path: path.to_owned(),
+        reason,
+    }
 }

@@ -11,14 +11,20 @@ pub(crate) enum RuleViolation {
     #[error("its common name {found:?} is not among the allowed ones, {}", .allowed.join(", "))]
     CommonName { found: String, allowed: Vec<String> },
     #[error("it is valid for {}, and not for any of the allowed names, {}", names(.found), .allowed.join(", "))]
-    HostName { found: Vec<String>, allowed: Vec<String> },
+    HostName {
+        found: Vec<String>,
+        allowed: Vec<String>,
+    },
     #[error("certificate serial {serial} revoked")]
     Revoked { serial: String },
 }
 
 /// Returns the error text for a failed handshake.
 pub fn explain(error: &io::Error) -> String {
-    match error.get_ref().and_then(|inner| inner.downcast_ref::<Error>()) {
+    match error
+        .get_ref()
+        .and_then(|inner| inner.downcast_ref::<Error>())
+    {
         Some(error) => explain_tls(error),
         None if error.kind() == io::ErrorKind::UnexpectedEof => "EOF".to_owned(),
         None => error.to_string(),
@@ -37,7 +43,13 @@ struct Explained {
 /// Describes a failed handshake of a client.
 pub(crate) fn handshake_failed(error: &io::Error) -> io::Error {
     let text = format!("authentication handshake failed: {}", explain(error));
-    io::Error::new(error.kind(), Explained { text, is_rejection: is_tls_error(error) })
+    io::Error::new(
+        error.kind(),
+        Explained {
+            text,
+            is_rejection: is_tls_error(error),
+        },
+    )
 }
 
 /// Describes a failure after the handshake. In TLS 1.3 the server verifies the client's certificate
@@ -45,7 +57,13 @@ pub(crate) fn handshake_failed(error: &io::Error) -> io::Error {
 pub(crate) fn with_explanation(error: io::Error) -> io::Error {
     let is_rejection = is_tls_error(&error);
     if is_rejection || error.kind() == io::ErrorKind::UnexpectedEof {
-        io::Error::new(error.kind(), Explained { text: explain(&error), is_rejection })
+        io::Error::new(
+            error.kind(),
+            Explained {
+                text: explain(&error),
+                is_rejection,
+            },
+        )
     } else {
         error
     }
@@ -58,7 +76,12 @@ fn is_tls_error(error: &io::Error) -> bool {
 /// Returns whether TLS rejected the connection. Checks all causes of the error.
 pub fn is_rejection(error: &(dyn std::error::Error + 'static)) -> bool {
     let causes = std::iter::successors(Some(error), |error| error.source());
-    let mut inner = causes.filter_map(|cause| cause.downcast_ref::<io::Error>()?.get_ref()?.downcast_ref::<Explained>());
+    let mut inner = causes.filter_map(|cause| {
+        cause
+            .downcast_ref::<io::Error>()?
+            .get_ref()?
+            .downcast_ref::<Explained>()
+    });
     inner.any(|explained| explained.is_rejection)
 }
 
@@ -66,12 +89,21 @@ fn explain_tls(error: &Error) -> String {
     match error {
         Error::AlertReceived(alert) => format!("remote error: tls: {}", alert_text(*alert)),
         Error::NoCertificatesPresented => "tls: client didn't provide a certificate".to_owned(),
-        Error::InvalidCertificate(CertificateError::Other(other)) if other.0.is::<RuleViolation>() => {
+        Error::InvalidCertificate(CertificateError::Other(other))
+            if other.0.is::<RuleViolation>() =>
+        {
             format!("tls: client certificate authentication failed: {other}")
         }
-        Error::InvalidCertificate(error) => format!("tls: failed to verify certificate: x509: {}", certificate_text(error)),
-        Error::InvalidMessage(_) => "tls: first record does not look like a TLS handshake".to_owned(),
-        Error::PeerIncompatible(reason) => format!("tls: client offered no supported parameters: {reason:?}"),
+        Error::InvalidCertificate(error) => format!(
+            "tls: failed to verify certificate: x509: {}",
+            certificate_text(error)
+        ),
+        Error::InvalidMessage(_) => {
+            "tls: first record does not look like a TLS handshake".to_owned()
+        }
+        Error::PeerIncompatible(reason) => {
+            format!("tls: client offered no supported parameters: {reason:?}")
+        }
         other => format!("tls: {other}"),
     }
 }
@@ -113,22 +145,25 @@ pub(crate) fn certificate_text(error: &CertificateError) -> String {
 
 /// The text for an unsupported signature algorithm. That of rustls is a long list of object
 /// identifiers.
-const UNIMPLEMENTED: &str =
-    "cannot verify signature: algorithm unimplemented or insecure (such as SHA-1), or not for this kind of key";
+const UNIMPLEMENTED: &str = "cannot verify signature: algorithm unimplemented or insecure (such as SHA-1), or not for this kind of key";
 
 /// Describes errors that rustls has no type for. Most concern certificates that were made by hand.
 fn webpki_text(error: &webpki::Error) -> String {
     use webpki::Error as Of;
     match error {
-        Of::EndEntityUsedAsCa => "invalid signature: parent certificate cannot sign this kind of certificate".to_owned(),
-        Of::PathLenConstraintViolated => "too many intermediates for path length constraint".to_owned(),
+        Of::EndEntityUsedAsCa => {
+            "invalid signature: parent certificate cannot sign this kind of certificate".to_owned()
+        }
+        Of::PathLenConstraintViolated => {
+            "too many intermediates for path length constraint".to_owned()
+        }
         Of::NameConstraintViolation => {
-            "a root or intermediate certificate is not authorized to sign for the names in this one".to_owned()
+            "a root or intermediate certificate is not authorized to sign for the names in this one"
+                .to_owned()
         }
         Of::UnsupportedCriticalExtension => "unhandled critical extension".to_owned(),
-        Of::UnsupportedSignatureAlgorithmContext(_) | Of::UnsupportedSignatureAlgorithmForPublicKeyContext(_) => {
-            UNIMPLEMENTED.to_owned()
-        }
+        Of::UnsupportedSignatureAlgorithmContext(_)
+        | Of::UnsupportedSignatureAlgorithmForPublicKeyContext(_) => UNIMPLEMENTED.to_owned(),
         other => other.to_string(),
     }
 }
@@ -153,7 +188,11 @@ fn alert_text(alert: AlertDescription) -> String {
 
 /// Formats the names in a certificate for an error text.
 fn names(found: &[String]) -> String {
-    if found.is_empty() { "no name".to_owned() } else { found.join(", ") }
+    if found.is_empty() {
+        "no name".to_owned()
+    } else {
+        found.join(", ")
+    }
 }
 
 #[cfg(test)]
@@ -170,22 +209,56 @@ mod tests {
             io::ErrorKind::InvalidData,
             Error::AlertReceived(AlertDescription::CertificateRequired),
         ));
-        assert_eq!((late.kind(), &*late.to_string()), (io::ErrorKind::InvalidData, "remote error: tls: certificate required"));
-        assert_eq!(with_explanation(io::Error::from_raw_os_error(104)).raw_os_error(), Some(104));
+        assert_eq!(
+            (late.kind(), &*late.to_string()),
+            (
+                io::ErrorKind::InvalidData,
+                "remote error: tls: certificate required"
+            )
+        );
+        assert_eq!(
+            with_explanation(io::Error::from_raw_os_error(104)).raw_os_error(),
+            Some(104)
+        );
     }
 
     #[test]
     fn error_texts_are_those_of_go() {
-        assert_eq!(text(Error::AlertReceived(AlertDescription::BadCertificate)), "remote error: tls: bad certificate");
-        assert_eq!(text(Error::NoCertificatesPresented), "tls: client didn't provide a certificate");
+        assert_eq!(
+            text(Error::AlertReceived(AlertDescription::BadCertificate)),
+            "remote error: tls: bad certificate"
+        );
+        assert_eq!(
+            text(Error::NoCertificatesPresented),
+            "tls: client didn't provide a certificate"
+        );
         let unknown = text(Error::InvalidCertificate(CertificateError::UnknownIssuer));
-        assert_eq!(unknown, "tls: failed to verify certificate: x509: certificate signed by unknown authority");
+        assert_eq!(
+            unknown,
+            "tls: failed to verify certificate: x509: certificate signed by unknown authority"
+        );
         let barred = text(from_webpki(webpki::Error::EndEntityUsedAsCa));
-        assert!(barred.ends_with("x509: invalid signature: parent certificate cannot sign this kind of certificate"), "{barred}");
-        for error in [webpki::Error::PathLenConstraintViolated, webpki::Error::UnsupportedCriticalExtension] {
+        assert!(
+            barred.ends_with(
+                "x509: invalid signature: parent certificate cannot sign this kind of certificate"
+            ),
+            "{barred}"
+        );
+        for error in [
+            webpki::Error::PathLenConstraintViolated,
+            webpki::Error::UnsupportedCriticalExtension,
+        ] {
             let text = text(from_webpki(error));
-            assert!(!text.contains("Constraint") && !text.contains("Critical") && !text.contains("Other"), "{text}");
+            assert!(
+                !text.contains("Constraint")
+                    && !text.contains("Critical")
+                    && !text.contains("Other"),
+                "{text}"
+            );
         }
-        assert_eq!(explain(&io::Error::from(io::ErrorKind::UnexpectedEof)), "EOF");
+        assert_eq!(
+            explain(&io::Error::from(io::ErrorKind::UnexpectedEof)),
+            "EOF"
+        );
     }
 }

@@ -16,22 +16,40 @@ use super::{
 };
 
 /// Reads a certificate chain and its key, and checks that they belong together.
-pub(crate) fn read(contents: &Contents, files: &IdentityFiles, provider: &CryptoProvider) -> Result<Arc<CertifiedKey>, TlsError> {
+pub(crate) fn read(
+    contents: &Contents,
+    files: &IdentityFiles,
+    provider: &CryptoProvider,
+) -> Result<Arc<CertifiedKey>, TlsError> {
     let chain = contents.certificates(&files.cert, CERTIFICATE)?;
     let certified = CertifiedKey::new(chain, read_key(contents, &files.key, provider)?);
-    let damaged = || TlsError::Certificate { path: files.cert.clone(), reason: "malformed certificate".to_owned() };
+    let damaged = || TlsError::Certificate {
+        path: files.cert.clone(),
+        reason: "malformed certificate".to_owned(),
+    };
     let parsed = certified.cert.first().and_then(parse).ok_or_else(damaged)?;
     // The public keys are compared here and not by rustls, which cannot parse every certificate
     // that we accept.
     match certified.key.public_key() {
-        Some(key) if *key != *parsed.public_key().raw => {
-            Err(TlsError::KeyMismatch { cert: files.cert.clone(), key: files.key.clone() })
-        }
+        Some(key) if *key != *parsed.public_key().raw => Err(TlsError::KeyMismatch {
+            cert: files.cert.clone(),
+            key: files.key.clone(),
+        }),
         _ => Ok(Arc::new(certified)),
     }
 }
 
-pub(crate) fn read_key(contents: &Contents, path: &Path, provider: &CryptoProvider) -> Result<Arc<dyn SigningKey>, TlsError> {
-    let unusable = |error: Error| TlsError::Key { path: path.to_owned(), reason: error.to_string() };
-    provider.key_provider.load_private_key(contents.key(path)?).map_err(unusable)
+pub(crate) fn read_key(
+    contents: &Contents,
+    path: &Path,
+    provider: &CryptoProvider,
+) -> Result<Arc<dyn SigningKey>, TlsError> {
+    let unusable = |error: Error| TlsError::Key {
+        path: path.to_owned(),
+        reason: error.to_string(),
+    };
+    provider
+        .key_provider
+        .load_private_key(contents.key(path)?)
+        .map_err(unusable)
 }

@@ -76,21 +76,45 @@ fn recorded() -> Recorded {
 
 #[test]
 fn certificates_of_every_kind_get_the_same_verdict_as_in_go() {
-    let Recorded { now, certificates, kinds, .. } = recorded();
+    let Recorded {
+        now,
+        certificates,
+        kinds,
+        ..
+    } = recorded();
     let now = UnixTime::since_unix_epoch(Duration::from_secs(now));
-    let algorithms = Protocols::default().provider().signature_verification_algorithms.all;
-    let der = |at: &usize| CertificateDer::from(BASE64_STANDARD.decode(&certificates[*at]).unwrap());
+    let algorithms = Protocols::default()
+        .provider()
+        .signature_verification_algorithms
+        .all;
+    let der =
+        |at: &usize| CertificateDer::from(BASE64_STANDARD.decode(&certificates[*at]).unwrap());
     let (mut refused, mut accepted) = (BTreeSet::new(), BTreeSet::new());
     for kind in &kinds {
-        let pem = |at: &usize| format!("-----BEGIN CERTIFICATE-----\n{}\n-----END CERTIFICATE-----\n", certificates[*at]);
+        let pem = |at: &usize| {
+            format!(
+                "-----BEGIN CERTIFICATE-----\n{}\n-----END CERTIFICATE-----\n",
+                certificates[*at]
+            )
+        };
         let pem = kind.bundle.iter().map(pem).collect::<Vec<_>>().concat();
         let path = "bundle.pem".as_ref();
         let trust = Trust::read(&Contents::of_file(path, pem.as_bytes()), path);
         let chain: Vec<_> = kind.chain.iter().map(der).collect();
-        for (purpose, by_go) in [(Purpose::ServerAuth, kind.serves), (Purpose::ClientAuth, kind.calls)] {
+        for (purpose, by_go) in [
+            (Purpose::ServerAuth, kind.serves),
+            (Purpose::ClientAuth, kind.calls),
+        ] {
             let verdict = match &trust {
                 Ok(trust) => trust
-                    .verify_chain(&chain[0], &chain[1..], purpose, now, ValidityPeriod::Enforced, algorithms)
+                    .verify_chain(
+                        &chain[0],
+                        &chain[1..],
+                        purpose,
+                        now,
+                        ValidityPeriod::Enforced,
+                        algorithms,
+                    )
                     .map_err(|error| error.to_string()),
                 Err(error) => Err(error.to_string()),
             };
@@ -105,19 +129,35 @@ fn certificates_of_every_kind_get_the_same_verdict_as_in_go() {
         }
     }
     assert!(kinds.len() > 200);
-    assert_eq!(accepted, ACCEPTED.iter().copied().collect(), "accepted here, and refused by Go");
-    assert_eq!(refused, REFUSED.iter().copied().collect(), "refused here, and accepted by Go");
+    assert_eq!(
+        accepted,
+        ACCEPTED.iter().copied().collect(),
+        "accepted here, and refused by Go"
+    );
+    assert_eq!(
+        refused,
+        REFUSED.iter().copied().collect(),
+        "refused here, and accepted by Go"
+    );
 }
 
 #[test]
 fn host_names_match_as_in_go() {
     for Host { names, host, valid } in recorded().hosts {
-        let (addresses, dns_names): (Vec<_>, Vec<_>) = names.iter().partition(|name| name.starts_with('='));
+        let (addresses, dns_names): (Vec<_>, Vec<_>) =
+            names.iter().partition(|name| name.starts_with('='));
         let certificate = PeerCertificate {
             common_name: "".into(),
             dns_names: dns_names.into_iter().cloned().collect(),
-            ip_addresses: addresses.into_iter().map(|name| name[1..].parse().unwrap()).collect(),
+            ip_addresses: addresses
+                .into_iter()
+                .map(|name| name[1..].parse().unwrap())
+                .collect(),
         };
-        assert_eq!(certificate.is_valid_for(&host), valid, "{names:?} for {host:?}");
+        assert_eq!(
+            certificate.is_valid_for(&host),
+            valid,
+            "{names:?} for {host:?}"
+        );
     }
 }

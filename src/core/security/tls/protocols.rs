@@ -31,15 +31,39 @@ pub struct Protocols {
 
 /// Supported cipher suites of TLS 1.2.
 const SUPPORTED: &[(&str, CipherSuite)] = &[
-    ("TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256", CipherSuite::TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256),
-    ("TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256", CipherSuite::TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256),
-    ("TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384", CipherSuite::TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384),
-    ("TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384", CipherSuite::TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384),
-    ("TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256", CipherSuite::TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256),
-    ("TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256", CipherSuite::TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256),
+    (
+        "TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256",
+        CipherSuite::TLS_ECDHE_ECDSA_WITH_AES_128_GCM_SHA256,
+    ),
+    (
+        "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256",
+        CipherSuite::TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256,
+    ),
+    (
+        "TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384",
+        CipherSuite::TLS_ECDHE_ECDSA_WITH_AES_256_GCM_SHA384,
+    ),
+    (
+        "TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384",
+        CipherSuite::TLS_ECDHE_RSA_WITH_AES_256_GCM_SHA384,
+    ),
+    (
+        "TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256",
+        CipherSuite::TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256,
+    ),
+    (
+        "TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256",
+        CipherSuite::TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256,
+    ),
     // Older names in Go.
-    ("TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305", CipherSuite::TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256),
-    ("TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305", CipherSuite::TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256),
+    (
+        "TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305",
+        CipherSuite::TLS_ECDHE_ECDSA_WITH_CHACHA20_POLY1305_SHA256,
+    ),
+    (
+        "TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305",
+        CipherSuite::TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256,
+    ),
 ];
 
 /// Names that etcd accepts but that have no effect here: TLS 1.3 suites are always on, the others
@@ -82,18 +106,41 @@ impl Protocols {
             return Err(TlsError::CipherSuitesOfTls13);
         }
         let is_supported = |name: &str| SUPPORTED.iter().any(|(supported, _)| *supported == name);
-        if let Some(name) = self.cipher_suites.iter().find(|name| !is_supported(name) && !WITHOUT_EFFECT.contains(&name.as_str()))
+        if let Some(name) = self
+            .cipher_suites
+            .iter()
+            .find(|name| !is_supported(name) && !WITHOUT_EFFECT.contains(&name.as_str()))
         {
-            let known = SUPPORTED.iter().map(|(name, _)| *name).chain(WITHOUT_EFFECT.iter().copied());
-            return Err(TlsError::UnknownCipherSuite { name: name.clone(), known: known.collect::<Vec<_>>().join(", ") });
+            let known = SUPPORTED
+                .iter()
+                .map(|(name, _)| *name)
+                .chain(WITHOUT_EFFECT.iter().copied());
+            return Err(TlsError::UnknownCipherSuite {
+                name: name.clone(),
+                known: known.collect::<Vec<_>>().join(", "),
+            });
         }
-        let (chosen, idle): (Vec<_>, Vec<_>) = self.cipher_suites.iter().cloned().partition(|name| is_supported(name));
+        let (chosen, idle): (Vec<_>, Vec<_>) = self
+            .cipher_suites
+            .iter()
+            .cloned()
+            .partition(|name| is_supported(name));
         // TLS 1.3 still works without them, unless it is turned off.
         if chosen.is_empty() && self.max == Some(TlsVersion::Tls12) {
-            let supported = SUPPORTED.iter().map(|(name, _)| *name).collect::<Vec<_>>().join(", ");
-            return Err(TlsError::NoCipherSuite { given: idle.join(", "), supported });
+            let supported = SUPPORTED
+                .iter()
+                .map(|(name, _)| *name)
+                .collect::<Vec<_>>()
+                .join(", ");
+            return Err(TlsError::NoCipherSuite {
+                given: idle.join(", "),
+                supported,
+            });
         }
-        Ok(idle.into_iter().filter(|name| !name.starts_with("TLS_AES_") && !name.starts_with("TLS_CHACHA20_")).collect())
+        Ok(idle
+            .into_iter()
+            .filter(|name| !name.starts_with("TLS_AES_") && !name.starts_with("TLS_CHACHA20_"))
+            .collect())
     }
 
     /// Returns the cryptography provider with the chosen suites.
@@ -105,7 +152,9 @@ impl Protocols {
                 .filter(|(name, _)| self.cipher_suites.iter().any(|given| given == name))
                 .map(|(_, id)| *id)
                 .collect();
-            provider.cipher_suites.retain(|suite| suite.tls13().is_some() || chosen.contains(&suite.suite()));
+            provider
+                .cipher_suites
+                .retain(|suite| suite.tls13().is_some() || chosen.contains(&suite.suite()));
         }
         Arc::new(provider)
     }
@@ -113,11 +162,14 @@ impl Protocols {
     /// Returns the chosen versions.
     pub(super) fn versions(&self) -> Vec<&'static SupportedProtocolVersion> {
         let max = self.max.unwrap_or(TlsVersion::Tls13);
-        [(TlsVersion::Tls13, &version::TLS13), (TlsVersion::Tls12, &version::TLS12)]
-            .into_iter()
-            .filter(|(version, _)| (self.min..=max).contains(version))
-            .map(|(_, supported)| supported)
-            .collect()
+        [
+            (TlsVersion::Tls13, &version::TLS13),
+            (TlsVersion::Tls12, &version::TLS12),
+        ]
+        .into_iter()
+        .filter(|(version, _)| (self.min..=max).contains(version))
+        .map(|(_, supported)| supported)
+        .collect()
     }
 }
 
@@ -128,7 +180,11 @@ mod tests {
     use super::*;
 
     fn protocols(min: TlsVersion, max: Option<TlsVersion>, suites: &[&str]) -> Protocols {
-        Protocols { min, max, cipher_suites: suites.iter().map(|&name| name.to_owned()).collect() }
+        Protocols {
+            min,
+            max,
+            cipher_suites: suites.iter().map(|&name| name.to_owned()).collect(),
+        }
     }
 
     #[test]
@@ -136,36 +192,86 @@ mod tests {
         let all = Protocols::default();
         assert!(all.check().unwrap().is_empty());
         assert_eq!(all.versions().len(), 2);
-        assert_eq!(all.provider().cipher_suites.len(), aws_lc_rs::default_provider().cipher_suites.len());
-        assert_eq!(protocols(TlsVersion::Tls13, None, &[]).versions(), [&version::TLS13]);
-        assert_eq!(protocols(TlsVersion::Tls12, Some(TlsVersion::Tls12), &[]).versions(), [&version::TLS12]);
+        assert_eq!(
+            all.provider().cipher_suites.len(),
+            aws_lc_rs::default_provider().cipher_suites.len()
+        );
+        assert_eq!(
+            protocols(TlsVersion::Tls13, None, &[]).versions(),
+            [&version::TLS13]
+        );
+        assert_eq!(
+            protocols(TlsVersion::Tls12, Some(TlsVersion::Tls12), &[]).versions(),
+            [&version::TLS12]
+        );
     }
 
     #[test]
     fn post_quantum_key_exchange_is_preferred() {
-        assert_eq!(Protocols::default().provider().kx_groups[0].name(), NamedGroup::X25519MLKEM768);
+        assert_eq!(
+            Protocols::default().provider().kx_groups[0].name(),
+            NamedGroup::X25519MLKEM768
+        );
     }
 
     #[test]
     fn chosen_suites_do_not_affect_tls_1_3() {
-        let one = protocols(TlsVersion::Tls12, None, &["TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305"]);
+        let one = protocols(
+            TlsVersion::Tls12,
+            None,
+            &["TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305"],
+        );
         assert!(one.check().unwrap().is_empty());
-        let suites: Vec<_> =
-            one.provider().cipher_suites.iter().filter(|suite| suite.tls13().is_none()).map(|s| s.suite()).collect();
-        assert_eq!(suites, [CipherSuite::TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256]);
-        assert_eq!(one.provider().cipher_suites.iter().filter(|suite| suite.tls13().is_some()).count(), 3);
+        let suites: Vec<_> = one
+            .provider()
+            .cipher_suites
+            .iter()
+            .filter(|suite| suite.tls13().is_none())
+            .map(|s| s.suite())
+            .collect();
+        assert_eq!(
+            suites,
+            [CipherSuite::TLS_ECDHE_RSA_WITH_CHACHA20_POLY1305_SHA256]
+        );
+        assert_eq!(
+            one.provider()
+                .cipher_suites
+                .iter()
+                .filter(|suite| suite.tls13().is_some())
+                .count(),
+            3
+        );
     }
 
     #[test]
     fn invalid_choices_are_refused_with_the_reason() {
         let text = |protocols: Protocols| protocols.check().unwrap_err().to_string();
         assert!(
-            text(protocols(TlsVersion::Tls12, None, &["TLS_MADE_UP"])).contains("there is no TLS cipher suite \"TLS_MADE_UP\"")
+            text(protocols(TlsVersion::Tls12, None, &["TLS_MADE_UP"]))
+                .contains("there is no TLS cipher suite \"TLS_MADE_UP\"")
         );
-        assert!(text(protocols(TlsVersion::Tls13, None, &["TLS_AES_128_GCM_SHA256"])).contains("only TLS 1.3 is allowed"));
-        let weak = protocols(TlsVersion::Tls12, Some(TlsVersion::Tls12), &["TLS_RSA_WITH_AES_128_CBC_SHA"]);
-        assert!(text(weak).contains("none of the TLS cipher suites TLS_RSA_WITH_AES_128_CBC_SHA is supported"));
-        assert!(text(protocols(TlsVersion::Tls13, Some(TlsVersion::Tls12), &[])).contains("above the maximum"));
+        assert!(
+            text(protocols(
+                TlsVersion::Tls13,
+                None,
+                &["TLS_AES_128_GCM_SHA256"]
+            ))
+            .contains("only TLS 1.3 is allowed")
+        );
+        let weak = protocols(
+            TlsVersion::Tls12,
+            Some(TlsVersion::Tls12),
+            &["TLS_RSA_WITH_AES_128_CBC_SHA"],
+        );
+        assert!(
+            text(weak).contains(
+                "none of the TLS cipher suites TLS_RSA_WITH_AES_128_CBC_SHA is supported"
+            )
+        );
+        assert!(
+            text(protocols(TlsVersion::Tls13, Some(TlsVersion::Tls12), &[]))
+                .contains("above the maximum")
+        );
     }
 
     #[test]
@@ -173,7 +279,11 @@ mod tests {
         let both = protocols(
             TlsVersion::Tls12,
             None,
-            &["TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256", "TLS_RSA_WITH_RC4_128_SHA", "TLS_AES_128_GCM_SHA256"],
+            &[
+                "TLS_ECDHE_RSA_WITH_AES_128_GCM_SHA256",
+                "TLS_RSA_WITH_RC4_128_SHA",
+                "TLS_AES_128_GCM_SHA256",
+            ],
         );
         assert_eq!(both.check().unwrap(), ["TLS_RSA_WITH_RC4_128_SHA"]);
     }

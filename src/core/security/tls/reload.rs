@@ -75,8 +75,15 @@ pub trait Watched: Send + Sync {
 
 impl<T: Send + Sync> Reloading<T> {
     /// Builds the first value.
-    pub(crate) fn new(name: &'static str, files: Vec<(PathBuf, FileUse)>, make: Make<T>) -> Result<Self, TlsError> {
-        let changes = FileChanges::since_now(files.iter().map(|(path, _)| path.clone()).collect(), unix_millis());
+    pub(crate) fn new(
+        name: &'static str,
+        files: Vec<(PathBuf, FileUse)>,
+        make: Make<T>,
+    ) -> Result<Self, TlsError> {
+        let changes = FileChanges::since_now(
+            files.iter().map(|(path, _)| path.clone()).collect(),
+            unix_millis(),
+        );
         let contents = Contents::read(&files)?;
         let (value, expiries) = make(&contents)?;
         let state = State {
@@ -88,7 +95,13 @@ impl<T: Send + Sync> Reloading<T> {
             logged_warnings: Vec::new(),
             callback: None,
         };
-        Ok(Self { name, files, make, current: ArcSwap::from_pointee(value), state: Mutex::new(state) })
+        Ok(Self {
+            name,
+            files,
+            make,
+            current: ArcSwap::from_pointee(value),
+            state: Mutex::new(state),
+        })
     }
 
     /// Checks the files and returns the current value.
@@ -106,7 +119,9 @@ impl<T: Send + Sync> Reloading<T> {
 
     /// Checks whether the files have changed. Returns at once if another thread is doing so.
     pub(crate) fn check_files(&self) {
-        let Some(mut state) = self.state.try_lock() else { return };
+        let Some(mut state) = self.state.try_lock() else {
+            return;
+        };
         let now = clock::now();
         if now.duration_since(state.checked_at) >= CHECK_INTERVAL {
             state.checked_at = now;
@@ -132,11 +147,15 @@ impl<T: Send + Sync> Reloading<T> {
         match (self.make)(&contents) {
             Ok((value, expiries)) => {
                 self.current.store(Arc::new(value));
-                tracing::info!(port = self.name, "new TLS files are in use; new connections get them");
+                tracing::info!(
+                    port = self.name,
+                    "new TLS files are in use; new connections get them"
+                );
                 if let Some(callback) = &state.callback {
                     callback(&expiries);
                 }
-                (state.expiries, state.problem, state.logged_warnings) = (expiries, None, Vec::new());
+                (state.expiries, state.problem, state.logged_warnings) =
+                    (expiries, None, Vec::new());
             }
             Err(error) => state.note_problem(now, &error),
         }
@@ -147,7 +166,11 @@ impl<T: Send + Sync> Reloading<T> {
 impl State {
     fn note_problem(&mut self, now: Instant, error: &TlsError) {
         let text = error.to_string();
-        if self.problem.as_ref().is_none_or(|(_, known, _)| *known != text) {
+        if self
+            .problem
+            .as_ref()
+            .is_none_or(|(_, known, _)| *known != text)
+        {
             self.problem = Some((now, text, false));
         }
     }
@@ -158,14 +181,20 @@ impl State {
         self.logged_warnings.resize(self.expiries.len(), None);
         let due = |(expiry, last): (_, &mut Option<(&'static str, Instant)>)| {
             let warning = Expiry::warning(expiry, unix_secs)?;
-            let is_repeated = last.is_some_and(|(logged, at)| logged == warning && now.duration_since(at) < EXPIRY_WARNING_PAUSE);
+            let is_repeated = last.is_some_and(|(logged, at)| {
+                logged == warning && now.duration_since(at) < EXPIRY_WARNING_PAUSE
+            });
             if is_repeated {
                 return None;
             }
             *last = Some((warning, now));
             Some((expiry, warning))
         };
-        self.expiries.iter().zip(&mut self.logged_warnings).filter_map(due).collect()
+        self.expiries
+            .iter()
+            .zip(&mut self.logged_warnings)
+            .filter_map(due)
+            .collect()
     }
 
     fn warn_of_expiry(&mut self, now: Instant, name: &str) {
@@ -187,7 +216,11 @@ impl<T: Send + Sync> Watched for Reloading<T> {
             && now.duration_since(*since) >= LOG_PROBLEM_AFTER
         {
             *is_logged = true;
-            tracing::warn!(port = self.name, reason, "new TLS files can't be used; the old ones stay in use");
+            tracing::warn!(
+                port = self.name,
+                reason,
+                "new TLS files can't be used; the old ones stay in use"
+            );
         }
         state.warn_of_expiry(now, self.name);
     }
@@ -206,7 +239,10 @@ pub(crate) fn watch(watched: Vec<Weak<dyn Watched>>) -> std::io::Result<()> {
             thread::park_timeout(WATCH_PAUSE);
         }
     };
-    thread::Builder::new().name("tls-files".into()).spawn(check_files).map(drop)
+    thread::Builder::new()
+        .name("tls-files".into())
+        .spawn(check_files)
+        .map(drop)
 }
 
 fn unix_millis() -> i64 {
@@ -231,7 +267,12 @@ mod tests {
 
     /// Returns when the file was last written, in milliseconds since 1970.
     fn written(file: &Path) -> i64 {
-        let since = fs::metadata(file).unwrap().modified().unwrap().duration_since(UNIX_EPOCH).unwrap();
+        let since = fs::metadata(file)
+            .unwrap()
+            .modified()
+            .unwrap()
+            .duration_since(UNIX_EPOCH)
+            .unwrap();
         i64::try_from(since.as_millis()).unwrap()
     }
 
@@ -279,19 +320,34 @@ mod tests {
         // The authority outlives the certificate by an hour; either is warned of in its last
         // quarter.
         let until = |kind, until| Expiry::of(kind, &path, 0, until);
-        state.expiries = vec![until(ExpiryKind::Certificate, DAY), until(ExpiryKind::Authority, DAY + 3600)];
+        state.expiries = vec![
+            until(ExpiryKind::Certificate, DAY),
+            until(ExpiryKind::Authority, DAY + 3600),
+        ];
         let began = state.checked_at;
         let mut warnings_at = |secs: i64| {
             let due = state.due_warnings(began + Duration::from_secs(secs.cast_unsigned()), secs);
-            due.into_iter().map(|(expiry, warning)| (expiry.kind.name(), warning)).collect::<Vec<_>>()
+            due.into_iter()
+                .map(|(expiry, warning)| (expiry.kind.name(), warning))
+                .collect::<Vec<_>>()
         };
         assert_eq!(warnings_at(DAY / 2), []);
-        assert_eq!(warnings_at(DAY * 3 / 4 + 1), [("certificate", "expires soon")]);
+        assert_eq!(
+            warnings_at(DAY * 3 / 4 + 1),
+            [("certificate", "expires soon")]
+        );
         assert_eq!(warnings_at(DAY * 3 / 4 + 2), []);
-        assert_eq!(warnings_at(DAY * 3 / 4 + 3600), [("authority", "expires soon")]);
+        assert_eq!(
+            warnings_at(DAY * 3 / 4 + 3600),
+            [("authority", "expires soon")]
+        );
         assert_eq!(warnings_at(DAY + 1), [("certificate", "has expired")]);
         assert_eq!(warnings_at(DAY + 3601), [("authority", "has expired")]);
         assert_eq!(warnings_at(DAY + 3602), []);
-        assert_eq!(warnings_at(2 * DAY + 1), [("certificate", "has expired")], "once a day");
+        assert_eq!(
+            warnings_at(2 * DAY + 1),
+            [("certificate", "has expired")],
+            "once a day"
+        );
     }
 }

@@ -46,7 +46,9 @@ impl Revoked {
         authorities: &[CertificateDer<'static>],
     ) -> Result<Self, TlsError> {
         let mut revoked = Self::default();
-        Self::lists(contents, path, |list| revoked.add(list, path, ca, authorities))?;
+        Self::lists(contents, path, |list| {
+            revoked.add(list, path, ca, authorities)
+        })?;
         Ok(revoked)
     }
 
@@ -57,7 +59,10 @@ impl Revoked {
         mut take: impl FnMut(&CertificateRevocationList<'_>) -> Result<(), TlsError>,
     ) -> Result<(), TlsError> {
         for der in contents.revocation_lists(path)? {
-            let damaged = |reason| TlsError::Damaged { path: path.to_owned(), reason };
+            let damaged = |reason| TlsError::Damaged {
+                path: path.to_owned(),
+                reason,
+            };
             let (_, list) = CertificateRevocationList::from_der(&der)
                 .map_err(|_| damaged("its content is not a revocation list".to_owned()))?;
             take(&list)?;
@@ -73,7 +78,10 @@ impl Revoked {
         authorities: &[CertificateDer<'static>],
     ) -> Result<(), TlsError> {
         let parsed: Vec<_> = authorities.iter().filter_map(parse).collect();
-        let named: Vec<_> = parsed.iter().filter(|authority| authority.subject() == list.issuer()).collect();
+        let named: Vec<_> = parsed
+            .iter()
+            .filter(|authority| authority.subject() == list.issuer())
+            .collect();
         let (path, ca, issuer) = (path.to_owned(), ca.to_owned(), list.issuer().to_string());
         if named.is_empty() {
             return Err(TlsError::ForeignRevocationList { path, issuer, ca });
@@ -81,8 +89,13 @@ impl Revoked {
         if !named.iter().any(|authority| is_signed_by(list, authority)) {
             return Err(TlsError::ForgedRevocationList { path, issuer, ca });
         }
-        let serials = list.iter_revoked_certificates().map(|revoked| revoked.raw_serial().to_vec());
-        self.by_issuer.entry(list.issuer().as_raw().to_vec()).or_default().extend(serials);
+        let serials = list
+            .iter_revoked_certificates()
+            .map(|revoked| revoked.raw_serial().to_vec());
+        self.by_issuer
+            .entry(list.issuer().as_raw().to_vec())
+            .or_default()
+            .extend(serials);
         let next = list.next_update().map(|time| time.timestamp());
         if next.is_some_and(|next| self.next_update.is_none_or(|known| next < known)) {
             self.next_update = next;
@@ -92,13 +105,18 @@ impl Revoked {
     }
 
     /// Returns the serial number of the first revoked certificate, in hexadecimal.
-    pub(crate) fn find_revoked<'c>(&self, certificates: impl Iterator<Item = &'c CertificateDer<'c>>) -> Option<String> {
+    pub(crate) fn find_revoked<'c>(
+        &self,
+        certificates: impl Iterator<Item = &'c CertificateDer<'c>>,
+    ) -> Option<String> {
         if self.by_issuer.is_empty() {
             return None;
         }
         certificates.filter_map(parse).find_map(|certificate| {
             let serials = self.by_issuer.get(certificate.issuer().as_raw())?;
-            serials.contains(certificate.raw_serial()).then(|| certificate.raw_serial_as_string())
+            serials
+                .contains(certificate.raw_serial())
+                .then(|| certificate.raw_serial_as_string())
         })
     }
 }
@@ -108,9 +126,16 @@ impl Revoked {
 /// SHA-1 is accepted here, unlike in certificates: old authorities still use it, and the list is
 /// not sent by a client but configured.
 fn is_signed_by(list: &CertificateRevocationList<'_>, authority: &X509Certificate<'_>) -> bool {
-    let (key, algorithm, message) = (authority.public_key(), &list.signature_algorithm, list.tbs_cert_list.as_ref());
+    let (key, algorithm, message) = (
+        authority.public_key(),
+        &list.signature_algorithm,
+        list.tbs_cert_list.as_ref(),
+    );
     if [OID_PKCS1_SHA1WITHRSA, OID_SHA1_WITH_RSA].contains(&algorithm.algorithm) {
-        let key = UnparsedPublicKey::new(&RSA_PKCS1_1024_8192_SHA1_FOR_LEGACY_USE_ONLY, &key.subject_public_key.data);
+        let key = UnparsedPublicKey::new(
+            &RSA_PKCS1_1024_8192_SHA1_FOR_LEGACY_USE_ONLY,
+            &key.subject_public_key.data,
+        );
         return key.verify(message, &list.signature_value.data).is_ok();
     }
     has_signed(key, algorithm, &list.signature_value, message)

@@ -40,7 +40,11 @@ impl ServerTls {
     ///
     /// # Errors
     /// If a file cannot be read or used, or the settings contradict each other.
-    pub fn new(name: &'static str, ca_flag: &'static str, settings: &TlsSettings) -> Result<Self, TlsError> {
+    pub fn new(
+        name: &'static str,
+        ca_flag: &'static str,
+        settings: &TlsSettings,
+    ) -> Result<Self, TlsError> {
         let mut settings = settings.clone();
         if settings.identity.is_none()
             && let Some(auto) = &settings.auto
@@ -49,11 +53,18 @@ impl ServerTls {
         }
         settings.protocols.check()?;
         if let (Some(crl), None) = (&settings.crl, &settings.ca) {
-            return Err(TlsError::RevocationListAlone { path: crl.clone(), flag: ca_flag });
+            return Err(TlsError::RevocationListAlone {
+                path: crl.clone(),
+                flag: ca_flag,
+            });
         }
         let for_making = settings.clone();
         let make = Box::new(move |contents: &Contents| make(contents, &for_making));
-        let configs = Arc::new(Reloading::new(name, settings.files(settings.identity.as_ref()), make)?);
+        let configs = Arc::new(Reloading::new(
+            name,
+            settings.files(settings.identity.as_ref()),
+            make,
+        )?);
         Ok(Self { configs, settings })
     }
 
@@ -93,16 +104,28 @@ fn make(contents: &Contents, settings: &TlsSettings) -> Result<(Configs, Expirie
         None => builder.with_no_client_auth(),
         Some(ca) => {
             let trust = Trust::read(contents, ca)?;
-            expiries.extend(Expiry::of_certificates(ExpiryKind::Authority, ca, &trust.certificates));
+            expiries.extend(Expiry::of_certificates(
+                ExpiryKind::Authority,
+                ca,
+                &trust.certificates,
+            ));
             let rules = rules(contents, settings, &trust, &mut expiries)?;
-            builder.with_client_cert_verifier(Arc::new(ClientVerifier { trust, rules, provider: Arc::clone(&provider) }))
+            builder.with_client_cert_verifier(Arc::new(ClientVerifier {
+                trust,
+                rules,
+                provider: Arc::clone(&provider),
+            }))
         }
     };
     let Some(files) = &settings.identity else {
         return Err(TlsError::Setup("no certificate is configured".to_owned()));
     };
     let certified = identity::read(contents, files, &provider)?;
-    expiries.extend(Expiry::of_certificates(ExpiryKind::Certificate, &files.cert, &certified.cert));
+    expiries.extend(Expiry::of_certificates(
+        ExpiryKind::Certificate,
+        &files.cert,
+        &certified.cert,
+    ));
     let mut config = builder.with_cert_resolver(Arc::new(SingleCertAndKey::from(certified)));
     if settings.ca.is_some() {
         // A resumed session skips the verification of the certificate, which may have been revoked
@@ -115,7 +138,13 @@ fn make(contents: &Contents, settings: &TlsSettings) -> Result<(Configs, Expirie
         config.alpn_protocols = protocols.iter().map(|name| name.to_vec()).collect();
         Arc::new(config)
     };
-    Ok((Configs { both: offering(BOTH), http_2: offering(HTTP_2) }, expiries))
+    Ok((
+        Configs {
+            both: offering(BOTH),
+            http_2: offering(HTTP_2),
+        },
+        expiries,
+    ))
 }
 
 /// Reads the rules that apply to valid certificates: revocation lists and allowed names.
@@ -129,7 +158,19 @@ pub(crate) fn rules(
         (Some(crl), Some(ca)) => Revoked::read(contents, crl, ca, &trust.certificates)?,
         _ => Revoked::default(),
     };
-    expiries.extend(settings.crl.as_deref().and_then(|crl| Expiry::of_revoked(crl, &revoked)));
-    let (allowed_cns, allowed_hostnames) = (settings.allowed_cns.clone(), settings.allowed_hostnames.clone());
-    Ok(Rules { allowed_cns, allowed_hostnames, revoked })
+    expiries.extend(
+        settings
+            .crl
+            .as_deref()
+            .and_then(|crl| Expiry::of_revoked(crl, &revoked)),
+    );
+    let (allowed_cns, allowed_hostnames) = (
+        settings.allowed_cns.clone(),
+        settings.allowed_hostnames.clone(),
+    );
+    Ok(Rules {
+        allowed_cns,
+        allowed_hostnames,
+        revoked,
+    })
 }

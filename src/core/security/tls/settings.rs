@@ -64,7 +64,10 @@ impl TlsSettings {
     pub(super) fn files(&self, identity: Option<&IdentityFiles>) -> Vec<(PathBuf, FileUse)> {
         let mut files = Vec::new();
         if let Some(identity) = identity {
-            files.extend([(identity.cert.clone(), CERTIFICATE), (identity.key.clone(), KEY)]);
+            files.extend([
+                (identity.cert.clone(), CERTIFICATE),
+                (identity.key.clone(), KEY),
+            ]);
         }
         files.extend(self.ca.iter().map(|path| (path.clone(), AUTHORITIES)));
         files.extend(self.crl.iter().map(|path| (path.clone(), REVOCATIONS)));

@@ -8,10 +8,18 @@ use thiserror::Error;
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
 pub enum TlsError {
     #[error("can't read {what} {}: {reason}", .path.display())]
-    Read { what: &'static str, path: PathBuf, reason: String },
+    Read {
+        what: &'static str,
+        path: PathBuf,
+        reason: String,
+    },
     /// The file is empty or contains something else.
     #[error("{} holds no {what} in PEM form{instead}", .path.display())]
-    Nothing { what: &'static str, path: PathBuf, instead: &'static str },
+    Nothing {
+        what: &'static str,
+        path: PathBuf,
+        instead: &'static str,
+    },
     #[error("{} is damaged: {reason}", .path.display())]
     Damaged { path: PathBuf, reason: String },
     #[error("the key in {} does not belong to the certificate in {}: their public keys differ, or the certificate has a curve without a name", .key.display(), .cert.display())]
@@ -26,9 +34,17 @@ pub enum TlsError {
         "the revocation list in {} was issued by \"{issuer}\", which is none of the authorities in {}; add that authority's certificate there",
         .path.display(), .ca.display()
     )]
-    ForeignRevocationList { path: PathBuf, issuer: String, ca: PathBuf },
+    ForeignRevocationList {
+        path: PathBuf,
+        issuer: String,
+        ca: PathBuf,
+    },
     #[error("the revocation list in {} is not signed by \"{issuer}\" of {}, which it names as its issuer", .path.display(), .ca.display())]
-    ForgedRevocationList { path: PathBuf, issuer: String, ca: PathBuf },
+    ForgedRevocationList {
+        path: PathBuf,
+        issuer: String,
+        ca: PathBuf,
+    },
     #[error("a revocation list, {}, needs the authorities whose certificates it revokes: set --{flag} too", .path.display())]
     RevocationListAlone { path: PathBuf, flag: &'static str },
     #[error("the operating system has no authorities to trust: {0}")]
@@ -39,7 +55,9 @@ pub enum TlsError {
     UnknownCipherSuite { name: String, known: String },
     #[error("none of the TLS cipher suites {given} is supported; supported are {supported}")]
     NoCipherSuite { given: String, supported: String },
-    #[error("cipher suites can't be chosen when only TLS 1.3 is allowed: all its suites are secure")]
+    #[error(
+        "cipher suites can't be chosen when only TLS 1.3 is allowed: all its suites are secure"
+    )]
     CipherSuitesOfTls13,
     #[error("a certificate can't be made: {0}")]
     Making(String),

@@ -17,11 +17,18 @@ pub(crate) fn has_signed(
     message: &[u8],
 ) -> bool {
     let key = SubjectPublicKeyInfoDer::from(key.raw);
-    let (Ok(key), Some(algorithm)) = (RawPublicKeyEntity::try_from(&key), encode(algorithm)) else { return false };
+    let (Ok(key), Some(algorithm)) = (RawPublicKeyEntity::try_from(&key), encode(algorithm)) else {
+        return false;
+    };
     let supported = default_provider().signature_verification_algorithms.all;
     // For ECDSA there is one per curve. `verify_signature` rejects those of another curve.
-    let mut candidates = supported.iter().filter(|supported| supported.signature_alg_id().as_ref() == algorithm);
-    candidates.any(|candidate| key.verify_signature(*candidate, message, &signature.data).is_ok())
+    let mut candidates = supported
+        .iter()
+        .filter(|supported| supported.signature_alg_id().as_ref() == algorithm);
+    candidates.any(|candidate| {
+        key.verify_signature(*candidate, message, &signature.data)
+            .is_ok()
+    })
 }
 
 /// Encodes an algorithm and its parameters as rustls does, in DER without the enclosing sequence.

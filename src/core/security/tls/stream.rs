@@ -40,7 +40,9 @@ impl Socket {
     /// Lets the system close the connection if the other side is gone. The interval is the default
     /// of Go's package `net`.
     pub fn set_keepalive(&self) -> io::Result<()> {
-        let keepalive = TcpKeepalive::new().with_time(KEEPALIVE).with_interval(KEEPALIVE);
+        let keepalive = TcpKeepalive::new()
+            .with_time(KEEPALIVE)
+            .with_interval(KEEPALIVE);
         match self {
             Self::Tcp(stream) => SockRef::from(stream).set_tcp_keepalive(&keepalive),
             Self::Unix(_) => Ok(()),
@@ -83,13 +85,22 @@ impl Stream {
     pub(crate) fn peer_certificate(&self) -> Option<PeerCertificate> {
         match self {
             Self::Plain(_) => None,
-            Self::Tls(stream) => stream.get_ref().1.peer_certificates()?.first().and_then(PeerCertificate::read),
+            Self::Tls(stream) => stream
+                .get_ref()
+                .1
+                .peer_certificates()?
+                .first()
+                .and_then(PeerCertificate::read),
         }
     }
 }
 
 impl AsyncRead for Socket {
-    fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+    fn poll_read(
+        self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
         match self.get_mut() {
             Self::Tcp(stream) => Pin::new(stream).poll_read(cx, buffer),
             Self::Unix(stream) => Pin::new(stream).poll_read(cx, buffer),
@@ -98,10 +109,16 @@ impl AsyncRead for Socket {
 }
 
 impl AsyncRead for Stream {
-    fn poll_read(self: Pin<&mut Self>, cx: &mut Context<'_>, buffer: &mut ReadBuf<'_>) -> Poll<io::Result<()>> {
+    fn poll_read(
+        self: Pin<&mut Self>,
+        cx: &mut Context<'_>,
+        buffer: &mut ReadBuf<'_>,
+    ) -> Poll<io::Result<()>> {
         match self.get_mut() {
             Self::Plain(stream) => Pin::new(stream).poll_read(cx, buffer),
-            Self::Tls(stream) => Pin::new(stream).poll_read(cx, buffer).map_err(with_explanation),
+            Self::Tls(stream) => Pin::new(stream)
+                .poll_read(cx, buffer)
+                .map_err(with_explanation),
         }
     }
 }

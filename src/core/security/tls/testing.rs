@@ -6,8 +6,9 @@ use std::{
 };
 
 use rcgen::{
-    BasicConstraints, CertificateParams, CertificateRevocationListParams, DistinguishedName, DnType, ExtendedKeyUsagePurpose,
-    IsCa, Issuer, KeyIdMethod, KeyPair, KeyUsagePurpose, RevokedCertParams, SerialNumber,
+    BasicConstraints, CertificateParams, CertificateRevocationListParams, DistinguishedName,
+    DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyIdMethod, KeyPair, KeyUsagePurpose,
+    RevokedCertParams, SerialNumber,
 };
 use time::{Duration, OffsetDateTime};
 
@@ -38,7 +39,10 @@ pub(crate) struct Leaf<'l> {
 }
 
 /// Extended key usages for servers and clients.
-pub(crate) const BOTH: &[ExtendedKeyUsagePurpose] = &[ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
+pub(crate) const BOTH: &[ExtendedKeyUsagePurpose] = &[
+    ExtendedKeyUsagePurpose::ServerAuth,
+    ExtendedKeyUsagePurpose::ClientAuth,
+];
 
 impl Default for Leaf<'_> {
     fn default() -> Self {
@@ -76,7 +80,10 @@ fn params(leaf: &Leaf<'_>, now: OffsetDateTime) -> CertificateParams {
     params.not_after = now + Duration::days(leaf.until_days);
     params.extended_key_usages = leaf.usages.to_vec();
     if leaf.is_authority {
-        params.is_ca = IsCa::Ca(leaf.intermediates_max.map_or(BasicConstraints::Unconstrained, BasicConstraints::Constrained));
+        params.is_ca = IsCa::Ca(leaf.intermediates_max.map_or(
+            BasicConstraints::Unconstrained,
+            BasicConstraints::Constrained,
+        ));
         params.key_usages = vec![KeyUsagePurpose::CrlSign, KeyUsagePurpose::DigitalSignature];
         if leaf.may_sign {
             params.key_usages.push(KeyUsagePurpose::KeyCertSign);
@@ -85,14 +92,24 @@ fn params(leaf: &Leaf<'_>, now: OffsetDateTime) -> CertificateParams {
     params
 }
 
-#[allow(clippy::disallowed_methods, clippy::allow_attributes, clippy::allow_attributes_without_reason)]
+#[allow(
+    clippy::disallowed_methods,
+    clippy::allow_attributes,
+    clippy::allow_attributes_without_reason
+)]
 fn now() -> OffsetDateTime {
     OffsetDateTime::now_utc()
 }
 
 impl Authority {
     pub(crate) fn new(name: &str) -> Self {
-        Self::of(&Leaf { common_name: name, names: &[], usages: &[], is_authority: true, ..Leaf::default() })
+        Self::of(&Leaf {
+            common_name: name,
+            names: &[],
+            usages: &[],
+            is_authority: true,
+            ..Leaf::default()
+        })
     }
 
     pub(crate) fn of(leaf: &Leaf<'_>) -> Self {
@@ -104,7 +121,10 @@ impl Authority {
     /// Creates an authority that another one has signed.
     pub(crate) fn below(above: &Self, leaf: &Leaf<'_>) -> Self {
         let (params, key) = (params(leaf, now()), KeyPair::generate().unwrap());
-        let pem = params.signed_by(&key, &Issuer::from_params(&above.params, &above.key)).unwrap().pem();
+        let pem = params
+            .signed_by(&key, &Issuer::from_params(&above.params, &above.key))
+            .unwrap()
+            .pem();
         Self { params, key, pem }
     }
 
@@ -115,14 +135,20 @@ impl Authority {
 
     /// Returns this authority's own certificate with its key.
     pub(crate) fn own(&self) -> Issued {
-        Issued { cert: self.pem.clone(), key: self.key.serialize_pem() }
+        Issued {
+            cert: self.pem.clone(),
+            key: self.key.serialize_pem(),
+        }
     }
 
     pub(crate) fn issue(&self, leaf: &Leaf<'_>) -> Issued {
         let key = KeyPair::generate().unwrap();
         let issuer = Issuer::from_params(&self.params, &self.key);
         let cert = params(leaf, now()).signed_by(&key, &issuer).unwrap().pem();
-        Issued { cert, key: key.serialize_pem() }
+        Issued {
+            cert,
+            key: key.serialize_pem(),
+        }
     }
 
     /// Creates a revocation list.
@@ -142,7 +168,10 @@ impl Authority {
             revoked_certs: serials.iter().map(revoked).collect(),
             key_identifier_method: KeyIdMethod::Sha256,
         };
-        list.signed_by(&Issuer::from_params(&self.params, &self.key)).unwrap().pem().unwrap()
+        list.signed_by(&Issuer::from_params(&self.params, &self.key))
+            .unwrap()
+            .pem()
+            .unwrap()
     }
 }
 
@@ -150,7 +179,10 @@ impl Authority {
 pub(crate) fn self_signed(leaf: &Leaf<'_>) -> Issued {
     let key = KeyPair::generate().unwrap();
     let cert = params(leaf, now()).self_signed(&key).unwrap().pem();
-    Issued { cert, key: key.serialize_pem() }
+    Issued {
+        cert,
+        key: key.serialize_pem(),
+    }
 }
 
 /// A directory of certificate files.
@@ -159,7 +191,10 @@ pub(crate) struct Files<'d>(pub &'d Path);
 impl Files<'_> {
     /// Writes `NAME.pem` and `NAME.key`, each atomically.
     pub(crate) fn put(&self, name: &str, issued: &Issued) -> (PathBuf, PathBuf) {
-        (self.write(&format!("{name}.pem"), &issued.cert), self.write(&format!("{name}.key"), &issued.key))
+        (
+            self.write(&format!("{name}.pem"), &issued.cert),
+            self.write(&format!("{name}.key"), &issued.key),
+        )
     }
 
     pub(crate) fn write(&self, name: &str, text: &str) -> PathBuf {

@@ -39,10 +39,21 @@ pub(super) struct TestPki {
 
 impl TestPki {
     pub(crate) fn new() -> Self {
-        let pki = Self { dir: tempfile::tempdir().unwrap(), authority: Authority::new("authority") };
+        let pki = Self {
+            dir: tempfile::tempdir().unwrap(),
+            authority: Authority::new("authority"),
+        };
         pki.files().write("ca.pem", &pki.authority.pem);
         pki.put("server", &Leaf::default());
-        pki.put("client", &Leaf { common_name: "alice", names: &["alice.example"], serial: 2, ..Leaf::default() });
+        pki.put(
+            "client",
+            &Leaf {
+                common_name: "alice",
+                names: &["alice.example"],
+                serial: 2,
+                ..Leaf::default()
+            },
+        );
         pki
     }
 
@@ -59,11 +70,18 @@ impl TestPki {
     }
 
     pub(crate) fn identity(&self, name: &str) -> IdentityFiles {
-        IdentityFiles { cert: self.path(&format!("{name}.pem")), key: self.path(&format!("{name}.key")) }
+        IdentityFiles {
+            cert: self.path(&format!("{name}.pem")),
+            key: self.path(&format!("{name}.key")),
+        }
     }
 
     fn settings(&self) -> TlsSettings {
-        TlsSettings { identity: Some(self.identity("server")), ca: Some(self.path("ca.pem")), ..TlsSettings::default() }
+        TlsSettings {
+            identity: Some(self.identity("server")),
+            ca: Some(self.path("ca.pem")),
+            ..TlsSettings::default()
+        }
     }
 
     pub(crate) fn server(&self) -> ServerTls {
@@ -86,9 +104,15 @@ impl TestPki {
     }
 
     /// Returns the server's result of a handshake with this client certificate.
-    pub(crate) async fn verdict(&self, server: &ServerTls, issued: &Issued) -> Result<PeerCertificate, String> {
+    pub(crate) async fn verdict(
+        &self,
+        server: &ServerTls,
+        issued: &Issued,
+    ) -> Result<PeerCertificate, String> {
         self.files().put("caller", issued);
-        handshake(server, &self.client("caller"), "localhost").await.0
+        handshake(server, &self.client("caller"), "localhost")
+            .await
+            .0
     }
 }
 
@@ -102,13 +126,18 @@ pub(super) async fn handshake(
     let handshakes = Handshakes::new(8, HANDSHAKE_TIMEOUT);
     let calling = async {
         let (config, name) = client.config_for(name);
-        TlsConnector::from(config).connect(name, theirs).await.map_err(|error| explain(&error))
+        TlsConnector::from(config)
+            .connect(name, theirs)
+            .await
+            .map_err(|error| explain(&error))
     };
     let mut half_open = handshakes.begin();
     let answering = handshakes.open(&mut half_open, Socket::Unix(ours), false, || server.both());
     let both = async { tokio::join!(answering, calling) };
     let (answered, called) = timeout(DEADLINE, both).await.unwrap();
-    let answered = answered.map(|stream| stream.peer_certificate().unwrap_or_default()).map_err(|error| error.to_string());
+    let answered = answered
+        .map(|stream| stream.peer_certificate().unwrap_or_default())
+        .map_err(|error| error.to_string());
     (answered, called.map(drop))
 }
 
@@ -120,27 +149,62 @@ async fn both_sides_get_the_certificate_of_the_other() {
     assert_eq!(&*certificate.common_name, "alice");
     assert_eq!(*certificate.dns_names, ["alice.example".to_owned()]);
     called.unwrap();
-    handshake(&pki.server(), &pki.client("client"), "127.0.0.1").await.1.unwrap();
+    handshake(&pki.server(), &pki.client("client"), "127.0.0.1")
+        .await
+        .1
+        .unwrap();
 }
 
 #[tokio::test]
 async fn clients_without_a_valid_certificate_are_refused() {
     let pki = TestPki::new();
     let server = pki.server();
-    let anonymous = ClientTls::new(&ClientTlsSettings { ca: Some(pki.path("ca.pem")), ..ClientTlsSettings::default() }).unwrap();
-    assert_eq!(handshake(&server, &anonymous, "localhost").await.0.unwrap_err(), "tls: client didn't provide a certificate");
+    let anonymous = ClientTls::new(&ClientTlsSettings {
+        ca: Some(pki.path("ca.pem")),
+        ..ClientTlsSettings::default()
+    })
+    .unwrap();
+    assert_eq!(
+        handshake(&server, &anonymous, "localhost")
+            .await
+            .0
+            .unwrap_err(),
+        "tls: client didn't provide a certificate"
+    );
 
     let foreign = Authority::new("authority");
     let refusal = |issued| {
         let (pki, server) = (&pki, &server);
         async move { pki.verdict(server, &issued).await.unwrap_err() }
     };
-    assert!(refusal(foreign.issue(&Leaf::default())).await.contains("certificate signed by unknown authority"));
-    let old = pki.authority.issue(&Leaf { from_days: -10, until_days: -1, ..Leaf::default() });
-    assert!(refusal(old).await.contains("has expired or is not yet valid"));
-    let early = pki.authority.issue(&Leaf { from_days: 1, ..Leaf::default() });
-    assert!(refusal(early).await.contains("has expired or is not yet valid"));
-    let serving = pki.authority.issue(&Leaf { usages: &[ExtendedKeyUsagePurpose::ServerAuth], ..Leaf::default() });
+    assert!(
+        refusal(foreign.issue(&Leaf::default()))
+            .await
+            .contains("certificate signed by unknown authority")
+    );
+    let old = pki.authority.issue(&Leaf {
+        from_days: -10,
+        until_days: -1,
+        ..Leaf::default()
+    });
+    assert!(
+        refusal(old)
+            .await
+            .contains("has expired or is not yet valid")
+    );
+    let early = pki.authority.issue(&Leaf {
+        from_days: 1,
+        ..Leaf::default()
+    });
+    assert!(
+        refusal(early)
+            .await
+            .contains("has expired or is not yet valid")
+    );
+    let serving = pki.authority.issue(&Leaf {
+        usages: &[ExtendedKeyUsagePurpose::ServerAuth],
+        ..Leaf::default()
+    });
     assert!(refusal(serving).await.contains("incompatible key usage"));
 }
 
@@ -148,10 +212,19 @@ async fn clients_without_a_valid_certificate_are_refused() {
 async fn names_that_are_not_allowed_are_refused() {
     let pki = TestPki::new();
     let (alice, bob) = (
-        pki.authority.issue(&Leaf { common_name: "alice", names: &["a.example"], ..Leaf::default() }),
-        pki.authority.issue(&Leaf { common_name: "bob", names: &["b.example"], ..Leaf::default() }),
+        pki.authority.issue(&Leaf {
+            common_name: "alice",
+            names: &["a.example"],
+            ..Leaf::default()
+        }),
+        pki.authority.issue(&Leaf {
+            common_name: "bob",
+            names: &["b.example"],
+            ..Leaf::default()
+        }),
     );
-    let by_cn = pki.server_with(|settings| settings.allowed_cns = vec!["alice".into(), "carol".into()]);
+    let by_cn =
+        pki.server_with(|settings| settings.allowed_cns = vec!["alice".into(), "carol".into()]);
     pki.verdict(&by_cn, &alice).await.unwrap();
     let refusal = pki.verdict(&by_cn, &bob).await.unwrap_err();
     assert_eq!(
@@ -172,52 +245,102 @@ async fn names_that_are_not_allowed_are_refused() {
 async fn clients_refuse_other_names_and_authorities_unless_told_to_skip() {
     let pki = TestPki::new();
     let server = pki.server();
-    let refusal = handshake(&server, &pki.client("client"), "other.example").await.1.unwrap_err();
+    let refusal = handshake(&server, &pki.client("client"), "other.example")
+        .await
+        .1
+        .unwrap_err();
     assert!(refusal.contains("other.example"), "{refusal}");
     pki.files().write("ca.pem", &Authority::new("stranger").pem);
     let stranger = pki.client("client");
-    assert!(handshake(&server, &stranger, "localhost").await.1.unwrap_err().contains("unknown authority"));
+    assert!(
+        handshake(&server, &stranger, "localhost")
+            .await
+            .1
+            .unwrap_err()
+            .contains("unknown authority")
+    );
 
     let identity = Some(pki.identity("client"));
-    let settings = ClientTlsSettings { identity, skip_verify: true, ..ClientTlsSettings::default() };
+    let settings = ClientTlsSettings {
+        identity,
+        skip_verify: true,
+        ..ClientTlsSettings::default()
+    };
     let pki = TestPki::new();
     let server = pki.server_with(|settings| settings.ca = None);
-    handshake(&server, &ClientTls::new(&settings).unwrap(), "other.example").await.1.unwrap();
+    handshake(
+        &server,
+        &ClientTls::new(&settings).unwrap(),
+        "other.example",
+    )
+    .await
+    .1
+    .unwrap();
 }
 
 #[tokio::test]
 async fn wildcards_and_names_ending_in_a_number_are_accepted() {
     let pki = TestPki::new();
-    pki.put("server", &Leaf { names: &["*.lan", "etcd.1"], ..Leaf::default() });
+    pki.put(
+        "server",
+        &Leaf {
+            names: &["*.lan", "etcd.1"],
+            ..Leaf::default()
+        },
+    );
     let server = pki.server();
     for version in [TlsVersion::Tls12, TlsVersion::Tls13] {
         let settings = ClientTlsSettings {
             identity: Some(pki.identity("client")),
             ca: Some(pki.path("ca.pem")),
-            protocols: Protocols { min: version, max: Some(version), ..Protocols::default() },
+            protocols: Protocols {
+                min: version,
+                max: Some(version),
+                ..Protocols::default()
+            },
             ..ClientTlsSettings::default()
         };
         let client = ClientTls::new(&settings).unwrap();
-        for (host, is_its) in [("n1.lan", true), ("etcd.1", true), ("lan", false), ("a.n1.lan", false), ("etcd.2", false)] {
+        for (host, is_its) in [
+            ("n1.lan", true),
+            ("etcd.1", true),
+            ("lan", false),
+            ("a.n1.lan", false),
+            ("etcd.2", false),
+        ] {
             let called = handshake(&server, &client, host).await.1;
             assert_eq!(called.is_ok(), is_its, "{host}: {called:?}");
         }
         let refusal = handshake(&server, &client, "lan").await.1.unwrap_err();
-        assert!(refusal.ends_with("x509: certificate is valid for *.lan, etcd.1, not lan"), "{refusal}");
+        assert!(
+            refusal.ends_with("x509: certificate is valid for *.lan, etcd.1, not lan"),
+            "{refusal}"
+        );
     }
 }
 
 #[tokio::test]
 async fn self_signed_ca_certificate_in_the_bundle_is_trusted() {
     let pki = TestPki::new();
-    let own = self_signed(&Leaf { is_authority: true, ..Leaf::default() });
+    let own = self_signed(&Leaf {
+        is_authority: true,
+        ..Leaf::default()
+    });
     pki.files().put("server", &own);
     pki.files().write("ca.pem", &own.cert);
     let (answered, called) = handshake(&pki.server(), &pki.client("server"), "localhost").await;
     answered.unwrap();
     called.unwrap();
-    assert!(handshake(&pki.server(), &pki.client("server"), "other.example").await.1.is_err());
-    let other = self_signed(&Leaf { is_authority: true, ..Leaf::default() });
+    assert!(
+        handshake(&pki.server(), &pki.client("server"), "other.example")
+            .await
+            .1
+            .is_err()
+    );
+    let other = self_signed(&Leaf {
+        is_authority: true,
+        ..Leaf::default()
+    });
     assert!(pki.verdict(&pki.server(), &other).await.is_err());
 }
 
@@ -230,11 +353,30 @@ async fn certificate_in_the_bundle_is_trusted_but_signs_no_others() {
     let (answered, called) = handshake(&pki.server(), &pki.client("server"), "localhost").await;
     answered.unwrap();
     called.unwrap();
-    assert!(handshake(&pki.server(), &pki.client("server"), "other.example").await.1.is_err());
-    assert!(pki.verdict(&pki.server(), &Authority::new("stranger").issue(&Leaf::default())).await.is_err());
-    let late = Authority::new("stranger").issue(&Leaf { from_days: -10, until_days: -1, ..Leaf::default() });
+    assert!(
+        handshake(&pki.server(), &pki.client("server"), "other.example")
+            .await
+            .1
+            .is_err()
+    );
+    assert!(
+        pki.verdict(
+            &pki.server(),
+            &Authority::new("stranger").issue(&Leaf::default())
+        )
+        .await
+        .is_err()
+    );
+    let late = Authority::new("stranger").issue(&Leaf {
+        from_days: -10,
+        until_days: -1,
+        ..Leaf::default()
+    });
     pki.files().write("ca.pem", &late.cert);
-    assert!(pki.verdict(&pki.server(), &late).await.is_err(), "its time is over");
+    assert!(
+        pki.verdict(&pki.server(), &late).await.is_err(),
+        "its time is over"
+    );
 }
 
 /// Go checks the dates of the whole chain; rustls ignores those of the authority.
@@ -242,35 +384,79 @@ async fn certificate_in_the_bundle_is_trusted_but_signs_no_others() {
 async fn expired_authorities_are_ignored() {
     let pki = TestPki::new();
     let of = |from_days, until_days| {
-        let leaf =
-            Leaf { common_name: "old", names: &[], usages: &[], is_authority: true, from_days, until_days, ..Leaf::default() };
+        let leaf = Leaf {
+            common_name: "old",
+            names: &[],
+            usages: &[],
+            is_authority: true,
+            from_days,
+            until_days,
+            ..Leaf::default()
+        };
         Authority::of(&leaf)
     };
     for old in [of(-300, -1), of(1, 300)] {
-        pki.files().write("ca.pem", &format!("{}{}", old.pem, pki.authority.pem));
+        pki.files()
+            .write("ca.pem", &format!("{}{}", old.pem, pki.authority.pem));
         let server = pki.server();
-        let refusal = pki.verdict(&server, &old.issue(&Leaf::default())).await.unwrap_err();
+        let refusal = pki
+            .verdict(&server, &old.issue(&Leaf::default()))
+            .await
+            .unwrap_err();
         assert!(refusal.contains("unknown authority"), "{refusal}");
-        handshake(&server, &pki.client("client"), "localhost").await.0.unwrap();
+        handshake(&server, &pki.client("client"), "localhost")
+            .await
+            .0
+            .unwrap();
         // The client does not accept a server by it either.
         let client = pki.client("client");
         pki.files().put("server", &old.issue(&Leaf::default()));
-        assert!(handshake(&pki.server(), &client, "localhost").await.1.is_err());
+        assert!(
+            handshake(&pki.server(), &client, "localhost")
+                .await
+                .1
+                .is_err()
+        );
         pki.put("server", &Leaf::default());
-        assert!(handshake(&pki.server(), &client, "localhost").await.1.is_ok());
+        assert!(
+            handshake(&pki.server(), &client, "localhost")
+                .await
+                .1
+                .is_ok()
+        );
         // Nor if it is the only authority.
         pki.files().write("old.pem", &old.pem);
         let alone = pki.server_with(|settings| settings.ca = Some(pki.path("old.pem")));
-        assert!(pki.verdict(&alone, &old.issue(&Leaf::default())).await.is_err());
+        assert!(
+            pki.verdict(&alone, &old.issue(&Leaf::default()))
+                .await
+                .is_err()
+        );
 
         let errors = |cert: &str, ca: &str| {
             let (cert, ca) = (Some(pki.path(cert)), Some(pki.path(ca)));
-            let report =
-                check(&CheckRequest { cert, ca, as_server: true, ..CheckRequest::default() }, clock::unix_millis() / 1000);
-            report.findings.into_iter().filter(|finding| finding.is_error).map(|finding| finding.problem).collect::<Vec<_>>()
+            let report = check(
+                &CheckRequest {
+                    cert,
+                    ca,
+                    as_server: true,
+                    ..CheckRequest::default()
+                },
+                clock::unix_millis() / 1000,
+            );
+            report
+                .findings
+                .into_iter()
+                .filter(|finding| finding.is_error)
+                .map(|finding| finding.problem)
+                .collect::<Vec<_>>()
         };
         pki.files().put("late", &old.issue(&Leaf::default()));
-        assert_eq!(errors("server.pem", "ca.pem"), [""; 0], "one of two is enough");
+        assert_eq!(
+            errors("server.pem", "ca.pem"),
+            [""; 0],
+            "one of two is enough"
+        );
         assert_eq!(errors("late.pem", "ca.pem"), ["chain"]);
         assert!(errors("late.pem", "old.pem").contains(&"chain"));
     }
@@ -280,8 +466,14 @@ async fn expired_authorities_are_ignored() {
 async fn renewed_authority_with_the_same_name_works_beside_the_old_one() {
     let pki = TestPki::new();
     let next = Authority::new("authority");
-    let (old, new) = (pki.authority.issue(&Leaf::default()), next.issue(&Leaf::default()));
-    pki.files().write("both.pem", &format!("{}{}{}", pki.authority.pem, next.pem, next.pem));
+    let (old, new) = (
+        pki.authority.issue(&Leaf::default()),
+        next.issue(&Leaf::default()),
+    );
+    pki.files().write(
+        "both.pem",
+        &format!("{}{}{}", pki.authority.pem, next.pem, next.pem),
+    );
     pki.files().write("next.pem", &next.pem);
     let with = |name: &str, crl: Option<String>| {
         let crl = crl.map(|list| pki.files().write("list.pem", &list));
@@ -290,14 +482,26 @@ async fn renewed_authority_with_the_same_name_works_beside_the_old_one() {
     let both = with("both.pem", None);
     assert!(pki.verdict(&both, &old).await.is_ok() && pki.verdict(&both, &new).await.is_ok());
     let next_alone = with("next.pem", None);
-    assert!(pki.verdict(&next_alone, &old).await.is_err() && pki.verdict(&next_alone, &new).await.is_ok());
+    assert!(
+        pki.verdict(&next_alone, &old).await.is_err()
+            && pki.verdict(&next_alone, &new).await.is_ok()
+    );
     // Revocation lists of both apply while both are trusted.
     let lists = format!("{}{}", pki.authority.revoke(&[7]), next.revoke(&[8]));
     let both = with("both.pem", Some(lists));
     for serial in [7, 8] {
-        let leaf = Leaf { serial, ..Leaf::default() };
+        let leaf = Leaf {
+            serial,
+            ..Leaf::default()
+        };
         for issued in [pki.authority.issue(&leaf), next.issue(&leaf)] {
-            assert!(pki.verdict(&both, &issued).await.unwrap_err().contains("revoked"), "{serial}");
+            assert!(
+                pki.verdict(&both, &issued)
+                    .await
+                    .unwrap_err()
+                    .contains("revoked"),
+                "{serial}"
+            );
         }
     }
 }
@@ -305,16 +509,34 @@ async fn renewed_authority_with_the_same_name_works_beside_the_old_one() {
 #[tokio::test]
 async fn certificate_in_the_bundle_must_permit_the_purpose() {
     let pki = TestPki::new();
-    let of = |usages| self_signed(&Leaf { is_authority: true, usages, ..Leaf::default() });
-    let (serving, calling) = (of(&[ExtendedKeyUsagePurpose::ServerAuth]), of(&[ExtendedKeyUsagePurpose::ClientAuth]));
-    pki.files().write("ca.pem", &format!("{}{}{}", pki.authority.pem, serving.cert, calling.cert));
+    let of = |usages| {
+        self_signed(&Leaf {
+            is_authority: true,
+            usages,
+            ..Leaf::default()
+        })
+    };
+    let (serving, calling) = (
+        of(&[ExtendedKeyUsagePurpose::ServerAuth]),
+        of(&[ExtendedKeyUsagePurpose::ClientAuth]),
+    );
+    pki.files().write(
+        "ca.pem",
+        &format!("{}{}{}", pki.authority.pem, serving.cert, calling.cert),
+    );
     let server = pki.server();
     assert!(pki.verdict(&server, &serving).await.is_err());
     assert!(pki.verdict(&server, &calling).await.is_ok());
     let client = pki.client("client");
     for (issued, is_ok) in [(serving, true), (calling, false)] {
         pki.files().put("server", &issued);
-        assert_eq!(handshake(&pki.server(), &client, "localhost").await.1.is_ok(), is_ok);
+        assert_eq!(
+            handshake(&pki.server(), &client, "localhost")
+                .await
+                .1
+                .is_ok(),
+            is_ok
+        );
     }
 }
 
@@ -323,9 +545,25 @@ async fn only_revoked_certificates_are_refused() {
     let pki = TestPki::new();
     pki.files().write("crl.pem", &pki.authority.revoke(&[7]));
     let server = pki.server_with(|settings| settings.crl = Some(pki.path("crl.pem")));
-    let revoked = pki.authority.issue(&Leaf { serial: 7, ..Leaf::default() });
-    assert!(pki.verdict(&server, &revoked).await.unwrap_err().contains("certificate serial 07 revoked"));
-    pki.verdict(&server, &pki.authority.issue(&Leaf { serial: 8, ..Leaf::default() })).await.unwrap();
+    let revoked = pki.authority.issue(&Leaf {
+        serial: 7,
+        ..Leaf::default()
+    });
+    assert!(
+        pki.verdict(&server, &revoked)
+            .await
+            .unwrap_err()
+            .contains("certificate serial 07 revoked")
+    );
+    pki.verdict(
+        &server,
+        &pki.authority.issue(&Leaf {
+            serial: 8,
+            ..Leaf::default()
+        }),
+    )
+    .await
+    .unwrap();
 }
 
 #[tokio::test]
@@ -338,33 +576,56 @@ async fn changed_files_are_used_at_once_and_broken_ones_ignored() {
     assert!(handshake(&server, &client, "localhost").await.0.is_ok());
 
     // Certificate and key.
-    pki.put("server", &Leaf { names: &["new.example"], ..Leaf::default() });
+    pki.put(
+        "server",
+        &Leaf {
+            names: &["new.example"],
+            ..Leaf::default()
+        },
+    );
     settled().await;
     assert!(handshake(&server, &client, "new.example").await.1.is_ok());
     assert!(handshake(&server, &client, "localhost").await.1.is_err());
 
     // Damaged, missing, and with another key.
-    for broken in ["", "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n"] {
+    for broken in [
+        "",
+        "-----BEGIN CERTIFICATE-----\nAAAA\n-----END CERTIFICATE-----\n",
+    ] {
         pki.files().write("server.pem", broken);
         settled().await;
-        assert!(handshake(&server, &client, "new.example").await.1.is_ok(), "{broken:?}");
+        assert!(
+            handshake(&server, &client, "new.example").await.1.is_ok(),
+            "{broken:?}"
+        );
     }
     let other = pki.authority.issue(&Leaf::default());
     pki.files().write("server.pem", &other.cert);
     settled().await;
-    assert!(handshake(&server, &client, "new.example").await.1.is_ok(), "the key belongs to the old one");
+    assert!(
+        handshake(&server, &client, "new.example").await.1.is_ok(),
+        "the key belongs to the old one"
+    );
     fs::remove_file(pki.path("server.pem")).unwrap();
     settled().await;
     assert!(handshake(&server, &client, "new.example").await.1.is_ok());
     pki.files().put("server", &other);
     settled().await;
-    assert!(handshake(&server, &client, "localhost").await.1.is_ok(), "whole again");
+    assert!(
+        handshake(&server, &client, "localhost").await.1.is_ok(),
+        "whole again"
+    );
 
     // Authorities.
     let next = Authority::new("next");
-    pki.files().write("ca.pem", &format!("{}{}", pki.authority.pem, next.pem));
+    pki.files()
+        .write("ca.pem", &format!("{}{}", pki.authority.pem, next.pem));
     settled().await;
-    let newcomer = next.issue(&Leaf { common_name: "newcomer", serial: 9, ..Leaf::default() });
+    let newcomer = next.issue(&Leaf {
+        common_name: "newcomer",
+        serial: 9,
+        ..Leaf::default()
+    });
     assert!(pki.verdict(&server, &newcomer).await.is_ok());
     pki.files().write("ca.pem", "nothing");
     settled().await;
@@ -377,10 +638,24 @@ async fn changed_files_are_used_at_once_and_broken_ones_ignored() {
     // Revoked.
     pki.files().write("crl.pem", &pki.authority.revoke(&[2]));
     settled().await;
-    assert!(handshake(&server, &client, "localhost").await.0.unwrap_err().contains("revoked"));
-    pki.files().write("crl.pem", &Authority::new("stranger").revoke(&[]));
+    assert!(
+        handshake(&server, &client, "localhost")
+            .await
+            .0
+            .unwrap_err()
+            .contains("revoked")
+    );
+    pki.files()
+        .write("crl.pem", &Authority::new("stranger").revoke(&[]));
     settled().await;
-    assert!(handshake(&server, &client, "localhost").await.0.unwrap_err().contains("revoked"), "a foreign list changes nothing");
+    assert!(
+        handshake(&server, &client, "localhost")
+            .await
+            .0
+            .unwrap_err()
+            .contains("revoked"),
+        "a foreign list changes nothing"
+    );
 }
 
 /// Kubernetes replaces files by swapping a symbolic link to their directory.
@@ -388,10 +663,20 @@ async fn changed_files_are_used_at_once_and_broken_ones_ignored() {
 async fn files_behind_symbolic_links_are_reloaded() {
     let pki = TestPki::new();
     let dir = |name: &str| pki.path(name);
-    for (name, host) in [("v1", "one.example"), ("v2", "two.example"), ("v3", "three.example")] {
+    for (name, host) in [
+        ("v1", "one.example"),
+        ("v2", "two.example"),
+        ("v3", "three.example"),
+    ] {
         fs::create_dir(dir(name)).unwrap();
         let files = dir(name);
-        Files(&files).put("tls", &pki.authority.issue(&Leaf { names: &[host], ..Leaf::default() }));
+        Files(&files).put(
+            "tls",
+            &pki.authority.issue(&Leaf {
+                names: &[host],
+                ..Leaf::default()
+            }),
+        );
         Files(&files).write("ca.pem", &pki.authority.pem);
     }
     let swap = |to: &str| {
@@ -400,7 +685,10 @@ async fn files_behind_symbolic_links_are_reloaded() {
     };
     swap("v1");
     let server = pki.server_with(|settings| {
-        settings.identity = Some(IdentityFiles { cert: dir("now/tls.pem"), key: dir("now/tls.key") });
+        settings.identity = Some(IdentityFiles {
+            cert: dir("now/tls.pem"),
+            key: dir("now/tls.key"),
+        });
         settings.ca = Some(dir("now/ca.pem"));
     });
     let client = pki.client("client");
@@ -433,27 +721,62 @@ fn errors_name_the_unusable_file() {
     let refusal = |change: &dyn Fn(&mut TlsSettings)| {
         let mut settings = pki.settings();
         change(&mut settings);
-        ServerTls::new("test", "trusted-ca-file", &settings).err().unwrap()
+        ServerTls::new("test", "trusted-ca-file", &settings)
+            .err()
+            .unwrap()
     };
     pki.files().write("empty.pem", "");
-    pki.files().write("encrypted.key", "-----BEGIN ENCRYPTED PRIVATE KEY-----\nAAAA\n-----END ENCRYPTED PRIVATE KEY-----\n");
-    pki.files().write("foreign.crl", &Authority::new("stranger").revoke(&[]));
-    pki.files().write("forged.crl", &Authority::new("authority").revoke(&[]));
+    pki.files().write(
+        "encrypted.key",
+        "-----BEGIN ENCRYPTED PRIVATE KEY-----\nAAAA\n-----END ENCRYPTED PRIVATE KEY-----\n",
+    );
+    pki.files()
+        .write("foreign.crl", &Authority::new("stranger").revoke(&[]));
+    pki.files()
+        .write("forged.crl", &Authority::new("authority").revoke(&[]));
     let (server, client) = (pki.identity("server"), pki.identity("client"));
     let with = |cert: &Path, key: &Path| {
-        let identity = IdentityFiles { cert: cert.to_owned(), key: key.to_owned() };
+        let identity = IdentityFiles {
+            cert: cert.to_owned(),
+            key: key.to_owned(),
+        };
         refusal(&|settings| settings.identity = Some(identity.clone()))
     };
-    assert!(matches!(with(&server.cert, &client.key), TlsError::KeyMismatch { .. }));
-    assert!(matches!(with(&pki.path("none"), &server.key), TlsError::Read { .. }));
-    assert!(matches!(with(&pki.path("empty.pem"), &server.key), TlsError::Nothing { .. }));
-    assert!(matches!(with(&server.cert, &pki.path("encrypted.key")), TlsError::EncryptedKey { .. }));
-    assert!(matches!(with(&server.cert, &server.cert), TlsError::Nothing { .. }));
+    assert!(matches!(
+        with(&server.cert, &client.key),
+        TlsError::KeyMismatch { .. }
+    ));
+    assert!(matches!(
+        with(&pki.path("none"), &server.key),
+        TlsError::Read { .. }
+    ));
+    assert!(matches!(
+        with(&pki.path("empty.pem"), &server.key),
+        TlsError::Nothing { .. }
+    ));
+    assert!(matches!(
+        with(&server.cert, &pki.path("encrypted.key")),
+        TlsError::EncryptedKey { .. }
+    ));
+    assert!(matches!(
+        with(&server.cert, &server.cert),
+        TlsError::Nothing { .. }
+    ));
     let crl = |name: &str| refusal(&|settings| settings.crl = Some(pki.path(name)));
-    assert!(matches!(crl("foreign.crl"), TlsError::ForeignRevocationList { .. }));
-    assert!(matches!(crl("forged.crl"), TlsError::ForgedRevocationList { .. }));
-    let alone = refusal(&|settings| (settings.ca, settings.crl) = (None, Some(pki.path("foreign.crl"))));
-    assert!(alone.to_string().contains("set --trusted-ca-file too"), "{alone}");
+    assert!(matches!(
+        crl("foreign.crl"),
+        TlsError::ForeignRevocationList { .. }
+    ));
+    assert!(matches!(
+        crl("forged.crl"),
+        TlsError::ForgedRevocationList { .. }
+    ));
+    let alone =
+        refusal(&|settings| (settings.ca, settings.crl) = (None, Some(pki.path("foreign.crl"))));
+    assert!(
+        alone.to_string().contains("set --trusted-ca-file too"),
+        "{alone}"
+    );
 }
 
 /// Go has rejected SHA-1 since 1.18.
@@ -468,11 +791,23 @@ fn version_1_certificates_with_sha1_signatures_are_refused() {
     let (root, contents) = file("root.pem");
     let trust = Trust::read(&contents, &root).unwrap();
     let now = UnixTime::since_unix_epoch(Duration::from_millis(clock::unix_millis()));
-    let algorithms = Protocols::default().provider().signature_verification_algorithms.all;
+    let algorithms = Protocols::default()
+        .provider()
+        .signature_verification_algorithms
+        .all;
     let is_believed = |name: &str| {
         let (path, contents) = file(name);
         let certificate = &contents.certificates(&path, AUTHORITIES).unwrap()[0];
-        trust.verify_chain(certificate, &[], Purpose::ClientAuth, now, ValidityPeriod::Enforced, algorithms).is_ok()
+        trust
+            .verify_chain(
+                certificate,
+                &[],
+                Purpose::ClientAuth,
+                now,
+                ValidityPeriod::Enforced,
+                algorithms,
+            )
+            .is_ok()
     };
     assert!(is_believed("sha256.pem") && !is_believed("sha1.pem"));
 }
@@ -494,12 +829,17 @@ fn revocation_lists_may_be_signed_with_sha1() {
 /// Files on P-521, made by openssl. Their signatures use all three digests, because openssl's
 /// default is SHA-256.
 fn on_p521(name: &str) -> PathBuf {
-    Path::new(env!("CARGO_MANIFEST_DIR")).join("security/tls/testdata/p521").join(name)
+    Path::new(env!("CARGO_MANIFEST_DIR"))
+        .join("security/tls/testdata/p521")
+        .join(name)
 }
 
 #[tokio::test]
 async fn p521_keys_certificates_and_lists_work() {
-    let identity = |name: &str| IdentityFiles { cert: on_p521(&format!("{name}.pem")), key: on_p521(&format!("{name}.key")) };
+    let identity = |name: &str| IdentityFiles {
+        cert: on_p521(&format!("{name}.pem")),
+        key: on_p521(&format!("{name}.key")),
+    };
     let settings = TlsSettings {
         identity: Some(identity("server")),
         ca: Some(on_p521("ca.pem")),
@@ -509,9 +849,18 @@ async fn p521_keys_certificates_and_lists_work() {
     let server = ServerTls::new("test", "trusted-ca-file", &settings).unwrap();
     for version in [TlsVersion::Tls12, TlsVersion::Tls13] {
         let client = |name: &str| {
-            let protocols = Protocols { min: version, max: Some(version), ..Protocols::default() };
+            let protocols = Protocols {
+                min: version,
+                max: Some(version),
+                ..Protocols::default()
+            };
             let identity = Some(identity(name));
-            let settings = ClientTlsSettings { identity, ca: Some(on_p521("ca.pem")), protocols, ..ClientTlsSettings::default() };
+            let settings = ClientTlsSettings {
+                identity,
+                ca: Some(on_p521("ca.pem")),
+                protocols,
+                ..ClientTlsSettings::default()
+            };
             ClientTls::new(&settings).unwrap()
         };
         let (answered, called) = handshake(&server, &client("client"), "localhost").await;
@@ -531,28 +880,67 @@ async fn p521_keys_certificates_and_lists_work() {
     };
     let errors = |request: &CheckRequest| {
         let findings = check(request, clock::unix_millis() / 1000).findings;
-        findings.into_iter().filter(|finding| finding.is_error).map(|finding| finding.problem).collect::<Vec<_>>()
+        findings
+            .into_iter()
+            .filter(|finding| finding.is_error)
+            .map(|finding| finding.problem)
+            .collect::<Vec<_>>()
     };
     assert_eq!(errors(&request), [""; 0]);
-    assert_eq!(errors(&CheckRequest { cert: Some(on_p521("revoked.pem")), ..request.clone() }), ["key-mismatch", "revoked"]);
+    assert_eq!(
+        errors(&CheckRequest {
+            cert: Some(on_p521("revoked.pem")),
+            ..request.clone()
+        }),
+        ["key-mismatch", "revoked"]
+    );
     // A list with the same issuer name but another key.
     let dir = tempfile::tempdir().unwrap();
     let forged = Files(dir.path()).write("crl.pem", &Authority::new("curve").revoke(&[]));
-    assert_eq!(errors(&CheckRequest { crl: Some(forged), ..request }), ["revocation-list-forged"]);
+    assert_eq!(
+        errors(&CheckRequest {
+            crl: Some(forged),
+            ..request
+        }),
+        ["revocation-list-forged"]
+    );
 }
 
 /// Made by `openssl req -x509 -newkey rsa:3000`, with `CA:TRUE`.
 #[tokio::test]
 async fn rsa_keys_of_unusual_length_work() {
-    let file = |name: &str| Path::new(env!("CARGO_MANIFEST_DIR")).join("security/tls/testdata/rsa3000").join(name);
-    let (identity, ca) = (Some(IdentityFiles { cert: file("server.pem"), key: file("server.key") }), Some(file("server.pem")));
-    let settings = TlsSettings { identity: identity.clone(), ca: ca.clone(), ..TlsSettings::default() };
+    let file = |name: &str| {
+        Path::new(env!("CARGO_MANIFEST_DIR"))
+            .join("security/tls/testdata/rsa3000")
+            .join(name)
+    };
+    let (identity, ca) = (
+        Some(IdentityFiles {
+            cert: file("server.pem"),
+            key: file("server.key"),
+        }),
+        Some(file("server.pem")),
+    );
+    let settings = TlsSettings {
+        identity: identity.clone(),
+        ca: ca.clone(),
+        ..TlsSettings::default()
+    };
     let server = ServerTls::new("test", "trusted-ca-file", &settings).unwrap();
     for version in [TlsVersion::Tls12, TlsVersion::Tls13] {
-        let protocols = Protocols { min: version, max: Some(version), ..Protocols::default() };
-        let settings =
-            ClientTlsSettings { identity: identity.clone(), ca: ca.clone(), protocols, ..ClientTlsSettings::default() };
-        let (answered, called) = handshake(&server, &ClientTls::new(&settings).unwrap(), "localhost").await;
+        let protocols = Protocols {
+            min: version,
+            max: Some(version),
+            ..Protocols::default()
+        };
+        let settings = ClientTlsSettings {
+            identity: identity.clone(),
+            ca: ca.clone(),
+            protocols,
+            ..ClientTlsSettings::default()
+        };
+        let (answered, called) =
+            handshake(&server, &ClientTls::new(&settings).unwrap(), "localhost").await;
         assert_eq!(&*answered.unwrap().common_name, "server", "{version:?}");
         called.unwrap();
     }
@@ -565,12 +953,18 @@ async fn tls_versions_below_the_minimum_are_refused() {
     let old = ClientTlsSettings {
         identity: Some(pki.identity("client")),
         ca: Some(pki.path("ca.pem")),
-        protocols: Protocols { max: Some(TlsVersion::Tls12), ..Protocols::default() },
+        protocols: Protocols {
+            max: Some(TlsVersion::Tls12),
+            ..Protocols::default()
+        },
         ..ClientTlsSettings::default()
     };
     let old = ClientTls::new(&old).unwrap();
     assert!(handshake(&server, &old, "localhost").await.1.is_err());
-    assert!(handshake(&pki.server(), &old, "localhost").await.0.is_ok(), "TLS 1.2 is allowed otherwise");
+    assert!(
+        handshake(&pki.server(), &old, "localhost").await.0.is_ok(),
+        "TLS 1.2 is allowed otherwise"
+    );
 }
 
 #[tokio::test]
@@ -583,7 +977,11 @@ async fn slow_handshakes_time_out() {
     // The first bytes of a client hello, then nothing.
     theirs.write_all(&[0x16, 3, 1, 1, 0, 1]).await.unwrap();
     let began = Instant::now();
-    let opened = handshakes.open(&mut handshakes.begin(), Socket::Unix(ours), false, || server.both()).await;
+    let opened = handshakes
+        .open(&mut handshakes.begin(), Socket::Unix(ours), false, || {
+            server.both()
+        })
+        .await;
     assert!(matches!(opened, Err(HandshakeError::TimedOut(_))));
     assert!(began.elapsed() >= within);
 }
@@ -601,7 +999,10 @@ async fn too_many_half_open_connections_close_the_oldest() {
         let (handshakes, server) = (Arc::clone(&handshakes), Arc::clone(&server));
         let mut half_open = handshakes.begin();
         tasks.push(tokio::spawn(async move {
-            handshakes.open(&mut half_open, Socket::Unix(ours), false, || server.both()).await.map(drop)
+            handshakes
+                .open(&mut half_open, Socket::Unix(ours), false, || server.both())
+                .await
+                .map(drop)
         }));
     }
     let first = timeout(DEADLINE, tasks.remove(0)).await.unwrap().unwrap();
@@ -617,7 +1018,10 @@ async fn too_many_half_open_connections_close_the_oldest() {
         TlsConnector::from(config).connect(name, theirs)
     );
     assert!(answered.is_ok() && called.is_ok());
-    assert!(matches!(timeout(DEADLINE, tasks.remove(0)).await.unwrap().unwrap(), Err(HandshakeError::Evicted)));
+    assert!(matches!(
+        timeout(DEADLINE, tasks.remove(0)).await.unwrap().unwrap(),
+        Err(HandshakeError::Evicted)
+    ));
 }
 
 #[tokio::test]
@@ -626,17 +1030,30 @@ async fn plain_connections_are_accepted_only_where_allowed() {
     let server = pki.server();
     let handshakes = Handshakes::new(8, HANDSHAKE_TIMEOUT);
     let listener = tokio::net::TcpListener::bind("127.0.0.1:0").await.unwrap();
-    for (plain, text) in [(true, "GET / HTTP/1.1\r\n\r\n"), (false, "GET / HTTP/1.1\r\n\r\n"), (true, "")] {
-        let mut theirs = tokio::net::TcpStream::connect(listener.local_addr().unwrap()).await.unwrap();
+    for (plain, text) in [
+        (true, "GET / HTTP/1.1\r\n\r\n"),
+        (false, "GET / HTTP/1.1\r\n\r\n"),
+        (true, ""),
+    ] {
+        let mut theirs = tokio::net::TcpStream::connect(listener.local_addr().unwrap())
+            .await
+            .unwrap();
         let (ours, _) = listener.accept().await.unwrap();
         theirs.write_all(text.as_bytes()).await.unwrap();
         theirs.shutdown().await.unwrap();
-        let opened = handshakes.open(&mut handshakes.begin(), Socket::Tcp(ours), plain, || server.both()).await;
+        let opened = handshakes
+            .open(&mut handshakes.begin(), Socket::Tcp(ours), plain, || {
+                server.both()
+            })
+            .await;
         match (plain, text) {
             (_, "") => assert!(matches!(opened, Err(HandshakeError::Gone))),
             (true, _) => assert!(matches!(opened, Ok(Stream::Plain(_)))),
             (false, _) => {
-                assert_eq!(opened.unwrap_err().to_string(), "tls: first record does not look like a TLS handshake");
+                assert_eq!(
+                    opened.unwrap_err().to_string(),
+                    "tls: first record does not look like a TLS handshake"
+                );
             }
         }
     }
@@ -665,29 +1082,69 @@ fn self_signed_certificate_is_kept_and_renewed_before_it_expires() {
     };
     let report = check(&request, clock::unix_millis() / 1000);
     assert!(report.is_ok(), "{:?}", report.findings);
-    Files(&auto.dir).put("cert", &self_signed(&Leaf { from_days: -300, until_days: 3, ..Leaf::default() }));
+    Files(&auto.dir).put(
+        "cert",
+        &self_signed(&Leaf {
+            from_days: -300,
+            until_days: 3,
+            ..Leaf::default()
+        }),
+    );
     fs::rename(auto.dir.join("cert.key"), &files.key).unwrap();
     self_signed::load_or_create(&auto).unwrap();
     let report = check(&request, clock::unix_millis() / 1000);
-    assert!(report.is_ok() && report.certificates[0].not_after > clock::unix_millis().cast_signed() / 1000 + 300 * 24 * 3600);
+    assert!(
+        report.is_ok()
+            && report.certificates[0].not_after
+                > clock::unix_millis().cast_signed() / 1000 + 300 * 24 * 3600
+    );
 }
 
 /// A client's certificate is parsed before it is verified, and files may contain anything.
 #[test]
 fn mangled_certificates_keys_and_lists_do_not_panic() {
     let authority = Authority::new("ca");
-    let issued = authority.issue(&Leaf { names: &["localhost", "*.example", "::1"], ..Leaf::default() });
-    let pem = [issued.cert.clone(), issued.key.clone(), authority.revoke(&[1, 2])].concat();
-    let path = Path::new("file");
-    let der = |pem: &str| Contents::of_file(path, pem.as_bytes()).certificates(path, AUTHORITIES).unwrap().remove(0).to_vec();
-    let list = Contents::of_file(path, pem.as_bytes()).revocation_lists(path).unwrap().remove(0);
-    quorate_testing::mangle::never_panics(&[der(&issued.cert), der(&authority.pem), list], |bytes| {
-        let certificate = CertificateDer::from(bytes.to_vec());
-        drop(PeerCertificate::read(&certificate));
-        drop(Revoked::read(&Contents::of_file(path, bytes), path, path, &[certificate]));
+    let issued = authority.issue(&Leaf {
+        names: &["localhost", "*.example", "::1"],
+        ..Leaf::default()
     });
+    let pem = [
+        issued.cert.clone(),
+        issued.key.clone(),
+        authority.revoke(&[1, 2]),
+    ]
+    .concat();
+    let path = Path::new("file");
+    let der = |pem: &str| {
+        Contents::of_file(path, pem.as_bytes())
+            .certificates(path, AUTHORITIES)
+            .unwrap()
+            .remove(0)
+            .to_vec()
+    };
+    let list = Contents::of_file(path, pem.as_bytes())
+        .revocation_lists(path)
+        .unwrap()
+        .remove(0);
+    quorate_testing::mangle::never_panics(
+        &[der(&issued.cert), der(&authority.pem), list],
+        |bytes| {
+            let certificate = CertificateDer::from(bytes.to_vec());
+            drop(PeerCertificate::read(&certificate));
+            drop(Revoked::read(
+                &Contents::of_file(path, bytes),
+                path,
+                path,
+                &[certificate],
+            ));
+        },
+    );
     quorate_testing::mangle::never_panics(&[pem.into_bytes()], |bytes| {
         let contents = Contents::of_file(path, bytes);
-        drop((Trust::read(&contents, path), contents.key(path), contents.revocation_lists(path)));
+        drop((
+            Trust::read(&contents, path),
+            contents.key(path),
+            contents.revocation_lists(path),
+        ));
     });
 }

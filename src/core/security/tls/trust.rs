@@ -47,8 +47,10 @@ impl Trust {
     pub(crate) fn read(contents: &Contents, path: &Path) -> Result<Self, TlsError> {
         let certificates = contents.certificates(path, AUTHORITIES)?;
         for certificate in &certificates {
-            anchor_from_trusted_cert(certificate)
-                .map_err(|error| TlsError::Certificate { path: path.to_owned(), reason: error_text(&from_webpki(error)) })?;
+            anchor_from_trusted_cert(certificate).map_err(|error| TlsError::Certificate {
+                path: path.to_owned(),
+                reason: error_text(&from_webpki(error)),
+            })?;
         }
         Ok(Self::of(certificates))
     }
@@ -61,8 +63,17 @@ impl Trust {
         let found = rustls_native_certs::load_native_certs();
         let trust = Self::of(found.certs);
         if trust.authorities.is_empty() {
-            let why = found.errors.iter().map(ToString::to_string).collect::<Vec<_>>().join("; ");
-            let why = if why.is_empty() { "the bundle is missing or empty".to_owned() } else { why };
+            let why = found
+                .errors
+                .iter()
+                .map(ToString::to_string)
+                .collect::<Vec<_>>()
+                .join("; ");
+            let why = if why.is_empty() {
+                "the bundle is missing or empty".to_owned()
+            } else {
+                why
+            };
             return Err(TlsError::NoSystemAuthorities(why));
         }
         Ok(trust)
@@ -71,14 +82,23 @@ impl Trust {
     fn of(certificates: Vec<CertificateDer<'static>>) -> Self {
         let (mut authorities, mut limits, mut subjects) = (Vec::new(), Vec::new(), Vec::new());
         for certificate in &certificates {
-            let (Ok(anchor), Some(parsed)) = (anchor_from_trusted_cert(certificate), parse(certificate)) else { continue };
+            let (Ok(anchor), Some(parsed)) =
+                (anchor_from_trusted_cert(certificate), parse(certificate))
+            else {
+                continue;
+            };
             subjects.push(DistinguishedName::in_sequence(&anchor.subject));
             if may_sign(&parsed) {
                 authorities.push(anchor.to_owned());
                 limits.push(Limits::of(&parsed));
             }
         }
-        Self { certificates, authorities, limits, subjects }
+        Self {
+            certificates,
+            authorities,
+            limits,
+            subjects,
+        }
     }
 
     /// Returns the subjects that a server sends so that clients can choose a certificate. As with
@@ -89,7 +109,9 @@ impl Trust {
 
     /// Returns whether an authority is valid now.
     pub(crate) fn has_valid_authority(&self, now: UnixTime) -> bool {
-        self.limits.iter().any(|limits| limits.valid.contains(&secs(now)))
+        self.limits
+            .iter()
+            .any(|limits| limits.valid.contains(&secs(now)))
     }
 
     /// Verifies a certificate and the intermediates sent with it. Names are not checked here.
@@ -106,11 +128,31 @@ impl Trust {
         validity_period: ValidityPeriod,
         algorithms: &[&dyn SignatureVerificationAlgorithm],
     ) -> Result<(), Error> {
-        let Err(rejection) = self.verify_with_webpki(leaf, intermediates, purpose, now, validity_period, algorithms) else {
+        let Err(rejection) = self.verify_with_webpki(
+            leaf,
+            intermediates,
+            purpose,
+            now,
+            validity_period,
+            algorithms,
+        ) else {
             return Ok(());
         };
-        chain::verify_chain(leaf, intermediates, &self.certificates, purpose, now, validity_period)
-            .map_err(|reason| from_webpki(if is_format_error(&rejection) { reason } else { rejection }))
+        chain::verify_chain(
+            leaf,
+            intermediates,
+            &self.certificates,
+            purpose,
+            now,
+            validity_period,
+        )
+        .map_err(|reason| {
+            from_webpki(if is_format_error(&rejection) {
+                reason
+            } else {
+                rejection
+            })
+        })
     }
 
     fn verify_with_webpki(
@@ -125,8 +167,13 @@ impl Trust {
         let end_entity = EndEntityCert::try_from(leaf)?;
         // If this check fails for one path, webpki tries another.
         let is_allowed = |path: &VerifiedPath<'_>| {
-            let at = self.authorities.iter().position(|authority| std::ptr::eq(authority, path.anchor()));
-            let limits = at.map(|at| &self.limits[at]).ok_or(webpki::Error::UnknownIssuer)?;
+            let at = self
+                .authorities
+                .iter()
+                .position(|authority| std::ptr::eq(authority, path.anchor()));
+            let limits = at
+                .map(|at| &self.limits[at])
+                .ok_or(webpki::Error::UnknownIssuer)?;
             if validity_period == ValidityPeriod::Enforced && !limits.valid.contains(&secs(now)) {
                 return Err(webpki::Error::UnknownIssuer);
             }
@@ -140,10 +187,22 @@ impl Trust {
                     return Err(webpki::Error::EndEntityUsedAsCa);
                 }
             }
-            if between > limits.intermediates_max { Err(webpki::Error::PathLenConstraintViolated) } else { Ok(()) }
+            if between > limits.intermediates_max {
+                Err(webpki::Error::PathLenConstraintViolated)
+            } else {
+                Ok(())
+            }
         };
         let usage = purpose.usage();
-        let way = end_entity.verify_for_usage(algorithms, &self.authorities, intermediates, now, usage, None, Some(&is_allowed));
+        let way = end_entity.verify_for_usage(
+            algorithms,
+            &self.authorities,
+            intermediates,
+            now,
+            usage,
+            None,
+            Some(&is_allowed),
+        );
         way.map(drop)
     }
 }

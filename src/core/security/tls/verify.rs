@@ -4,7 +4,8 @@
 use std::sync::Arc;
 
 use rustls::{
-    CertificateError, DigitallySignedStruct, DistinguishedName, Error, OtherError, PeerMisbehaved, SignatureScheme,
+    CertificateError, DigitallySignedStruct, DistinguishedName, Error, OtherError, PeerMisbehaved,
+    SignatureScheme,
     client::danger::{HandshakeSignatureValid, ServerCertVerified, ServerCertVerifier},
     crypto::{CryptoProvider, verify_tls13_signature_with_raw_key},
     pki_types::{CertificateDer, ServerName, SubjectPublicKeyInfoDer, UnixTime},
@@ -29,22 +30,45 @@ pub(crate) struct Rules {
 }
 
 impl Rules {
-    fn check(&self, leaf: &CertificateDer<'_>, intermediates: &[CertificateDer<'_>]) -> Result<(), Error> {
-        let refuse =
-            |broken: RuleViolation| Err(Error::InvalidCertificate(CertificateError::Other(OtherError(Arc::new(broken)))));
-        if let Some(serial) = self.revoked.find_revoked(std::iter::once(leaf).chain(intermediates)) {
+    fn check(
+        &self,
+        leaf: &CertificateDer<'_>,
+        intermediates: &[CertificateDer<'_>],
+    ) -> Result<(), Error> {
+        let refuse = |broken: RuleViolation| {
+            Err(Error::InvalidCertificate(CertificateError::Other(
+                OtherError(Arc::new(broken)),
+            )))
+        };
+        if let Some(serial) = self
+            .revoked
+            .find_revoked(std::iter::once(leaf).chain(intermediates))
+        {
             return refuse(RuleViolation::Revoked { serial });
         }
         if !self.allowed_cns.is_empty() {
-            let found = PeerCertificate::read(leaf).unwrap_or_default().common_name.to_string();
+            let found = PeerCertificate::read(leaf)
+                .unwrap_or_default()
+                .common_name
+                .to_string();
             if !self.allowed_cns.contains(&found) {
-                return refuse(RuleViolation::CommonName { found, allowed: self.allowed_cns.clone() });
+                return refuse(RuleViolation::CommonName {
+                    found,
+                    allowed: self.allowed_cns.clone(),
+                });
             }
         }
         if !self.allowed_hostnames.is_empty() {
             let certificate = PeerCertificate::read(leaf).unwrap_or_default();
-            if !self.allowed_hostnames.iter().any(|name| certificate.is_valid_for(name)) {
-                return refuse(RuleViolation::HostName { found: certificate.hosts(), allowed: self.allowed_hostnames.clone() });
+            if !self
+                .allowed_hostnames
+                .iter()
+                .any(|name| certificate.is_valid_for(name))
+            {
+                return refuse(RuleViolation::HostName {
+                    found: certificate.hosts(),
+                    allowed: self.allowed_hostnames.clone(),
+                });
             }
         }
         Ok(())
@@ -54,7 +78,9 @@ impl Rules {
 /// Returns the key in a certificate. Handshake signatures are verified with it, because rustls
 /// cannot parse every certificate that we accept.
 fn key_of(certificate: &CertificateDer<'_>) -> Result<SubjectPublicKeyInfoDer<'static>, Error> {
-    Ok(public_key_of(certificate).ok_or(CertificateError::BadEncoding)?.into())
+    Ok(public_key_of(certificate)
+        .ok_or(CertificateError::BadEncoding)?
+        .into())
 }
 
 /// Verifies a handshake signature of TLS 1.2 as rustls does, but with only the key. The scheme does
@@ -68,13 +94,19 @@ fn verify_tls12(
     let key = key_of(certificate)?;
     let key = RawPublicKeyEntity::try_from(&key).map_err(from_webpki)?;
     let schemes = provider.signature_verification_algorithms.mapping;
-    let algorithms = schemes.iter().find(|(scheme, _)| *scheme == signed.scheme).map(|(_, algorithms)| *algorithms);
+    let algorithms = schemes
+        .iter()
+        .find(|(scheme, _)| *scheme == signed.scheme)
+        .map(|(_, algorithms)| *algorithms);
     let mut rejection = Error::from(PeerMisbehaved::SignedHandshakeWithUnadvertisedSigScheme);
     for algorithm in algorithms.unwrap_or_default() {
         match key.verify_signature(*algorithm, message, signed.signature()) {
             Ok(()) => return Ok(HandshakeSignatureValid::assertion()),
             Err(error) => {
-                let is_of_another_curve = matches!(error, webpki::Error::UnsupportedSignatureAlgorithmForPublicKeyContext(_));
+                let is_of_another_curve = matches!(
+                    error,
+                    webpki::Error::UnsupportedSignatureAlgorithmForPublicKeyContext(_)
+                );
                 rejection = from_webpki(error);
                 if !is_of_another_curve {
                     break;
@@ -85,8 +117,8 @@ fn verify_tls12(
     Err(rejection)
 }
 
-/// Defines the methods for handshake signatures, which the traits for client and server certificates
-/// have in common. `$provider` is the field with the [`CryptoProvider`].
+/// Defines the methods for handshake signatures, which the traits for client and server
+/// certificates have in common. `$provider` is the field with the [`CryptoProvider`].
 macro_rules! verify_handshake_signatures {
     ($provider:tt) => {
         fn verify_tls12_signature(
@@ -109,7 +141,9 @@ macro_rules! verify_handshake_signatures {
         }
 
         fn supported_verify_schemes(&self) -> Vec<SignatureScheme> {
-            self.$provider.signature_verification_algorithms.supported_schemes()
+            self.$provider
+                .signature_verification_algorithms
+                .supported_schemes()
         }
     };
 }
@@ -134,7 +168,14 @@ impl ClientCertVerifier for ClientVerifier {
         now: UnixTime,
     ) -> Result<ClientCertVerified, Error> {
         let algorithms = self.provider.signature_verification_algorithms.all;
-        self.trust.verify_chain(leaf, intermediates, Purpose::ClientAuth, now, ValidityPeriod::Enforced, algorithms)?;
+        self.trust.verify_chain(
+            leaf,
+            intermediates,
+            Purpose::ClientAuth,
+            now,
+            ValidityPeriod::Enforced,
+            algorithms,
+        )?;
         self.rules.check(leaf, intermediates)?;
         Ok(ClientCertVerified::assertion())
     }
@@ -162,13 +203,26 @@ impl ServerCertVerifier for ServerVerifier {
         now: UnixTime,
     ) -> Result<ServerCertVerified, Error> {
         let algorithms = self.provider.signature_verification_algorithms.all;
-        self.trust.verify_chain(leaf, intermediates, Purpose::ServerAuth, now, ValidityPeriod::Enforced, algorithms)?;
+        self.trust.verify_chain(
+            leaf,
+            intermediates,
+            Purpose::ServerAuth,
+            now,
+            ValidityPeriod::Enforced,
+            algorithms,
+        )?;
         let certificate = PeerCertificate::read(leaf).unwrap_or_default();
         match &self.host {
-            Some(host) if !certificate.is_valid_for(host) => return Err(CertificateError::NotValidForName.into()),
+            Some(host) if !certificate.is_valid_for(host) => {
+                return Err(CertificateError::NotValidForName.into());
+            }
             None if !certificate.is_valid_for(&name.to_str()) => {
                 let (expected, presented) = (name.to_owned(), certificate.hosts());
-                return Err(CertificateError::NotValidForNameContext { expected, presented }.into());
+                return Err(CertificateError::NotValidForNameContext {
+                    expected,
+                    presented,
+                }
+                .into());
             }
             _ => {}
         }

@@ -9,7 +9,10 @@ use super::certificate::Purpose;
 
 /// Returns the error for an extended key usage that lacks this purpose.
 pub(crate) fn lacks_usage(purpose: Purpose) -> webpki::Error {
-    webpki::Error::RequiredEkuNotFoundContext(RequiredEkuNotFoundContext { required: purpose.usage(), present: Vec::new() })
+    webpki::Error::RequiredEkuNotFoundContext(RequiredEkuNotFoundContext {
+        required: purpose.usage(),
+        present: Vec::new(),
+    })
 }
 
 /// Converts an error. One without a counterpart in rustls is kept in [`CertificateError::Other`].
@@ -17,7 +20,9 @@ pub(crate) fn from_webpki(error: webpki::Error) -> Error {
     use webpki::Error as Of;
     let error = match error {
         Of::BadDer | Of::BadDerTime | Of::TrailingData(_) => CertificateError::BadEncoding,
-        Of::CertNotValidYet { time, not_before } => CertificateError::NotValidYetContext { time, not_before },
+        Of::CertNotValidYet { time, not_before } => {
+            CertificateError::NotValidYetContext { time, not_before }
+        }
         Of::CertExpired { time, not_after } => CertificateError::ExpiredContext { time, not_after },
         Of::InvalidCertValidity => CertificateError::Expired,
         Of::UnknownIssuer => CertificateError::UnknownIssuer,

@@ -47,7 +47,9 @@ impl Authenticator {
         let tokens = match &config.tokens {
             TokenConfig::None => Provider::None,
             TokenConfig::Simple => Provider::Simple,
-            TokenConfig::Jwt(jwt) => Provider::Jwt(Box::new(JwtKeys::load(jwt).map_err(AuthSetupError::Token)?)),
+            TokenConfig::Jwt(jwt) => {
+                Provider::Jwt(Box::new(JwtKeys::load(jwt).map_err(AuthSetupError::Token)?))
+            }
         };
         Ok(Self {
             tokens,
@@ -62,7 +64,11 @@ impl Authenticator {
     /// Replaces the hashing of passwords and the source of tokens, so that the simulator can repeat
     /// a run.
     pub fn with_sources(self, passwords: Passwords, random: RandomNumbers) -> Self {
-        Self { passwords, random, ..self }
+        Self {
+            passwords,
+            random,
+            ..self
+        }
     }
 
     /// The audit log, if one is kept.
@@ -78,7 +84,10 @@ impl Default for Authenticator {
     }
 }
 
-#[expect(clippy::disallowed_methods, reason = "random values are chosen before the proposal, so that all members use the same")]
+#[expect(
+    clippy::disallowed_methods,
+    reason = "random values are chosen before the proposal, so that all members use the same"
+)]
 fn random_number() -> u64 {
     rand::random()
 }

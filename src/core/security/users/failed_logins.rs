@@ -25,8 +25,14 @@ use parking_lot::Mutex;
 
 use super::source::Source;
 
-const OWN: Limit = Limit { at_once: 3, interval: Duration::from_secs(300) };
-const SHARED: Limit = Limit { at_once: 7, interval: Duration::from_secs(1) };
+const OWN: Limit = Limit {
+    at_once: 3,
+    interval: Duration::from_secs(300),
+};
+const SHARED: Limit = Limit {
+    at_once: 7,
+    interval: Duration::from_secs(1),
+};
 /// Limit for the table, about 5 MB. When it is reached, all failures are forgotten. Each entry
 /// costs an attacker the wait for one password hash.
 const ENTRIES_MAX: usize = 50_000;
@@ -49,7 +55,10 @@ pub struct LoginKey {
 impl LoginKey {
     pub fn new(name: &str, source: Source) -> Self {
         let digest = digest(&SHA256, name.as_bytes());
-        Self { name: *digest.as_ref().first_chunk().expect("SHA-256 has 32 bytes"), source }
+        Self {
+            name: *digest.as_ref().first_chunk().expect("SHA-256 has 32 bytes"),
+            source,
+        }
     }
 
     pub fn source(&self) -> Source {
@@ -66,7 +75,8 @@ impl FailedLogins {
     /// Returns whether an attempt is left.
     pub(crate) fn allow(&self, login: &LoginKey, now: Instant) -> bool {
         let full_at = self.0.lock();
-        OWN.allows(full_at.get(&(login.name, Some(login.source))), now) || SHARED.allows(full_at.get(&(login.name, None)), now)
+        OWN.allows(full_at.get(&(login.name, Some(login.source))), now)
+            || SHARED.allows(full_at.get(&(login.name, None)), now)
     }
 
     /// Counts a failed login.
@@ -79,7 +89,11 @@ impl FailedLogins {
             full_at.clear();
         }
         let own = (login.name, Some(login.source));
-        let (key, limit) = if OWN.allows(full_at.get(&own), now) { (own, OWN) } else { ((login.name, None), SHARED) };
+        let (key, limit) = if OWN.allows(full_at.get(&own), now) {
+            (own, OWN)
+        } else {
+            ((login.name, None), SHARED)
+        };
         let full_at = full_at.entry(key).or_insert(now);
         *full_at = now.max(*full_at) + limit.interval;
     }
@@ -116,14 +130,20 @@ mod tests {
         assert_eq!(use_up(&failed, "u", HERE, now), 10);
         assert_eq!(use_up(&failed, "u", HERE, now + SHARED.interval), 1);
         assert_eq!(use_up(&failed, "u", HERE, now + 3 * SHARED.interval), 2);
-        assert_eq!(use_up(&failed, "other", HERE, now), 10, "other names are not limited");
+        assert_eq!(
+            use_up(&failed, "other", HERE, now),
+            10,
+            "other names are not limited"
+        );
         assert_eq!(use_up(&failed, "u", HERE, now + 3 * OWN.interval), 10);
     }
 
     #[test]
     fn failures_of_other_sources_leave_a_source_its_own_attempts() {
         let (failed, now) = (FailedLogins::default(), clock::now());
-        let of_others: u32 = (100..200).map(|source| use_up(&failed, "u", Source::V4(source), now)).sum();
+        let of_others: u32 = (100..200)
+            .map(|source| use_up(&failed, "u", Source::V4(source), now))
+            .sum();
         assert_eq!(of_others, 100 * OWN.at_once + SHARED.at_once);
         assert_eq!(use_up(&failed, "u", HERE, now), OWN.at_once);
     }

@@ -33,14 +33,28 @@ pub(crate) struct HashSlot {
 
 impl HashSlots {
     pub(crate) fn new(count: usize) -> Self {
-        Self { count, common: Arc::new(Semaphore::new(count)), of_sources: Mutex::default() }
+        Self {
+            count,
+            common: Arc::new(Semaphore::new(count)),
+            of_sources: Mutex::default(),
+        }
     }
 
     /// Waits for a slot. A login that is cancelled meanwhile leaves the queue.
     pub(crate) async fn take(&self, source: Source) -> HashSlot {
-        let of_source = self.slots_of(source).acquire_owned().await.expect("it is never closed");
-        let common = Arc::clone(&self.common).acquire_owned().await.expect("it is never closed");
-        HashSlot { _of_source: of_source, _common: common }
+        let of_source = self
+            .slots_of(source)
+            .acquire_owned()
+            .await
+            .expect("it is never closed");
+        let common = Arc::clone(&self.common)
+            .acquire_owned()
+            .await
+            .expect("it is never closed");
+        HashSlot {
+            _of_source: of_source,
+            _common: common,
+        }
     }
 
     fn slots_of(&self, source: Source) -> Arc<Semaphore> {
@@ -69,12 +83,19 @@ mod tests {
         let slots = HashSlots::new(2);
         let take = |source| Box::pin(slots.take(Source::V4(source)));
         let mut flood: Vec<_> = (0..10).map(|_| take(1)).collect();
-        let taken: Vec<_> = flood.iter_mut().filter_map(|login| login.now_or_never()).collect();
+        let taken: Vec<_> = flood
+            .iter_mut()
+            .filter_map(|login| login.now_or_never())
+            .collect();
         assert_eq!(taken.len(), 2, "one source may use all threads");
         let mut other = take(2);
         assert!((&mut other).now_or_never().is_none());
         drop(taken);
-        let next: Vec<_> = flood.iter_mut().skip(2).filter_map(|login| login.now_or_never()).collect();
+        let next: Vec<_> = flood
+            .iter_mut()
+            .skip(2)
+            .filter_map(|login| login.now_or_never())
+            .collect();
         assert!(next.len() < 2 && other.now_or_never().is_some());
     }
 

@@ -91,22 +91,44 @@ impl JwtKeys {
     /// # Errors
     /// A text that names the option and the problem.
     pub(crate) fn load(config: &JwtConfig) -> Result<Self, String> {
-        let found = ALGORITHMS.iter().find(|(name, _)| *name == config.sign_method);
+        let found = ALGORITHMS
+            .iter()
+            .find(|(name, _)| *name == config.sign_method);
         let (_, algorithm) = *found.ok_or_else(|| {
             let known = ALGORITHMS.map(|(name, _)| name).join(", ");
-            format!("sign-method={} is not known; choose one of {known}", config.sign_method)
+            format!(
+                "sign-method={} is not known; choose one of {known}",
+                config.sign_method
+            )
         })?;
-        let paths = [&config.public_key, &config.private_key].into_iter().flatten().cloned().collect();
+        let paths = [&config.public_key, &config.private_key]
+            .into_iter()
+            .flatten()
+            .cloned()
+            .collect();
         let changes = FileChanges::since_now(paths, clock::unix_millis().cast_signed());
         let texts = KeyTexts::read(config)?;
         let keys = Arc::new(Keys::of(&texts, config, algorithm)?);
-        let current = Current { keys, changes, last_tried: Some(texts), logged_error: None, checked_at: None };
-        Ok(Self { config: config.clone(), algorithm, current: Mutex::new(current) })
+        let current = Current {
+            keys,
+            changes,
+            last_tried: Some(texts),
+            logged_error: None,
+            checked_at: None,
+        };
+        Ok(Self {
+            config: config.clone(),
+            algorithm,
+            current: Mutex::new(current),
+        })
     }
 
     fn keys(&self, now: Instant) -> Arc<Keys> {
         let mut current = self.current.lock();
-        if current.checked_at.is_none_or(|checked_at| now >= checked_at + CHECK_INTERVAL) {
+        if current
+            .checked_at
+            .is_none_or(|checked_at| now >= checked_at + CHECK_INTERVAL)
+        {
             current.checked_at = Some(now);
             self.refresh(&mut current, now, clock::unix_millis().cast_signed());
         }
@@ -141,10 +163,18 @@ impl JwtKeys {
     /// Returns the user and revision of a valid token.
     pub(crate) fn author_of(&self, token: &str, now: Instant) -> Option<Author> {
         let unix_secs = clock::unix_millis() / 1000;
-        match token::decode(token, &self.config.sign_method, &self.keys(now).public, unix_secs) {
+        match token::decode(
+            token,
+            &self.config.sign_method,
+            &self.keys(now).public,
+            unix_secs,
+        ) {
             Ok(ReceivedClaims { username, revision }) => {
                 let is_author = !username.is_empty() && (0.0..REVISION_MAX).contains(&revision);
-                is_author.then_some(Author { user: username, revision: revision as u64 })
+                is_author.then_some(Author {
+                    user: username,
+                    revision: revision as u64,
+                })
             }
             Err(error) => {
                 tracing::debug!(%error, "a signed token is refused");
@@ -157,9 +187,19 @@ impl JwtKeys {
     ///
     /// # Errors
     /// [`SignError::VerifyOnly`] without a private key.
-    pub(crate) fn sign(&self, user: &str, revision: u64, now_millis: u64, now: Instant) -> Result<String, SignError> {
+    pub(crate) fn sign(
+        &self,
+        user: &str,
+        revision: u64,
+        now_millis: u64,
+        now: Instant,
+    ) -> Result<String, SignError> {
         let exp = now_millis / 1000 + self.config.ttl.as_secs();
-        let claims = Claims { username: user.to_owned(), revision, exp };
+        let claims = Claims {
+            username: user.to_owned(),
+            revision,
+            exp,
+        };
         let keys = self.keys(now);
         let key = keys.private.as_ref().ok_or(SignError::VerifyOnly)?;
         token::encode(&claims, &self.config.sign_method, key)
@@ -178,34 +218,61 @@ impl Current {
 impl KeyTexts {
     fn read(config: &JwtConfig) -> Result<Self, String> {
         let read = |option: &str, path: &Option<PathBuf>| match path {
-            Some(path) => file_changes::read(path).map(Some).map_err(|error| format!("{option}={}: {error}", path.display())),
+            Some(path) => file_changes::read(path)
+                .map(Some)
+                .map_err(|error| format!("{option}={}: {error}", path.display())),
             None => Ok(None),
         };
-        Ok(Self { public: read("pub-key", &config.public_key)?, private: read("priv-key", &config.private_key)? })
+        Ok(Self {
+            public: read("pub-key", &config.public_key)?,
+            private: read("priv-key", &config.private_key)?,
+        })
     }
 }
 
 impl Keys {
     fn of(texts: &KeyTexts, config: &JwtConfig, algorithm: Algorithm) -> Result<Self, String> {
-        let wrong = |option: &str, path: &Option<PathBuf>, reason: &dyn std::fmt::Display| match path {
-            Some(path) => format!("{option}={}: {reason}", path.display()),
-            None => format!("{option}: {reason}"),
-        };
+        let wrong =
+            |option: &str, path: &Option<PathBuf>, reason: &dyn std::fmt::Display| match path {
+                Some(path) => format!("{option}={}: {reason}", path.display()),
+                None => format!("{option}: {reason}"),
+            };
         let wrong_private = |error: KeyError| wrong("priv-key", &config.private_key, &error);
         let wrong_public = |error: KeyError| wrong("pub-key", &config.public_key, &error);
-        let private = texts.private.as_deref().map(|text| algorithm.private_key(text)).transpose().map_err(wrong_private)?;
-        let public = texts.public.as_deref().map(|text| algorithm.public_key(text)).transpose().map_err(wrong_public)?;
-        let own = private.as_ref().map(|key| algorithm.public_half(key)).transpose().map_err(wrong_private)?;
+        let private = texts
+            .private
+            .as_deref()
+            .map(|text| algorithm.private_key(text))
+            .transpose()
+            .map_err(wrong_private)?;
+        let public = texts
+            .public
+            .as_deref()
+            .map(|text| algorithm.public_key(text))
+            .transpose()
+            .map_err(wrong_public)?;
+        let own = private
+            .as_ref()
+            .map(|key| algorithm.public_half(key))
+            .transpose()
+            .map_err(wrong_private)?;
         let public = public.flatten().or(own).ok_or(NO_KEY)?;
         let keys = Self { private, public };
-        if keys.match_each_other() { Ok(keys) } else { Err(wrong("pub-key", &config.public_key, &MISMATCH)) }
+        if keys.match_each_other() {
+            Ok(keys)
+        } else {
+            Err(wrong("pub-key", &config.public_key, &MISMATCH))
+        }
     }
 
     /// Returns whether the public key verifies what the private key signs. True without a private
     /// key.
     fn match_each_other(&self) -> bool {
         const PROBE: &[u8] = b"probe";
-        let is_verified = |key: &PrivateKey| key.sign(PROBE).is_ok_and(|signature| self.public.has_signed(PROBE, &signature));
+        let is_verified = |key: &PrivateKey| {
+            key.sign(PROBE)
+                .is_ok_and(|signature| self.public.has_signed(PROBE, &signature))
+        };
         self.private.as_ref().is_none_or(is_verified)
     }
 }

@@ -132,7 +132,8 @@ impl Passwords {
             hashing,
             slots: HashSlots::new(slots),
             failed_logins: FailedLogins::default(),
-            key: Key::generate(HMAC_SHA256, &SystemRandom::new()).expect("the system gives random bytes"),
+            key: Key::generate(HMAC_SHA256, &SystemRandom::new())
+                .expect("the system gives random bytes"),
             known: Mutex::default(),
             wrong: Mutex::default(),
         }
@@ -140,7 +141,11 @@ impl Passwords {
 
     /// Checks that a new password is not longer than bcrypt accepts.
     pub(crate) fn check_length(password: &str) -> Result<(), PasswordError> {
-        if password.len() > PASSWORD_BYTES_MAX { Err(PasswordError::TooLong) } else { Ok(()) }
+        if password.len() > PASSWORD_BYTES_MAX {
+            Err(PasswordError::TooLong)
+        } else {
+            Ok(())
+        }
     }
 
     /// Hashes a new password.
@@ -153,7 +158,8 @@ impl Passwords {
         // Only root can set passwords, so this does not wait behind the logins of its address.
         let slot = self.slots.take(Source::Local).await;
         let password = password.to_owned();
-        self.compute(slot, move |hashing| hashing.hash(&password)).await?
+        self.compute(slot, move |hashing| hashing.hash(&password))
+            .await?
     }
 
     /// Returns whether the password is correct. For an unknown user (`None`) the result is false,
@@ -171,7 +177,11 @@ impl Passwords {
         let source = login_key.source();
         let known = || self.compare_with_known(claimed.as_ref()?, password, source);
         // After a restart, all clients of a user log in at once. The first hash is enough for them.
-        let slot = if known().is_none() { Some(self.slots.take(source).await) } else { None };
+        let slot = if known().is_none() {
+            Some(self.slots.take(source).await)
+        } else {
+            None
+        };
         let guess = self.digest_of_guess(login_key, password, claimed.as_ref());
         if self.wrong.lock().contains(&guess) {
             return Ok(false);
@@ -181,15 +191,22 @@ impl Passwords {
             Some(known) if has_attempt && known.is_equal => true,
             known if has_attempt || known.is_some_and(|known| known.has_logged_in) => {
                 if has_attempt && known.is_some() {
-                    // The lack of a quick answer tells that the guess is wrong, so it counts at once.
+                    // The lack of a quick answer tells that the guess is wrong, so it counts at
+                    // once.
                     self.count_wrong(guess, login_key, clock);
                 }
                 let slot = match slot {
                     Some(slot) => slot,
                     None => self.slots.take(source).await,
                 };
-                let (sent, hash) = (password.clone(), claimed.as_ref().map(|claimed| claimed.hash.clone()));
-                self.compute(slot, move |hashing| hashing.is_right(&sent.0, hash.as_deref())).await?
+                let (sent, hash) = (
+                    password.clone(),
+                    claimed.as_ref().map(|claimed| claimed.hash.clone()),
+                );
+                self.compute(slot, move |hashing| {
+                    hashing.is_right(&sent.0, hash.as_deref())
+                })
+                .await?
             }
             _ => return Err(PasswordError::Busy),
         };
@@ -231,22 +248,47 @@ impl Passwords {
             drop(slot);
         };
         self.hashing.start(Box::new(work)).await?;
-        result.await.map_err(|_| PasswordError::Failed("the password thread has panicked".into()))
+        result
+            .await
+            .map_err(|_| PasswordError::Failed("the password thread has panicked".into()))
     }
 
     /// Returns `None` if the user's password is not known.
-    fn compare_with_known(&self, claimed: &StoredUser, password: &LoginPassword, source: Source) -> Option<Comparison> {
+    fn compare_with_known(
+        &self,
+        claimed: &StoredUser,
+        password: &LoginPassword,
+        source: Source,
+    ) -> Option<Comparison> {
         let known = self.known.lock();
-        let entry = known.get(&claimed.name).filter(|entry| entry.hash == claimed.hash)?;
+        let entry = known
+            .get(&claimed.name)
+            .filter(|entry| entry.hash == claimed.hash)?;
         let (tag, has_logged_in) = (entry.password, entry.sources.contains(&source));
         drop(known);
-        Some(Comparison { is_equal: hmac::verify(&self.key, &password.0, tag.as_ref()).is_ok(), has_logged_in })
+        Some(Comparison {
+            is_equal: hmac::verify(&self.key, &password.0, tag.as_ref()).is_ok(),
+            has_logged_in,
+        })
     }
 
-    /// Returns a keyed digest of a login and the stored hash, so that it changes with the user's password.
-    fn digest_of_guess(&self, login_key: &LoginKey, password: &LoginPassword, claimed: Option<&StoredUser>) -> [u8; 16] {
-        let guess = format!("{login_key:?} {:?} {:?}", password.0, claimed.map(|claimed| &claimed.hash));
-        *hmac::sign(&self.key, guess.as_bytes()).as_ref().first_chunk().expect("SHA-256 has 32 bytes")
+    /// Returns a keyed digest of a login and the stored hash, so that it changes with the user's
+    /// password.
+    fn digest_of_guess(
+        &self,
+        login_key: &LoginKey,
+        password: &LoginPassword,
+        claimed: Option<&StoredUser>,
+    ) -> [u8; 16] {
+        let guess = format!(
+            "{login_key:?} {:?} {:?}",
+            password.0,
+            claimed.map(|claimed| &claimed.hash)
+        );
+        *hmac::sign(&self.key, guess.as_bytes())
+            .as_ref()
+            .first_chunk()
+            .expect("SHA-256 has 32 bytes")
     }
 
     fn remember(&self, claimed: StoredUser, password: &LoginPassword, source: Source) {
@@ -258,10 +300,26 @@ impl Passwords {
         {
             known.remove(&any);
         }
-        let earlier = known.remove(&claimed.name).filter(|entry| entry.hash == claimed.hash);
-        let others = earlier.into_iter().flat_map(|entry| entry.sources).filter(|other| *other != source);
-        let sources = [source].into_iter().chain(others).take(SOURCES_MAX).collect();
-        known.insert(claimed.name, KnownPassword { hash: claimed.hash, password, sources });
+        let earlier = known
+            .remove(&claimed.name)
+            .filter(|entry| entry.hash == claimed.hash);
+        let others = earlier
+            .into_iter()
+            .flat_map(|entry| entry.sources)
+            .filter(|other| *other != source);
+        let sources = [source]
+            .into_iter()
+            .chain(others)
+            .take(SOURCES_MAX)
+            .collect();
+        known.insert(
+            claimed.name,
+            KnownPassword {
+                hash: claimed.hash,
+                password,
+                sources,
+            },
+        );
     }
 }
 
@@ -272,7 +330,9 @@ struct Bcrypt {
 
 impl Hashing for Bcrypt {
     fn hash(&self, password: &str) -> Result<Vec<u8>, PasswordError> {
-        bcrypt::hash(password, self.cost).map(String::into_bytes).map_err(|error| PasswordError::Failed(error.to_string()))
+        bcrypt::hash(password, self.cost)
+            .map(String::into_bytes)
+            .map_err(|error| PasswordError::Failed(error.to_string()))
     }
 
     fn is_right(&self, password: &[u8], hash: Option<&[u8]>) -> bool {
@@ -287,7 +347,9 @@ impl Hashing for Bcrypt {
     }
 
     fn start(&self, work: Box<dyn FnOnce() + Send>) -> BoxFuture<'_, Result<(), PasswordError>> {
-        let failed = |error| PasswordError::Failed(format!("cannot start a thread to hash passwords: {error}"));
+        let failed = |error| {
+            PasswordError::Failed(format!("cannot start a thread to hash passwords: {error}"))
+        };
         let started = thread::Builder::new().name("password".into()).spawn(work);
         Box::pin(std::future::ready(started.map(drop).map_err(failed)))
     }

@@ -52,7 +52,11 @@ impl TokenExpiry {
     /// Creates the expiry for tokens that stay valid for at least `lifetime` without being used.
     pub fn new(lifetime: Duration) -> Self {
         let quarter = QUARTER_MAX.min(lifetime / 4);
-        Self { quarter, expires_after: quarter * 5, state: ShardedLock::default() }
+        Self {
+            quarter,
+            expires_after: quarter * 5,
+            state: ShardedLock::default(),
+        }
     }
 
     /// How often [`Self::mark_applied`] must be called.
@@ -64,22 +68,30 @@ impl TokenExpiry {
     pub(crate) fn mark_applied(&self, index: u64, now: Instant) {
         let mut state = self.write();
         // Of the marks that are old enough, only the newest is needed.
-        while state.marks.get(1).is_some_and(|(marked, _)| *marked + self.expires_after <= now) {
+        while state
+            .marks
+            .get(1)
+            .is_some_and(|(marked, _)| *marked + self.expires_after <= now)
+        {
             state.marks.pop_front();
         }
         state.marks.push_back((now, index));
-        state.renewed_here.retain(|_, renewed| now < *renewed + self.expires_after);
+        state
+            .renewed_here
+            .retain(|_, renewed| now < *renewed + self.expires_after);
     }
 
-    /// Ends the tokens of all entries up to `index`. In etcd mode no entry deletes expired tokens, so
-    /// a member that starts must not trust earlier ones. etcd forgets them too.
+    /// Ends the tokens of all entries up to `index`. In etcd mode no entry deletes expired tokens,
+    /// so a member that starts must not trust earlier ones. etcd forgets them too.
     pub(crate) fn end_until(&self, index: u64) {
         self.write().ended_until = index;
     }
 
     /// Renews tokens without a log entry, as etcd does. They stay valid at this member.
     pub(crate) fn renew_here(&self, tokens: BTreeSet<TokenDigest>, now: Instant) {
-        self.write().renewed_here.extend(tokens.into_iter().map(|digest| (digest, now)));
+        self.write()
+            .renewed_here
+            .extend(tokens.into_iter().map(|digest| (digest, now)));
     }
 
     /// Returns the last index whose tokens have expired, or 0.
@@ -88,8 +100,13 @@ impl TokenExpiry {
     }
 
     fn expired_in(&self, state: &State, now: Instant) -> u64 {
-        let old = state.marks.iter().take_while(|(marked, _)| *marked + self.expires_after <= now);
-        old.last().map_or(0, |(_, index)| *index).max(state.ended_until)
+        let old = state
+            .marks
+            .iter()
+            .take_while(|(marked, _)| *marked + self.expires_after <= now);
+        old.last()
+            .map_or(0, |(_, index)| *index)
+            .max(state.ended_until)
     }
 
     /// Returns whether a token is still valid, and queues it for renewal if that is due. `renewed`
@@ -99,7 +116,10 @@ impl TokenExpiry {
         if renewed <= self.expired_in(&state, now) && !state.renewed_here.contains_key(&digest) {
             return false;
         }
-        let is_due = state.marks.back().is_some_and(|(_, index)| renewed <= *index);
+        let is_due = state
+            .marks
+            .back()
+            .is_some_and(|(_, index)| renewed <= *index);
         if is_due && state.in_use.len() < RENEWED_MAX && !state.in_use.contains(&digest) {
             drop(state);
             self.write().in_use.insert(digest);
@@ -136,16 +156,22 @@ mod tests {
 
     impl Fixture {
         fn new() -> Self {
-            Self { expiry: TokenExpiry::new(Duration::from_secs(100)), began: clock::now() }
+            Self {
+                expiry: TokenExpiry::new(Duration::from_secs(100)),
+                began: clock::now(),
+            }
         }
 
         fn mark(&self, secs: u64, index: u64) {
-            self.expiry.mark_applied(index, self.began + Duration::from_secs(secs));
+            self.expiry
+                .mark_applied(index, self.began + Duration::from_secs(secs));
         }
 
         /// Uses a token. Returns whether it is valid, and whether it is due for a renewal.
         fn use_token(&self, secs: u64, renewed: u64) -> (bool, bool) {
-            let is_valid = self.expiry.use_token(TOKEN, renewed, self.began + Duration::from_secs(secs));
+            let is_valid =
+                self.expiry
+                    .use_token(TOKEN, renewed, self.began + Duration::from_secs(secs));
             (is_valid, self.expiry.take_due().contains(&TOKEN))
         }
     }
@@ -153,12 +179,21 @@ mod tests {
     #[test]
     fn unused_token_expires_after_its_lifetime() {
         let fixture = Fixture::new();
-        assert_eq!(fixture.use_token(0, 7), (true, false), "before the first mark");
+        assert_eq!(
+            fixture.use_token(0, 7),
+            (true, false),
+            "before the first mark"
+        );
         for quarter in 0..6 {
             fixture.mark(25 * quarter, 10 * (quarter + 1));
         }
         // Entry 15 was applied between 0 and 25 seconds.
-        assert_eq!(fixture.expiry.expired_index(fixture.began + Duration::from_secs(149)), 10);
+        assert_eq!(
+            fixture
+                .expiry
+                .expired_index(fixture.began + Duration::from_secs(149)),
+            10
+        );
         assert_eq!(fixture.use_token(149, 15), (true, true));
         assert_eq!(fixture.use_token(150, 15), (false, false));
         assert_eq!(fixture.use_token(150, 21), (true, true));
@@ -193,7 +228,11 @@ mod tests {
         for number in 0..2 * RENEWED_MAX as u64 {
             let mut digest = TOKEN;
             digest[..8].copy_from_slice(&number.to_be_bytes());
-            assert!(fixture.expiry.use_token(digest, 1000, fixture.began + Duration::from_secs(25_000)));
+            assert!(fixture.expiry.use_token(
+                digest,
+                1000,
+                fixture.began + Duration::from_secs(25_000)
+            ));
         }
         assert_eq!(fixture.expiry.take_due().len(), RENEWED_MAX);
         assert!(TokenExpiry::new(Duration::MAX).interval() <= QUARTER_MAX);

@@ -2,7 +2,8 @@
 //!
 //! - [`write_admission`] limits the writes in progress, by an estimate of their cost.
 //! - [`response_budget`] limits the memory of responses that clients have not read yet.
-//! - [`pinned_records`] lets a large range be read in parts, so that it needs little of that memory.
+//! - [`pinned_records`] lets a large range be read in parts, so that it needs little of that
+//!   memory.
 
 pub(crate) mod pinned_records;
 pub(crate) mod response_budget;

@@ -22,11 +22,21 @@ pub(crate) struct PinnedRecords {
 
 impl PinnedRecords {
     /// Pins main revision `main`, at which the records were found.
-    pub(crate) fn new(store: &Arc<MvccStore>, sweep: &Arc<SweepProgress>, main: i64, revisions: Vec<Revision>) -> Self {
+    pub(crate) fn new(
+        store: &Arc<MvccStore>,
+        sweep: &Arc<SweepProgress>,
+        main: i64,
+        revisions: Vec<Revision>,
+    ) -> Self {
         // The revision is pinned before the compact revision is checked. So a compaction either
         // shows in the check, or its sweep respects the pin.
         let pin = Some(sweep.pin(main)).filter(|_| main >= store.compact_revision());
-        Self { store: Arc::clone(store), main, pin, revisions: revisions.into_iter() }
+        Self {
+            store: Arc::clone(store),
+            main,
+            pin,
+            revisions: revisions.into_iter(),
+        }
     }
 
     /// Approximate memory in bytes.
@@ -57,13 +67,22 @@ impl PinnedRecords {
     ///
     /// # Errors
     /// If the disk can't be read or is damaged.
-    pub(crate) fn next_part(&mut self, records_max: usize, bytes_max: usize) -> Result<Option<KvList>> {
+    pub(crate) fn next_part(
+        &mut self,
+        records_max: usize,
+        bytes_max: usize,
+    ) -> Result<Option<KvList>> {
         let wanted = self.revisions.as_slice();
         let wanted = &wanted[..wanted.len().min(records_max)];
-        let read = View::new(self.store.backend().state(), self.main).copy_records(wanted, bytes_max);
+        let read =
+            View::new(self.store.backend().state(), self.main).copy_records(wanted, bytes_max);
         let part = match read {
             // A missing record is no damage if the pin has ended and a compaction has deleted it.
-            Err(BackendError::Missing(_)) if !self.is_pinned() && self.main < self.store.compact_revision() => return Ok(None),
+            Err(BackendError::Missing(_))
+                if !self.is_pinned() && self.main < self.store.compact_revision() =>
+            {
+                return Ok(None);
+            }
             part => part?,
         };
         self.revisions.by_ref().take(part.len()).for_each(drop);
@@ -90,7 +109,12 @@ mod tests {
             revision
         };
         let revision = put("k", &mut disk);
-        let mut records = PinnedRecords::new(&server.state.store, &server.sweep, revision.main, vec![revision]);
+        let mut records = PinnedRecords::new(
+            &server.state.store,
+            &server.sweep,
+            revision.main,
+            vec![revision],
+        );
         records.release();
         let other = put("other", &mut disk);
         server.state.store.compact(other.main).unwrap();
@@ -106,11 +130,18 @@ mod tests {
         let mut txn = WriteTxn::begin(&server.state.store, &mut disk);
         let revision = txn.put(&"k".into(), b"v", 0, None);
         txn.end();
-        let mut records = PinnedRecords::new(&server.state.store, &server.sweep, revision.main, vec![revision, revision]);
+        let mut records = PinnedRecords::new(
+            &server.state.store,
+            &server.sweep,
+            revision.main,
+            vec![revision, revision],
+        );
         assert_eq!(records.next_part(1, 1).unwrap().unwrap().len(), 1);
         let received = Arc::new(MemoryStore::default());
         let compacted = 100i64.to_le_bytes();
-        received.commit(&mut |batch| batch.put(Table::Meta, meta::COMPACT_REVISION, &compacted)).unwrap();
+        received
+            .commit(&mut |batch| batch.put(Table::Meta, meta::COMPACT_REVISION, &compacted))
+            .unwrap();
         server.sweep.end_pins();
         server.state.store.replace(received).unwrap();
         assert!(records.next_part(1, 1).unwrap().is_none());

@@ -67,7 +67,9 @@ impl ResponseBudget {
     /// A budget of `bytes_max` bytes. Reads that are already running when it is used up may exceed
     /// it.
     pub fn new(bytes_max: usize) -> Arc<Self> {
-        let large_permits = u32::try_from(bytes_max / 2 / BYTES_PER_PERMIT).unwrap_or(u32::MAX).max(1);
+        let large_permits = u32::try_from(bytes_max / 2 / BYTES_PER_PERMIT)
+            .unwrap_or(u32::MAX)
+            .max(1);
         Arc::new(Self {
             // At least 4, so that a quarter of it is not 0 and a single read can always run.
             bytes_max: bytes_max.max(4),
@@ -95,13 +97,19 @@ impl ResponseBudget {
     /// Unread bytes of all but large responses.
     fn unread(&self) -> usize {
         // Saturating, because the two are not read at the same moment.
-        self.unread.load(Ordering::Relaxed).saturating_sub(self.unread_large.load(Ordering::Relaxed))
+        self.unread
+            .load(Ordering::Relaxed)
+            .saturating_sub(self.unread_large.load(Ordering::Relaxed))
     }
 
     /// Bytes that clients must read before all reads may start. Normally 0.
     pub fn excess(&self) -> usize {
         let is_large_waiting = self.large_waiting.load(Ordering::Relaxed) > 0;
-        let large = if is_large_waiting { self.unread_large.load(Ordering::Relaxed) } else { 0 };
+        let large = if is_large_waiting {
+            self.unread_large.load(Ordering::Relaxed)
+        } else {
+            0
+        };
         large + (self.unread() + 1).saturating_sub(self.bytes_max / 4)
     }
 
@@ -140,7 +148,9 @@ impl ResponseBudget {
             None => None,
         };
         let of_all = turn_of(&self.long_reads).await;
-        ReadTurn { _permits: (of_connection, of_all) }
+        ReadTurn {
+            _permits: (of_connection, of_all),
+        }
     }
 
     /// Returns the largest size for a part of a response, depending on the free memory.
@@ -163,14 +173,22 @@ impl ResponseBudget {
     /// Limits what one write may read for its response. Writes are applied in order and cannot
     /// wait, so they get what is left of the budget, and always a minimum.
     pub(crate) fn effort_for_write(&self) -> RangeBudget {
-        let left = (self.bytes_max / 2).saturating_sub(self.unread()).max(limits::WRITE_RESPONSE_BYTES_GUARANTEED);
-        RangeBudget { keys_max: limits::WRITE_TXN_KEYS_MAX, bytes_max: left.min(limits::TXN_RESPONSE_BYTES_MAX) }
+        let left = (self.bytes_max / 2)
+            .saturating_sub(self.unread())
+            .max(limits::WRITE_RESPONSE_BYTES_GUARANTEED);
+        RangeBudget {
+            keys_max: limits::WRITE_TXN_KEYS_MAX,
+            bytes_max: left.min(limits::TXN_RESPONSE_BYTES_MAX),
+        }
     }
 
     /// Charges a response, or a part of one, until the result is dropped.
     pub(crate) fn charge(self: &Arc<Self>, bytes: usize) -> BudgetCharge {
         self.add_unread(bytes);
-        BudgetCharge { budget: Arc::clone(self), bytes }
+        BudgetCharge {
+            budget: Arc::clone(self),
+            bytes,
+        }
     }
 
     /// Charges bytes until [`Self::remove_unread`].
@@ -187,7 +205,13 @@ impl ResponseBudget {
 
     /// Returns an empty reservation for a read whose size is unknown.
     pub(crate) fn reservation(self: &Arc<Self>) -> Reservation {
-        Reservation { budget: Arc::clone(self), turn: None, large_turn: None, permits: 0, reserved: None }
+        Reservation {
+            budget: Arc::clone(self),
+            turn: None,
+            large_turn: None,
+            permits: 0,
+            reserved: None,
+        }
     }
 }
 
@@ -202,7 +226,10 @@ pub struct ReadShare {
 
 impl Default for ReadShare {
     fn default() -> Self {
-        Self { long_reads: Arc::new(Semaphore::new(LONG_READS_PER_CONNECTION)), large_wait: Semaphore::new(1) }
+        Self {
+            long_reads: Arc::new(Semaphore::new(LONG_READS_PER_CONNECTION)),
+            large_wait: Semaphore::new(1),
+        }
     }
 }
 
@@ -212,7 +239,10 @@ pub(crate) struct ReadTurn {
 }
 
 async fn turn_of(turns: &Arc<Semaphore>) -> OwnedSemaphorePermit {
-    Arc::clone(turns).acquire_owned().await.expect("the semaphore is never closed")
+    Arc::clone(turns)
+        .acquire_owned()
+        .await
+        .expect("the semaphore is never closed")
 }
 
 /// Bytes that are charged to the budget until this is dropped.
@@ -266,7 +296,9 @@ impl Reservation {
     /// Exchanges the turn for one of large reads, so that others do not wait for this one.
     fn take_large_turn(&mut self) -> bool {
         if self.large_turn.is_none() {
-            self.large_turn = Arc::clone(&self.budget.large_reads).try_acquire_owned().ok();
+            self.large_turn = Arc::clone(&self.budget.large_reads)
+                .try_acquire_owned()
+                .ok();
         }
         if self.large_turn.is_some() {
             self.turn = None;
@@ -280,13 +312,21 @@ impl Reservation {
         if bytes <= self.budget.large_bytes() {
             return true;
         }
-        self.permits = u32::try_from(bytes.div_ceil(BYTES_PER_PERMIT)).unwrap_or(u32::MAX).min(self.budget.large_permits);
-        if self.reserved.as_ref().is_some_and(|reserved| reserved.num_permits() >= self.permits as usize) {
+        self.permits = u32::try_from(bytes.div_ceil(BYTES_PER_PERMIT))
+            .unwrap_or(u32::MAX)
+            .min(self.budget.large_permits);
+        if self
+            .reserved
+            .as_ref()
+            .is_some_and(|reserved| reserved.num_permits() >= self.permits as usize)
+        {
             return true;
         }
         // The old reservation is released first. Otherwise two responses could wait for each other.
         self.reserved = None;
-        self.reserved = Arc::clone(&self.budget.large).try_acquire_many_owned(self.permits).ok();
+        self.reserved = Arc::clone(&self.budget.large)
+            .try_acquire_many_owned(self.permits)
+            .ok();
         self.reserved.is_some()
     }
 
@@ -300,13 +340,24 @@ impl Reservation {
     pub(crate) async fn wait(&mut self, share: Option<&ReadShare>) {
         self.end_turn();
         let _place = match share {
-            Some(share) => Some(share.large_wait.acquire().await.expect("the semaphore is never closed")),
+            Some(share) => Some(
+                share
+                    .large_wait
+                    .acquire()
+                    .await
+                    .expect("the semaphore is never closed"),
+            ),
             None => None,
         };
         if self.needs_memory() {
-            let permits = self.permits.saturating_add(self.permits / 8).min(self.budget.large_permits);
+            let permits = self
+                .permits
+                .saturating_add(self.permits / 8)
+                .min(self.budget.large_permits);
             let _waiting = Waiting::new(&self.budget.large_waiting);
-            let reserved = Arc::clone(&self.budget.large).acquire_many_owned(permits).await;
+            let reserved = Arc::clone(&self.budget.large)
+                .acquire_many_owned(permits)
+                .await;
             self.reserved = Some(reserved.expect("the semaphore is never closed"));
         }
         self.large_turn = Some(turn_of(&self.budget.large_reads).await);
@@ -314,11 +365,24 @@ impl Reservation {
 
     /// Holds the reservation until `data` is dropped.
     pub(crate) fn hold(mut self, data: Bytes) -> Bytes {
-        let Some(reserved) = &mut self.reserved else { return data };
+        let Some(reserved) = &mut self.reserved else {
+            return data;
+        };
         // What the response did not need is free for others.
-        drop(reserved.split(reserved.num_permits().saturating_sub(data.len().div_ceil(BYTES_PER_PERMIT))));
-        self.budget.unread_large.fetch_add(data.len(), Ordering::Relaxed);
-        Bytes::from_owner(ReservedData { data, reservation: self })
+        drop(
+            reserved.split(
+                reserved
+                    .num_permits()
+                    .saturating_sub(data.len().div_ceil(BYTES_PER_PERMIT)),
+            ),
+        );
+        self.budget
+            .unread_large
+            .fetch_add(data.len(), Ordering::Relaxed);
+        Bytes::from_owner(ReservedData {
+            data,
+            reservation: self,
+        })
     }
 }
 
@@ -336,7 +400,10 @@ impl AsRef<[u8]> for ReservedData {
 
 impl Drop for ReservedData {
     fn drop(&mut self) {
-        self.reservation.budget.unread_large.fetch_sub(self.data.len(), Ordering::Relaxed);
+        self.reservation
+            .budget
+            .unread_large
+            .fetch_sub(self.data.len(), Ordering::Relaxed);
     }
 }
 
@@ -383,7 +450,10 @@ mod tests {
         assert!(poll(short.as_mut()).is_pending());
         drop(half);
         assert!(poll(short.as_mut()).is_ready());
-        assert!(poll(long.as_mut()).is_pending(), "a quarter of the budget is still used");
+        assert!(
+            poll(long.as_mut()).is_pending(),
+            "a quarter of the budget is still used"
+        );
         drop(rest);
         assert!(poll(long.as_mut()).is_ready());
     }
@@ -393,26 +463,46 @@ mod tests {
         let budget = ResponseBudget::new(20 * limits::WRITE_RESPONSE_BYTES_GUARANTEED);
         assert_eq!(budget.effort_for_write().bytes_max, budget.bytes_max() / 2);
         let large = budget.charge(7 * limits::WRITE_RESPONSE_BYTES_GUARANTEED);
-        assert_eq!(budget.effort_for_write().bytes_max, 3 * limits::WRITE_RESPONSE_BYTES_GUARANTEED);
+        assert_eq!(
+            budget.effort_for_write().bytes_max,
+            3 * limits::WRITE_RESPONSE_BYTES_GUARANTEED
+        );
         let rest = budget.charge(budget.bytes_max());
-        assert_eq!(budget.effort_for_write().bytes_max, limits::WRITE_RESPONSE_BYTES_GUARANTEED);
+        assert_eq!(
+            budget.effort_for_write().bytes_max,
+            limits::WRITE_RESPONSE_BYTES_GUARANTEED
+        );
         drop((large, rest));
         assert_eq!(budget.unread(), 0);
-        assert_eq!(ResponseBudget::new(usize::MAX).effort_for_write().bytes_max, limits::TXN_RESPONSE_BYTES_MAX);
+        assert_eq!(
+            ResponseBudget::new(usize::MAX).effort_for_write().bytes_max,
+            limits::TXN_RESPONSE_BYTES_MAX
+        );
     }
 
     #[test]
     fn large_responses_wait_for_memory_and_nothing_waits_for_them() {
         const MIB: usize = 1 << 20;
         let budget = ResponseBudget::new(512 * MIB);
-        let (mut first, mut second, mut small) = (budget.reservation(), budget.reservation(), budget.reservation());
-        assert!(first.try_reserve(300 * MIB), "one response may exceed the part for large ones");
+        let (mut first, mut second, mut small) = (
+            budget.reservation(),
+            budget.reservation(),
+            budget.reservation(),
+        );
+        assert!(
+            first.try_reserve(300 * MIB),
+            "one response may exceed the part for large ones"
+        );
         let charge = budget.charge(300 * MIB);
         let unread = first.hold(Bytes::from(vec![0; 300 * MIB]));
         assert!(!second.try_reserve(17 * MIB));
         assert!(small.try_reserve(16 * MIB));
         assert!(budget.has_capacity() && poll(pin!(budget.wait_for_long_read(None))).is_ready());
-        assert_eq!(budget.excess(), 0, "slow readers are closed only if another response waits");
+        assert_eq!(
+            budget.excess(),
+            0,
+            "slow readers are closed only if another response waits"
+        );
         {
             let mut waiting = pin!(second.wait(None));
             assert!(poll(waiting.as_mut()).is_pending());
@@ -421,7 +511,10 @@ mod tests {
             assert!(poll(waiting.as_mut()).is_ready());
         }
         assert!(!second.needs_turn(), "it continues as a large read");
-        assert!(second.try_reserve(18 * MIB), "a response may have grown a little");
+        assert!(
+            second.try_reserve(18 * MIB),
+            "a response may have grown a little"
+        );
         assert_eq!(budget.excess(), 0);
     }
 
@@ -431,7 +524,9 @@ mod tests {
         let mut reads: Vec<_> = (0..LONG_READS_MAX)
             .map(|_| {
                 let mut read = budget.reservation();
-                let Poll::Ready(turn) = poll(pin!(budget.wait_for_long_read(None))) else { panic!("there are turns") };
+                let Poll::Ready(turn) = poll(pin!(budget.wait_for_long_read(None))) else {
+                    panic!("there are turns")
+                };
                 read.begin(turn);
                 read
             })
@@ -442,7 +537,8 @@ mod tests {
         assert!(poll(other.as_mut()).is_pending());
         assert!(reads[0].admit(ResultSize::ManyKeys));
         assert!(poll(other.as_mut()).is_ready());
-        let is_large = |read: &mut Reservation| read.admit(ResultSize::AtLeast(budget.large_bytes() + 1));
+        let is_large =
+            |read: &mut Reservation| read.admit(ResultSize::AtLeast(budget.large_bytes() + 1));
         assert!(reads[1..LARGE_READS_MAX].iter_mut().all(is_large));
         assert!(!reads[LARGE_READS_MAX].admit(ResultSize::ManyKeys));
         let mut refused = reads.swap_remove(LARGE_READS_MAX);
@@ -462,7 +558,11 @@ mod tests {
         };
         let of_greedy = run_all(Some(&greedy), LONG_READS_MAX);
         assert_eq!(of_greedy.len(), LONG_READS_PER_CONNECTION);
-        assert_eq!(run_all(Some(&other), 1).len(), 1, "one connection leaves turns for others");
+        assert_eq!(
+            run_all(Some(&other), 1).len(),
+            1,
+            "one connection leaves turns for others"
+        );
         let mut inside = run_all(None, LONG_READS_MAX);
         assert_eq!(of_greedy.len() + inside.len(), LONG_READS_MAX);
         let mut next = pin!(budget.wait_for_long_read(Some(&other)));

@@ -1,5 +1,6 @@
 //! The apply thread: applies committed entries in batches and delivers the outcomes to waiting
-//! requests. The only member of a cluster applies single entries on the raft thread: see [`SharedApplyLoop`].
+//! requests. The only member of a cluster applies single entries on the raft thread: see
+//! [`SharedApplyLoop`].
 
 use std::{
     sync::Arc,
@@ -46,7 +47,8 @@ pub(crate) type InstallReceived = Box<dyn Fn(u64) -> Result<Arc<dyn Durable>, St
 
 /// The parts of the apply thread.
 pub struct ApplyLoop {
-    /// Each task with the time at which it was queued. Unlike crossbeam's channel, this one does not spin before it sleeps.
+    /// Each task with the time at which it was queued. Unlike crossbeam's channel, this one does
+    /// not spin before it sleeps.
     pub tasks: UnboundedReceiver<(Instant, ApplyTask)>,
     /// Shared with the flusher, which locks it while it closes a generation.
     pub applier: Arc<Mutex<Applier>>,
@@ -81,9 +83,15 @@ pub(crate) struct SharedApplyLoop {
 
 impl SharedApplyLoop {
     /// Returns the loop, and the work of the apply thread. That ends after the node loop.
-    pub(crate) fn new(mut apply: ApplyLoop, on_fault: impl Fn(Fault) + Send + Sync + 'static) -> (Arc<Self>, impl FnOnce()) {
+    pub(crate) fn new(
+        mut apply: ApplyLoop,
+        on_fault: impl Fn(Fault) + Send + Sync + 'static,
+    ) -> (Arc<Self>, impl FnOnce()) {
         let mut tasks = std::mem::replace(&mut apply.tasks, unbounded_channel().1);
-        let shared = Arc::new(Self { apply: Mutex::new(Some(apply)), on_fault: Box::new(on_fault) });
+        let shared = Arc::new(Self {
+            apply: Mutex::new(Some(apply)),
+            on_fault: Box::new(on_fault),
+        });
         (Arc::clone(&shared), move || {
             while let Some(task) = tasks.blocking_recv() {
                 shared.run(&mut shared.apply.lock(), |apply| apply.take(task));
@@ -96,14 +104,31 @@ impl SharedApplyLoop {
     /// For a single client, waking the apply thread would be a fifth of the CPU time of a put.
     pub(crate) fn try_apply(&self, entry: &Committed) -> bool {
         // Within one term, the only member has no other tasks than entries.
-        let is_next = |apply: &ApplyLoop| (apply.progress.index() + 1, apply.progress.term()) == (entry.index, entry.term);
-        let idle = self.apply.try_lock().filter(|apply| entry.kind == EntryKind::Proposal && apply.as_ref().is_some_and(is_next));
-        idle.map(|mut apply| self.run(&mut apply, |apply| apply.entries(std::slice::from_ref(entry), apply.clock.now())))
-            .is_some()
+        let is_next = |apply: &ApplyLoop| {
+            (apply.progress.index() + 1, apply.progress.term()) == (entry.index, entry.term)
+        };
+        let idle = self.apply.try_lock().filter(|apply| {
+            entry.kind == EntryKind::Proposal && apply.as_ref().is_some_and(is_next)
+        });
+        idle.map(|mut apply| {
+            self.run(&mut apply, |apply| {
+                apply.entries(std::slice::from_ref(entry), apply.clock.now())
+            })
+        })
+        .is_some()
     }
 
-    fn run(&self, slot: &mut Option<ApplyLoop>, work: impl FnOnce(&mut ApplyLoop) -> Result<(), Fault>) {
-        *slot = slot.take().and_then(|mut apply| work(&mut apply).map(|()| apply).map_err(&self.on_fault).ok());
+    fn run(
+        &self,
+        slot: &mut Option<ApplyLoop>,
+        work: impl FnOnce(&mut ApplyLoop) -> Result<(), Fault>,
+    ) {
+        *slot = slot.take().and_then(|mut apply| {
+            work(&mut apply)
+                .map(|()| apply)
+                .map_err(&self.on_fault)
+                .ok()
+        });
     }
 }
 
@@ -114,7 +139,9 @@ impl ApplyLoop {
     /// The [`Fault`] for which the member must stop.
     pub fn step(&mut self) -> Result<bool, Fault> {
         // A closed queue has no more tasks.
-        let Ok(task) = self.tasks.try_recv() else { return Ok(false) };
+        let Ok(task) = self.tasks.try_recv() else {
+            return Ok(false);
+        };
         let installs = matches!(task.1, ApplyTask::InstallSnapshot { .. });
         self.take(task)?;
         Ok(installs)
@@ -128,7 +155,11 @@ impl ApplyLoop {
     fn take(&mut self, (queued, task): (Instant, ApplyTask)) -> Result<(), Fault> {
         match task {
             ApplyTask::Entries(entries) => self.entries(&entries, queued),
-            ApplyTask::Leadership { term, leader, is_self } => {
+            ApplyTask::Leadership {
+                term,
+                leader,
+                is_self,
+            } => {
                 // A leader that returns after it was lost counts too. Source: etcd 3.7,
                 // `server/etcdserver/raft.go`.
                 if std::mem::replace(&mut self.leader, leader) != leader && leader != 0 {
@@ -136,7 +167,9 @@ impl ApplyLoop {
                 }
                 if leader != 0 && leader != self.known_leader {
                     self.pending_requests.leader_changed();
-                    if std::mem::replace(&mut self.known_leader, leader) != 0 && self.members.read().is_etcd_mode() {
+                    if std::mem::replace(&mut self.known_leader, leader) != 0
+                        && self.members.read().is_etcd_mode()
+                    {
                         self.pending_requests.expire_early(self.clock.now());
                     }
                 }
@@ -168,10 +201,20 @@ impl ApplyLoop {
             let entry = &entries[applied];
             applied += 1;
             let reads = |id| {
-                if self.pending_requests.has(id) { Reads::within(self.response_budget.effort_for_write()) } else { Reads::NONE }
+                if self.pending_requests.has(id) {
+                    Reads::within(self.response_budget.effort_for_write())
+                } else {
+                    Reads::NONE
+                }
             };
-            let Applied { id, operation, outcome, read_bytes, changes: changed, effects: caused } =
-                applier.apply(entry, reads)?;
+            let Applied {
+                id,
+                operation,
+                outcome,
+                read_bytes,
+                changes: changed,
+                effects: caused,
+            } = applier.apply(entry, reads)?;
             let began = std::mem::replace(&mut now, self.clock.now());
             if let Some(operation) = operation {
                 self.record_duration(entry, operation, outcome.is_ok(), now - began);
@@ -179,21 +222,30 @@ impl ApplyLoop {
             counts.outcome(&outcome);
             if id != 0 {
                 let charge = (read_bytes > 0).then(|| self.response_budget.charge(read_bytes));
-                outcomes.push((id, Delivery { outcome: Ok(outcome), charge, times: Some([committed, began, now]) }));
+                outcomes.push((
+                    id,
+                    Delivery {
+                        outcome: Ok(outcome),
+                        charge,
+                        times: Some([committed, began, now]),
+                    },
+                ));
             }
             changes.extend(changed);
             effects.extend(caused);
         }
         applier.end_batch();
         let bytes = self.backend.state().active.bytes();
-        self.flush.request_if_full(bytes, self.backend.state().active.len());
+        self.flush
+            .request_if_full(bytes, self.backend.state().active.len());
         drop(applier);
         let last = &entries[applied - 1];
         self.progress.set_role(&self.members.read(), self.member_id);
         self.progress.advance(last.index, last.term);
         counts.add_to(&self.metrics, &changes, &effects);
         if !changes.is_empty() && self.watch.active() {
-            self.watch.publish(changes.into_iter().map(Arc::new).collect());
+            self.watch
+                .publish(changes.into_iter().map(Arc::new).collect());
         }
         self.leases.applied(last.term, &effects, self.clock.now());
         self.effects(&effects);
@@ -204,7 +256,13 @@ impl ApplyLoop {
     }
 
     /// Counts the time that an entry took to apply, and logs it if it was too long.
-    fn record_duration(&self, entry: &Committed, operation: &'static str, succeeded: bool, took: Duration) {
+    fn record_duration(
+        &self,
+        entry: &Committed,
+        operation: &'static str,
+        succeeded: bool,
+        took: Duration,
+    ) {
         self.metrics.applied(operation, succeeded, took);
         let expected = self.flush.slow_apply();
         if took > expected {
@@ -217,9 +275,18 @@ impl ApplyLoop {
     fn effects(&self, effects: &[Effect]) {
         for effect in effects {
             match effect {
-                Effect::ConfChange { index, accepted, configuration } => {
-                    let (index, accepted, configuration) = (*index, *accepted, configuration.clone());
-                    self.node.progress(Progress::ConfChange { index, accepted, configuration });
+                Effect::ConfChange {
+                    index,
+                    accepted,
+                    configuration,
+                } => {
+                    let (index, accepted, configuration) =
+                        (*index, *accepted, configuration.clone());
+                    self.node.progress(Progress::ConfChange {
+                        index,
+                        accepted,
+                        configuration,
+                    });
                     // A snapshot for a new member is read from the disk, and must list that member.
                     self.flush.now();
                 }
@@ -235,13 +302,23 @@ impl ApplyLoop {
                 Effect::Compacted { revision, previous } => {
                     // The hash covers what was readable until now, so it must come before the
                     // sweep.
-                    self.compact_hashes.add(&self.backend, *revision, *previous, self.members.read().is_etcd_mode());
+                    self.compact_hashes.add(
+                        &self.backend,
+                        *revision,
+                        *previous,
+                        self.members.read().is_etcd_mode(),
+                    );
                 }
                 // Watchers read the new revisions from history.
                 Effect::MembersChanged => (self.on_members_changed)(),
-                Effect::ClusterVersion { version } => tracing::info!(cluster_version = %version, "set cluster version"),
+                Effect::ClusterVersion { version } => {
+                    tracing::info!(cluster_version = %version, "set cluster version")
+                }
                 Effect::FormatRaised { format, expiring } => {
-                    tracing::info!(format, "raised the format of the cluster; earlier builds cannot join it any more");
+                    tracing::info!(
+                        format,
+                        "raised the format of the cluster; earlier builds cannot join it any more"
+                    );
                     if !expiring.is_empty() {
                         let (count, first) = (expiring.len(), &expiring[..expiring.len().min(100)]);
                         tracing::warn!(
@@ -254,7 +331,9 @@ impl ApplyLoop {
                 Effect::AlarmRaised { kind, member } => {
                     tracing::warn!(alarm = ?kind, member_id = %format!("{member:x}"), "alarm raised");
                 }
-                Effect::LeaseGranted { .. } | Effect::LeaseRevoked { .. } | Effect::LeaseCheckpointed { .. } => {}
+                Effect::LeaseGranted { .. }
+                | Effect::LeaseRevoked { .. }
+                | Effect::LeaseCheckpointed { .. } => {}
             }
         }
     }
@@ -272,7 +351,10 @@ impl ApplyLoop {
         // After a fault this stays at 1, because the member stops during the installation.
         self.metrics.snapshot_apply_in_progress.set(1);
         let mut applier = self.applier.lock();
-        let installed = self.metrics.snap_fsync_duration.observe_closure_duration(|| (self.install_received)(index));
+        let installed = self
+            .metrics
+            .snap_fsync_duration
+            .observe_closure_duration(|| (self.install_received)(index));
         let durable = installed.map_err(|error| Fault::Received { index, error })?;
         let revisions = StoredRevisions::read(durable.read()?.as_ref())?;
         let had_authentication = applier.has_authentication();
@@ -284,7 +366,10 @@ impl ApplyLoop {
         }
         let applied = applier.applied().clone();
         drop(applier);
-        assert!(applied.index >= index, "a received state is at least as new as its message");
+        assert!(
+            applied.index >= index,
+            "a received state is at least as new as its message"
+        );
         self.progress.set_role(&self.members.read(), self.member_id);
         self.progress.advance(applied.index, applied.term);
         self.leases.reload();

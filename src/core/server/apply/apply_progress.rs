@@ -28,7 +28,10 @@ impl ApplyProgress {
 
     /// Records whether this member is a learner among `members`.
     pub(crate) fn set_role(&self, members: &Membership, id: u64) {
-        self.is_learner.store(members.get(id).is_some_and(|member| member.is_learner), Ordering::SeqCst);
+        self.is_learner.store(
+            members.get(id).is_some_and(|member| member.is_learner),
+            Ordering::SeqCst,
+        );
     }
 
     pub(crate) fn is_learner(&self) -> bool {

@@ -1,6 +1,7 @@
 //! Applies committed entries to the state machine.
 //!
-//! - [`apply_loop`] is the thread. It delivers the outcomes to requests and the changes to watchers.
+//! - [`apply_loop`] is the thread. It delivers the outcomes to requests and the changes to
+//!   watchers.
 //! - [`apply_progress`] lets requests wait until an index is applied.
 
 pub(crate) mod apply_loop;

@@ -2,7 +2,8 @@
 //!
 //! - Each kind of item has its own queue and limit, so one kind cannot displace another.
 //! - Adding an item wakes the loop only if it sleeps.
-//! - Reports of progress, and reads that must wait for a round, do not wake it. The next turn finds them.
+//! - Reports of progress, and reads that must wait for a round, do not wake it. The next turn finds
+//!   them.
 
 use std::{
     sync::{Arc, atomic::AtomicBool},
@@ -76,7 +77,11 @@ struct Load {
 impl Load {
     /// Counts a message if it fits.
     fn add(&mut self, message: &wire::Message, max: Self) -> bool {
-        let bytes: usize = message.entries.iter().map(|entry| entry.data.len() + entry.context.len()).sum();
+        let bytes: usize = message
+            .entries
+            .iter()
+            .map(|entry| entry.data.len() + entry.context.len())
+            .sum();
         let fits = self.messages < max.messages && self.bytes + bytes <= max.bytes;
         if fits {
             self.messages += 1;
@@ -175,7 +180,9 @@ pub(crate) enum MailboxError {
 impl Mailbox {
     pub(crate) fn queue_proposal(&self, id: u64, data: Bytes) -> Result<(), MailboxError> {
         self.put(|inbox| {
-            if inbox.proposals.len() >= PROPOSALS_MAX || inbox.proposal_bytes + data.len() > PROPOSAL_BYTES_MAX {
+            if inbox.proposals.len() >= PROPOSALS_MAX
+                || inbox.proposal_bytes + data.len() > PROPOSAL_BYTES_MAX
+            {
                 return Err(MailboxError::Full);
             }
             inbox.proposal_bytes += data.len();
@@ -211,12 +218,19 @@ impl Mailbox {
         let _ = self.put(|inbox| {
             for message in messages {
                 let fits = match message.r#type {
-                    message_type::APPEND if !message.entries.is_empty() => {
-                        inbox.appends.add(&message, Load { messages: APPENDS_MAX, bytes: APPEND_BYTES_MAX })
-                    }
+                    message_type::APPEND if !message.entries.is_empty() => inbox.appends.add(
+                        &message,
+                        Load {
+                            messages: APPENDS_MAX,
+                            bytes: APPEND_BYTES_MAX,
+                        },
+                    ),
                     // Forwarded proposals always fit, as long as each follower keeps to its limit.
                     message_type::PROPOSE => {
-                        let (messages, bytes) = (FOLLOWERS_MAX * FORWARDED_MAX, FOLLOWERS_MAX * FORWARDED_BYTES_MAX);
+                        let (messages, bytes) = (
+                            FOLLOWERS_MAX * FORWARDED_MAX,
+                            FOLLOWERS_MAX * FORWARDED_BYTES_MAX,
+                        );
                         inbox.forwarded.add(&message, Load { messages, bytes })
                     }
                     _ => inbox.messages.len() < MESSAGES_MAX,
@@ -271,13 +285,20 @@ impl Mailbox {
         self.shared.lock().inbox.flushed = Some(state);
     }
 
-    fn put(&self, put: impl FnOnce(&mut Inbox) -> Result<(), MailboxError>) -> Result<(), MailboxError> {
+    fn put(
+        &self,
+        put: impl FnOnce(&mut Inbox) -> Result<(), MailboxError>,
+    ) -> Result<(), MailboxError> {
         let mut shared = self.shared.lock();
         if shared.closed {
             return Err(MailboxError::Closed);
         }
         put(&mut shared.inbox)?;
-        let waker = if shared.inbox.wants_attention(shared.wake_on) { shared.waker.take() } else { None };
+        let waker = if shared.inbox.wants_attention(shared.wake_on) {
+            shared.waker.take()
+        } else {
+            None
+        };
         drop(shared);
         waker.into_iter().for_each(Waker::wake);
         Ok(())
@@ -328,14 +349,27 @@ mod tests {
         let mut inbox = Inbox::default();
         mailbox.take(&mut inbox);
         assert_eq!(inbox.proposal_ids, [0, 1, 2]);
-        assert_eq!((inbox.proposals.len(), inbox.applied, inbox.controls.len()), (3, 7, 1));
+        assert_eq!(
+            (inbox.proposals.len(), inbox.applied, inbox.controls.len()),
+            (3, 7, 1)
+        );
     }
 
     #[test]
     fn applied_progress_wakes_only_when_requested() {
         let mailbox = Mailbox::default();
         for applied in [false, true] {
-            assert!(mailbox.poll_work(&Context::from_waker(Waker::noop()), WakeOn { applied, ..WakeOn::default() }).is_pending());
+            assert!(
+                mailbox
+                    .poll_work(
+                        &Context::from_waker(Waker::noop()),
+                        WakeOn {
+                            applied,
+                            ..WakeOn::default()
+                        }
+                    )
+                    .is_pending()
+            );
             mailbox.applied(1);
             assert_eq!(mailbox.shared.lock().waker.is_none(), applied);
             mailbox.take(&mut Inbox::default());
@@ -348,20 +382,43 @@ mod tests {
         let half = Bytes::from(vec![0; PROPOSAL_BYTES_MAX / 2]);
         mailbox.queue_proposal(1, half.clone()).unwrap();
         mailbox.queue_proposal(2, half.clone()).unwrap();
-        assert_eq!(mailbox.queue_proposal(3, "x".into()), Err(MailboxError::Full));
+        assert_eq!(
+            mailbox.queue_proposal(3, "x".into()),
+            Err(MailboxError::Full)
+        );
         let with_entry = |r#type, data| {
-            let entries = vec![wire::Entry { data, ..Default::default() }];
-            wire::Message { r#type, entries, ..Default::default() }
+            let entries = vec![wire::Entry {
+                data,
+                ..Default::default()
+            }];
+            wire::Message {
+                r#type,
+                entries,
+                ..Default::default()
+            }
         };
         let append = with_entry(message_type::APPEND, half);
-        mailbox.deliver(vec![append.clone(), append.clone(), append, wire::Message::default()]);
+        mailbox.deliver(vec![
+            append.clone(),
+            append.clone(),
+            append,
+            wire::Message::default(),
+        ]);
         let passed_on = with_entry(message_type::PROPOSE, vec![0; FORWARDED_BYTES_MAX].into());
         mailbox.deliver(vec![passed_on; FOLLOWERS_MAX]);
         let mut inbox = Inbox::default();
         mailbox.take(&mut inbox);
-        let kinds: Vec<_> = inbox.messages.iter().map(|message| message.r#type).collect();
+        let kinds: Vec<_> = inbox
+            .messages
+            .iter()
+            .map(|message| message.r#type)
+            .collect();
         assert_eq!(kinds[..3], [message_type::APPEND, message_type::APPEND, 0]);
-        assert_eq!(kinds[3..], [message_type::PROPOSE; FOLLOWERS_MAX], "what followers pass on is not dropped for appends");
+        assert_eq!(
+            kinds[3..],
+            [message_type::PROPOSE; FOLLOWERS_MAX],
+            "what followers pass on is not dropped for appends"
+        );
         inbox.clear();
         mailbox.queue_proposal(3, "x".into()).unwrap();
     }
@@ -371,6 +428,9 @@ mod tests {
         let mailbox = Mailbox::default();
         mailbox.queue_proposal(1, "x".into()).unwrap();
         assert_eq!(mailbox.close().proposal_ids, [1]);
-        assert_eq!(mailbox.queue_proposal(2, "x".into()), Err(MailboxError::Closed));
+        assert_eq!(
+            mailbox.queue_proposal(2, "x".into()),
+            Err(MailboxError::Closed)
+        );
     }
 }

@@ -37,7 +37,9 @@ impl LogStore for MeasuredLog {
         self.metrics.wal_fsync_duration.observe(seconds);
         self.metrics.wal_write_duration.observe(seconds);
         let entries = writes.iter().flat_map(|write| &write.entries);
-        self.metrics.wal_write_bytes.add(entries.map(|entry| entry.data.len() as i64).sum());
+        self.metrics
+            .wal_write_bytes
+            .add(entries.map(|entry| entry.data.len() as i64).sum());
         written
     }
 }

@@ -60,7 +60,11 @@ impl PublishedStatus {
     /// Publishes the status. This must happen before any effect of `status` leaves this member. So
     /// an acknowledged write is never above the published commit index.
     pub(crate) fn update(&self, status: &Status, is_alone: bool) {
-        let lone = if status.decides_alone { status.committed } else { 0 };
+        let lone = if status.decides_alone {
+            status.committed
+        } else {
+            0
+        };
         self.lone_read_index.store(lone, Ordering::SeqCst);
         self.committed.store(status.committed, Ordering::Release);
         self.term.store(status.term, Ordering::Release);
@@ -86,7 +90,11 @@ impl NodeHandle {
     /// A handle without a node loop.
     pub(crate) fn disconnected() -> Self {
         let (_, leadership) = watch::channel(Leadership::default());
-        Self { mailbox: Arc::default(), published: Arc::default(), leadership }
+        Self {
+            mailbox: Arc::default(),
+            published: Arc::default(),
+            leadership,
+        }
     }
 }
 
@@ -97,13 +105,26 @@ impl NodeHandle {
     /// timeout. An accepted proposal can still be lost with its leader, so the caller needs
     /// its own deadline.
     pub(crate) fn queue_proposal(&self, id: u64, data: Bytes) -> Result<(), Unavailable> {
-        self.mailbox.queue_proposal(id, data).map_err(Unavailable::from)
+        self.mailbox
+            .queue_proposal(id, data)
+            .map_err(Unavailable::from)
     }
 
     /// Queues a membership change; `id` as in [`Self::queue_proposal`]. It waits until earlier
     /// changes are applied.
-    pub(crate) fn queue_change(&self, id: u64, change: MembershipChange, context: Bytes) -> Result<(), Unavailable> {
-        self.mailbox.queue_change(ProposedChange { id, change, context }).map_err(Unavailable::from)
+    pub(crate) fn queue_change(
+        &self,
+        id: u64,
+        change: MembershipChange,
+        context: Bytes,
+    ) -> Result<(), Unavailable> {
+        self.mailbox
+            .queue_change(ProposedChange {
+                id,
+                change,
+                context,
+            })
+            .map_err(Unavailable::from)
     }
 
     /// Returns how much of the log each member has. `None` if this member does not lead or is
@@ -114,8 +135,8 @@ impl NodeHandle {
         answer.await.ok().flatten()
     }
 
-    /// Returns an index that covers every write acknowledged before `is_closed` is set, which happens
-    /// during this call. A member that has applied it may answer the read.
+    /// Returns an index that covers every write acknowledged before `is_closed` is set, which
+    /// happens during this call. A member that has applied it may answer the read.
     ///
     /// Waits for a leader and retries every half second. The caller gives up by dropping the
     /// future.
@@ -170,11 +191,21 @@ impl NodeHandle {
     pub fn progress(&self, progress: Progress) {
         match progress {
             Progress::Applied(index) => self.mailbox.applied(index),
-            Progress::ConfChange { index, accepted, configuration } => {
-                self.mailbox.control(Control::ConfChange { index, accepted, configuration });
+            Progress::ConfChange {
+                index,
+                accepted,
+                configuration,
+            } => {
+                self.mailbox.control(Control::ConfChange {
+                    index,
+                    accepted,
+                    configuration,
+                });
             }
             Progress::Flushed(state) => self.mailbox.flushed(state),
-            Progress::SnapshotInstalled(state) => self.mailbox.control(Control::SnapshotInstalled(state)),
+            Progress::SnapshotInstalled(state) => {
+                self.mailbox.control(Control::SnapshotInstalled(state))
+            }
         }
     }
 

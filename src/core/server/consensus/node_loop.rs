@@ -1,5 +1,6 @@
-//! The node loop: runs consensus as a task of the thread "raft". That thread also has the connections to
-//! the other members, so a message passes between the loop and its socket without waking a thread.
+//! The node loop: runs consensus as a task of the thread "raft". That thread also has the
+//! connections to the other members, so a message passes between the loop and its socket without
+//! waking a thread.
 //!
 //! One turn ([`NodeLoop::turn`]):
 //! 1. Take everything from the mailbox.
@@ -7,8 +8,8 @@
 //! 3. Carry out the node's effects until there are none. Messages to other members and committed
 //!    entries are sent before the log is written.
 //!
-//! With other members, the thread "wal" writes the log while the loop continues. The only member writes
-//! the log in the turn itself. Requests that arrive during the sync form the next batch.
+//! With other members, the thread "wal" writes the log while the loop continues. The only member
+//! writes the log in the turn itself. Requests that arrive during the sync form the next batch.
 
 mod changes;
 mod commit_notices;
@@ -33,8 +34,8 @@ use tokio::{
 };
 
 use self::{
-    changes::QueuedChanges, commit_notices::CommitNotices, forwarded::ForwardedProposals, queued_proposals::QueuedProposals,
-    reads::PendingReads, stalled_disk::StalledDisk,
+    changes::QueuedChanges, commit_notices::CommitNotices, forwarded::ForwardedProposals,
+    queued_proposals::QueuedProposals, reads::PendingReads, stalled_disk::StalledDisk,
 };
 use super::{
     mailbox::{Control, Inbox, Mailbox, WakeOn},
@@ -47,7 +48,8 @@ use crate::{
     server::{metrics::Metrics, unavailable::Unavailable},
 };
 use quorate_raft::{
-    AppliedState, Committed, Configuration, Effects, Leadership, LogFault, LogStore, LogWrite, Node, NodeOptions, Role, recover,
+    AppliedState, Committed, Configuration, Effects, Leadership, LogFault, LogStore, LogWrite,
+    Node, NodeOptions, Role, recover,
 };
 use quorate_state::apply::Proposal;
 use quorate_storage::wal::{LogWriter, panic_text};
@@ -130,7 +132,8 @@ pub struct NodeLoop {
     published: Arc<PublishedStatus>,
     leadership: watch::Sender<Leadership>,
     wiring: Wiring,
-    /// Applies an entry at once if it can. Only a member that is alone uses it, because it sends no heartbeats.
+    /// Applies an entry at once if it can. Only a member that is alone uses it, because it sends no
+    /// heartbeats.
     pub(crate) try_apply: Box<dyn Fn(&Committed) -> bool + Send>,
     queued_proposals: QueuedProposals,
     forwarded: ForwardedProposals,
@@ -173,7 +176,11 @@ impl NodeLoop {
         let mailbox = Arc::new(Mailbox::default());
         let published = Arc::new(PublishedStatus::default());
         let (leadership_out, leadership) = watch::channel(Leadership::default());
-        let handle = NodeHandle { mailbox: Arc::clone(&mailbox), published: Arc::clone(&published), leadership };
+        let handle = NodeHandle {
+            mailbox: Arc::clone(&mailbox),
+            published: Arc::clone(&published),
+            leadership,
+        };
         let node = Node::new(options.node, Arc::clone(&log), &state, applied);
         let now = wiring.clock.now();
         let node_loop = Self {
@@ -210,7 +217,8 @@ impl NodeLoop {
         self.node.set_removed();
     }
 
-    /// Runs turns until [`NodeHandle::stop`] or a fault. `fault` receives the text for the operator.
+    /// Runs turns until [`NodeHandle::stop`] or a fault. `fault` receives the text for the
+    /// operator.
     pub async fn run(mut self, handle: NodeHandle, fault: impl FnOnce(String)) {
         let ended = AssertUnwindSafe(self.run_turns()).catch_unwind().await;
         let writer = self.writer.take();
@@ -218,9 +226,14 @@ impl NodeLoop {
         match ended {
             Ok(Ok(())) => {}
             Ok(Err(log_fault)) => fault(log_fault.to_string()),
-            Err(panic) => fault(format!("consensus broke an invariant: {}; {:?}", panic_text(&*panic), handle.status())),
+            Err(panic) => fault(format!(
+                "consensus broke an invariant: {}; {:?}",
+                panic_text(&*panic),
+                handle.status()
+            )),
         }
-        // This waits for the disk, which must not block the links. The writer reports its own panics.
+        // This waits for the disk, which must not block the links. The writer reports its own
+        // panics.
         let _ = spawn_blocking(|| drop(writer)).await;
     }
 
@@ -228,14 +241,19 @@ impl NodeLoop {
         self.begin()?;
         while self.turn()? == Turn::Continue {
             if self.node.has_more_to_send() {
-                // The next turn reads the log for a follower. The links must send and receive all else first.
+                // The next turn reads the log for a follower. The links must send and receive all
+                // else first.
                 sleep(Duration::from_millis(1)).await;
             } else if self.has_work() {
                 yield_now().await;
             } else {
                 let (mailbox, wake_on) = (&self.mailbox, self.wakes_on());
                 // After a timeout, a turn is due as well.
-                let _ = timeout_at(self.next_turn().into(), poll_fn(|cx| mailbox.poll_work(cx, wake_on))).await;
+                let _ = timeout_at(
+                    self.next_turn().into(),
+                    poll_fn(|cx| mailbox.poll_work(cx, wake_on)),
+                )
+                .await;
             }
         }
         Ok(())
@@ -257,12 +275,17 @@ impl NodeLoop {
 
     /// When the next turn is due, even if the mailbox stays empty.
     pub fn next_turn(&self) -> Instant {
-        self.commit_notices.due().map_or(self.next_tick, |due| due.min(self.next_tick))
+        self.commit_notices
+            .due()
+            .map_or(self.next_tick, |due| due.min(self.next_tick))
     }
 
     fn wakes_on(&self) -> WakeOn {
         let must_elect = self.is_sole_voter && self.node.status().role != Role::Leader;
-        WakeOn { applied: must_elect || self.backlog.is_full(), reads: !self.reads.has_round() }
+        WakeOn {
+            applied: must_elect || self.backlog.is_full(),
+            reads: !self.reads.has_round(),
+        }
     }
 
     /// Takes everything from the mailbox and does one turn, without waiting.
@@ -317,8 +340,14 @@ impl NodeLoop {
                         self.writing = 0;
                     }
                 }
-                Control::ConfChange { index, accepted, configuration } => {
-                    let configuration = self.node.conf_change_applied(index, accepted, &configuration);
+                Control::ConfChange {
+                    index,
+                    accepted,
+                    configuration,
+                } => {
+                    let configuration =
+                        self.node
+                            .conf_change_applied(index, accepted, &configuration);
                     self.configuration_changed(&configuration);
                 }
                 Control::SnapshotInstalled(state) => {
@@ -355,25 +384,38 @@ impl NodeLoop {
 
     fn configuration_changed(&mut self, configuration: &Configuration) {
         let id = self.options.node.id;
-        (self.is_sole_voter, self.is_alone) = (configuration.is_sole_voter(id), configuration.is_alone(id));
+        (self.is_sole_voter, self.is_alone) =
+            (configuration.is_sole_voter(id), configuration.is_alone(id));
         self.alone_since_index = self.node.status().committed;
     }
 
     fn publish_status(&self) {
         let status = self.node.status();
-        self.published.update(&status, self.is_alone && status.applied >= self.alone_since_index);
+        self.published.update(
+            &status,
+            self.is_alone && status.applied >= self.alone_since_index,
+        );
     }
 
     fn take_messages(&mut self, inbox: &mut Inbox) {
         self.node.unix_millis = self.wiring.clock.unix_millis();
         for message in inbox.messages.drain(..) {
             // The leader sends dropped entries again. By then the state machine may have caught up.
-            if message.r#type == message_type::APPEND && !message.entries.is_empty() && self.backlog.is_full() {
+            if message.r#type == message_type::APPEND
+                && !message.entries.is_empty()
+                && self.backlog.is_full()
+            {
                 continue;
             }
-            let state = message.snapshot.as_ref().filter(|_| message.r#type == message_type::SNAPSHOT).map(|state| state.index);
+            let state = message
+                .snapshot
+                .as_ref()
+                .filter(|_| message.r#type == message_type::SNAPSHOT)
+                .map(|state| state.index);
             let proposals = self.node.step(message);
-            inbox.proposal_ids.extend(std::iter::repeat_n(0, proposals.len()));
+            inbox
+                .proposal_ids
+                .extend(std::iter::repeat_n(0, proposals.len()));
             inbox.proposals.extend(proposals);
             if let Some(index) = state.filter(|&index| !self.node.installs_snapshot(index)) {
                 (self.wiring.snapshot_refused)(index);
@@ -395,7 +437,12 @@ impl NodeLoop {
             self.wiring.metrics.slow_read_indexes.inc();
             self.node.read_index(request);
         }
-        for id in self.queued_proposals.expire(now).into_iter().chain(self.queued_changes.expire(now)) {
+        for id in self
+            .queued_proposals
+            .expire(now)
+            .into_iter()
+            .chain(self.queued_changes.expire(now))
+        {
             (self.wiring.dropped)(id, Unavailable::Timeout);
         }
         self.forwarded.expire(now);
@@ -423,7 +470,9 @@ impl NodeLoop {
     fn submit_waiting(&mut self, now: Instant) -> bool {
         let mut offered = self.offer_proposals();
         let node = &mut self.node;
-        offered |= self.queued_changes.offer(|change, context| node.propose_change(change, context));
+        offered |= self
+            .queued_changes
+            .offer(|change, context| node.propose_change(change, context));
         if self.reads.is_idle() {
             return offered;
         }
@@ -449,7 +498,8 @@ impl NodeLoop {
             }
         }
         let node = &mut self.node;
-        self.queued_changes.offer(|change, context| node.propose_change(change, context));
+        self.queued_changes
+            .offer(|change, context| node.propose_change(change, context));
     }
 
     /// Offers queued proposals to the node. Returns whether it accepted any.
@@ -457,7 +507,8 @@ impl NodeLoop {
         let (node, forwarded) = (&mut self.node, &mut self.forwarded);
         let leads = node.status().role == Role::Leader;
         self.queued_proposals.offer(|owners, proposals| {
-            if !leads && !forwarded.has_capacity_for(proposals) || node.propose(proposals).is_err() {
+            if !leads && !forwarded.has_capacity_for(proposals) || node.propose(proposals).is_err()
+            {
                 return false;
             }
             if !leads {
@@ -470,7 +521,9 @@ impl NodeLoop {
 
     /// Transfers leadership to a member with a working disk if this member's disk is stalled.
     fn transfer_if_disk_stalled(&mut self, now: Instant) {
-        let Some(stalled) = self.stalled_disk.find_stall(now) else { return };
+        let Some(stalled) = self.stalled_disk.find_stall(now) else {
+            return;
+        };
         if let Some(target) = self.node.successor_of_stalled_leader(stalled.last_index) {
             tracing::warn!(stalled_for = ?stalled.duration, target = %format!("{target:x}"), "the disk of the raft log is stalled; transferring leadership");
             self.node.transfer_leader(target);
@@ -480,7 +533,11 @@ impl NodeLoop {
     /// Starts the transfer of leadership of a stopping leader. Returns whether the loop must
     /// continue for it.
     fn begin_transfer(&mut self, transfer: bool, now: Instant) -> bool {
-        let target = if transfer { self.node.transfer_target() } else { None };
+        let target = if transfer {
+            self.node.transfer_target()
+        } else {
+            None
+        };
         let Some(target) = target else { return false };
         self.node.transfer_leader(target);
         self.transfer_deadline.get_or_insert(now + TRANSFER_TIMEOUT);
@@ -490,22 +547,35 @@ impl NodeLoop {
     fn handle_effects(&mut self) -> Result<(), LogFault> {
         loop {
             self.node.hold_committed(self.backlog.is_full());
-            let Some(effects) = self.node.poll() else { break };
+            let Some(effects) = self.node.poll() else {
+                break;
+            };
             self.publish_status();
-            let Effects { mut send, write, committed, install_snapshot, reads, leadership } = effects;
+            let Effects {
+                mut send,
+                write,
+                committed,
+                install_snapshot,
+                reads,
+                leadership,
+            } = effects;
             if let Some(leadership) = leadership {
                 self.leadership_changed(leadership);
             }
             if !send.is_empty() {
                 // A member must learn of its removal before the link to it is closed.
                 if !self.node.has_pending_change() {
-                    self.commit_notices.delay(&mut send, self.wiring.clock.now());
+                    self.commit_notices
+                        .delay(&mut send, self.wiring.clock.now());
                 }
                 self.wiring.transport.send(send);
             }
             self.send_to_apply(committed);
             if let Some(point) = install_snapshot {
-                (self.wiring.apply)(ApplyTask::InstallSnapshot { index: point.index, term: point.term });
+                (self.wiring.apply)(ApplyTask::InstallSnapshot {
+                    index: point.index,
+                    term: point.term,
+                });
             }
             for read in reads {
                 self.reads.answer(read);
@@ -521,9 +591,15 @@ impl NodeLoop {
     fn send_to_apply(&mut self, committed: Vec<Committed>) {
         let Some(last) = committed.last() else { return };
         if !self.forwarded.is_empty() {
-            committed.iter().filter_map(|entry| Proposal::id_of(&entry.data)).for_each(|id| self.forwarded.committed(id));
+            committed
+                .iter()
+                .filter_map(|entry| Proposal::id_of(&entry.data))
+                .for_each(|id| self.forwarded.committed(id));
         }
-        self.backlog.push(last.index, committed.iter().map(|entry| entry.data.len()).sum());
+        self.backlog.push(
+            last.index,
+            committed.iter().map(|entry| entry.data.len()).sum(),
+        );
         if !(self.is_alone && committed.len() == 1 && (self.try_apply)(last)) {
             (self.wiring.apply)(ApplyTask::Entries(committed));
         }
@@ -540,23 +616,39 @@ impl NodeLoop {
             let mailbox = Arc::clone(&self.mailbox);
             let done = move |result| mailbox.control(Control::Persisted(result));
             let started = (self.wiring.start_writer)(Box::new(done));
-            self.writer = Some(started.map_err(|error| LogFault::Io { place: self.log.place(), detail: error.to_string() })?);
+            self.writer = Some(started.map_err(|error| LogFault::Io {
+                place: self.log.place(),
+                detail: error.to_string(),
+            })?);
         }
         let writer = self.writer.as_mut().expect("just started");
         self.writing = number;
         let bytes = write.entries.iter().map(|entry| entry.data.len()).sum();
-        self.stalled_disk.writing(number, self.node.status().last_index, bytes, self.wiring.clock.now());
+        self.stalled_disk.writing(
+            number,
+            self.node.status().last_index,
+            bytes,
+            self.wiring.clock.now(),
+        );
         writer.write(write);
         Ok(())
     }
 
     fn leadership_changed(&mut self, leadership: Leadership) {
-        let Leadership { term, leader, is_self } = leadership;
+        let Leadership {
+            term,
+            leader,
+            is_self,
+        } = leadership;
         tracing::info!(term, leader = %format!("{leader:x}"), is_self, "leadership changed");
         self.reads.leader_changed(leader);
         self.forwarded.clear();
         self.leadership.send_replace(leadership);
-        (self.wiring.apply)(ApplyTask::Leadership { term, leader, is_self });
+        (self.wiring.apply)(ApplyTask::Leadership {
+            term,
+            leader,
+            is_self,
+        });
     }
 
     /// Ends all waiting requests with an error.
@@ -564,7 +656,13 @@ impl NodeLoop {
         let left = self.mailbox.close();
         self.reads.fail(Unavailable::Stopped);
         let changes = left.changes.into_iter().map(|change| change.id);
-        for id in self.queued_proposals.drain().chain(self.queued_changes.drain()).chain(left.proposal_ids).chain(changes) {
+        for id in self
+            .queued_proposals
+            .drain()
+            .chain(self.queued_changes.drain())
+            .chain(left.proposal_ids)
+            .chain(changes)
+        {
             (self.wiring.dropped)(id, Unavailable::Stopped);
         }
         // Dropping the writer finishes its queued writes.
@@ -617,7 +715,11 @@ mod tests {
     fn missed_ticks_are_limited_after_a_pause() {
         let (due, tick) = (Instant::now(), Duration::from_millis(100));
         assert_eq!(ticks_due(due, due, tick), (1, due + tick));
-        assert_eq!(ticks_due(due + tick / 2, due, tick), (1, due + tick), "being late once doesn't shift the later ones");
+        assert_eq!(
+            ticks_due(due + tick / 2, due, tick),
+            (1, due + tick),
+            "being late once doesn't shift the later ones"
+        );
         assert_eq!(ticks_due(due + tick, due, tick), (2, due + tick * 2));
         let late = due + tick * 1000;
         assert_eq!(ticks_due(late, due, tick), (MISSED_TICKS_MAX, late + tick));

@@ -28,8 +28,8 @@ use crate::{
     server::unavailable::Unavailable,
 };
 use quorate_raft::{
-    AppliedState, Configuration, EntryKind, LogEntry, LogFault, LogState, LogStore, LogWrite, MembershipChange, NodeOptions,
-    Role, bootstrap,
+    AppliedState, Configuration, EntryKind, LogEntry, LogFault, LogState, LogStore, LogWrite,
+    MembershipChange, NodeOptions, Role, bootstrap,
 };
 use quorate_state::{
     apply::{Command, Proposal},
@@ -53,7 +53,11 @@ impl Applied {
         let deadline = Instant::now() + TIMEOUT;
         let mut seen = self.count.lock();
         while *seen < count {
-            assert!(!self.newer.wait_until(&mut seen, deadline).timed_out(), "{} of {count} entries were applied", *seen);
+            assert!(
+                !self.newer.wait_until(&mut seen, deadline).timed_out(),
+                "{} of {count} entries were applied",
+                *seen
+            );
         }
     }
 }
@@ -92,9 +96,21 @@ fn member(id: u64, voters: &[u64], log: Arc<dyn LogStore>, transport: SharedTran
     member_with(options(id), voters, log, transport)
 }
 
-fn member_with(options: LoopOptions, voters: &[u64], log: Arc<dyn LogStore>, transport: SharedTransport) -> Member {
+fn member_with(
+    options: LoopOptions,
+    voters: &[u64],
+    log: Arc<dyn LogStore>,
+    transport: SharedTransport,
+) -> Member {
     if log.state().unwrap().is_empty() {
-        bootstrap(&*log, voters.iter().map(|&id| (id, Bytes::copy_from_slice(&id.to_be_bytes()))).collect()).unwrap();
+        bootstrap(
+            &*log,
+            voters
+                .iter()
+                .map(|&id| (id, Bytes::copy_from_slice(&id.to_be_bytes())))
+                .collect(),
+        )
+        .unwrap();
     }
     let (tasks_in, tasks) = unbounded();
     let (dropped_in, dropped) = unbounded();
@@ -111,20 +127,34 @@ fn member_with(options: LoopOptions, voters: &[u64], log: Arc<dyn LogStore>, tra
 
     let (handle, raft) = NodeLoop::new(options, log, AppliedState::default(), wiring).unwrap();
     let raft = raft.run(handle.clone(), move |text| faults_in.send(text).unwrap());
-    let raft = thread::spawn(|| tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap().block_on(raft));
+    let raft = thread::spawn(|| {
+        tokio::runtime::Builder::new_current_thread()
+            .enable_time()
+            .build()
+            .unwrap()
+            .block_on(raft)
+    });
     let applied = Arc::new(Applied::default());
     let consumer = thread::spawn({
         let (handle, applied) = (handle.clone(), Arc::clone(&applied));
         move || consume(&tasks, &handle, &applied)
     });
-    Member { handle, applied, dropped, faults, threads: vec![raft, consumer] }
+    Member {
+        handle,
+        applied,
+        dropped,
+        faults,
+        threads: vec![raft, consumer],
+    }
 }
 
 fn consume(tasks: &Receiver<ApplyTask>, handle: &NodeHandle, applied: &Applied) {
     let mut state = AppliedState::default();
     let mut flushed = 0;
     for task in tasks {
-        let ApplyTask::Entries(entries) = task else { continue };
+        let ApplyTask::Entries(entries) = task else {
+            continue;
+        };
         let mut proposals = 0;
         for entry in entries {
             assert_eq!(entry.index, state.index + 1);
@@ -132,7 +162,11 @@ fn consume(tasks: &Receiver<ApplyTask>, handle: &NodeHandle, applied: &Applied) 
             if entry.kind == EntryKind::ConfChange {
                 let id = u64::from_be_bytes(entry.data[..8].try_into().unwrap());
                 let is_learner = entry.data.len() > 8;
-                let change = if is_learner { MembershipChange::AddLearner(id) } else { MembershipChange::AddVoter(id) };
+                let change = if is_learner {
+                    MembershipChange::AddLearner(id)
+                } else {
+                    MembershipChange::AddVoter(id)
+                };
                 state.configuration = state.configuration.after(change);
                 handle.progress(Progress::ConfChange {
                     index: entry.index,
@@ -165,7 +199,11 @@ impl Member {
     fn wait_until(&self, what: &str, reached: impl Fn(&NodeHandle) -> bool) {
         let deadline = Instant::now() + TIMEOUT;
         while !reached(&self.handle) {
-            assert!(Instant::now() < deadline, "{what}: {:?}", self.handle.status());
+            assert!(
+                Instant::now() < deadline,
+                "{what}: {:?}",
+                self.handle.status()
+            );
             thread::park_timeout(Duration::from_millis(1));
         }
     }
@@ -201,7 +239,17 @@ impl Transport for Switch {
 fn cluster() -> (Arc<Switch>, BTreeMap<u64, Member>) {
     let switch = Arc::new(Switch::default());
     let members: BTreeMap<_, _> = (1..=3)
-        .map(|id| (id, member(id, &[1, 2, 3], Arc::new(MemoryLog::default()), Arc::clone(&switch) as SharedTransport)))
+        .map(|id| {
+            (
+                id,
+                member(
+                    id,
+                    &[1, 2, 3],
+                    Arc::new(MemoryLog::default()),
+                    Arc::clone(&switch) as SharedTransport,
+                ),
+            )
+        })
         .collect();
     for (&id, member) in &members {
         switch.members.lock().insert(id, member.handle.clone());
@@ -214,8 +262,12 @@ fn leader_of(members: &BTreeMap<u64, Member>) -> u64 {
     first.wait_until("a leader that all know", |_| {
         let leader = first.handle.status().leader;
         leader != 0
-            && members.values().all(|member| member.handle.status().leader == leader)
-            && members.get(&leader).is_some_and(|leader| leader.handle.status().role == Role::Leader)
+            && members
+                .values()
+                .all(|member| member.handle.status().leader == leader)
+            && members
+                .get(&leader)
+                .is_some_and(|leader| leader.handle.status().role == Role::Leader)
     });
     first.handle.status().leader
 }
@@ -230,7 +282,9 @@ fn single_member_applies_ten_thousand_entries_in_order() {
     let directory = tempfile::tempdir().unwrap();
     let log = Arc::new(EngineLog::open(directory.path()).unwrap());
     let alone = member(1, &[1], log, Arc::new(NoPeers));
-    alone.wait_until("it leads at once", |handle| handle.status().role == Role::Leader && handle.status().committed == 2);
+    alone.wait_until("it leads at once", |handle| {
+        handle.status().role == Role::Leader && handle.status().committed == 2
+    });
     assert!(alone.handle.status().is_alone);
 
     let data = Bytes::from(vec![7; 256]);
@@ -240,7 +294,11 @@ fn single_member_applies_ten_thousand_entries_in_order() {
     }
     alone.applied.wait_for(10_000);
     let (cpu, clock) = (cpu_time().saturating_sub(cpu), clock.elapsed());
-    eprintln!("batched: {:?} CPU and {:?} an entry", cpu / 10_000, clock / 10_000);
+    eprintln!(
+        "batched: {:?} CPU and {:?} an entry",
+        cpu / 10_000,
+        clock / 10_000
+    );
 
     let mut latencies: Vec<_> = (0..500)
         .map(|round| {
@@ -251,10 +309,17 @@ fn single_member_applies_ten_thousand_entries_in_order() {
         })
         .collect();
     latencies.sort();
-    eprintln!("one in flight: median {:?}, p99 {:?}", latencies[250], latencies[495]);
+    eprintln!(
+        "one in flight: median {:?}, p99 {:?}",
+        latencies[250], latencies[495]
+    );
 
-    let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
-    let index = runtime.block_on(alone.handle.read_index(Default::default())).unwrap();
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .build()
+        .unwrap();
+    let index = runtime
+        .block_on(alone.handle.read_index(Default::default()))
+        .unwrap();
     assert_eq!(index, alone.applied.index.load(Ordering::Acquire));
     alone.stop(false);
     let log = EngineLog::open(directory.path()).unwrap();
@@ -266,15 +331,28 @@ fn single_member_applies_ten_thousand_entries_in_order() {
 #[test]
 fn sole_voter_with_a_learner_reads_at_its_commit_index() {
     let voter = member(1, &[1], Arc::new(MemoryLog::default()), Arc::new(NoPeers));
-    voter.wait_until("it leads alone", |handle| handle.status().role == Role::Leader && handle.status().is_alone);
+    voter.wait_until("it leads alone", |handle| {
+        handle.status().role == Role::Leader && handle.status().is_alone
+    });
     let context = [&2u64.to_be_bytes()[..], b"learner"].concat();
-    voter.handle.queue_change(7, MembershipChange::AddLearner(2), context.into()).unwrap();
+    voter
+        .handle
+        .queue_change(7, MembershipChange::AddLearner(2), context.into())
+        .unwrap();
     voter.wait_until("it is not alone", |handle| !handle.status().is_alone);
     voter.handle.queue_proposal(1, "put".into()).unwrap();
     voter.applied.wait_for(1);
-    let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
-    let index = runtime.block_on(voter.handle.read_index(Default::default())).unwrap();
-    assert_eq!(index, voter.handle.status().committed, "it still decides alone, and says how far");
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .build()
+        .unwrap();
+    let index = runtime
+        .block_on(voter.handle.read_index(Default::default()))
+        .unwrap();
+    assert_eq!(
+        index,
+        voter.handle.status().committed,
+        "it still decides alone, and says how far"
+    );
     voter.stop(false);
 }
 
@@ -296,16 +374,26 @@ fn single_member_restarts_with_its_log() {
 fn three_members_accept_proposals_and_reads_everywhere() {
     let (_switch, members) = cluster();
     leader_of(&members);
-    let runtime = tokio::runtime::Builder::new_current_thread().enable_time().build().unwrap();
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .enable_time()
+        .build()
+        .unwrap();
     for (round, member) in (1..).zip(members.values()) {
         for id in 0..100 {
             member.handle.queue_proposal(id, "put".into()).unwrap();
         }
-        members.values().for_each(|member| member.applied.wait_for(100 * round));
-        let seen = members.values().map(|member| member.applied.index.load(Ordering::Acquire)).max().unwrap();
+        members
+            .values()
+            .for_each(|member| member.applied.wait_for(100 * round));
+        let seen = members
+            .values()
+            .map(|member| member.applied.index.load(Ordering::Acquire))
+            .max()
+            .unwrap();
         for reader in members.values() {
-            let answer =
-                runtime.block_on(async { tokio::time::timeout(TIMEOUT, reader.handle.read_index(Default::default())).await });
+            let answer = runtime.block_on(async {
+                tokio::time::timeout(TIMEOUT, reader.handle.read_index(Default::default())).await
+            });
             assert!(answer.unwrap().unwrap() >= seen);
         }
     }
@@ -316,14 +404,23 @@ fn three_members_accept_proposals_and_reads_everywhere() {
 fn stopping_leader_transfers_leadership() {
     let (switch, mut members) = cluster();
     let leader = leader_of(&members);
-    members[&leader].handle.queue_proposal(1, "put".into()).unwrap();
-    members.values().for_each(|member| member.applied.wait_for(1));
+    members[&leader]
+        .handle
+        .queue_proposal(1, "put".into())
+        .unwrap();
+    members
+        .values()
+        .for_each(|member| member.applied.wait_for(1));
     let term = members[&leader].handle.status().term;
     members.remove(&leader).unwrap().stop(true);
     switch.members.lock().remove(&leader);
     let next = leader_of(&members);
     assert_ne!(next, leader);
-    assert_eq!(members[&next].handle.status().term, term + 1, "no election timed out in between");
+    assert_eq!(
+        members[&next].handle.status().term,
+        term + 1,
+        "no election timed out in between"
+    );
     members.into_values().for_each(|member| member.stop(false));
 }
 
@@ -369,34 +466,76 @@ impl LogStore for StallingLog {
 #[test]
 fn leader_with_a_stalled_disk_transfers_leadership() {
     let switch = Arc::new(Switch::default());
-    let logs: BTreeMap<u64, _> = (1..=3).map(|id| (id, Arc::new(StallingLog::default()))).collect();
+    let logs: BTreeMap<u64, _> = (1..=3)
+        .map(|id| (id, Arc::new(StallingLog::default())))
+        .collect();
     let members: BTreeMap<_, _> = logs
         .iter()
-        .map(|(&id, log)| (id, member(id, &[1, 2, 3], Arc::clone(log) as _, Arc::clone(&switch) as SharedTransport)))
+        .map(|(&id, log)| {
+            (
+                id,
+                member(
+                    id,
+                    &[1, 2, 3],
+                    Arc::clone(log) as _,
+                    Arc::clone(&switch) as SharedTransport,
+                ),
+            )
+        })
         .collect();
     for (&id, member) in &members {
         switch.members.lock().insert(id, member.handle.clone());
     }
     let leader = leader_of(&members);
-    members[&leader].handle.queue_proposal(1, "put".into()).unwrap();
-    members.values().for_each(|member| member.applied.wait_for(1));
+    members[&leader]
+        .handle
+        .queue_proposal(1, "put".into())
+        .unwrap();
+    members
+        .values()
+        .for_each(|member| member.applied.wait_for(1));
     let term = members[&leader].handle.status().term;
     logs[&leader].set_stalled(true);
-    members[&leader].handle.queue_proposal(2, "put".into()).unwrap();
+    members[&leader]
+        .handle
+        .queue_proposal(2, "put".into())
+        .unwrap();
     // The other two members have the entry and form a quorum.
-    members.iter().filter(|(id, _)| **id != leader).for_each(|(_, member)| member.applied.wait_for(2));
-    members[&leader].wait_until("another one leads", |handle| ![0, leader].contains(&handle.status().leader));
-    assert_eq!(members[&leader].handle.status().term, term + 1, "no election timed out in between");
+    members
+        .iter()
+        .filter(|(id, _)| **id != leader)
+        .for_each(|(_, member)| member.applied.wait_for(2));
+    members[&leader].wait_until("another one leads", |handle| {
+        ![0, leader].contains(&handle.status().leader)
+    });
+    assert_eq!(
+        members[&leader].handle.status().term,
+        term + 1,
+        "no election timed out in between"
+    );
     logs[&leader].set_stalled(false);
-    members[&leader].handle.queue_proposal(3, "put".into()).unwrap();
-    members.values().for_each(|member| member.applied.wait_for(3));
+    members[&leader]
+        .handle
+        .queue_proposal(3, "put".into())
+        .unwrap();
+    members
+        .values()
+        .for_each(|member| member.applied.wait_for(3));
     members.into_values().for_each(|member| member.stop(false));
 }
 
 #[test]
 fn proposal_without_a_leader_times_out() {
-    let options = LoopOptions { request_timeout: Duration::from_millis(300), ..options(1) };
-    let lonely = member_with(options, &[1, 2, 3], Arc::new(MemoryLog::default()), Arc::new(NoPeers));
+    let options = LoopOptions {
+        request_timeout: Duration::from_millis(300),
+        ..options(1)
+    };
+    let lonely = member_with(
+        options,
+        &[1, 2, 3],
+        Arc::new(MemoryLog::default()),
+        Arc::new(NoPeers),
+    );
     let sent = Instant::now();
     lonely.handle.queue_proposal(42, "put".into()).unwrap();
     assert_eq!(lonely.dropped.recv_timeout(TIMEOUT), Ok(42));
@@ -404,15 +543,28 @@ fn proposal_without_a_leader_times_out() {
     let handle = lonely.handle.clone();
     lonely.handle.queue_proposal(43, "put".into()).unwrap();
     lonely.stop(true);
-    assert_eq!(handle.queue_proposal(44, "put".into()), Err(Unavailable::Stopped));
-    let runtime = tokio::runtime::Builder::new_current_thread().build().unwrap();
-    assert_eq!(runtime.block_on(handle.read_index(Default::default())), Err(Unavailable::Stopped));
+    assert_eq!(
+        handle.queue_proposal(44, "put".into()),
+        Err(Unavailable::Stopped)
+    );
+    let runtime = tokio::runtime::Builder::new_current_thread()
+        .build()
+        .unwrap();
+    assert_eq!(
+        runtime.block_on(handle.read_index(Default::default())),
+        Err(Unavailable::Stopped)
+    );
 }
 
 #[test]
 fn failed_log_write_stops_the_member_with_a_reason() {
     let log = Arc::new(MemoryLog::default());
-    let alone = member(1, &[1], Arc::clone(&log) as Arc<dyn LogStore>, Arc::new(NoPeers));
+    let alone = member(
+        1,
+        &[1],
+        Arc::clone(&log) as Arc<dyn LogStore>,
+        Arc::new(NoPeers),
+    );
     alone.wait_until("it leads", |handle| handle.status().role == Role::Leader);
     alone.applied.wait_for(0);
     log.fail_writes();
@@ -420,14 +572,22 @@ fn failed_log_write_stops_the_member_with_a_reason() {
     let fault = alone.faults.recv_timeout(TIMEOUT).unwrap();
     assert!(fault.contains("raft log in memory"), "{fault}");
     assert_eq!(*alone.applied.count.lock(), 0, "nothing is acknowledged");
-    assert_eq!(alone.handle.queue_proposal(2, "put".into()), Err(Unavailable::Stopped));
+    assert_eq!(
+        alone.handle.queue_proposal(2, "put".into()),
+        Err(Unavailable::Stopped)
+    );
     alone.stop(false);
 }
 
 #[test]
 fn invalid_peer_message_is_dropped() {
     let alone = member(1, &[1], Arc::new(MemoryLog::default()), Arc::new(NoPeers));
-    alone.handle.deliver(vec![wire::Message { r#type: 77, to: 1, from: 2, ..Default::default() }]);
+    alone.handle.deliver(vec![wire::Message {
+        r#type: 77,
+        to: 1,
+        from: 2,
+        ..Default::default()
+    }]);
     alone.handle.queue_proposal(1, "put".into()).unwrap();
     alone.applied.wait_for(1);
     alone.stop(false);
@@ -490,7 +650,13 @@ struct Stepped {
 impl Stepped {
     fn new() -> Self {
         let log: Arc<dyn LogStore> = Arc::new(MemoryLog::default());
-        bootstrap(&*log, [1, 2].map(|id: u64| (id, Bytes::copy_from_slice(&id.to_be_bytes()))).to_vec()).unwrap();
+        bootstrap(
+            &*log,
+            [1, 2]
+                .map(|id: u64| (id, Bytes::copy_from_slice(&id.to_be_bytes())))
+                .to_vec(),
+        )
+        .unwrap();
         let (tasks_in, tasks) = unbounded();
         let (sent, writer_dropped_on) = (Arc::new(SentMessages::default()), Arc::default());
         let wiring = Wiring {
@@ -502,23 +668,45 @@ impl Stepped {
             start_writer: {
                 let (log, dropped_on) = (Arc::clone(&log), Arc::clone(&writer_dropped_on));
                 Box::new(move |persisted| {
-                    Ok(Box::new(ImmediateWriter { log: Arc::clone(&log), persisted, dropped_on: Arc::clone(&dropped_on) }))
+                    Ok(Box::new(ImmediateWriter {
+                        log: Arc::clone(&log),
+                        persisted,
+                        dropped_on: Arc::clone(&dropped_on),
+                    }))
                 })
             },
-            clock: Clock::Custom(Arc::new(SimulatedClock::new(Instant::now(), crate::clock::unix_millis()))),
+            clock: Clock::Custom(Arc::new(SimulatedClock::new(
+                Instant::now(),
+                crate::clock::unix_millis(),
+            ))),
         };
-        let mut options = LoopOptions { tick: Duration::from_secs(3600), ..options(1) };
+        let mut options = LoopOptions {
+            tick: Duration::from_secs(3600),
+            ..options(1)
+        };
         options.node.election_ticks = 10;
         options.node.pre_vote = false;
         options.request_timeout = Duration::from_secs(3600);
-        let (handle, mut raft) = NodeLoop::new(options, log, AppliedState::default(), wiring).unwrap();
+        let (handle, mut raft) =
+            NodeLoop::new(options, log, AppliedState::default(), wiring).unwrap();
         raft.begin().unwrap();
         let mut configuration = AppliedState::default().configuration;
         for index in [1, 2] {
             configuration = configuration.after(MembershipChange::AddVoter(index));
-            handle.progress(Progress::ConfChange { index, accepted: true, configuration: configuration.clone() });
+            handle.progress(Progress::ConfChange {
+                index,
+                accepted: true,
+                configuration: configuration.clone(),
+            });
         }
-        let mut stepped = Self { handle, raft, tasks, sent, configuration, writer_dropped_on };
+        let mut stepped = Self {
+            handle,
+            raft,
+            tasks,
+            sent,
+            configuration,
+            writer_dropped_on,
+        };
         stepped.settle();
         stepped.applied(2);
         stepped
@@ -538,13 +726,25 @@ impl Stepped {
 
     /// Delivers a message from the other member.
     fn receive(&mut self, message: wire::Message) {
-        self.handle.deliver(vec![wire::Message { from: 2, to: 1, ..message }]);
+        self.handle.deliver(vec![wire::Message {
+            from: 2,
+            to: 1,
+            ..message
+        }]);
         self.settle();
     }
 
     fn lead(&mut self) {
-        self.receive(wire::Message { r#type: TIMEOUT_NOW, term: 1, ..Default::default() });
-        self.receive(wire::Message { r#type: VOTE_RESPONSE, term: 2, ..Default::default() });
+        self.receive(wire::Message {
+            r#type: TIMEOUT_NOW,
+            term: 1,
+            ..Default::default()
+        });
+        self.receive(wire::Message {
+            r#type: VOTE_RESPONSE,
+            term: 2,
+            ..Default::default()
+        });
         assert_eq!(self.handle.status().role, Role::Leader);
         self.acknowledge(3);
         self.applied(3);
@@ -552,7 +752,12 @@ impl Stepped {
 
     /// Acknowledges the log up to this index for the other member.
     fn acknowledge(&mut self, index: u64) {
-        self.receive(wire::Message { r#type: APPEND_RESPONSE, term: 2, index, ..Default::default() });
+        self.receive(wire::Message {
+            r#type: APPEND_RESPONSE,
+            term: 2,
+            index,
+            ..Default::default()
+        });
     }
 }
 
@@ -567,9 +772,16 @@ fn commit_of_a_write_may_wait_but_not_that_of_a_removal() {
     voter.lead();
     for index in [4, 5] {
         voter.handle.queue_proposal(index, "put".into()).unwrap();
-        assert_eq!(announced_after(&mut voter, index), index - 1, "only its append has announced the write before it");
+        assert_eq!(
+            announced_after(&mut voter, index),
+            index - 1,
+            "only its append has announced the write before it"
+        );
     }
-    voter.handle.queue_change(6, MembershipChange::Remove(2), Bytes::new()).unwrap();
+    voter
+        .handle
+        .queue_change(6, MembershipChange::Remove(2), Bytes::new())
+        .unwrap();
     assert_eq!(announced_after(&mut voter, 6), 6);
 }
 
@@ -579,7 +791,10 @@ fn commit_of_a_write_may_wait_but_not_that_of_a_removal() {
 fn last_member_applies_committed_entries_before_it_reads_locally() {
     let mut voter = Stepped::new();
     voter.lead();
-    voter.handle.queue_change(7, MembershipChange::Remove(2), Bytes::new()).unwrap();
+    voter
+        .handle
+        .queue_change(7, MembershipChange::Remove(2), Bytes::new())
+        .unwrap();
     voter.settle();
     voter.handle.queue_proposal(8, "shown".into()).unwrap();
     voter.settle();
@@ -587,9 +802,16 @@ fn last_member_applies_committed_entries_before_it_reads_locally() {
     assert_eq!(voter.handle.status().committed, 5);
 
     let configuration = voter.configuration.after(MembershipChange::Remove(2));
-    voter.handle.progress(Progress::ConfChange { index: 4, accepted: true, configuration });
+    voter.handle.progress(Progress::ConfChange {
+        index: 4,
+        accepted: true,
+        configuration,
+    });
     voter.applied(4);
-    assert!(!voter.handle.status().is_alone, "the other one may have shown entry 5");
+    assert!(
+        !voter.handle.status().is_alone,
+        "the other one may have shown entry 5"
+    );
     voter.applied(5);
     assert!(voter.handle.status().is_alone);
 }
@@ -597,8 +819,17 @@ fn last_member_applies_committed_entries_before_it_reads_locally() {
 /// Proposals that together exceed the limit for uncommitted entries.
 fn large_puts() -> Vec<Bytes> {
     let put = |id| {
-        let put = PutRequest { key: "k".into(), value: vec![7; 700_000].into(), ..PutRequest::default() };
-        Proposal { id, author: Author::default(), command: Command::Put(put) }.encode()
+        let put = PutRequest {
+            key: "k".into(),
+            value: vec![7; 700_000].into(),
+            ..PutRequest::default()
+        };
+        Proposal {
+            id,
+            author: Author::default(),
+            command: Command::Put(put),
+        }
+        .encode()
     };
     (1..=64).map(put).collect()
 }
@@ -610,8 +841,15 @@ fn forwarded_proposals_wait_while_the_leader_is_full() {
     let mut leader = Stepped::new();
     leader.lead();
     for data in large_puts() {
-        let entries = vec![wire::Entry { data, ..Default::default() }];
-        leader.receive(wire::Message { r#type: message_type::PROPOSE, entries, ..Default::default() });
+        let entries = vec![wire::Entry {
+            data,
+            ..Default::default()
+        }];
+        leader.receive(wire::Message {
+            r#type: message_type::PROPOSE,
+            entries,
+            ..Default::default()
+        });
     }
     let mut last = leader.handle.status().last_index;
     assert!(last < 3 + 64, "the leader has taken all at once: {last}");
@@ -627,7 +865,11 @@ fn forwarded_proposals_wait_while_the_leader_is_full() {
 #[test]
 fn follower_forwards_within_the_leaders_capacity() {
     let mut follower = Stepped::new();
-    follower.receive(wire::Message { r#type: message_type::HEARTBEAT, term: 5, ..Default::default() });
+    follower.receive(wire::Message {
+        r#type: message_type::HEARTBEAT,
+        term: 5,
+        ..Default::default()
+    });
     for (id, data) in (1..).zip(large_puts()) {
         follower.handle.queue_proposal(id, data).unwrap();
     }
@@ -635,16 +877,35 @@ fn follower_forwards_within_the_leaders_capacity() {
     let mut last = (2, 1);
     while last.0 < 2 + 64 {
         let sent = std::mem::take(&mut *follower.sent.0.lock());
-        let passed_on = sent.into_iter().filter(|message| message.r#type == message_type::PROPOSE);
-        let data: Vec<Bytes> = passed_on.flat_map(|message| message.entries).map(|entry| entry.data).collect();
+        let passed_on = sent
+            .into_iter()
+            .filter(|message| message.r#type == message_type::PROPOSE);
+        let data: Vec<Bytes> = passed_on
+            .flat_map(|message| message.entries)
+            .map(|entry| entry.data)
+            .collect();
         let bytes: usize = data.iter().map(Bytes::len).sum();
-        assert!(!data.is_empty() && bytes <= FORWARDED_BYTES_MAX, "{bytes} bytes are passed on");
-        let entries = (last.0 + 1..).zip(data).map(|(index, data)| wire::Entry { index, term: 5, data, ..Default::default() });
+        assert!(
+            !data.is_empty() && bytes <= FORWARDED_BYTES_MAX,
+            "{bytes} bytes are passed on"
+        );
+        let entries = (last.0 + 1..).zip(data).map(|(index, data)| wire::Entry {
+            index,
+            term: 5,
+            data,
+            ..Default::default()
+        });
         let entries: Vec<_> = entries.collect();
         let (index, log_term) = last;
         last = (index + entries.len() as u64, 5);
-        let append =
-            wire::Message { r#type: message_type::APPEND, term: 5, index, log_term, commit: last.0, ..Default::default() };
+        let append = wire::Message {
+            r#type: message_type::APPEND,
+            term: 5,
+            index,
+            log_term,
+            commit: last.0,
+            ..Default::default()
+        };
         follower.receive(wire::Message { entries, ..append });
         follower.applied(last.0);
     }
@@ -660,14 +921,40 @@ async fn loop_pauses_between_its_reads_for_a_follower() {
         leader.handle.queue_proposal(id, data).unwrap();
         leader.settle();
     }
-    let Stepped { handle, raft, sent, .. } = leader;
-    handle.deliver(vec![wire::Message { from: 2, to: 1, r#type: APPEND_RESPONSE, term: 2, index: 4, ..Default::default() }]);
-    let last_sent = || sent.0.lock().iter().flat_map(|message| &message.entries).map(|entry| entry.index).max().unwrap();
+    let Stepped {
+        handle, raft, sent, ..
+    } = leader;
+    handle.deliver(vec![wire::Message {
+        from: 2,
+        to: 1,
+        r#type: APPEND_RESPONSE,
+        term: 2,
+        index: 4,
+        ..Default::default()
+    }]);
+    let last_sent = || {
+        sent.0
+            .lock()
+            .iter()
+            .flat_map(|message| &message.entries)
+            .map(|entry| entry.index)
+            .max()
+            .unwrap()
+    };
     let mut running = Box::pin(raft.run(handle, |fault| panic!("{fault}")));
-    let mut poll = || running.as_mut().now_or_never().map_or_else(last_sent, |()| panic!("it has ended"));
+    let mut poll = || {
+        running
+            .as_mut()
+            .now_or_never()
+            .map_or_else(last_sent, |()| panic!("it has ended"))
+    };
     let first = poll();
     assert!((5..23).contains(&first), "{first}");
-    assert_eq!([poll(), poll()], [first; 2], "the runtime has not advanced its timers");
+    assert_eq!(
+        [poll(), poll()],
+        [first; 2],
+        "the runtime has not advanced its timers"
+    );
 }
 
 /// Regression: a stopping member with a stalled disk no longer served its peer port.
@@ -676,6 +963,12 @@ async fn stopping_loop_waits_for_the_disk_on_another_thread() {
     let mut leader = Stepped::new();
     leader.lead();
     leader.handle.stop(false);
-    leader.raft.run(leader.handle, |fault| panic!("{fault}")).await;
-    assert_ne!(*leader.writer_dropped_on.get().unwrap(), thread::current().id());
+    leader
+        .raft
+        .run(leader.handle, |fault| panic!("{fault}"))
+        .await;
+    assert_ne!(
+        *leader.writer_dropped_on.get().unwrap(),
+        thread::current().id()
+    );
 }

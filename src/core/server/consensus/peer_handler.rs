@@ -8,8 +8,8 @@ use quorate_proto::{etcdserverpb::alarm_request::AlarmAction, peer as wire};
 use crate::{
     limits::SERVER_VERSION,
     peer::{
-        DirectoryMismatch, EtcdMode, HashScope, Inbound, LeaderFuture, LinkEvent, PackedRows, RepairStep, SnapshotSink,
-        SnapshotTransferEvent,
+        DirectoryMismatch, EtcdMode, HashScope, Inbound, LeaderFuture, LinkEvent, PackedRows,
+        RepairStep, SnapshotSink, SnapshotTransferEvent,
     },
     server::{
         corruption::{Comparison, hashes::hash_here},
@@ -41,7 +41,12 @@ impl Inbound for PeerHandler {
         messages.retain(|message| !members.is_removed(message.from));
         drop(members);
         for batch in messages.chunk_by(|a, b| a.from == b.from) {
-            self.link_event(batch[0].from, LinkEvent::Received { bytes: batch.iter().map(Message::encoded_len).sum() });
+            self.link_event(
+                batch[0].from,
+                LinkEvent::Received {
+                    bytes: batch.iter().map(Message::encoded_len).sum(),
+                },
+            );
         }
         self.server.node.deliver(messages);
     }
@@ -55,15 +60,23 @@ impl Inbound for PeerHandler {
     }
 
     fn removal_reported(&self, by: u64, by_voter: bool) {
-        self.removal.confirm(by, by_voter, &self.server.state.members.read(), self.server.clock.now());
+        self.removal.confirm(
+            by,
+            by_voter,
+            &self.server.state.members.read(),
+            self.server.clock.now(),
+        );
     }
 
     fn directories_compared(&self, member: u64, verdict: Result<(), &DirectoryMismatch>) {
-        let Err(disagreement) = verdict else { return self.directory_conflicts.agrees(member) };
+        let Err(disagreement) = verdict else {
+            return self.directory_conflicts.agrees(member);
+        };
         let must_stop = {
             let members = self.server.state.members.read();
             let own = self.server.identity.member_id;
-            self.directory_conflicts.disagrees(member, disagreement.knew_this_member, own, &members)
+            self.directory_conflicts
+                .disagrees(member, disagreement.knew_this_member, own, &members)
         };
         if let Some(reason) = must_stop {
             (self.server.on_fault)(reason);
@@ -78,7 +91,9 @@ impl Inbound for PeerHandler {
     fn link_event(&self, member: u64, event: LinkEvent) {
         // A caller can claim any id. Only those of members become labels.
         if self.server.state.members.read().get(member).is_some() {
-            self.server.metrics.link_event(self.server.identity.member_id, member, event);
+            self.server
+                .metrics
+                .link_event(self.server.identity.member_id, member, event);
         }
     }
 
@@ -92,20 +107,29 @@ impl Inbound for PeerHandler {
 
     fn begin_snapshot(&self, header: &wire::Message) -> Option<Box<dyn SnapshotSink>> {
         let sink = self.received.begin(header, self.server.node.clone())?;
-        Some(Box::new(MeasuredSink { sink, server: self.server.clone() }))
+        Some(Box::new(MeasuredSink {
+            sink,
+            server: self.server.clone(),
+        }))
     }
 
     fn lease_keep_alive(&self, ids: Vec<i64>) -> LeaderFuture<Vec<i64>> {
         let server = self.server.clone();
-        Box::pin(
-            async move { renew_leases_here(&server, &ids).await.map_err(status)?.ok_or_else(|| status(Unavailable::NoLeader)) },
-        )
+        Box::pin(async move {
+            renew_leases_here(&server, &ids)
+                .await
+                .map_err(status)?
+                .ok_or_else(|| status(Unavailable::NoLeader))
+        })
     }
 
     fn lease_time_to_live(&self, id: i64, keys: bool) -> LeaderFuture<wire::LeaseTimeToLiveReply> {
         let server = self.server.clone();
         Box::pin(async move {
-            lease_time_left_here(&server, id, keys).await.map_err(status)?.ok_or_else(|| status(Unavailable::NoLeader))
+            lease_time_left_here(&server, id, keys)
+                .await
+                .map_err(status)?
+                .ok_or_else(|| status(Unavailable::NoLeader))
         })
     }
 
@@ -139,15 +163,31 @@ impl Inbound for PeerHandler {
             let has = |kind, member| server.state.alarms.read().has(kind, member);
             server.linearizable().await.map_err(status)?;
             if !matches!(step, RepairStep::Report) || !has(AlarmKind::Damaged, member) {
-                let action = if matches!(step, RepairStep::Finish) { AlarmAction::Deactivate } else { AlarmAction::Activate };
-                let outcome = server.propose(Command::Alarm(AlarmKind::Damaged.request(action, member))).await.map_err(status)?;
-                outcome.map_err(|refusal| tonic::Status::failed_precondition(refusal.to_string()))?;
+                let action = if matches!(step, RepairStep::Finish) {
+                    AlarmAction::Deactivate
+                } else {
+                    AlarmAction::Activate
+                };
+                let outcome = server
+                    .propose(Command::Alarm(AlarmKind::Damaged.request(action, member)))
+                    .await
+                    .map_err(status)?;
+                outcome
+                    .map_err(|refusal| tonic::Status::failed_precondition(refusal.to_string()))?;
             }
             if let RepairStep::Fetch(link) = step {
                 // This member sends its data only if a quorum has the same. If it were damaged too,
                 // two wrong copies would outvote the right one.
-                if !(Comparison { server: server.clone(), link }).is_confirmed().await {
-                    return Err(tonic::Status::unavailable("no quorum has the same data as this member"));
+                if !(Comparison {
+                    server: server.clone(),
+                    link,
+                })
+                .is_confirmed()
+                .await
+                {
+                    return Err(tonic::Status::unavailable(
+                        "no quorum has the same data as this member",
+                    ));
                 }
                 server.flush_applied().await.map_err(status)?;
             }
@@ -158,7 +198,11 @@ impl Inbound for PeerHandler {
     fn etcd_mode(&self) -> Option<EtcdMode> {
         let members = self.server.state.members.read();
         (members.is_etcd_mode() || members.is_empty()).then(|| EtcdMode {
-            version: members.decided_version().filter(|_| !members.is_before("3.1")).unwrap_or(SERVER_VERSION).to_owned(),
+            version: members
+                .decided_version()
+                .filter(|_| !members.is_before("3.1"))
+                .unwrap_or(SERVER_VERSION)
+                .to_owned(),
             is_downgrading: members.downgrade().is_some(),
         })
     }
@@ -194,7 +238,12 @@ impl SnapshotSink for MeasuredSink {
         self.sink.rows(table, rows)
     }
 
-    fn etcd_database(&mut self, database: &mut dyn Read, applied: &AppliedState, v2_store: Vec<u8>) -> Result<(), String> {
+    fn etcd_database(
+        &mut self,
+        database: &mut dyn Read,
+        applied: &AppliedState,
+        v2_store: Vec<u8>,
+    ) -> Result<(), String> {
         self.sink.etcd_database(database, applied, v2_store)
     }
 

@@ -31,7 +31,11 @@ pub struct Delivery {
 
 impl From<Outcome> for Delivery {
     fn from(outcome: Outcome) -> Self {
-        Self { outcome, charge: None, times: None }
+        Self {
+            outcome,
+            charge: None,
+            times: None,
+        }
     }
 }
 
@@ -60,19 +64,35 @@ impl PendingRequests {
     /// Ids start after `first`, which must differ between all members and all their starts: see
     /// [`first_proposal_id`].
     pub fn new(first: u64, timeout: Duration) -> Self {
-        Self { queue: Mutex::new(Queue { base: first + 1, slots: VecDeque::new(), waiting: 0, closed: false }), timeout }
+        Self {
+            queue: Mutex::new(Queue {
+                base: first + 1,
+                slots: VecDeque::new(),
+                waiting: 0,
+                closed: false,
+            }),
+            timeout,
+        }
     }
 
     /// Registers a request and returns its proposal id. `None` after [`Self::close`]: the request
     /// must not be proposed.
-    pub fn add(&self, now: Instant, permit: Option<WritePermit>) -> Option<(u64, oneshot::Receiver<Delivery>)> {
+    pub fn add(
+        &self,
+        now: Instant,
+        permit: Option<WritePermit>,
+    ) -> Option<(u64, oneshot::Receiver<Delivery>)> {
         let (reply, receiver) = oneshot::channel();
         let mut queue = self.queue.lock();
         if queue.closed {
             return None;
         }
         let id = queue.base + queue.slots.len() as u64;
-        queue.slots.push_back(Some(PendingRequest { reply, deadline: now + self.timeout, permit }));
+        queue.slots.push_back(Some(PendingRequest {
+            reply,
+            deadline: now + self.timeout,
+            permit,
+        }));
         queue.waiting += 1;
         Some((id, receiver))
     }
@@ -80,7 +100,9 @@ impl PendingRequests {
     /// Whether a request waits for this proposal and its client is still connected.
     pub fn has(&self, id: u64) -> bool {
         let queue = self.queue.lock();
-        let at = id.checked_sub(queue.base).and_then(|at| usize::try_from(at).ok());
+        let at = id
+            .checked_sub(queue.base)
+            .and_then(|at| usize::try_from(at).ok());
         let waiter = at.and_then(|at| queue.slots.get(at)?.as_ref());
         waiter.is_some_and(|waiter| !waiter.reply.is_closed())
     }
@@ -109,21 +131,36 @@ impl PendingRequests {
     /// Frees the capacity of all waiting writes. Their proposals may be lost with the old leader,
     /// and must not block new writes until they time out.
     pub(crate) fn leader_changed(&self) {
-        self.queue.lock().slots.iter_mut().flatten().for_each(|request| request.permit = None);
+        self.queue
+            .lock()
+            .slots
+            .iter_mut()
+            .flatten()
+            .for_each(|request| request.permit = None);
     }
 
-    /// Leaves the waiting requests a quarter of the timeout. A leader that runs etcd drops proposals while
-    /// it hands over. They cannot be proposed again, because they may still be on their way.
+    /// Leaves the waiting requests a quarter of the timeout. A leader that runs etcd drops
+    /// proposals while it hands over. They cannot be proposed again, because they may still be on
+    /// their way.
     pub(crate) fn expire_early(&self, now: Instant) {
         let deadline = now + self.timeout / 4;
-        self.queue.lock().slots.iter_mut().flatten().for_each(|request| request.deadline = request.deadline.min(deadline));
+        self.queue
+            .lock()
+            .slots
+            .iter_mut()
+            .flatten()
+            .for_each(|request| request.deadline = request.deadline.min(deadline));
     }
 
     /// Ends requests whose deadline has passed.
     pub(crate) fn expire(&self, now: Instant, error: impl Fn() -> Unavailable) {
         let mut late = Vec::new();
         let mut queue = self.queue.lock();
-        while queue.slots.front().is_some_and(|slot| slot.as_ref().is_none_or(|waiter| waiter.deadline <= now)) {
+        while queue
+            .slots
+            .front()
+            .is_some_and(|slot| slot.as_ref().is_none_or(|waiter| waiter.deadline <= now))
+        {
             let id = queue.base;
             late.extend(queue.take(id));
         }
@@ -142,7 +179,9 @@ impl PendingRequests {
         queue.closed = true;
         drop(queue);
         for waiter in slots.into_iter().flatten() {
-            let _ = waiter.reply.send(Err(Unavailable::StoppedInProgress).into());
+            let _ = waiter
+                .reply
+                .send(Err(Unavailable::StoppedInProgress).into());
         }
     }
 
@@ -187,8 +226,14 @@ mod tests {
         let (a, mut got_a) = pending_requests.add(now, None).unwrap();
         let (b, mut got_b) = pending_requests.add(now, None).unwrap();
         assert_eq!((a, b), (101, 102));
-        pending_requests
-            .answer([(b, Ok(Ok(Reply::Done))), (b, Err(Unavailable::Timeout)), (7, Err(Unavailable::Timeout))].into_iter());
+        pending_requests.answer(
+            [
+                (b, Ok(Ok(Reply::Done))),
+                (b, Err(Unavailable::Timeout)),
+                (7, Err(Unavailable::Timeout)),
+            ]
+            .into_iter(),
+        );
         assert!(!pending_requests.has(b) && pending_requests.has(a));
         assert_eq!(got_b.try_recv().unwrap().outcome, Ok(Ok(Reply::Done)));
         assert!(got_a.try_recv().is_err());
@@ -197,7 +242,9 @@ mod tests {
         assert!(pending_requests.is_empty());
         let (c, got_c) = pending_requests.add(now, None).unwrap();
         assert_eq!(c, 103);
-        assert!(pending_requests.has(c) && !pending_requests.has(c + 1) && !pending_requests.has(7));
+        assert!(
+            pending_requests.has(c) && !pending_requests.has(c + 1) && !pending_requests.has(7)
+        );
         drop(got_c);
         assert!(!pending_requests.has(c), "its client has gone");
     }
@@ -214,12 +261,17 @@ mod tests {
 
     #[test]
     fn only_requests_of_the_old_leader_expire_early() {
-        let (pending_requests, now) = (PendingRequests::new(0, Duration::from_secs(8)), Instant::now());
+        let (pending_requests, now) = (
+            PendingRequests::new(0, Duration::from_secs(8)),
+            Instant::now(),
+        );
         let _old = pending_requests.add(now, None);
         pending_requests.expire_early(now);
         let _new = pending_requests.add(now, None);
         for (secs, waiting) in [(1, 2), (2, 1), (8, 0)] {
-            pending_requests.expire(now + Duration::from_secs(secs), || Unavailable::StoppedInProgress);
+            pending_requests.expire(now + Duration::from_secs(secs), || {
+                Unavailable::StoppedInProgress
+            });
             assert_eq!(pending_requests.len(), waiting);
         }
     }
@@ -230,7 +282,10 @@ mod tests {
         let now = Instant::now();
         let (_, mut got) = pending_requests.add(now, None).unwrap();
         pending_requests.close();
-        assert_eq!(got.try_recv().unwrap().outcome, Err(Unavailable::StoppedInProgress));
+        assert_eq!(
+            got.try_recv().unwrap().outcome,
+            Err(Unavailable::StoppedInProgress)
+        );
         assert!(pending_requests.is_empty());
         assert!(pending_requests.add(now, None).is_none());
     }

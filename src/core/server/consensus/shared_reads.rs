@@ -37,21 +37,28 @@ struct Group {
 }
 
 impl SharedReads {
-    /// Joins this thread's group, or begins one with `confirm`. That must set its flag before the read
-    /// index is determined. It is cancelled when all reads of the group are.
+    /// Joins this thread's group, or begins one with `confirm`. That must set its flag before the
+    /// read index is determined. It is cancelled when all reads of the group are.
     pub(crate) fn join<F: Future<Output = Confirmation> + Send + 'static>(
         &self,
         now: Instant,
         confirm: impl FnOnce(Arc<AtomicBool>) -> F,
     ) -> Shared<BoxFuture<'static, Confirmation>> {
         let mut newest = self.0.get_or_default().borrow_mut();
-        let open = newest.as_ref().filter(|group| now < group.began + JOIN_WITHIN && !group.is_closed.load(Ordering::SeqCst));
-        open.and_then(|group| group.confirmation.upgrade()).unwrap_or_else(|| {
-            let is_closed = Arc::default();
-            let shared = confirm(Arc::clone(&is_closed)).boxed().shared();
-            *newest = shared.downgrade().map(|confirmation| Group { began: now, is_closed, confirmation });
-            shared
-        })
+        let open = newest.as_ref().filter(|group| {
+            now < group.began + JOIN_WITHIN && !group.is_closed.load(Ordering::SeqCst)
+        });
+        open.and_then(|group| group.confirmation.upgrade())
+            .unwrap_or_else(|| {
+                let is_closed = Arc::default();
+                let shared = confirm(Arc::clone(&is_closed)).boxed().shared();
+                *newest = shared.downgrade().map(|confirmation| Group {
+                    began: now,
+                    is_closed,
+                    confirmation,
+                });
+                shared
+            })
     }
 }
 
@@ -61,7 +68,11 @@ mod tests {
 
     #[test]
     fn read_joins_only_a_group_that_is_open_young_and_alive() {
-        let (reads, start, flags) = (SharedReads::default(), Instant::now(), RefCell::new(Vec::new()));
+        let (reads, start, flags) = (
+            SharedReads::default(),
+            Instant::now(),
+            RefCell::new(Vec::new()),
+        );
         let join = |now| {
             reads.join(now, |is_closed| {
                 flags.borrow_mut().push(is_closed);

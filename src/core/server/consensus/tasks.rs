@@ -27,7 +27,11 @@ pub enum Progress {
     Applied(u64),
     /// The membership change at this index was applied, or refused by the state machine. Sent
     /// before the `Applied` of the same index.
-    ConfChange { index: u64, accepted: bool, configuration: Configuration },
+    ConfChange {
+        index: u64,
+        accepted: bool,
+        configuration: Configuration,
+    },
     /// This state is durable in the backend. The log may be cut below it, and a snapshot has this
     /// index.
     Flushed(AppliedState),

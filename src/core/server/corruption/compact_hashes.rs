@@ -80,7 +80,12 @@ impl HashJobs {
     /// The system's error if it cannot start a thread.
     pub fn spawn(self, on_fault: impl Fn(String) + Send + 'static) -> io::Result<()> {
         let thread = std::thread::Builder::new().name("hash".into());
-        thread.spawn(move || self.0.iter().for_each(|job| job.run().unwrap_or_else(|error| on_fault(error.to_string()))))?;
+        thread.spawn(move || {
+            self.0.iter().for_each(|job| {
+                job.run()
+                    .unwrap_or_else(|error| on_fault(error.to_string()))
+            })
+        })?;
         Ok(())
     }
 
@@ -94,7 +99,9 @@ impl HashJobs {
     /// # Errors
     /// When the backend cannot be read.
     pub fn step(&self) -> Result<bool, BackendError> {
-        self.0.try_recv().map_or(Ok(false), |job| job.run().map(|()| true))
+        self.0
+            .try_recv()
+            .map_or(Ok(false), |job| job.run().map(|()| true))
     }
 }
 
@@ -112,19 +119,32 @@ impl CompactHashes {
     pub fn new(sweep: Arc<SweepProgress>, flush: FlushSignal) -> (Self, HashJobs) {
         // As many jobs as hashes are kept. Compactions beyond that get no hash.
         let (jobs, queue) = crossbeam_channel::bounded::<Job>(HASHES_MAX);
-        (Self { hashes: Mutex::default(), jobs, sweep, flush }, HashJobs(queue))
+        (
+            Self {
+                hashes: Mutex::default(),
+                jobs,
+                sweep,
+                flush,
+            },
+            HashJobs(queue),
+        )
     }
 
     /// Queues a hash of the history up to `revision`, without what was compacted at `previous`, and
     /// then allows the sweep. If the hash cannot be queued, the sweep is allowed at once.
     pub fn add(&self, backend: &Arc<Backend>, revision: i64, previous: i64, is_etcd_mode: bool) {
-        let sweep_on_drop = SweepOnDrop { sweep: Arc::clone(&self.sweep), flush: self.flush.clone(), revision };
+        let sweep_on_drop = SweepOnDrop {
+            sweep: Arc::clone(&self.sweep),
+            flush: self.flush.clone(),
+            revision,
+        };
         let view = View::new(backend.state(), revision);
         if let Err(error) = view.disk() {
             tracing::warn!(%error, revision, "no hash of a compacted revision");
             return;
         }
-        let is_full = is_etcd_mode || is_full_hash_due(self.flush.disk_sizes().in_use, previous, revision);
+        let is_full =
+            is_etcd_mode || is_full_hash_due(self.flush.disk_sizes().in_use, previous, revision);
         let hash = match (is_full, is_etcd_mode) {
             (false, _) => hash_changes_in,
             (true, true) => hash_compaction_as_etcd,
@@ -132,12 +152,22 @@ impl CompactHashes {
             (true, false) => hash_view,
         };
         let (value, computed) = watch::channel(None);
-        match self.jobs.try_send(Job { view, compact_revision: previous, hash, value, _sweep: sweep_on_drop }) {
+        match self.jobs.try_send(Job {
+            view,
+            compact_revision: previous,
+            hash,
+            value,
+            _sweep: sweep_on_drop,
+        }) {
             Ok(()) => {}
             Err(TrySendError::Full(_) | TrySendError::Disconnected(_)) => return,
         }
         let mut hashes = self.hashes.lock();
-        hashes.push_back(Hash { revision, compact_revision: if is_full { previous } else { CHANGES_ONLY }, value: computed });
+        hashes.push_back(Hash {
+            revision,
+            compact_revision: if is_full { previous } else { CHANGES_ONLY },
+            value: computed,
+        });
         if hashes.len() > HASHES_MAX {
             hashes.pop_front();
         }
@@ -145,7 +175,9 @@ impl CompactHashes {
 
     /// Like [`Self::get`], but only for a hash of all data.
     pub(crate) async fn get_full(&self, revision: i64) -> Option<(u32, i64)> {
-        self.get(revision).await.filter(|(_, compact_revision)| *compact_revision != CHANGES_ONLY)
+        self.get(revision)
+            .await
+            .filter(|(_, compact_revision)| *compact_revision != CHANGES_ONLY)
     }
 
     /// Returns the hash made by the compaction at exactly `revision`, and the compact revision
@@ -165,7 +197,9 @@ impl CompactHashes {
 /// Whether this compaction hashes all data. The period between such hashes is a power of two, so
 /// that members with files of different sizes have some of them in common.
 fn is_full_hash_due(bytes: u64, previous: i64, revision: i64) -> bool {
-    let period = (bytes / BYTES_PER_REVISION).next_power_of_two().cast_signed();
+    let period = (bytes / BYTES_PER_REVISION)
+        .next_power_of_two()
+        .cast_signed();
     bytes <= SMALL_BYTES || previous.div_euclid(period) != revision.div_euclid(period)
 }
 
@@ -175,7 +209,11 @@ mod tests {
 
     #[test]
     fn larger_databases_hash_all_data_less_often() {
-        let hashes = |bytes| (0..1000).filter(|at| is_full_hash_due(bytes, at * 10_000, (at + 1) * 10_000)).count();
+        let hashes = |bytes| {
+            (0..1000)
+                .filter(|at| is_full_hash_due(bytes, at * 10_000, (at + 1) * 10_000))
+                .count()
+        };
         assert_eq!([1 << 20, 1 << 30, 8 << 30].map(hashes), [1000, 38, 4]);
     }
 }

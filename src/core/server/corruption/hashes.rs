@@ -14,17 +14,31 @@ use quorate_storage::backend::BackendError;
 ///
 /// # Errors
 /// `FailedPrecondition` if this member does not have these revisions any more.
-pub(crate) async fn hash_here(server: &ServerHandle, scope: HashScope) -> Result<HashReply, Status> {
-    server.linearizable().await.map_err(|error| Status::unavailable(error.to_string()))?;
+pub(crate) async fn hash_here(
+    server: &ServerHandle,
+    scope: HashScope,
+) -> Result<HashReply, Status> {
+    server
+        .linearizable()
+        .await
+        .map_err(|error| Status::unavailable(error.to_string()))?;
     let found = match scope {
-        HashScope::History(revision) => hash_history(server, revision).await.map(|kv| Some((kv.hash, kv.compact_revision)))?,
+        HashScope::History(revision) => hash_history(server, revision)
+            .await
+            .map(|kv| Some((kv.hash, kv.compact_revision)))?,
         HashScope::Compaction(revision) => server.compact_hashes.get(revision).await,
         HashScope::Changes { after, to } => {
-            read_blocking(server, move |store| hash_changes(store, after, to)).await?.map(|hash| (hash, 0))
+            read_blocking(server, move |store| hash_changes(store, after, to))
+                .await?
+                .map(|hash| (hash, 0))
         }
     };
-    let (hash, compact_revision) = found.ok_or_else(|| Status::failed_precondition(Refusal::Compacted.to_string()))?;
-    Ok(HashReply { hash, compact_revision })
+    let (hash, compact_revision) =
+        found.ok_or_else(|| Status::failed_precondition(Refusal::Compacted.to_string()))?;
+    Ok(HashReply {
+        hash,
+        compact_revision,
+    })
 }
 
 /// Hashes the history up to `revision`. 0 is the current one.
@@ -39,7 +53,9 @@ async fn read_blocking<T: Send + 'static>(
     read: impl FnOnce(&MvccStore) -> Result<T, BackendError> + Send + 'static,
 ) -> Result<T, Status> {
     let store = server.state.store.clone();
-    let read = tokio::task::spawn_blocking(move || read(&store)).await.map_err(|error| Status::internal(error.to_string()))?;
+    let read = tokio::task::spawn_blocking(move || read(&store))
+        .await
+        .map_err(|error| Status::internal(error.to_string()))?;
     read.map_err(|error| {
         if error.is_damage() {
             (server.on_fault)(error.to_string());

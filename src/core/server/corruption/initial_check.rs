@@ -30,7 +30,12 @@ pub(crate) enum CorruptionError {
         "found data inconsistency with peers: at revision {revision} the hash is {own} here and {other} on member {member:x}. Compare all \
          members with 'quorate endpoint hashkv --cluster', and replace those that differ from the majority: 'quorate member replace'"
     )]
-    Different { member: u64, revision: i64, own: u32, other: u32 },
+    Different {
+        member: u64,
+        revision: i64,
+        own: u32,
+        other: u32,
+    },
     #[error("this member's data can't be read for the corruption check: {0}")]
     Unreadable(String),
 }
@@ -39,9 +44,19 @@ pub(crate) enum CorruptionError {
 ///
 /// # Errors
 /// [`CorruptionError`] at the first difference.
-pub(crate) async fn check_corruption(server: &ServerHandle, link: &dyn HashLink) -> Result<(), CorruptionError> {
+pub(crate) async fn check_corruption(
+    server: &ServerHandle,
+    link: &dyn HashLink,
+) -> Result<(), CorruptionError> {
     let own_id = server.identity.member_id;
-    let others: Vec<u64> = server.state.members.read().iter().map(|member| member.id).filter(|id| *id != own_id).collect();
+    let others: Vec<u64> = server
+        .state
+        .members
+        .read()
+        .iter()
+        .map(|member| member.id)
+        .filter(|id| *id != own_id)
+        .collect();
     let mut own = own_hash(server).await?;
     let deadline = server.clock.now() + CONNECT_WITHIN;
     for member in others {
@@ -53,30 +68,50 @@ pub(crate) async fn check_corruption(server: &ServerHandle, link: &dyn HashLink)
             comparisons += 1;
             match link.hash(member, HashScope::History(own.revision)).await {
                 // The other member compacted the revision before it could hash it.
-                Err(status) if status.code() == Code::FailedPrecondition && comparisons < COMPARISONS_MAX => {
+                Err(status)
+                    if status.code() == Code::FailedPrecondition
+                        && comparisons < COMPARISONS_MAX =>
+                {
                     own = own_hash(server).await?;
                 }
                 Err(status) => break Some(status.message().to_owned()),
                 Ok(other) if other.compact_revision == own.compact_revision => {
                     if other.hash != own.hash {
                         let (revision, own, other) = (own.revision, own.hash, other.hash);
-                        return Err(CorruptionError::Different { member, revision, own, other });
+                        return Err(CorruptionError::Different {
+                            member,
+                            revision,
+                            own,
+                            other,
+                        });
                     }
                     break None;
                 }
-                Ok(_) if comparisons == COMPARISONS_MAX => break Some("a compaction interrupted every attempt".to_owned()),
+                Ok(_) if comparisons == COMPARISONS_MAX => {
+                    break Some("a compaction interrupted every attempt".to_owned());
+                }
                 Ok(_) => own = own_hash(server).await?,
             }
         };
         let member_id = format!("{member:x}");
         match reason {
-            None => tracing::info!(member_id, revision = own.revision, "the data is equal to that of another member"),
-            Some(reason) => tracing::warn!(member_id, reason, "the data can't be compared with that of another member"),
+            None => tracing::info!(
+                member_id,
+                revision = own.revision,
+                "the data is equal to that of another member"
+            ),
+            Some(reason) => tracing::warn!(
+                member_id,
+                reason,
+                "the data can't be compared with that of another member"
+            ),
         }
     }
     Ok(())
 }
 
 async fn own_hash(server: &ServerHandle) -> Result<KvHash, CorruptionError> {
-    hash_history(server, 0).await.map_err(|status| CorruptionError::Unreadable(status.message().to_owned()))
+    hash_history(server, 0)
+        .await
+        .map_err(|status| CorruptionError::Unreadable(status.message().to_owned()))
 }

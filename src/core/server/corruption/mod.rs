@@ -6,8 +6,8 @@
 //! | [`comparison`] | members whose data differs | at start, periodically, after compactions |
 //! | [`initial_check`] | the same, in all data | at start, with the gate `InitialCorruptCheck` |
 //!
-//! A damaged member stops with a fault that ends with `DAMAGE_REMEDY`. `startup/repair.rs` continues
-//! from there.
+//! A damaged member stops with a fault that ends with `DAMAGE_REMEDY`. `startup/repair.rs`
+//! continues from there.
 
 pub(crate) mod compact_hashes;
 mod comparison;

@@ -1,9 +1,12 @@
-//! The scrub thread: reads all rows and log entries again and again, which verifies their checksums.
-//! It also counts the entries of the index again.
+//! The scrub thread: reads all rows and log entries again and again, which verifies their
+//! checksums. It also counts the entries of the index again.
 //!
 //! So damage is found before a client needs the data, and while other members have a good copy.
 
-#![expect(clippy::disallowed_methods, reason = "the thread pauses to limit its load; the simulator does not run it")]
+#![expect(
+    clippy::disallowed_methods,
+    reason = "the thread pauses to limit its load; the simulator does not run it"
+)]
 
 use std::{
     io,
@@ -34,8 +37,16 @@ const PAUSE_MAX: Duration = Duration::from_secs(1);
 const PAUSE_AFTER_PAGES_MAX: Duration = Duration::from_secs(20);
 
 /// Starts the thread. It pauses for `interval` before each pass, and ends when the log is closed.
-pub(crate) fn spawn_scrubber(server: ServerHandle, log: &Arc<dyn LogStore>, interval: Duration) -> io::Result<()> {
-    let scrubber = Scrubber { server, log: Arc::downgrade(log), runtime: Handle::current() };
+pub(crate) fn spawn_scrubber(
+    server: ServerHandle,
+    log: &Arc<dyn LogStore>,
+    interval: Duration,
+) -> io::Result<()> {
+    let scrubber = Scrubber {
+        server,
+        log: Arc::downgrade(log),
+        runtime: Handle::current(),
+    };
     spawn_background("scrub", move || {
         while scrubber.log.strong_count() > 0 {
             sleep(interval);
@@ -73,24 +84,40 @@ impl Scrubber {
     fn exclude_this_member(&self) -> bool {
         let own = self.server.identity.member_id;
         if has_quorum_without(&self.server, own) {
-            self.runtime.block_on(self.server.set_alarm(AlarmKind::Damaged, AlarmAction::Activate, own));
+            self.runtime.block_on(self.server.set_alarm(
+                AlarmKind::Damaged,
+                AlarmAction::Activate,
+                own,
+            ));
         }
         exclusion(&self.server).is_some()
     }
 
     fn check_state(&self) -> Result<(), BackendError> {
-        Table::ALL.into_iter().try_for_each(|table| self.check_table(table))?;
-        [Tree::Current, Tree::History].into_iter().try_for_each(|tree| self.check_summaries(tree))?;
+        Table::ALL
+            .into_iter()
+            .try_for_each(|table| self.check_table(table))?;
+        [Tree::Current, Tree::History]
+            .into_iter()
+            .try_for_each(|tree| self.check_summaries(tree))?;
         self.check_pages()
     }
 
     /// Checks the counts and bounds in a tree of the index.
     fn check_summaries(&self, tree: Tree) -> Result<(), BackendError> {
         let read = || self.server.state.store.backend().state().durable.read();
-        // A node has at least one entry. The limit ends the pass if keys are added faster than they are checked.
-        let (mut next, steps_max) = (Vec::new(), 2 + index::Summary::of_tree(&*read()?, tree)?.entries / 8);
+        // A node has at least one entry. The limit ends the pass if keys are added faster than they
+        // are checked.
+        let (mut next, steps_max) = (
+            Vec::new(),
+            2 + index::Summary::of_tree(&*read()?, tree)?.entries / 8,
+        );
         for _ in 0..steps_max {
-            let Some(following) = self.paced(|| index::check_from(&*read()?, tree, &next, STEP_NODES))? else { break };
+            let Some(following) =
+                self.paced(|| index::check_from(&*read()?, tree, &next, STEP_NODES))?
+            else {
+                break;
+            };
             next = following;
         }
         Ok(())
@@ -98,7 +125,10 @@ impl Scrubber {
 
     /// Checks the structure of the file's pages. A damaged page can hide rows from a scan.
     fn check_pages(&self) -> Result<(), BackendError> {
-        let (began, durable) = (self.server.clock.now(), Arc::clone(&self.server.state.store.backend().state().durable));
+        let (began, durable) = (
+            self.server.clock.now(),
+            Arc::clone(&self.server.state.store.backend().state().durable),
+        );
         durable.check_pages()?;
         drop(durable);
         sleep(((self.server.clock.now() - began) * PAUSE_FACTOR).min(PAUSE_AFTER_PAGES_MAX));
@@ -115,8 +145,19 @@ impl Scrubber {
     fn check_table(&self, table: Table) -> Result<(), BackendError> {
         // Later rows belong to the next pass. Otherwise this pass might never end while rows are
         // added.
-        let last = self.server.state.store.backend().state().durable.read()?.last(table)?.map(|(key, _)| key.to_vec());
-        let (Some(last), mut after) = (last, Vec::new()) else { return Ok(()) };
+        let last = self
+            .server
+            .state
+            .store
+            .backend()
+            .state()
+            .durable
+            .read()?
+            .last(table)?
+            .map(|(key, _)| key.to_vec());
+        let (Some(last), mut after) = (last, Vec::new()) else {
+            return Ok(());
+        };
         while after < last && self.paced(|| self.check_rows(table, &mut after))? {}
         Ok(())
     }
@@ -127,8 +168,14 @@ impl Scrubber {
         let (mut bytes, mut previous) = (0, None);
         for row in disk.scan(table, after)? {
             let (key, value) = row?;
-            if previous.replace(key).is_some_and(|previous| previous >= key) {
-                return Err(BackendError::Damaged { table: table.name(), key: key.to_vec() });
+            if previous
+                .replace(key)
+                .is_some_and(|previous| previous >= key)
+            {
+                return Err(BackendError::Damaged {
+                    table: table.name(),
+                    key: key.to_vec(),
+                });
             }
             bytes += key.len() + value.len();
             if bytes >= STEP_BYTES && key > after.as_slice() {
@@ -149,8 +196,7 @@ impl Scrubber {
                     // The log may have been cut during the read. Damage shows again at the same
                     // entry.
                     sleep(PAUSE_MAX);
-                    let is_damage =
-                        matches!(self.check_entries(next, end), Err((again, LogFault::Corrupt { .. })) if again == first);
+                    let is_damage = matches!(self.check_entries(next, end), Err((again, LogFault::Corrupt { .. })) if again == first);
                     return if is_damage { Err(fault) } else { Ok(()) };
                 }
             }
@@ -160,12 +206,21 @@ impl Scrubber {
 
     /// Returns the index after the checked entries. An error has the index at which the read began.
     fn check_entries(&self, from: u64, end: u64) -> Result<u64, (u64, LogFault)> {
-        let Some(log) = self.log.upgrade() else { return Ok(end) };
+        let Some(log) = self.log.upgrade() else {
+            return Ok(end);
+        };
         let state = log.state().map_err(|fault| (from, fault))?;
-        let (low, high) = (from.max(state.start.index + 1), end.min(state.last.index + 1));
+        let (low, high) = (
+            from.max(state.start.index + 1),
+            end.min(state.last.index + 1),
+        );
         if low >= high {
             return Ok(end);
         }
-        Ok(low + log.entries(low, high, STEP_BYTES as u64).map_err(|fault| (low, fault))?.len() as u64)
+        Ok(low
+            + log
+                .entries(low, high, STEP_BYTES as u64)
+                .map_err(|fault| (low, fault))?
+                .len() as u64)
     }
 }

@@ -45,7 +45,9 @@ async fn by_time(server: ServerHandle, period: Duration) {
         if samples_until_next > 0 || !server.is_leader() {
             continue;
         }
-        let Some(&target) = seen.front() else { continue };
+        let Some(&target) = seen.front() else {
+            continue;
+        };
         if target == last || compact(&server, target).await {
             last = target;
             samples_until_next = SAMPLES_PER_INTERVAL as usize;
@@ -75,7 +77,13 @@ async fn ticker(server: &ServerHandle, period: Duration) -> Ticker {
 /// Returns whether history below `revision` is compacted. A failed compaction is retried at the
 /// next sample.
 async fn compact(server: &ServerHandle, revision: i64) -> bool {
-    match server.propose(Command::Compact(CompactionRequest { revision, physical: false })).await {
+    match server
+        .propose(Command::Compact(CompactionRequest {
+            revision,
+            physical: false,
+        }))
+        .await
+    {
         Ok(Ok(_)) => {
             tracing::info!(revision, "completed auto compaction");
             true
@@ -130,12 +138,21 @@ mod tests {
             let mut inbox = Inbox::default();
             server.node.mailbox.take(&mut inbox);
             for data in inbox.proposals {
-                let Proposal { id, command: Command::Compact(request), .. } = Proposal::decode(data).unwrap() else {
+                let Proposal {
+                    id,
+                    command: Command::Compact(request),
+                    ..
+                } = Proposal::decode(data).unwrap()
+                else {
                     panic!("it only compacts");
                 };
                 done.push((minute, request.revision));
-                let reply = Reply::Compacted { revision: server.state.store.current_revision() };
-                server.pending_requests.answer(std::iter::once((id, Ok(Ok(reply)))));
+                let reply = Reply::Compacted {
+                    revision: server.state.store.current_revision(),
+                };
+                server
+                    .pending_requests
+                    .answer(std::iter::once((id, Ok(Ok(reply)))));
                 run();
             }
         }
@@ -144,7 +161,10 @@ mod tests {
 
     #[test]
     fn compaction_by_revision_keeps_the_newest_revisions() {
-        assert_eq!(compactions(AutoCompaction::Revision(10), 20), [(10, 1), (15, 6), (20, 11)]);
+        assert_eq!(
+            compactions(AutoCompaction::Revision(10), 20),
+            [(10, 1), (15, 6), (20, 11)]
+        );
     }
 
     /// Samples are taken every 6 minutes, the first one at revision 7.

@@ -1,4 +1,5 @@
-//! Defragmentation: copies the state to a new file with full pages, which then replaces the old one.
+//! Defragmentation: copies the state to a new file with full pages, which then replaces the old
+//! one.
 //!
 //! The flush thread copies in steps between its flushes, so requests never wait for it. A crash
 //! before the end leaves the old file in use.
@@ -14,7 +15,9 @@ pub(crate) const DEFRAGMENT_STEP_BYTES: usize = 2 << 20;
 /// Why a file was not defragmented.
 #[derive(Debug, thiserror::Error)]
 pub enum DefragmentError {
-    #[error("not enough disk space to defragment: the copy needs up to {needed} bytes, and {usable} are available")]
+    #[error(
+        "not enough disk space to defragment: the copy needs up to {needed} bytes, and {usable} are available"
+    )]
     NoSpace { needed: u64, usable: u64 },
     #[error(transparent)]
     Backend(#[from] BackendError),
@@ -38,7 +41,11 @@ pub struct NewStateFile {
 impl NewStateFile {
     /// Creates an empty file and opens it.
     pub fn create(files: Arc<dyn BackendFiles>) -> Result<(Self, Arc<dyn Durable>), BackendError> {
-        let file = Self { path: files.new_path(), files, is_kept: false };
+        let file = Self {
+            path: files.new_path(),
+            files,
+            is_kept: false,
+        };
         let opened = file.files.open(&file.path)?;
         Ok((file, opened))
     }
@@ -48,7 +55,10 @@ impl NewStateFile {
         self.is_kept = true;
         self.files
             .install(&self.path)
-            .map_err(|error| BackendError::Io { path: self.path.display().to_string(), source: io::Error::other(error) })
+            .map_err(|error| BackendError::Io {
+                path: self.path.display().to_string(),
+                source: io::Error::other(error),
+            })
     }
 }
 
@@ -62,10 +72,17 @@ impl Drop for NewStateFile {
 
 impl Defragmentation {
     /// Checks the disk space and creates the new file.
-    pub fn begin(source: Arc<dyn Durable>, files: Arc<dyn BackendFiles>) -> Result<Self, DefragmentError> {
+    pub fn begin(
+        source: Arc<dyn Durable>,
+        files: Arc<dyn BackendFiles>,
+    ) -> Result<Self, DefragmentError> {
         check_space(&*files, source.sizes()?.in_use)?;
         let (file, target) = NewStateFile::create(files)?;
-        Ok(Self { source, copy: StoreCopy::new(target), file })
+        Ok(Self {
+            source,
+            copy: StoreCopy::new(target),
+            file,
+        })
     }
 
     pub fn source(&self) -> &Arc<dyn Durable> {
@@ -130,7 +147,10 @@ mod tests {
     #[test]
     fn abandoned_copy_is_removed_before_it_is_closed() {
         let files = Arc::new(OneFile::default());
-        drop(Defragmentation::begin(Arc::new(MemoryStore::default()), Arc::clone(&files) as _).unwrap());
+        drop(
+            Defragmentation::begin(Arc::new(MemoryStore::default()), Arc::clone(&files) as _)
+                .unwrap(),
+        );
         assert_eq!(*files.was_open_at_removal.lock(), Some(true));
     }
 }

@@ -58,7 +58,8 @@ use quorate_storage::{
 const CHANGES_PER_FLUSH: RangeInclusive<u64> = 2048..=50_000;
 /// A generation is also closed when it has this many bytes for each of these changes.
 const BYTES_PER_CHANGE: usize = 1024;
-/// That rule applies only from this size on. Recent records are read most, and in memory they need no decompression.
+/// That rule applies only from this size on. Recent records are read most, and in memory they need
+/// no decompression.
 const FLUSH_BYTES_MIN: usize = 6 << 20;
 /// Longest time before a change is written to the tables on disk. The raft log already has it.
 const FLUSH_INTERVAL: Duration = Duration::from_millis(1000);
@@ -83,8 +84,8 @@ const SWEEP_ROWS_PER_CHANGE: usize = 8;
 const SWEEP_PART: usize = 32;
 /// Disk space for the delete of a key, besides the copies of that key.
 const DELETE_BYTES: u64 = 130;
-/// In the metrics, a flush counts as one commit for each of these many bytes. etcd commits ten times
-/// as often, so its commits are seldom larger, and its alert for slow disks assumes that.
+/// In the metrics, a flush counts as one commit for each of these many bytes. etcd commits ten
+/// times as often, so its commits are seldom larger, and its alert for slow disks assumes that.
 const BYTES_PER_REPORTED_COMMIT: usize = 4 * 1024 * 1024;
 /// What a changed or swept row is assumed to cost the disk: a page.
 const BYTES_PER_ROW: usize = 4096;
@@ -136,7 +137,13 @@ impl FlushSignal {
             slow_apply,
             ..Shared::default()
         };
-        (Self { shared: Arc::new(shared), wake }, woken)
+        (
+            Self {
+                shared: Arc::new(shared),
+                wake,
+            },
+            woken,
+        )
     }
 
     /// Requests a flush, whatever the size of the generation.
@@ -172,15 +179,22 @@ impl FlushSignal {
     /// If the copy could not be written, or too many requests are queued.
     pub async fn defragment(&self) -> std::result::Result<(), String> {
         let (done, answer) = oneshot::channel();
-        self.wake.try_send(Wake::Defragment(done)).map_err(|_| "quorate: the flusher is busy; try again".to_owned())?;
-        answer.await.unwrap_or_else(|_| Err("quorate: the member is stopping".into()))
+        self.wake
+            .try_send(Wake::Defragment(done))
+            .map_err(|_| "quorate: the flusher is busy; try again".to_owned())?;
+        answer
+            .await
+            .unwrap_or_else(|_| Err("quorate: the member is stopping".into()))
     }
 
-    /// Requests a flush if a generation of this size must be closed, but only once. A further request
-    /// might arrive too late for this generation, and would close the next one early.
+    /// Requests a flush if a generation of this size must be closed, but only once. A further
+    /// request might arrive too late for this generation, and would close the next one early.
     pub(crate) fn request_if_full(&self, bytes: usize, changes: usize) {
-        if changes.max(if bytes < FLUSH_BYTES_MIN { 0 } else { bytes / BYTES_PER_CHANGE })
-            >= self.shared.changes_per_flush.load(Ordering::Relaxed)
+        if changes.max(if bytes < FLUSH_BYTES_MIN {
+            0
+        } else {
+            bytes / BYTES_PER_CHANGE
+        }) >= self.shared.changes_per_flush.load(Ordering::Relaxed)
             && !self.shared.is_full.swap(true, Ordering::Relaxed)
         {
             self.now();
@@ -203,25 +217,45 @@ impl FlushSignal {
 
     /// Bytes on disk as of the last flush.
     pub(crate) fn disk_sizes(&self) -> Sizes {
-        let Shared { allocated, in_use, charged, .. } = &*self.shared;
-        let [allocated, in_use, charged] = [allocated, in_use, charged].map(|bytes| bytes.load(Ordering::Relaxed));
-        Sizes { allocated, in_use, charged }
+        let Shared {
+            allocated,
+            in_use,
+            charged,
+            ..
+        } = &*self.shared;
+        let [allocated, in_use, charged] =
+            [allocated, in_use, charged].map(|bytes| bytes.load(Ordering::Relaxed));
+        Sizes {
+            allocated,
+            in_use,
+            charged,
+        }
     }
 
     /// The most bytes that the space quota has counted since the file last shrank. That is what the
-    /// length of etcd's file means, which its alerts compare with the quota and with the bytes in use.
+    /// length of etcd's file means, which its alerts compare with the quota and with the bytes in
+    /// use.
     pub(crate) fn peak_charged(&self) -> u64 {
         self.shared.peak_charged.load(Ordering::Relaxed)
     }
 
     pub(crate) fn set_disk_sizes(&self, sizes: Sizes) {
-        let allocated_before = self.shared.allocated.swap(sizes.allocated, Ordering::Relaxed);
+        let allocated_before = self
+            .shared
+            .allocated
+            .swap(sizes.allocated, Ordering::Relaxed);
         if allocated_before == 0 || sizes.allocated < allocated_before {
-            // The history of this file is unknown. This is what would count if all its pages were in use.
-            let full = u128::from(sizes.allocated) * u128::from(sizes.charged) / u128::from(sizes.in_use.max(1));
-            self.shared.peak_charged.store(full as u64, Ordering::Relaxed);
+            // The history of this file is unknown. This is what would count if all its pages were
+            // in use.
+            let full = u128::from(sizes.allocated) * u128::from(sizes.charged)
+                / u128::from(sizes.in_use.max(1));
+            self.shared
+                .peak_charged
+                .store(full as u64, Ordering::Relaxed);
         }
-        self.shared.peak_charged.fetch_max(sizes.charged, Ordering::Relaxed);
+        self.shared
+            .peak_charged
+            .fetch_max(sizes.charged, Ordering::Relaxed);
         self.shared.in_use.store(sizes.in_use, Ordering::Relaxed);
         self.shared.charged.store(sizes.charged, Ordering::Relaxed);
     }
@@ -229,15 +263,19 @@ impl FlushSignal {
 
 /// Returns the changes for one flush of a store with these numbers of keys and earlier versions.
 ///
-/// Changes wait in memory, so a small store flushes early. But a flush rewrites each leaf of the index
-/// that it changes, so a large store must collect about 8 changes for each leaf that it may touch.
+/// Changes wait in memory, so a small store flushes early. But a flush rewrites each leaf of the
+/// index that it changes, so a large store must collect about 8 changes for each leaf that it may
+/// touch.
 ///
-/// While a reader keeps pages from being reused, each flush adds its leaves to the file. So flushes become
-/// larger with the bytes that the file has `grown` meanwhile. A short read hardly changes them.
+/// While a reader keeps pages from being reused, each flush adds its leaves to the file. So flushes
+/// become larger with the bytes that the file has `grown` meanwhile. A short read hardly changes
+/// them.
 fn changes_per_flush(keys: u64, versions: u64, grown: u64) -> usize {
     const ENTRIES_PER_LEAF: u64 = 128;
     let leaves = keys / ENTRIES_PER_LEAF + keys.min(versions / ENTRIES_PER_LEAF);
-    (8 * leaves).max(grown / BYTES_PER_CHANGE as u64).clamp(*CHANGES_PER_FLUSH.start(), *CHANGES_PER_FLUSH.end()) as usize
+    (8 * leaves)
+        .max(grown / BYTES_PER_CHANGE as u64)
+        .clamp(*CHANGES_PER_FLUSH.start(), *CHANGES_PER_FLUSH.end()) as usize
 }
 
 /// The parts of the flush thread.
@@ -303,13 +341,21 @@ impl Flusher {
             if stopping {
                 return Ok(());
             }
-            let is_defragmenting = self.defragment_for(DEFRAGMENT_TURN_MIN.max(self.clock.now() - began))?;
+            let is_defragmenting =
+                self.defragment_for(DEFRAGMENT_TURN_MIN.max(self.clock.now() - began))?;
             let has_work = more || is_defragmenting || self.pack()?;
             self.measure_disk()?;
             return_free_memory();
-            let first = if has_work { None } else { self.wait_for_next_flush() };
+            let first = if has_work {
+                None
+            } else {
+                self.wait_for_next_flush()
+            };
             // One flush serves all queued requests for a flush.
-            for wake in first.into_iter().chain(self.woken.try_iter().take(WAKES_MAX)) {
+            for wake in first
+                .into_iter()
+                .chain(self.woken.try_iter().take(WAKES_MAX))
+            {
                 if let Wake::Defragment(done) = wake {
                     self.begin_defragmenting(done);
                 }
@@ -338,9 +384,17 @@ impl Flusher {
         let state = self.backend.state();
         self.measure_disk()?;
         let disk = state.durable.read()?;
-        let AppliedState { index: applied_index, term, .. } = read_applied(disk.as_ref())?;
+        let AppliedState {
+            index: applied_index,
+            term,
+            ..
+        } = read_applied(disk.as_ref())?;
         self.signal.shared.flushed.advance(applied_index, term);
-        Ok(OnDisk { applied_index, main_revision: StoredRevisions::read(disk.as_ref())?.current, sweep_started: None })
+        Ok(OnDisk {
+            applied_index,
+            main_revision: StoredRevisions::read(disk.as_ref())?.current,
+            sweep_started: None,
+        })
     }
 
     /// Continues a defragmentation for about this time. Returns whether there is more to copy.
@@ -356,11 +410,22 @@ impl Flusher {
 
     /// Packs records until the next flush is due. Returns whether there may be more to pack.
     fn pack(&self) -> Result<bool> {
-        let (durable, until) = (Arc::clone(&self.backend.state().durable), self.clock.now() + FLUSH_INTERVAL);
+        let (durable, until) = (
+            Arc::clone(&self.backend.state().durable),
+            self.clock.now() + FLUSH_INTERVAL,
+        );
         // A step needs new pages before it frees the old ones.
-        let free = || self.files.state_disk_space().map_or(u64::MAX, |disk| disk.free);
-        let step = ((self.signal.disk_sizes().in_use / PACK_STEP_PART).min(free() / 16) as usize).min(DEFRAGMENT_STEP_BYTES);
-        while durable.grown_under_reader() == 0 && free() > PACK_FREE_BYTES_MIN && durable.pack(step)? {
+        let free = || {
+            self.files
+                .state_disk_space()
+                .map_or(u64::MAX, |disk| disk.free)
+        };
+        let step = ((self.signal.disk_sizes().in_use / PACK_STEP_PART).min(free() / 16) as usize)
+            .min(DEFRAGMENT_STEP_BYTES);
+        while durable.grown_under_reader() == 0
+            && free() > PACK_FREE_BYTES_MIN
+            && durable.pack(step)?
+        {
             if !self.woken.is_empty() || self.clock.now() >= until {
                 return Ok(true);
             }
@@ -373,25 +438,47 @@ impl Flusher {
         let durable = &self.backend.state().durable;
         let sizes = durable.sizes()?;
         self.signal.set_disk_sizes(sizes);
-        // Space stays reserved, so that all keys can still be deleted on a full disk. A delete writes
-        // its key to a record, to the history and to a copy of its leaf.
+        // Space stays reserved, so that all keys can still be deleted on a full disk. A delete
+        // writes its key to a record, to the history and to a copy of its leaf.
         let disk = durable.read()?;
-        let (keys, history) = (Summary::of_tree(&*disk, Tree::Current)?, Summary::of_tree(&*disk, Tree::History)?);
+        let (keys, history) = (
+            Summary::of_tree(&*disk, Tree::Current)?,
+            Summary::of_tree(&*disk, Tree::History)?,
+        );
         let grown = durable.grown_under_reader();
         let changes = changes_per_flush(keys.entries, history.entries, grown);
-        self.signal.shared.changes_per_flush.store(changes, Ordering::Relaxed);
+        self.signal
+            .shared
+            .changes_per_flush
+            .store(changes, Ordering::Relaxed);
         let for_deletes = 3 * keys.key_bytes + DELETE_BYTES * keys.entries;
-        let reusable = if grown == 0 { sizes.allocated.saturating_sub(sizes.in_use) } else { 0 };
+        let reusable = if grown == 0 {
+            sizes.allocated.saturating_sub(sizes.in_use)
+        } else {
+            0
+        };
         // Under a limit of the address space, the file is full before the disk is.
-        let map = DiskSpace { free: durable.bytes_max().saturating_sub(sizes.allocated), total: durable.bytes_max() };
-        let usable = self.files.disk_space().map_or(u64::MAX, |disk| disk.usable(reusable)).min(map.usable(reusable));
-        self.signal.shared.usable.store(usable.saturating_sub(for_deletes), Ordering::Relaxed);
+        let map = DiskSpace {
+            free: durable.bytes_max().saturating_sub(sizes.allocated),
+            total: durable.bytes_max(),
+        };
+        let usable = self
+            .files
+            .disk_space()
+            .map_or(u64::MAX, |disk| disk.usable(reusable))
+            .min(map.usable(reusable));
+        self.signal
+            .shared
+            .usable
+            .store(usable.saturating_sub(for_deletes), Ordering::Relaxed);
         Ok(())
     }
 
     /// Flushes all changes and sweeps one slice. Returns whether there is more to sweep.
     fn flush(&self, on_disk: &mut OnDisk) -> Result<bool> {
-        let Some(flushing) = self.begin(on_disk)? else { return Ok(false) };
+        let Some(flushing) = self.begin(on_disk)? else {
+            return Ok(false);
+        };
         self.commit(&flushing)?;
         self.finish(flushing, on_disk)
     }
@@ -401,15 +488,35 @@ impl Flusher {
     /// # Errors
     /// When the disk cannot be read.
     pub fn begin(&self, on_disk: &OnDisk) -> Result<Option<Flushing>> {
-        let Some((closed, slice)) = self.close(on_disk) else { return Ok(None) };
-        let ClosedGeneration { generation, state, applied, revision: main_revision } = closed;
+        let Some((closed, slice)) = self.close(on_disk) else {
+            return Ok(None);
+        };
+        let ClosedGeneration {
+            generation,
+            state,
+            applied,
+            revision: main_revision,
+        } = closed;
         let (versions, started) = (generation.len(), self.clock.now());
         let part_of_file = self.signal.disk_sizes().in_use as usize / BYTES_PER_ROW / SWEEP_PART;
-        let rows_max = (SWEEP_ROWS_PER_CHANGE * versions).min(part_of_file).clamp(SWEEP_ROWS_MIN, SWEEP_ROWS_MAX);
-        let rows = slice.map(|slice| self.sweep.rows(slice, &state, RECORDS_PER_PLAN, rows_max)).transpose()?;
-        let bytes = generation.bytes() + BYTES_PER_ROW * (versions + rows.as_ref().map_or(0, |swept| swept.records.len()));
+        let rows_max = (SWEEP_ROWS_PER_CHANGE * versions)
+            .min(part_of_file)
+            .clamp(SWEEP_ROWS_MIN, SWEEP_ROWS_MAX);
+        let rows = slice
+            .map(|slice| self.sweep.rows(slice, &state, RECORDS_PER_PLAN, rows_max))
+            .transpose()?;
+        let bytes = generation.bytes()
+            + BYTES_PER_ROW * (versions + rows.as_ref().map_or(0, |swept| swept.records.len()));
         let flush = Flush::new(state, generation, rows);
-        Ok(Some(Flushing { flush, applied, main_revision, slice, versions, bytes, started }))
+        Ok(Some(Flushing {
+            flush,
+            applied,
+            main_revision,
+            slice,
+            versions,
+            bytes,
+            started,
+        }))
     }
 
     /// Writes the flush in one synced commit.
@@ -421,13 +528,20 @@ impl Flusher {
         let on_disk = self.write(&flushing.flush)?;
         let commits = (flushing.bytes / BYTES_PER_REPORTED_COMMIT).max(1);
         // Each of these commits would wait for a sync, however small it is.
-        let seconds = (on_disk.as_secs_f64() / commits as f64).max(self.recent_sync_seconds().min(on_disk.as_secs_f64()));
+        let seconds = (on_disk.as_secs_f64() / commits as f64)
+            .max(self.recent_sync_seconds().min(on_disk.as_secs_f64()));
         for _ in 0..commits {
             self.metrics.backend_commit_duration.observe(seconds);
             self.metrics.backend_commit_write_duration.observe(seconds);
         }
         let took = self.clock.now() - started;
-        tracing::debug!(?took, ?on_disk, index = flushing.applied.index, versions = flushing.versions, "flushed");
+        tracing::debug!(
+            ?took,
+            ?on_disk,
+            index = flushing.applied.index,
+            versions = flushing.versions,
+            "flushed"
+        );
         Ok(())
     }
 
@@ -443,7 +557,10 @@ impl Flusher {
     /// through the compressor. Returns the time to write and sync the pages. As in etcd, that
     /// excludes the work of filling them. Source: etcd 3.7, `server/storage/backend/batch_tx.go`.
     fn write(&self, flush: &Flush) -> Result<Duration> {
-        let (mut compressor, mut defragmenting) = (self.compressor.as_ref().map(Mutex::lock), self.defragmenting.lock());
+        let (mut compressor, mut defragmenting) = (
+            self.compressor.as_ref().map(Mutex::lock),
+            self.defragmenting.lock(),
+        );
         if let Some(compressor) = &mut compressor {
             compressor.prepare(&*flush.durable().read()?)?;
         }
@@ -468,15 +585,26 @@ impl Flusher {
     /// # Errors
     /// When the disk cannot be read.
     pub fn finish(&self, flushing: Flushing, on_disk: &mut OnDisk) -> Result<bool> {
-        let Flushing { flush, applied, main_revision, slice, started, .. } = flushing;
+        let Flushing {
+            flush,
+            applied,
+            main_revision,
+            slice,
+            started,
+            ..
+        } = flushing;
         // The disk is measured before the generation is dropped, so that the space quota always
         // counts its changes in one of the two.
         self.measure_disk()?;
         let (before, swept) = (self.backend.state(), flush.finish(&self.backend));
-        // Freeing a generation takes milliseconds. So the batch that is being applied must not be its last user.
+        // Freeing a generation takes milliseconds. So the batch that is being applied must not be
+        // its last user.
         drop(self.applier.lock());
         drop(before);
-        self.signal.shared.flushed.advance(applied.index, applied.term);
+        self.signal
+            .shared
+            .flushed
+            .advance(applied.index, applied.term);
         (on_disk.applied_index, on_disk.main_revision) = (applied.index, main_revision);
         self.node.progress(Progress::Flushed(applied));
         if let (Some(slice), Some(SweepSlice { records, end, .. })) = (slice, swept) {
@@ -487,9 +615,16 @@ impl Flusher {
             let sweep_started = *on_disk.sweep_started.get_or_insert(started);
             if end == Some(slice.compact) {
                 on_disk.sweep_started = None;
-                self.metrics.compaction_total.observe(millis_since(sweep_started));
-                self.metrics.compaction_last.set((self.clock.unix_millis() / 1000).cast_signed());
-                tracing::info!(compact_revision = slice.compact, "finished scheduled compaction");
+                self.metrics
+                    .compaction_total
+                    .observe(millis_since(sweep_started));
+                self.metrics
+                    .compaction_last
+                    .set((self.clock.unix_millis() / 1000).cast_signed());
+                tracing::info!(
+                    compact_revision = slice.compact,
+                    "finished scheduled compaction"
+                );
             }
         }
         Ok(self.slice(on_disk).is_some())
@@ -497,12 +632,15 @@ impl Flusher {
 
     /// The next slice to sweep. `None` while a long read transaction makes the file grow.
     fn slice(&self, on_disk: &OnDisk) -> Option<Slice> {
-        self.sweep.slice(on_disk.main_revision).filter(|_| !self.is_growing())
+        self.sweep
+            .slice(on_disk.main_revision)
+            .filter(|_| !self.is_growing())
     }
 
     /// Whether the file has grown so much during read transactions that less must be written.
     fn is_growing(&self) -> bool {
-        self.backend.state().durable.grown_under_reader() > self.signal.disk_sizes().allocated / GROWTH_PART
+        self.backend.state().durable.grown_under_reader()
+            > self.signal.disk_sizes().allocated / GROWTH_PART
     }
 
     /// Closes the active generation if there is anything to write, and returns the slice to sweep
@@ -517,7 +655,12 @@ impl Flusher {
             return None;
         }
         let closed = applier.close_generation();
-        Some((closed.expect("only this thread closes generations, and it discards each before the next"), slice))
+        Some((
+            closed.expect(
+                "only this thread closes generations, and it discards each before the next",
+            ),
+            slice,
+        ))
     }
 }
 
@@ -540,7 +683,9 @@ impl Defragmenting {
     fn reply(&mut self, result: std::result::Result<(), DefragmentError>) {
         let result = result.map_err(|error| format!("quorate: {error}"));
         // A client may be gone.
-        self.waiting.drain(..).for_each(|reply| drop(reply.send(result.clone())));
+        self.waiting
+            .drain(..)
+            .for_each(|reply| drop(reply.send(result.clone())));
     }
 }
 
@@ -556,7 +701,10 @@ impl Flusher {
             state.running = None;
         }
         if state.running.is_none() {
-            match Defragmentation::begin(Arc::clone(&self.backend.state().durable), Arc::clone(&self.files)) {
+            match Defragmentation::begin(
+                Arc::clone(&self.backend.state().durable),
+                Arc::clone(&self.files),
+            ) {
                 Ok(begun) => state.running = Some((begun, self.clock.now())),
                 Err(error) => state.reply(Err(error)),
             }
@@ -570,9 +718,17 @@ impl Flusher {
     /// If the state is damaged, or it is unknown which file a restart uses. The member must stop.
     pub fn defragment_step(&self, bytes: usize) -> Result<bool> {
         let mut state = self.defragmenting.lock();
-        state.replaced.retain(|file| Arc::strong_count(file) > 1 || file.open_readers() > 0);
-        let Some((mut running, started)) = state.running.take() else { return Ok(false) };
-        let stepped = if self.is_current(&running) { running.step(bytes) } else { Ok(true) };
+        state
+            .replaced
+            .retain(|file| Arc::strong_count(file) > 1 || file.open_readers() > 0);
+        let Some((mut running, started)) = state.running.take() else {
+            return Ok(false);
+        };
+        let stepped = if self.is_current(&running) {
+            running.step(bytes)
+        } else {
+            Ok(true)
+        };
         match stepped {
             Ok(false) => state.running = Some((running, started)),
             Ok(true) => {
@@ -583,7 +739,9 @@ impl Flusher {
             Err(DefragmentError::Backend(error)) if error.is_damage() => return Err(error),
             Err(error) => state.reply(Err(error)),
         }
-        self.metrics.defrag_inflight.set(state.running.is_some().into());
+        self.metrics
+            .defrag_inflight
+            .set(state.running.is_some().into());
         Ok(state.running.is_some())
     }
 
@@ -606,9 +764,19 @@ impl Flusher {
         }
         let bytes_before = self.signal.disk_sizes().allocated;
         self.measure_disk()?;
-        let (took, bytes_after) = (self.clock.now() - started, self.signal.disk_sizes().allocated);
-        self.metrics.backend_defrag_duration.observe(took.as_secs_f64());
-        tracing::info!(?took, bytes_before, bytes_after, "finished defragmenting directory");
+        let (took, bytes_after) = (
+            self.clock.now() - started,
+            self.signal.disk_sizes().allocated,
+        );
+        self.metrics
+            .backend_defrag_duration
+            .observe(took.as_secs_f64());
+        tracing::info!(
+            ?took,
+            bytes_before,
+            bytes_after,
+            "finished defragmenting directory"
+        );
         Ok(())
     }
 }

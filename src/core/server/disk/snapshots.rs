@@ -7,7 +7,8 @@
 //! Receiving ([`ReceivedSnapshots`]): rows are written to a new file. When it is complete, raft
 //! decides whether the file replaces the backend or is deleted.
 //!
-//! The index travels as flat rows, which every build can read. The receiver builds its trees from them.
+//! The index travels as flat rows, which every build can read. The receiver builds its trees from
+//! them.
 
 use std::{
     collections::BTreeMap,
@@ -22,7 +23,9 @@ use prost::Message;
 use quorate_proto::peer as wire;
 
 use crate::{
-    peer::{Block, OpenSnapshot, PackedRows, RowPosition, SnapshotReader, SnapshotSink, SnapshotSource},
+    peer::{
+        Block, OpenSnapshot, PackedRows, RowPosition, SnapshotReader, SnapshotSink, SnapshotSource,
+    },
     server::consensus::node_handle::NodeHandle,
 };
 use quorate_raft::AppliedState;
@@ -62,18 +65,32 @@ impl SnapshotSource for BackendSnapshotSource {
     fn open(&self, mut message: wire::Message) -> Result<OpenSnapshot, String> {
         let durable = Arc::clone(&self.backend.state().durable);
         let disk = durable.read().map_err(|error| error.to_string())?;
-        let applied = disk.get(Table::Meta, meta::APPLIED).map_err(|error| error.to_string())?;
+        let applied = disk
+            .get(Table::Meta, meta::APPLIED)
+            .map_err(|error| error.to_string())?;
         let applied = applied.ok_or("nothing is flushed yet")?;
-        message.snapshot = Some(wire::Snapshot::decode(applied).map_err(|error| error.to_string())?);
-        Ok(OpenSnapshot { header: message, reader: Box::new(DiskReader::new(disk)) })
+        message.snapshot =
+            Some(wire::Snapshot::decode(applied).map_err(|error| error.to_string())?);
+        Ok(OpenSnapshot {
+            header: message,
+            reader: Box::new(DiskReader::new(disk)),
+        })
     }
 
     fn read(&self) -> Result<Box<dyn DurableRead>, String> {
-        self.backend.state().durable.read().map_err(|error| error.to_string())
+        self.backend
+            .state()
+            .durable
+            .read()
+            .map_err(|error| error.to_string())
     }
 
     fn may_stay_open(&self) -> Result<(), String> {
-        SpaceQuota { durable: Arc::clone(&self.backend.state().durable), bytes: self.quota_bytes }.check()
+        SpaceQuota {
+            durable: Arc::clone(&self.backend.state().durable),
+            bytes: self.quota_bytes,
+        }
+        .check()
     }
 }
 
@@ -89,10 +106,14 @@ impl SpaceQuota {
     /// The file grows only when it has no unused pages left. So a transfer always succeeds if less
     /// is written meanwhile.
     fn check(&self) -> Result<(), String> {
-        let Ok(quota) = u64::try_from(self.bytes) else { return Ok(()) };
+        let Ok(quota) = u64::try_from(self.bytes) else {
+            return Ok(());
+        };
         let sizes = self.durable.sizes().map_err(|error| error.to_string())?;
         // Pages in use that the space quota does not charge are left out.
-        let allocated = sizes.allocated.saturating_sub(sizes.in_use.saturating_sub(sizes.charged));
+        let allocated = sizes
+            .allocated
+            .saturating_sub(sizes.in_use.saturating_sub(sizes.charged));
         let grown = self.durable.grown_under_reader();
         if grown == 0 || allocated <= quota {
             return Ok(());
@@ -126,13 +147,24 @@ struct DiskReader {
 }
 
 /// The tables of a snapshot, in order.
-const SENT_TABLES: &[Table] = Table::ALL.split_last().expect("the nodes of the index come last").1;
+const SENT_TABLES: &[Table] = Table::ALL
+    .split_last()
+    .expect("the nodes of the index come last")
+    .1;
 
 impl DiskReader {
     fn new(disk: Box<dyn DurableRead>) -> Self {
-        let stored = SENT_TABLES.iter().filter(|table| ![Table::Index, Table::Long].contains(table));
+        let stored = SENT_TABLES
+            .iter()
+            .filter(|table| ![Table::Index, Table::Long].contains(table));
         let rows_until = stored.map(|table| ((*table, Vec::new()), 0)).collect();
-        Self { disk, tables: SENT_TABLES, after: Vec::new(), rows_until, long: BTreeMap::new() }
+        Self {
+            disk,
+            tables: SENT_TABLES,
+            after: Vec::new(),
+            rows_until,
+            long: BTreeMap::new(),
+        }
     }
 
     fn fill(&mut self, block: &mut Block) -> Result<Option<Table>, BackendError> {
@@ -140,15 +172,21 @@ impl DiskReader {
             match table {
                 Table::Index => self.fill_index(block)?,
                 Table::Long => fill_from(
-                    self.long.range(self.after.clone()..).map(|(key, value)| Ok((&key[..], &value[..]))),
+                    self.long
+                        .range(self.after.clone()..)
+                        .map(|(key, value)| Ok((&key[..], &value[..]))),
                     &self.after,
                     block,
                 )?,
                 _ => fill_from(self.disk.scan(table, &self.after)?, &self.after, block)?,
             }
-            let rows = self.rows_until.get(&(table, self.after.clone())).map(|before| before + block.rows());
+            let rows = self
+                .rows_until
+                .get(&(table, self.after.clone()))
+                .map(|before| before + block.rows());
             if let Some(last) = block.last_key() {
-                self.rows_until.extend(rows.map(|rows| ((table, last.to_vec()), rows)));
+                self.rows_until
+                    .extend(rows.map(|rows| ((table, last.to_vec()), rows)));
                 last.clone_into(&mut self.after);
                 return Ok(Some(table));
             }
@@ -203,7 +241,10 @@ impl SnapshotReader for DiskReader {
             (self.tables, self.after) = (SENT_TABLES, Vec::new());
             return Ok(());
         };
-        let at = SENT_TABLES.iter().position(|known| known.name() == table).ok_or_else(|| format!("no table {table}"))?;
+        let at = SENT_TABLES
+            .iter()
+            .position(|known| known.name() == table)
+            .ok_or_else(|| format!("no table {table}"))?;
         (self.tables, self.after) = (&SENT_TABLES[at..], key.clone());
         Ok(())
     }
@@ -224,7 +265,11 @@ pub trait BackendFiles: Send + Sync + 'static {
     }
 
     /// Makes such a file durable, and returns it with synced commits.
-    fn seal(&self, _path: &Path, filled: Arc<dyn Durable>) -> Result<Arc<dyn Durable>, BackendError> {
+    fn seal(
+        &self,
+        _path: &Path,
+        filled: Arc<dyn Durable>,
+    ) -> Result<Arc<dyn Durable>, BackendError> {
         Ok(filled)
     }
 
@@ -267,11 +312,18 @@ impl BackendFiles for DataDir {
         Ok(Arc::new(Lmdb::open_unsynced(path)?))
     }
 
-    fn seal(&self, path: &Path, filled: Arc<dyn Durable>) -> Result<Arc<dyn Durable>, BackendError> {
+    fn seal(
+        &self,
+        path: &Path,
+        filled: Arc<dyn Durable>,
+    ) -> Result<Arc<dyn Durable>, BackendError> {
         // The file is synced before it is closed, because the system may forget the write errors of
         // a closed file.
         let synced = File::open(path).and_then(|file| file.sync_all());
-        synced.map_err(|source| BackendError::Io { path: path.display().to_string(), source })?;
+        synced.map_err(|source| BackendError::Io {
+            path: path.display().to_string(),
+            source,
+        })?;
         drop(filled);
         BackendFiles::open(self, path)
     }
@@ -307,11 +359,18 @@ struct Ready {
 
 impl ReceivedSnapshots {
     pub fn new(files: Arc<dyn BackendFiles>) -> Self {
-        Self { files, slot: Mutex::new(Slot::Empty) }
+        Self {
+            files,
+            slot: Mutex::new(Slot::Empty),
+        }
     }
 
     /// Starts to receive a snapshot. `None` while there is another one.
-    pub fn begin(self: &Arc<Self>, header: &wire::Message, node: NodeHandle) -> Option<Box<dyn SnapshotSink>> {
+    pub fn begin(
+        self: &Arc<Self>,
+        header: &wire::Message,
+        node: NodeHandle,
+    ) -> Option<Box<dyn SnapshotSink>> {
         let mut slot = self.slot.lock();
         if !matches!(*slot, Slot::Empty) {
             return None;
@@ -343,7 +402,8 @@ impl ReceivedSnapshots {
         let mut slot = self.slot.lock();
         if let Slot::Ready(ready) = &*slot
             && ready.index == index
-            && let Slot::Ready(Ready { path, disk, .. }) = std::mem::replace(&mut *slot, Slot::Empty)
+            && let Slot::Ready(Ready { path, disk, .. }) =
+                std::mem::replace(&mut *slot, Slot::Empty)
         {
             // A file that has no name when it is closed is freed gradually, on another thread.
             self.files.remove(&path);
@@ -390,7 +450,9 @@ impl IncomingSnapshot {
                 match table {
                     Table::Index => self.index.add_rows(batch, rows.iter())?,
                     // Rows of a table arrive in key order, so each can be appended.
-                    _ => rows.iter().try_for_each(|(key, value)| batch.append(*table, key, value))?,
+                    _ => rows
+                        .iter()
+                        .try_for_each(|(key, value)| batch.append(*table, key, value))?,
                 }
             }
             Ok(())
@@ -401,26 +463,53 @@ impl IncomingSnapshot {
 
 impl SnapshotSink for IncomingSnapshot {
     fn rows(&mut self, table: &str, rows: PackedRows) -> Result<(), String> {
-        let table =
-            Table::from_name(table).filter(|table| SENT_TABLES.contains(table)).ok_or_else(|| format!("no table {table}"))?;
+        let table = Table::from_name(table)
+            .filter(|table| SENT_TABLES.contains(table))
+            .ok_or_else(|| format!("no table {table}"))?;
         self.pending_bytes += rows.bytes();
         self.pending.push((table, rows));
-        if self.pending_bytes >= BYTES_PER_COMMIT { self.write() } else { Ok(()) }
+        if self.pending_bytes >= BYTES_PER_COMMIT {
+            self.write()
+        } else {
+            Ok(())
+        }
     }
 
-    fn etcd_database(&mut self, database: &mut dyn Read, applied: &AppliedState, v2_store: Vec<u8>) -> Result<(), String> {
+    fn etcd_database(
+        &mut self,
+        database: &mut dyn Read,
+        applied: &AppliedState,
+        v2_store: Vec<u8>,
+    ) -> Result<(), String> {
         let convert = || {
             // The file has no name, so a crash leaves nothing behind.
             let mut file = tempfile::tempfile_in(self.path.with_file_name(""))?;
             io::copy(database, &mut file)?;
             let database = Database::open(file)?;
             check_version(&database)?;
-            let members = read_cluster(&database, &EtcdLog { snapshot: applied.point(), ..EtcdLog::default() }, || Ok(v2_store))?;
+            let members = read_cluster(
+                &database,
+                &EtcdLog {
+                    snapshot: applied.point(),
+                    ..EtcdLog::default()
+                },
+                || Ok(v2_store),
+            )?;
             // The database does not count entries that change nothing in it.
-            if members.configuration() != applied.configuration || applied_index(&database)? > applied.index {
-                return Err(io::Error::other("the database is not the one that its message describes").into());
+            if members.configuration() != applied.configuration
+                || applied_index(&database)? > applied.index
+            {
+                return Err(io::Error::other(
+                    "the database is not the one that its message describes",
+                )
+                .into());
             }
-            import_member(&database, (&members, applied.point()), self.disk.as_ref().expect("open until finished"), &mut |_| {})
+            import_member(
+                &database,
+                (&members, applied.point()),
+                self.disk.as_ref().expect("open until finished"),
+                &mut |_| {},
+            )
         };
         convert().map_err(|error: EtcdFileError| error.to_string())
     }
@@ -429,15 +518,30 @@ impl SnapshotSink for IncomingSnapshot {
         self.write()?;
         let disk = self.disk.take().expect("open until finished");
         index::convert(&*disk).map_err(|error| error.to_string())?;
-        let disk = self.snapshots.files.seal(&self.path, disk).map_err(|error| error.to_string())?;
-        let applied =
-            read_applied(disk.read().map_err(|error| error.to_string())?.as_ref()).map_err(|error| error.to_string())?;
-        let announced = self.header.snapshot.as_ref().map_or(0, |snapshot| snapshot.index);
+        let disk = self
+            .snapshots
+            .files
+            .seal(&self.path, disk)
+            .map_err(|error| error.to_string())?;
+        let applied = read_applied(disk.read().map_err(|error| error.to_string())?.as_ref())
+            .map_err(|error| error.to_string())?;
+        let announced = self
+            .header
+            .snapshot
+            .as_ref()
+            .map_or(0, |snapshot| snapshot.index);
         if applied.index != announced || announced == 0 {
-            return Err(format!("the snapshot has index {}, its header says {announced}", applied.index));
+            return Err(format!(
+                "the snapshot has index {}, its header says {announced}",
+                applied.index
+            ));
         }
         let path = std::mem::take(&mut self.path);
-        *self.snapshots.slot.lock() = Slot::Ready(Ready { index: applied.index, path, disk });
+        *self.snapshots.slot.lock() = Slot::Ready(Ready {
+            index: applied.index,
+            path,
+            disk,
+        });
         if !self.node.deliver_snapshot(self.header.clone()) {
             self.snapshots.discard(applied.index);
             return Err("the raft queue is full; the snapshot was discarded".into());
@@ -464,16 +568,27 @@ mod tests {
     use quorate_testing::MemoryStore;
 
     fn header(index: u64) -> wire::Message {
-        wire::Message { snapshot: Some(wire::Snapshot { index, ..wire::Snapshot::default() }), ..wire::Message::default() }
+        wire::Message {
+            snapshot: Some(wire::Snapshot {
+                index,
+                ..wire::Snapshot::default()
+            }),
+            ..wire::Message::default()
+        }
     }
 
     fn receive(snapshots: &Arc<ReceivedSnapshots>, index: u64) -> Option<u64> {
         let mut sink = snapshots.begin(&header(index), NodeHandle::disconnected())?;
-        let applied = wire::Snapshot { index, ..wire::Snapshot::default() }.encode_to_vec();
+        let applied = wire::Snapshot {
+            index,
+            ..wire::Snapshot::default()
+        }
+        .encode_to_vec();
         let mut block = Block::new(1 << 20);
         block.push(meta::APPLIED, &applied);
         let chunk = block.seal(Table::Meta.name().into());
-        sink.rows(&chunk.table, PackedRows::check(&chunk).unwrap()).unwrap();
+        sink.rows(&chunk.table, PackedRows::check(&chunk).unwrap())
+            .unwrap();
         Some(sink.finish().unwrap())
     }
 
@@ -504,12 +619,17 @@ mod tests {
         let lmdb = Arc::new(Lmdb::open(&dir.path().join("state.mdb")).unwrap());
         let key = |number: u16| [&number.to_be_bytes()[..], &[b'k'; 509]].concat();
         let value = vec![7; 400_000];
-        lmdb.commit(&mut |batch| (0..10).try_for_each(|number| batch.append(Table::Quota, &key(number), &value))).unwrap();
+        lmdb.commit(&mut |batch| {
+            (0..10).try_for_each(|number| batch.append(Table::Quota, &key(number), &value))
+        })
+        .unwrap();
         let mut reader = reader(lmdb);
         let (mut keys, mut blocks) = (Vec::new(), 0);
         loop {
             let mut block = Block::new(1 << 20);
-            let Some(table) = reader.read(&mut block).unwrap() else { break };
+            let Some(table) = reader.read(&mut block).unwrap() else {
+                break;
+            };
             assert_eq!(table, "quota");
             let rows = PackedRows::check(&block.seal(table)).unwrap();
             keys.extend(rows.iter().map(|(key, _)| key.to_vec()));
@@ -529,13 +649,19 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let lmdb = Arc::new(Lmdb::open(&dir.path().join("state.mdb")).unwrap());
         let write = |rows: u32, value: u8| {
-            let row = |key: u32, batch: &mut dyn Batch| batch.put(Table::Lease, &key.to_be_bytes(), &[value; 1000]);
-            lmdb.commit(&mut |batch| (0..rows).try_for_each(|key| row(key, batch))).unwrap();
+            let row = |key: u32, batch: &mut dyn Batch| {
+                batch.put(Table::Lease, &key.to_be_bytes(), &[value; 1000])
+            };
+            lmdb.commit(&mut |batch| (0..rows).try_for_each(|key| row(key, batch)))
+                .unwrap();
         };
         write(500, 0);
         let quota = 5 * lmdb.sizes().unwrap().allocated;
         let backend = Arc::new(Backend::open(Arc::clone(&lmdb) as _).unwrap());
-        let of_quota = |quota_bytes| BackendSnapshotSource { backend: Arc::clone(&backend), quota_bytes };
+        let of_quota = |quota_bytes| BackendSnapshotSource {
+            backend: Arc::clone(&backend),
+            quota_bytes,
+        };
         let (bounded, free) = (of_quota(quota.cast_signed()), of_quota(-1));
         for attempt in 1..=50 {
             // An open reader that does not continue: the receiver is stalled.
@@ -543,7 +669,10 @@ mod tests {
             while bounded.may_stay_open().is_ok() {
                 write(50, attempt);
             }
-            assert!(lmdb.sizes().unwrap().allocated < quota * (ABOVE_QUOTA_MAX + 1), "attempt {attempt}");
+            assert!(
+                lmdb.sizes().unwrap().allocated < quota * (ABOVE_QUOTA_MAX + 1),
+                "attempt {attempt}"
+            );
             assert_eq!(free.may_stay_open(), Ok(()));
         }
         assert_eq!(bounded.may_stay_open(), Ok(()), "no snapshot is open");
@@ -556,12 +685,18 @@ mod tests {
         let dir = tempfile::tempdir().unwrap();
         let lmdb = Arc::new(Lmdb::open(&dir.path().join("state.mdb")).unwrap());
         let write = |rows: u32| {
-            let row = |key: u32, batch: &mut dyn Batch| batch.put(Table::Lease, &key.to_be_bytes(), &[7; 1000]);
-            lmdb.commit(&mut |batch| (0..rows).try_for_each(|key| row(key, batch))).unwrap();
+            let row = |key: u32, batch: &mut dyn Batch| {
+                batch.put(Table::Lease, &key.to_be_bytes(), &[7; 1000])
+            };
+            lmdb.commit(&mut |batch| (0..rows).try_for_each(|key| row(key, batch)))
+                .unwrap();
         };
         (0..5).for_each(|_| write(1000));
         let quota_bytes = lmdb.sizes().unwrap().allocated.cast_signed() - 1;
-        let source = BackendSnapshotSource { backend: Arc::new(Backend::open(Arc::clone(&lmdb) as _).unwrap()), quota_bytes };
+        let source = BackendSnapshotSource {
+            backend: Arc::new(Backend::open(Arc::clone(&lmdb) as _).unwrap()),
+            quota_bytes,
+        };
         let _open = reader(Arc::clone(&lmdb) as _);
         assert_eq!(source.may_stay_open(), Ok(()));
         write(100);
@@ -579,7 +714,9 @@ mod tests {
         let mut rest = Vec::new();
         loop {
             let mut block = Block::new(1 << 20);
-            let Some(table) = reader.read(&mut block).unwrap() else { return rest };
+            let Some(table) = reader.read(&mut block).unwrap() else {
+                return rest;
+            };
             let rows = PackedRows::check(&block.seal(table.clone())).unwrap();
             rest.extend(rows.iter().map(|(key, _)| (table.clone(), key.to_vec())));
         }
@@ -589,9 +726,28 @@ mod tests {
     fn reading_resumes_after_any_row() {
         let store = Arc::new(MemoryStore::default());
         let filled = store.commit(&mut |batch| {
-            let keys = [&b"a"[..], b"a", b"a\0", b"b", b"b", b"b", &[b'l'; 600], &[b'l'; 600], b"z"];
-            let version = |main| if main % 5 == 0 { Version::TOMBSTONE } else { Version::default() };
-            let versions: Vec<_> = (1..).zip(keys).map(|(main, key)| (key, Revision::new(main, 0), version(main))).collect();
+            let keys = [
+                &b"a"[..],
+                b"a",
+                b"a\0",
+                b"b",
+                b"b",
+                b"b",
+                &[b'l'; 600],
+                &[b'l'; 600],
+                b"z",
+            ];
+            let version = |main| {
+                if main % 5 == 0 {
+                    Version::TOMBSTONE
+                } else {
+                    Version::default()
+                }
+            };
+            let versions: Vec<_> = (1..)
+                .zip(keys)
+                .map(|(main, key)| (key, Revision::new(main, 0), version(main)))
+                .collect();
             index::add_versions(batch, &versions)?;
             for table in [Table::Record, Table::Lease, Table::Meta] {
                 (0..3u8).try_for_each(|key| batch.append(table, &[b'k', key], b"value"))?;
@@ -602,13 +758,28 @@ mod tests {
         let mut reader = reader(store);
         let all = rest(&mut reader);
         assert_eq!(all.len(), 18);
-        assert_eq!(["index", "long"].map(|name| all.iter().filter(|(table, _)| table == name).count()), [7, 2]);
+        assert_eq!(
+            ["index", "long"].map(|name| all.iter().filter(|(table, _)| table == name).count()),
+            [7, 2]
+        );
         for (at, (table, key)) in all.iter().enumerate() {
-            reader.continue_after(Some(&RowPosition { table: table.clone(), key: key.clone() })).unwrap();
+            reader
+                .continue_after(Some(&RowPosition {
+                    table: table.clone(),
+                    key: key.clone(),
+                }))
+                .unwrap();
             assert_eq!(rest(&mut reader), all[at + 1..]);
         }
         reader.continue_after(None).unwrap();
         assert_eq!(rest(&mut reader), all);
-        assert!(reader.continue_after(Some(&RowPosition { table: "tables".into(), key: Vec::new() })).is_err());
+        assert!(
+            reader
+                .continue_after(Some(&RowPosition {
+                    table: "tables".into(),
+                    key: Vec::new()
+                }))
+                .is_err()
+        );
     }
 }

@@ -1,7 +1,8 @@
 //! Space for new data: the space quota, the disk, and the end of the NOSPACE alarm.
 //!
-//! The space quota counts the pages in use, or the size of the same data in etcd if that is smaller.
-//! In etcd mode it always counts the size in etcd, so that the data fits when etcd takes over again.
+//! The space quota counts the pages in use, or the size of the same data in etcd if that is
+//! smaller. In etcd mode it always counts the size in etcd, so that the data fits when etcd takes
+//! over again.
 //!
 //! | limit | effect | ends |
 //! |---|---|---|
@@ -30,23 +31,34 @@ pub(crate) async fn quota_used(server: &ServerHandle) -> f64 {
         (server.on_fault)(error.to_string());
         0
     });
-    server.flush.disk_sizes().charged.saturating_sub(uncounted as u64) as f64 / server.limits.space_quota() as f64
+    server
+        .flush
+        .disk_sizes()
+        .charged
+        .saturating_sub(uncounted as u64) as f64
+        / server.limits.space_quota() as f64
 }
 
 /// Returns the bytes in use that do not count for the space quota.
 ///
-/// A compaction keeps the deletes of its revision until the next one, which needs a new revision. If
-/// they counted, a store in which everything was deleted could stay full for ever. In etcd mode they
-/// count, because etcd counts them.
+/// A compaction keeps the deletes of its revision until the next one, which needs a new revision.
+/// If they counted, a store in which everything was deleted could stay full for ever. In etcd mode
+/// they count, because etcd counts them.
 pub(crate) async fn uncounted_bytes(server: &ServerHandle) -> Result<usize, BackendError> {
     if server.state.is_etcd_mode() {
         return Ok(0);
     }
     let store = server.state.store.clone();
     // The task is cancelled only when the member stops.
-    let kept = tokio::task::spawn_blocking(move || store.bytes_of_kept_deletes()).await.unwrap_or(Ok(KeptDeletes::default()))?;
+    let kept = tokio::task::spawn_blocking(move || store.bytes_of_kept_deletes())
+        .await
+        .unwrap_or(Ok(KeptDeletes::default()))?;
     let sizes = server.flush.disk_sizes();
-    let estimate = if sizes.charged == sizes.in_use { kept.in_pages } else { kept.in_etcd };
+    let estimate = if sizes.charged == sizes.in_use {
+        kept.in_pages
+    } else {
+        kept.in_etcd
+    };
     Ok(estimate.min(server.limits.space_quota() as usize))
 }
 
@@ -54,16 +66,27 @@ pub(crate) async fn uncounted_bytes(server: &ServerHandle) -> Result<usize, Back
 pub(crate) async fn run_space_warnings(server: ServerHandle) {
     loop {
         server.clock.sleep(CHECK_INTERVAL).await;
-        let (Sizes { in_use, charged, .. }, usable) = (server.flush.disk_sizes(), server.flush.usable_bytes());
+        let (
+            Sizes {
+                in_use, charged, ..
+            },
+            usable,
+        ) = (server.flush.disk_sizes(), server.flush.usable_bytes());
         // The first condition needs no read.
-        if charged as f64 >= WARN_ABOVE * server.limits.space_quota() as f64 && quota_used(&server).await >= WARN_ABOVE {
+        if charged as f64 >= WARN_ABOVE * server.limits.space_quota() as f64
+            && quota_used(&server).await >= WARN_ABOVE
+        {
             tracing::warn!(
                 in_use,
                 quota = server.limits.space_quota(),
                 "the database uses more than 80 % of its quota; see `quorate du`, then delete keys and compact, or raise --quota-backend-bytes"
             );
         } else if usable <= in_use / 4 {
-            tracing::warn!(in_use, usable, "the disk is nearly full; this member refuses new data when no usable bytes are left");
+            tracing::warn!(
+                in_use,
+                usable,
+                "the disk is nearly full; this member refuses new data when no usable bytes are left"
+            );
         } else {
             continue;
         }
@@ -77,7 +100,11 @@ pub(crate) async fn run_nospace_recovery(server: ServerHandle) {
     loop {
         server.clock.sleep(CHECK_INTERVAL).await;
         let members = alarms_to_check(&server);
-        raised_for = if members.is_empty() { Duration::ZERO } else { raised_for + CHECK_INTERVAL };
+        raised_for = if members.is_empty() {
+            Duration::ZERO
+        } else {
+            raised_for + CHECK_INTERVAL
+        };
         if raised_for < ALARM_TIME_MIN {
             continue;
         }
@@ -86,7 +113,9 @@ pub(crate) async fn run_nospace_recovery(server: ServerHandle) {
         if quota_used(&server).await < DISARM_BELOW {
             tracing::info!("there is space again; disarming the NOSPACE alarm");
             for member in members {
-                server.set_alarm(AlarmKind::NoSpace, AlarmAction::Deactivate, member).await;
+                server
+                    .set_alarm(AlarmKind::NoSpace, AlarmAction::Deactivate, member)
+                    .await;
             }
             raised_for = Duration::ZERO;
         } else if compact > 0 && defragmented.replace(compact) != Some(compact) {
@@ -99,14 +128,24 @@ pub(crate) async fn run_nospace_recovery(server: ServerHandle) {
 }
 
 /// Returns the ids of this member's alarm and, on the leader, of the alarms of absent members.
-/// Alarms with other ids belong to operators. So do those of etcd's members, whose files this member cannot measure.
+/// Alarms with other ids belong to operators. So do those of etcd's members, whose files this
+/// member cannot measure.
 fn alarms_to_check(server: &ServerHandle) -> Vec<u64> {
-    let mut ids: Vec<_> =
-        server.state.alarms.read().iter().filter(|(kind, _)| *kind == AlarmKind::NoSpace).map(|(_, id)| id).collect();
+    let mut ids: Vec<_> = server
+        .state
+        .alarms
+        .read()
+        .iter()
+        .filter(|(kind, _)| *kind == AlarmKind::NoSpace)
+        .map(|(_, id)| id)
+        .collect();
     let of_etcd = server.possible_etcd_members();
     ids.retain(|id| of_etcd.iter().all(|member| member.id != *id));
     let members = server.state.members.read();
-    let is_absent = |id| members.is_removed(id) || members.get(id).is_some() && server.transport.active_since(id).is_none();
+    let is_absent = |id| {
+        members.is_removed(id)
+            || members.get(id).is_some() && server.transport.active_since(id).is_none()
+    };
     ids.retain(|id| *id == server.identity.member_id || server.is_leader() && is_absent(*id));
     ids
 }

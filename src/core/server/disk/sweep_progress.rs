@@ -43,7 +43,8 @@ struct Sweep {
 /// A slice to sweep. It is valid only for the state that existed when it was made.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub struct Slice {
-    /// The main revision up to which it may sweep now, and the compact revision, which may be higher.
+    /// The main revision up to which it may sweep now, and the compact revision, which may be
+    /// higher.
     pub to: i64,
     pub compact: i64,
     replaced: u64,
@@ -53,7 +54,12 @@ impl Sweep {
     fn new(wanted: i64, stored: i64) -> Self {
         // Earlier builds may have stored this revision just before they swept it.
         let swept = if wanted < 0 { wanted } else { stored - 1 };
-        Self { wanted, swept, replaced: 0, pinned: BTreeMap::new() }
+        Self {
+            wanted,
+            swept,
+            replaced: 0,
+            pinned: BTreeMap::new(),
+        }
     }
 
     /// The oldest pinned main revision, or the greatest number if there is none.
@@ -80,7 +86,10 @@ impl Pin {
 impl Drop for Pin {
     fn drop(&mut self) {
         let mut sweep = self.progress.sweep.lock();
-        let pins = sweep.pinned.get_mut(&self.main).expect("each pin is counted");
+        let pins = sweep
+            .pinned
+            .get_mut(&self.main)
+            .expect("each pin is counted");
         *pins -= 1;
         if *pins == 0 {
             sweep.pinned.remove(&self.main);
@@ -91,7 +100,11 @@ impl Drop for Pin {
 impl SweepProgress {
     /// Starts with the revisions stored on the disk.
     pub fn new(compact_revision: i64, swept: i64) -> Self {
-        Self { sweep: Mutex::new(Sweep::new(compact_revision, swept)), plan: Mutex::default(), moved: Notify::new() }
+        Self {
+            sweep: Mutex::new(Sweep::new(compact_revision, swept)),
+            plan: Mutex::default(),
+            moved: Notify::new(),
+        }
     }
 
     /// Allows the sweep to delete history below `revision`.
@@ -104,7 +117,11 @@ impl SweepProgress {
     pub fn pin(self: &Arc<Self>, main: i64) -> Pin {
         let mut sweep = self.sweep.lock();
         *sweep.pinned.entry(main).or_default() += 1;
-        Pin { progress: Arc::clone(self), main, replaced: sweep.replaced }
+        Pin {
+            progress: Arc::clone(self),
+            main,
+            replaced: sweep.replaced,
+        }
     }
 
     /// Ends all pins. Must be called before a received snapshot replaces the state, which may lack
@@ -118,7 +135,11 @@ impl SweepProgress {
         self.end_pins();
         let mut sweep = self.sweep.lock();
         let pinned = std::mem::take(&mut sweep.pinned);
-        *sweep = Sweep { replaced: sweep.replaced, pinned, ..Sweep::new(compact_revision, swept) };
+        *sweep = Sweep {
+            replaced: sweep.replaced,
+            pinned,
+            ..Sweep::new(compact_revision, swept)
+        };
         drop(sweep);
         self.moved.notify_waiters();
     }
@@ -129,17 +150,31 @@ impl SweepProgress {
         let sweep = self.sweep.lock();
         // The newest version of each key at the oldest pinned revision is needed.
         let to = sweep.wanted.min(main_on_disk).min(sweep.oldest_pinned());
-        (sweep.swept < to).then_some(Slice { to, compact: sweep.wanted, replaced: sweep.replaced })
+        (sweep.swept < to).then_some(Slice {
+            to,
+            compact: sweep.wanted,
+            replaced: sweep.replaced,
+        })
     }
 
-    /// Returns the rows to delete for a slice of `state`, in about `pages_max` pages at most. Without a
-    /// remaining plan, it plans up to `records_max` records ahead.
+    /// Returns the rows to delete for a slice of `state`, in about `pages_max` pages at most.
+    /// Without a remaining plan, it plans up to `records_max` records ahead.
     ///
     /// # Errors
     /// When the disk cannot be read.
-    pub fn rows(&self, slice: Slice, state: &State, records_max: usize, pages_max: usize) -> Result<SweepSlice> {
+    pub fn rows(
+        &self,
+        slice: Slice,
+        state: &State,
+        records_max: usize,
+        pages_max: usize,
+    ) -> Result<SweepSlice> {
         let disk = state.durable.read()?;
-        let left = self.plan.lock().take().filter(|(of, _)| *of == slice.replaced);
+        let left = self
+            .plan
+            .lock()
+            .take()
+            .filter(|(of, _)| *of == slice.replaced);
         let mut plan = match left {
             Some((_, plan)) => plan,
             None => SweepPlan::new(&*disk, slice.to, records_max)?,
@@ -154,7 +189,9 @@ impl SweepProgress {
     /// Records that rows were deleted from the disk. Ignored if the state was replaced meanwhile.
     pub fn advance(&self, slice: Slice, end: Option<i64>) {
         let mut sweep = self.sweep.lock();
-        sweep.swept = end.filter(|_| sweep.replaced == slice.replaced).unwrap_or(sweep.swept);
+        sweep.swept = end
+            .filter(|_| sweep.replaced == slice.replaced)
+            .unwrap_or(sweep.swept);
         drop(sweep);
         self.moved.notify_waiters();
     }
@@ -181,7 +218,11 @@ impl SweepProgress {
         limit: Duration,
     ) -> std::result::Result<(), SweepStalled> {
         let stalled = |_| SweepStalled { revision, limit };
-        while !clock.timeout(limit, self.is_complete_or_moves(revision)).await.map_err(stalled)? {}
+        while !clock
+            .timeout(limit, self.is_complete_or_moves(revision))
+            .await
+            .map_err(stalled)?
+        {}
         Ok(())
     }
 
@@ -216,7 +257,11 @@ mod tests {
         let slice = progress.slice(100).unwrap();
         assert_eq!(slice.to, 10);
         progress.advance(slice, None);
-        assert_eq!(progress.slice(100), Some(slice), "rows of the plan are left");
+        assert_eq!(
+            progress.slice(100),
+            Some(slice),
+            "rows of the plan are left"
+        );
         progress.advance(slice, Some(9));
         let slice = progress.slice(100).unwrap();
         assert_eq!(slice.to, 10, "the plan ended early");
@@ -242,7 +287,11 @@ mod tests {
         drop(first);
         let slice = progress.slice(100).unwrap();
         assert_eq!(slice.to, 5);
-        let is_complete = || pin!(progress.completed(10)).poll(&mut Context::from_waker(Waker::noop())).is_ready();
+        let is_complete = || {
+            pin!(progress.completed(10))
+                .poll(&mut Context::from_waker(Waker::noop()))
+                .is_ready()
+        };
         assert!(!is_complete());
         progress.advance(slice, Some(5));
         assert_eq!(progress.slice(100), None);
@@ -264,7 +313,11 @@ mod tests {
         let clock = Clock::Custom(simulated.clone());
         let progress = SweepProgress::new(10, 1);
         let mut waiting = pin!(progress.completed_unless_stalled(10, &clock, LIMIT));
-        let mut poll = || waiting.as_mut().poll(&mut Context::from_waker(Waker::noop()));
+        let mut poll = || {
+            waiting
+                .as_mut()
+                .poll(&mut Context::from_waker(Waker::noop()))
+        };
         for end in 1..10 {
             assert!(poll().is_pending());
             simulated.set(simulated.now() + LIMIT / 2, 0);
@@ -272,7 +325,10 @@ mod tests {
         }
         assert!(poll().is_pending());
         simulated.set(simulated.now() + LIMIT, 0);
-        assert!(matches!(poll(), Poll::Ready(Err(SweepStalled { revision: 10, .. }))));
+        assert!(matches!(
+            poll(),
+            Poll::Ready(Err(SweepStalled { revision: 10, .. }))
+        ));
     }
 
     #[test]

@@ -3,8 +3,9 @@
 //! Without them, each new leader would begin with the full time to live. A renewal clears the
 //! checkpoint of its lease.
 //!
-//! Without its gate `LeaseCheckpoint`, etcd clears no checkpoint, and renews a lease only for that time ever
-//! after. So in etcd mode, checkpoints need the gate. Source: etcd 3.7, `Renew` in `server/lease/lessor.go`.
+//! Without its gate `LeaseCheckpoint`, etcd clears no checkpoint, and renews a lease only for that
+//! time ever after. So in etcd mode, checkpoints need the gate. Source: etcd 3.7, `Renew` in
+//! `server/lease/lessor.go`.
 
 use std::time::Duration;
 
@@ -32,24 +33,46 @@ pub(crate) async fn run_lease_checkpoints(server: &ServerHandle) {
 
 /// Writes the remaining times in slices, since there may be a million leases.
 async fn write_checkpoints(server: &ServerHandle) {
-    if !server.limits.lease_checkpoints.unwrap_or_else(|| !server.state.is_etcd_mode()) {
+    if !server
+        .limits
+        .lease_checkpoints
+        .unwrap_or_else(|| !server.state.is_etcd_mode())
+    {
         return;
     }
     let mut last = None;
     while server.leases.is_leading() {
-        let ids = read_lessor(server, None, move |all| all.after(last).take(CHECKPOINTS_PER_ENTRY).map(|(id, _)| id).collect());
-        let Some(ids) = ids.await.ok().filter(|ids: &Vec<i64>| !ids.is_empty()) else { return };
+        let ids = read_lessor(server, None, move |all| {
+            all.after(last)
+                .take(CHECKPOINTS_PER_ENTRY)
+                .map(|(id, _)| id)
+                .collect()
+        });
+        let Some(ids) = ids.await.ok().filter(|ids: &Vec<i64>| !ids.is_empty()) else {
+            return;
+        };
         last = ids.last().copied();
         let now = server.clock.now();
         let checkpoint = |id| {
-            let left = server.leases.time_left(id, now).filter(|left| *left > CHECKPOINT_INTERVAL)?;
-            Some(LeaseCheckpoint { id, remaining_ttl: left.as_secs_f64().ceil() as i64 })
+            let left = server
+                .leases
+                .time_left(id, now)
+                .filter(|left| *left > CHECKPOINT_INTERVAL)?;
+            Some(LeaseCheckpoint {
+                id,
+                remaining_ttl: left.as_secs_f64().ceil() as i64,
+            })
         };
         let checkpoints: Vec<_> = ids.into_iter().filter_map(checkpoint).collect();
         if checkpoints.is_empty() {
             continue;
         }
-        if let Err(error) = server.propose(Command::LeaseCheckpoint(LeaseCheckpointRequest { checkpoints })).await {
+        if let Err(error) = server
+            .propose(Command::LeaseCheckpoint(LeaseCheckpointRequest {
+                checkpoints,
+            }))
+            .await
+        {
             tracing::warn!(%error, "failed to replicate the remaining time of leases");
             return;
         }
@@ -62,8 +85,19 @@ pub(crate) async fn clear_outdated_checkpoints(server: &ServerHandle) {
     if ids.is_empty() {
         return;
     }
-    let checkpoints = ids.iter().map(|id| LeaseCheckpoint { id: *id, remaining_ttl: 0 }).collect();
-    if let Err(error) = server.propose(Command::LeaseCheckpoint(LeaseCheckpointRequest { checkpoints })).await {
+    let checkpoints = ids
+        .iter()
+        .map(|id| LeaseCheckpoint {
+            id: *id,
+            remaining_ttl: 0,
+        })
+        .collect();
+    if let Err(error) = server
+        .propose(Command::LeaseCheckpoint(LeaseCheckpointRequest {
+            checkpoints,
+        }))
+        .await
+    {
         tracing::warn!(%error, "outdated remaining times of leases not cleared; trying again");
         server.leases.return_outdated(&ids);
     }
@@ -87,18 +121,31 @@ mod tests {
     /// Regression: after this member had led, etcd renewed a lease of 700 s for only 400 s.
     #[test]
     fn checkpoints_in_etcd_mode_need_the_gate() {
-        for (gate, is_etcd_mode, is_written) in [(None, true, false), (Some(true), true, true), (Some(false), false, false)] {
+        for (gate, is_etcd_mode, is_written) in [
+            (None, true, false),
+            (Some(true), true, true),
+            (Some(false), false, false),
+        ] {
             let mut parts = isolated_parts(Duration::from_secs(60), Clock::System);
             parts.limits.lease_checkpoints = gate;
             let server = ServerHandle::new(parts);
             if is_etcd_mode {
                 server.state.enter_etcd_mode(&Membership::default());
             }
-            assert!(server.state.lessor.write().grant(1, 700, &Generation::default()));
+            assert!(
+                server
+                    .state
+                    .lessor
+                    .write()
+                    .grant(1, 700, &Generation::default())
+            );
             server.leases.leadership(1, true);
             server.leases.applied(1, &[], Clock::System.now());
             let waits_for_proposal = write_checkpoints(&server).now_or_never().is_none();
-            assert_eq!(waits_for_proposal, is_written, "gate {gate:?}, etcd mode {is_etcd_mode}");
+            assert_eq!(
+                waits_for_proposal, is_written,
+                "gate {gate:?}, etcd mode {is_etcd_mode}"
+            );
         }
     }
 
@@ -106,19 +153,37 @@ mod tests {
     fn only_long_leases_get_a_checkpoint() {
         let server = isolated_server();
         for (id, ttl_secs) in [(-5, 600), (1, 60), (2, 900)] {
-            assert!(server.state.lessor.write().grant(id, ttl_secs, &Generation::default()));
+            assert!(
+                server
+                    .state
+                    .lessor
+                    .write()
+                    .grant(id, ttl_secs, &Generation::default())
+            );
         }
-        assert!(write_checkpoints(&server).now_or_never().is_some(), "a follower proposes nothing");
+        assert!(
+            write_checkpoints(&server).now_or_never().is_some(),
+            "a follower proposes nothing"
+        );
         server.leases.leadership(1, true);
         server.leases.applied(1, &[], Clock::System.now());
-        assert!(write_checkpoints(&server).now_or_never().is_none(), "the leader waits for its proposal");
+        assert!(
+            write_checkpoints(&server).now_or_never().is_none(),
+            "the leader waits for its proposal"
+        );
         let mut inbox = Inbox::default();
         server.node.mailbox.take(&mut inbox);
         assert_eq!(inbox.proposals.len(), 1);
-        let Command::LeaseCheckpoint(written) = Proposal::decode(inbox.proposals.remove(0)).unwrap().command else {
+        let Command::LeaseCheckpoint(written) =
+            Proposal::decode(inbox.proposals.remove(0)).unwrap().command
+        else {
             panic!("not a checkpoint")
         };
-        let ids: Vec<_> = written.checkpoints.iter().map(|checkpoint| checkpoint.id).collect();
+        let ids: Vec<_> = written
+            .checkpoints
+            .iter()
+            .map(|checkpoint| checkpoint.id)
+            .collect();
         assert_eq!(ids, [-5, 2]);
         assert!((899..=901).contains(&written.checkpoints[1].remaining_ttl));
     }

@@ -22,7 +22,10 @@ const WAITING_THREADS_MAX: u32 = 16;
 pub enum Renewal {
     /// The lease has its full TTL again. With `was_checkpointed`, the replicated remaining time
     /// must be cleared.
-    Renewed { ttl_secs: i64, was_checkpointed: bool },
+    Renewed {
+        ttl_secs: i64,
+        was_checkpointed: bool,
+    },
     /// There is no such lease.
     Gone,
     /// It has expired but is not revoked yet. The caller waits for the revocation.
@@ -54,8 +57,18 @@ struct Inner {
 
 impl LeaseClock {
     pub fn new(lessor: Arc<RwLock<Lessor>>, election_timeout: Duration, now: Instant) -> Self {
-        let waiting = Arc::new(tokio::sync::RwLock::with_max_readers((), WAITING_THREADS_MAX));
-        Self { lessor, inner: Mutex::default(), origin: now, election_timeout, revoked: Notify::new(), waiting }
+        let waiting = Arc::new(tokio::sync::RwLock::with_max_readers(
+            (),
+            WAITING_THREADS_MAX,
+        ));
+        Self {
+            lessor,
+            inner: Mutex::default(),
+            origin: now,
+            election_timeout,
+            revoked: Notify::new(),
+            waiting,
+        }
     }
 
     fn since_origin(&self, now: Instant) -> Duration {
@@ -68,14 +81,20 @@ impl LeaseClock {
         if is_self && inner.leading.is_some_and(|(leading, _)| leading == term) {
             return;
         }
-        *inner = Inner { leading: is_self.then_some((term, false)), ..Inner::default() };
+        *inner = Inner {
+            leading: is_self.then_some((term, false)),
+            ..Inner::default()
+        };
     }
 
     /// Removes the deadlines because a received snapshot replaced all leases. This never happens on
     /// a leader.
     pub(crate) fn reload(&self) {
         let mut inner = self.inner.lock();
-        *inner = Inner { leading: inner.leading, ..Inner::default() };
+        *inner = Inner {
+            leading: inner.leading,
+            ..Inner::default()
+        };
     }
 
     /// Applies the effects of entries up to one of `term`.
@@ -84,37 +103,60 @@ impl LeaseClock {
         let mut inner = self.inner.lock();
         match inner.leading {
             Some((leading, false)) if leading <= term => {
-                // Renewals lock in the other order. That is safe, because only this thread writes the lessor.
+                // Renewals lock in the other order. That is safe, because only this thread writes
+                // the lessor.
                 let lessor = self.lessor.read();
                 let start = at + self.election_timeout;
-                inner.deadlines.replace_all(lessor.iter().map(|(id, lease)| (id, start + seconds(lease.seconds_left()))));
+                inner.deadlines.replace_all(
+                    lessor
+                        .iter()
+                        .map(|(id, lease)| (id, start + seconds(lease.seconds_left()))),
+                );
                 inner.leading = Some((leading, true));
             }
             Some((_, true)) => apply_effects(&mut inner, effects, at),
             _ => {}
         }
         drop(inner);
-        if effects.iter().any(|effect| matches!(effect, Effect::LeaseRevoked { .. })) {
+        if effects
+            .iter()
+            .any(|effect| matches!(effect, Effect::LeaseRevoked { .. }))
+        {
             self.revoked.notify_waiters();
         }
     }
 
-    /// Renews a lease from `now` on, unless it had expired when the renewal `arrived`. A deadline never moves back.
+    /// Renews a lease from `now` on, unless it had expired when the renewal `arrived`. A deadline
+    /// never moves back.
     pub fn renew(&self, lessor: &Lessor, id: i64, arrived: Instant, now: Instant) -> Renewal {
-        let Some(mut inner) = self.leading() else { return Renewal::NotLeader };
-        let Some(lease) = lessor.get(id) else { return Renewal::Gone };
+        let Some(mut inner) = self.leading() else {
+            return Renewal::NotLeader;
+        };
+        let Some(lease) = lessor.get(id) else {
+            return Renewal::Gone;
+        };
         let (at, deadline) = (self.since_origin(now), inner.deadlines.get(id));
         if deadline.is_some_and(|deadline| deadline <= self.since_origin(arrived)) {
             return Renewal::Expired;
         }
-        inner.deadlines.set(id, deadline.unwrap_or_default().max(at + seconds(lease.granted_secs)));
-        Renewal::Renewed { ttl_secs: lease.granted_secs, was_checkpointed: lease.remaining_secs > 0 }
+        inner.deadlines.set(
+            id,
+            deadline
+                .unwrap_or_default()
+                .max(at + seconds(lease.granted_secs)),
+        );
+        Renewal::Renewed {
+            ttl_secs: lease.granted_secs,
+            was_checkpointed: lease.remaining_secs > 0,
+        }
     }
 
     /// Waits until a lease is revoked, for at most 100 ms.
     pub(crate) async fn wait_for_revocation(&self, clock: &Clock) {
         // The time limit covers a revocation between the caller's check and this wait.
-        let _ = clock.timeout(Duration::from_millis(100), self.revoked.notified()).await;
+        let _ = clock
+            .timeout(Duration::from_millis(100), self.revoked.notified())
+            .await;
     }
 
     /// Time until the lease expires, zero if it has. `None` if this member does not know it.
@@ -142,7 +184,9 @@ impl LeaseClock {
     /// Returns expired leases. Each is returned again after `retry` unless it was revoked by then.
     pub fn due(&self, limit: usize, retry: Duration, now: Instant) -> Vec<i64> {
         let at = self.since_origin(now);
-        self.leading().map_or_else(Vec::new, |mut inner| inner.deadlines.due(at, at + retry, limit))
+        self.leading().map_or_else(Vec::new, |mut inner| {
+            inner.deadlines.due(at, at + retry, limit)
+        })
     }
 
     /// Takes up to `limit` leases whose checkpoint must be cleared.
@@ -165,15 +209,22 @@ impl LeaseClock {
 fn apply_effects(inner: &mut Inner, effects: &[Effect], at: Duration) {
     for effect in effects {
         match effect {
-            Effect::LeaseGranted { id, ttl_secs } => inner.deadlines.set(*id, at + seconds(*ttl_secs)),
+            Effect::LeaseGranted { id, ttl_secs } => {
+                inner.deadlines.set(*id, at + seconds(*ttl_secs))
+            }
             Effect::LeaseRevoked { id } => {
                 inner.deadlines.remove(*id);
                 inner.outdated.remove(id);
             }
             // Time only passes between the checkpoint and its application. More time left means
             // that the lease was renewed in between.
-            Effect::LeaseCheckpointed { id, remaining_secs: left @ 1.. }
-                if inner.deadlines.get(*id).is_some_and(|deadline| deadline > at + seconds(*left)) =>
+            Effect::LeaseCheckpointed {
+                id,
+                remaining_secs: left @ 1..,
+            } if inner
+                .deadlines
+                .get(*id)
+                .is_some_and(|deadline| deadline > at + seconds(*left)) =>
             {
                 inner.outdated.insert(*id);
             }
@@ -204,7 +255,12 @@ mod tests {
         fn new() -> Self {
             let lessor = Arc::<RwLock<Lessor>>::default();
             let start = Instant::now();
-            Self { clock: LeaseClock::new(Arc::clone(&lessor), ELECTION, start), lessor, out: Generation::default(), start }
+            Self {
+                clock: LeaseClock::new(Arc::clone(&lessor), ELECTION, start),
+                lessor,
+                out: Generation::default(),
+                start,
+            }
         }
 
         fn leading() -> Self {
@@ -220,17 +276,25 @@ mod tests {
 
         fn grant(&self, id: i64, ttl_secs: i64, secs: f64) {
             assert!(self.lessor.write().grant(id, ttl_secs, &self.out));
-            self.clock.applied(3, &[Effect::LeaseGranted { id, ttl_secs }], self.at(secs));
+            self.clock
+                .applied(3, &[Effect::LeaseGranted { id, ttl_secs }], self.at(secs));
         }
 
         fn revoke(&self, id: i64, secs: f64) {
             self.lessor.write().remove(id, &self.out);
-            self.clock.applied(3, &[Effect::LeaseRevoked { id }], self.at(secs));
+            self.clock
+                .applied(3, &[Effect::LeaseRevoked { id }], self.at(secs));
         }
 
         fn checkpoint(&self, id: i64, remaining_secs: i64, secs: f64) {
-            self.lessor.write().checkpoint(id, remaining_secs, &self.out);
-            self.clock.applied(3, &[Effect::LeaseCheckpointed { id, remaining_secs }], self.at(secs));
+            self.lessor
+                .write()
+                .checkpoint(id, remaining_secs, &self.out);
+            self.clock.applied(
+                3,
+                &[Effect::LeaseCheckpointed { id, remaining_secs }],
+                self.at(secs),
+            );
         }
 
         fn due(&self, secs: f64) -> Vec<i64> {
@@ -238,12 +302,16 @@ mod tests {
         }
 
         fn renew(&self, id: i64, secs: f64) -> Renewal {
-            self.clock.renew(&self.lessor.read(), id, self.at(secs), self.at(secs))
+            self.clock
+                .renew(&self.lessor.read(), id, self.at(secs), self.at(secs))
         }
     }
 
     fn renewed(ttl_secs: i64) -> Renewal {
-        Renewal::Renewed { ttl_secs, was_checkpointed: false }
+        Renewal::Renewed {
+            ttl_secs,
+            was_checkpointed: false,
+        }
     }
 
     #[test]
@@ -264,7 +332,10 @@ mod tests {
         world.grant(1, 10, 0.0);
         assert_eq!(world.renew(1, 9.9), renewed(10));
         assert!(world.due(19.8).is_empty());
-        assert_eq!(world.clock.time_left(1, world.at(12.9)), Some(Duration::from_secs(7)));
+        assert_eq!(
+            world.clock.time_left(1, world.at(12.9)),
+            Some(Duration::from_secs(7))
+        );
         assert_eq!(world.due(19.9), [1]);
     }
 
@@ -286,7 +357,10 @@ mod tests {
         world.clock.leadership(4, true);
         assert_eq!(world.renew(1, 50.0), Renewal::NotLeader);
         world.clock.applied(3, &[], world.at(50.0));
-        assert!(!world.clock.is_leading() && world.due(1e6).is_empty(), "entries of its predecessor are not its own");
+        assert!(
+            !world.clock.is_leading() && world.due(1e6).is_empty(),
+            "entries of its predecessor are not its own"
+        );
         world.clock.applied(4, &[], world.at(60.0));
         assert!(world.due(70.9).is_empty());
         assert_eq!(world.due(71.0), [1]);
@@ -300,7 +374,10 @@ mod tests {
         world.grant(1, 10, 0.0);
         world.clock.leadership(4, false);
         assert!(world.due(1e6).is_empty());
-        assert_eq!((world.renew(1, 1.0), world.clock.time_left(1, world.at(1.0))), (Renewal::NotLeader, None));
+        assert_eq!(
+            (world.renew(1, 1.0), world.clock.time_left(1, world.at(1.0))),
+            (Renewal::NotLeader, None)
+        );
     }
 
     #[test]
@@ -316,8 +393,18 @@ mod tests {
         let world = World::leading();
         world.grant(1, 600, 0.0);
         world.checkpoint(1, 500, 101.0);
-        assert_eq!(world.renew(1, 102.0), Renewal::Renewed { ttl_secs: 600, was_checkpointed: true });
-        assert_eq!(world.clock.time_left(1, world.at(102.0)), Some(Duration::from_secs(600)), "not the 500 of the checkpoint");
+        assert_eq!(
+            world.renew(1, 102.0),
+            Renewal::Renewed {
+                ttl_secs: 600,
+                was_checkpointed: true
+            }
+        );
+        assert_eq!(
+            world.clock.time_left(1, world.at(102.0)),
+            Some(Duration::from_secs(600)),
+            "not the 500 of the checkpoint"
+        );
         assert!(world.clock.take_outdated(10).is_empty());
     }
 

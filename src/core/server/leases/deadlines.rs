@@ -23,14 +23,25 @@ pub(crate) struct Deadlines {
 impl Deadlines {
     /// Replaces all deadlines. This is much faster than setting them one by one.
     pub(crate) fn replace_all(&mut self, leases: impl Iterator<Item = (i64, Duration)>) {
-        self.deadlines = leases.map(|(id, deadline)| (id, (deadline, false))).collect();
-        self.queue = self.deadlines.iter().map(|(id, (due, _))| Reverse((*due, *id))).collect();
+        self.deadlines = leases
+            .map(|(id, deadline)| (id, (deadline, false)))
+            .collect();
+        self.queue = self
+            .deadlines
+            .iter()
+            .map(|(id, (due, _))| Reverse((*due, *id)))
+            .collect();
     }
 
     /// Sets the deadline of a new or renewed lease.
     pub(crate) fn set(&mut self, id: i64, deadline: Duration) {
-        // If the queue has an entry with an earlier time, the new deadline is found when that is reached.
-        if self.deadlines.insert(id, (deadline, false)).is_none_or(|(before, _)| deadline < before) {
+        // If the queue has an entry with an earlier time, the new deadline is found when that is
+        // reached.
+        if self
+            .deadlines
+            .insert(id, (deadline, false))
+            .is_none_or(|(before, _)| deadline < before)
+        {
             self.queue.push(Reverse((deadline, id)));
         }
         self.remove_stale_entries();
@@ -40,7 +51,11 @@ impl Deadlines {
     /// leases stay there until their old deadline, which may be years ahead.
     fn remove_stale_entries(&mut self) {
         if self.queue.capacity() > 4 * self.deadlines.len() + STALE_ENTRIES_MAX {
-            self.queue = self.deadlines.iter().map(|(id, (due, _))| Reverse((*due, *id))).collect();
+            self.queue = self
+                .deadlines
+                .iter()
+                .map(|(id, (due, _))| Reverse((*due, *id)))
+                .collect();
         }
     }
 
@@ -54,16 +69,28 @@ impl Deadlines {
     /// Returns the deadline of the lease, or `None` if there is no such lease. It is zero once
     /// [`Self::due`] has returned the lease, so that a delayed renewal cannot succeed any more.
     pub(crate) fn get(&self, id: i64) -> Option<Duration> {
-        self.deadlines.get(&id).map(|&(deadline, has_expired)| if has_expired { Duration::ZERO } else { deadline })
+        self.deadlines.get(&id).map(|&(deadline, has_expired)| {
+            if has_expired {
+                Duration::ZERO
+            } else {
+                deadline
+            }
+        })
     }
 
     /// Returns leases that have expired at `now`, at most `limit`. Each is returned again at
     /// the later time `retry`, unless it is removed by then.
     pub(crate) fn due(&mut self, now: Duration, retry: Duration, limit: usize) -> Vec<i64> {
         let mut due = Vec::new();
-        while let Some(&Reverse((_, id))) = self.queue.peek().filter(|Reverse((at, _))| *at <= now && due.len() < limit) {
+        while let Some(&Reverse((_, id))) = self
+            .queue
+            .peek()
+            .filter(|Reverse((at, _))| *at <= now && due.len() < limit)
+        {
             self.queue.pop();
-            let Some(next) = self.deadlines.get_mut(&id) else { continue };
+            let Some(next) = self.deadlines.get_mut(&id) else {
+                continue;
+            };
             if next.0 <= now {
                 *next = (retry, true);
                 due.push(id);
@@ -119,7 +146,11 @@ mod tests {
             deadlines.remove(id);
         }
         assert_eq!(deadlines.deadlines.len(), 1);
-        assert!(deadlines.queue.len() < 2 * STALE_ENTRIES_MAX, "{}", deadlines.queue.len());
+        assert!(
+            deadlines.queue.len() < 2 * STALE_ENTRIES_MAX,
+            "{}",
+            deadlines.queue.len()
+        );
         assert_eq!(deadlines.due(s(5), s(12), 10), [0]);
     }
 
@@ -130,8 +161,14 @@ mod tests {
             (0..20_000).for_each(|id| deadlines.set(id, s(5)));
             while !deadlines.due(s(now), s(12), 100).is_empty() {}
             (1..20_000).for_each(|id| deadlines.remove(id));
-            assert!(deadlines.deadlines.capacity() + deadlines.queue.capacity() < 2 * STALE_ENTRIES_MAX);
-            assert_eq!(deadlines.due(s(now), s(12), 10), [0; 0], "a retry keeps its time");
+            assert!(
+                deadlines.deadlines.capacity() + deadlines.queue.capacity() < 2 * STALE_ENTRIES_MAX
+            );
+            assert_eq!(
+                deadlines.due(s(now), s(12), 10),
+                [0; 0],
+                "a retry keeps its time"
+            );
             assert_eq!(deadlines.due(s(12), s(19), 10), [0]);
         }
     }

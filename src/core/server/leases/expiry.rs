@@ -42,7 +42,8 @@ pub(crate) async fn run_lease_expiry(server: &ServerHandle) {
     let mut in_flight = InFlight::new();
     loop {
         tokio::select! {
-            // In a fixed order, so that a simulation is reproducible. Slow checks must not starve the proposals.
+            // In a fixed order, so that a simulation is reproducible. Slow checks must not starve
+            // the proposals.
             biased;
             Some(()) = in_flight.next() => {}
             () = ticks.tick() => expire_leases(server, &mut in_flight).await,
@@ -53,9 +54,18 @@ pub(crate) async fn run_lease_expiry(server: &ServerHandle) {
 async fn expire_leases(server: &ServerHandle, in_flight: &mut InFlight) {
     let now = server.clock.now();
     // Renewals that have arrived in time may still wait for a long write. They come first.
-    drop(server.clock.timeout(server.limits.request_timeout, server.leases.waiting.write()).await);
-    let Some(term) = server.leases.leading_term() else { return };
-    let expired = server.leases.due(EXPIRED_PER_CHECK, server.limits.request_timeout, now);
+    drop(
+        server
+            .clock
+            .timeout(server.limits.request_timeout, server.leases.waiting.write())
+            .await,
+    );
+    let Some(term) = server.leases.leading_term() else {
+        return;
+    };
+    let expired = server
+        .leases
+        .due(EXPIRED_PER_CHECK, server.limits.request_timeout, now);
     if expired.is_empty() {
         return;
     }

@@ -40,8 +40,18 @@ pub enum ChangeError {
 ///
 /// # Errors
 /// See [`ChangeError`].
-pub(crate) async fn add_member(server: &ServerHandle, peer_urls: Vec<String>, is_learner: bool) -> Result<Member, ChangeError> {
-    let voters: Vec<u64> = server.state.members.read().voters().map(|member| member.id).collect();
+pub(crate) async fn add_member(
+    server: &ServerHandle,
+    peer_urls: Vec<String>,
+    is_learner: bool,
+) -> Result<Member, ChangeError> {
+    let voters: Vec<u64> = server
+        .state
+        .members
+        .read()
+        .voters()
+        .map(|member| member.id)
+        .collect();
     if server.limits.strict_reconfig {
         if !is_learner && !server.state.members.read().may_add_voter() {
             return Err(Refusal::NotEnoughStarted.into());
@@ -51,7 +61,12 @@ pub(crate) async fn add_member(server: &ServerHandle, peer_urls: Vec<String>, is
         }
     }
     let id = added_member_id(&peer_urls, server.clock.unix_millis() / 1000);
-    let member = Member { id, peer_urls, is_learner, ..Member::default() };
+    let member = Member {
+        id,
+        peer_urls,
+        is_learner,
+        ..Member::default()
+    };
     change_members(server, MemberChange::new(Operation::Add, member.clone())).await?;
     Ok(member)
 }
@@ -67,15 +82,26 @@ pub(crate) async fn remove_member(server: &ServerHandle, id: u64) -> Result<(), 
     let moved = move_leadership_from(server, id).await;
     // Of two members, the remaining one would need the vote of the removed one if it did not
     // receive the change.
-    if !moved && server.limits.strict_reconfig && server.state.members.read().voters().count() == 2 {
+    if !moved && server.limits.strict_reconfig && server.state.members.read().voters().count() == 2
+    {
         return Err(ChangeError::Unhealthy);
     }
-    let change = MemberChange::new(Operation::Remove, Member { id, ..Member::default() });
+    let change = MemberChange::new(
+        Operation::Remove,
+        Member {
+            id,
+            ..Member::default()
+        },
+    );
     let outcome = change_members(server, change).await;
     // If this member removes itself, it may be stopped before it has applied the removal. That is a
     // success.
     let stopped = outcome == Err(ChangeError::Unavailable(Unavailable::StoppedInProgress));
-    if stopped && id == server.identity.member_id && server.removed.load(Ordering::SeqCst) { Ok(()) } else { outcome }
+    if stopped && id == server.identity.member_id && server.removed.load(Ordering::SeqCst) {
+        Ok(())
+    } else {
+        outcome
+    }
 }
 
 fn check_removal(server: &ServerHandle, id: u64) -> Result<(), ChangeError> {
@@ -93,7 +119,11 @@ fn check_removal(server: &ServerHandle, id: u64) -> Result<(), ChangeError> {
     // The connected voters must be one more than a majority of those that remain. Source: etcd 3.7,
     // `server/etcdserver/server.go`.
     let needed = 2 + voters.len().saturating_sub(1) / 2;
-    if is_down || connected(server, &voters) >= needed { Ok(()) } else { Err(ChangeError::Unhealthy) }
+    if is_down || connected(server, &voters) >= needed {
+        Ok(())
+    } else {
+        Err(ChangeError::Unhealthy)
+    }
 }
 
 /// Counts those of `members` that have been connected long enough, including this one.
@@ -101,7 +131,8 @@ fn connected(server: &ServerHandle, members: &[u64]) -> usize {
     let since = server.clock.now().checked_sub(CONNECTED_FOR);
     let is_connected = |id: u64| {
         let active = server.transport.active_since(id);
-        id == server.identity.member_id || active.is_some_and(|active| since.is_some_and(|since| active <= since))
+        id == server.identity.member_id
+            || active.is_some_and(|active| since.is_some_and(|since| active <= since))
     };
     members.iter().filter(|id| is_connected(**id)).count()
 }
@@ -109,7 +140,12 @@ fn connected(server: &ServerHandle, members: &[u64]) -> usize {
 /// Transfers leadership away from `id` if it leads. Returns `false` if no other member took
 /// over in time. A leader can be removed all the same.
 async fn move_leadership_from(server: &ServerHandle, id: u64) -> bool {
-    let others = server.state.members.read().voters().any(|member| member.id != id);
+    let others = server
+        .state
+        .members
+        .read()
+        .voters()
+        .any(|member| member.id != id);
     if server.node.status().leader != id || !others {
         return true;
     }
@@ -120,8 +156,19 @@ async fn move_leadership_from(server: &ServerHandle, id: u64) -> bool {
         server.node.transfer_leader(own);
     }
     let mut leadership = server.node.leadership();
-    let moved = async { leadership.wait_for(|now| now.leader != 0 && now.leader != id).await.is_ok() };
-    let moved = matches!(server.clock.timeout(server.limits.election_timeout, moved).await, Ok(true));
+    let moved = async {
+        leadership
+            .wait_for(|now| now.leader != 0 && now.leader != id)
+            .await
+            .is_ok()
+    };
+    let moved = matches!(
+        server
+            .clock
+            .timeout(server.limits.election_timeout, moved)
+            .await,
+        Ok(true)
+    );
     if !moved {
         tracing::warn!(member_id = %format!("{id:x}"), "no other member took over from the leader in time");
     }
@@ -137,22 +184,40 @@ pub(crate) async fn promote_member_here(server: &ServerHandle, id: u64) -> Resul
     match promoted {
         Ok(()) => server.metrics.learner_promote_successes.inc(),
         Err(ChangeError::NotLeader) => {}
-        Err(error) => server.metrics.learner_promote_failures.with_label_values(&[&error.to_string()]).inc(),
+        Err(error) => server
+            .metrics
+            .learner_promote_failures
+            .with_label_values(&[&error.to_string()])
+            .inc(),
     }
     promoted
 }
 
 async fn promote_learner(server: &ServerHandle, id: u64) -> Result<(), ChangeError> {
-    let Some(followers) = server.node.followers().await else { return Err(ChangeError::NotLeader) };
-    let own = followers.matched.get(&server.identity.member_id).copied().unwrap_or_default();
-    let Some(&matched) = followers.matched.get(&id) else { return Err(Refusal::MemberNotFound.into()) };
+    let Some(followers) = server.node.followers().await else {
+        return Err(ChangeError::NotLeader);
+    };
+    let own = followers
+        .matched
+        .get(&server.identity.member_id)
+        .copied()
+        .unwrap_or_default();
+    let Some(&matched) = followers.matched.get(&id) else {
+        return Err(Refusal::MemberNotFound.into());
+    };
     if matched * 10 < own * READY_TENTHS {
         return Err(ChangeError::LearnerNotReady);
     }
     if server.limits.strict_reconfig && !server.state.members.read().may_promote() {
         return Err(Refusal::NotEnoughStarted.into());
     }
-    let change = MemberChange::new(Operation::Promote, Member { id, ..Member::default() });
+    let change = MemberChange::new(
+        Operation::Promote,
+        Member {
+            id,
+            ..Member::default()
+        },
+    );
     change_members(server, change).await
 }
 

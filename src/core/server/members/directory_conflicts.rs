@@ -32,11 +32,23 @@ impl DirectoryConflicts {
 
     /// Records a connection to `member` on which the sides disagree. Returns the reason if this
     /// member must now stop, once.
-    pub(crate) fn disagrees(&self, member: u64, knew_this_member: bool, own: u64, members: &Membership) -> Option<String> {
-        let Conflicts { members: others, must_stop } = &mut *self.0.lock();
+    pub(crate) fn disagrees(
+        &self,
+        member: u64,
+        knew_this_member: bool,
+        own: u64,
+        members: &Membership,
+    ) -> Option<String> {
+        let Conflicts {
+            members: others,
+            must_stop,
+        } = &mut *self.0.lock();
         others.insert(member, knew_this_member);
         let voters = members.voters().count();
-        let against = others.keys().filter(|id| members.is_empty() || members.voters().any(|voter| voter.id == **id)).count();
+        let against = others
+            .keys()
+            .filter(|id| members.is_empty() || members.voters().any(|voter| voter.id == **id))
+            .count();
         let was_replaced = others.values().any(|knew| *knew);
         let has_quorum = voters.saturating_sub(against) >= quorum(voters);
         if *must_stop || has_quorum || (against < quorum(voters) && !was_replaced) {
@@ -69,21 +81,37 @@ mod tests {
     fn stops(voters: u64, others: &[(u64, bool)]) -> Option<&'static str> {
         let mut members = Membership::default();
         for id in 1..=voters {
-            members.set(Member { id, ..Member::default() }, &Generation::default());
+            members.set(
+                Member {
+                    id,
+                    ..Member::default()
+                },
+                &Generation::default(),
+            );
         }
         let disagreements = DirectoryConflicts::default();
         let mut why = None;
         for (member, knew) in others {
             why = disagreements.disagrees(*member, *knew, 1, &members);
         }
-        why.map(|text| if text.contains("quorate member replace 1") { "lost" } else { "old" })
+        why.map(|text| {
+            if text.contains("quorate member replace 1") {
+                "lost"
+            } else {
+                "old"
+            }
+        })
     }
 
     #[test]
     fn member_of_an_earlier_cluster_stops() {
         assert_eq!(stops(3, &[(2, false)]), None);
         assert_eq!(stops(3, &[(2, false), (3, false)]), Some("old"));
-        assert_eq!(stops(3, &[(3, true)]), None, "one of the two that were made anew");
+        assert_eq!(
+            stops(3, &[(3, true)]),
+            None,
+            "one of the two that were made anew"
+        );
         assert_eq!(stops(5, &[(2, false), (3, false)]), None);
     }
 
@@ -91,16 +119,30 @@ mod tests {
     fn member_that_lost_its_data_stops() {
         assert_eq!(stops(3, &[(2, true), (3, true)]), Some("lost"));
         assert_eq!(stops(2, &[(2, true)]), Some("lost"));
-        assert_eq!(stops(2, &[(2, false)]), None, "what it has may be all there is");
+        assert_eq!(
+            stops(2, &[(2, false)]),
+            None,
+            "what it has may be all there is"
+        );
         assert_eq!(stops(4, &[(2, true), (3, true)]), Some("lost"));
-        assert_eq!(stops(0, &[(2, true)]), Some("lost"), "it has not heard of the members yet");
+        assert_eq!(
+            stops(0, &[(2, true)]),
+            Some("lost"),
+            "it has not heard of the members yet"
+        );
     }
 
     #[test]
     fn conflict_ends_when_the_member_agrees_again() {
         let mut members = Membership::default();
         for id in 1..=3 {
-            members.set(Member { id, ..Member::default() }, &Generation::default());
+            members.set(
+                Member {
+                    id,
+                    ..Member::default()
+                },
+                &Generation::default(),
+            );
         }
         let disagreements = DirectoryConflicts::default();
         assert!(disagreements.disagrees(2, true, 1, &members).is_none());

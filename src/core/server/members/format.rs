@@ -16,10 +16,23 @@ pub(crate) async fn raise_format(server: &ServerHandle) {
     }
     let members: Vec<_> = server.members().iter().map(|member| member.id).collect();
     // The version of a member that is not connected may be that of an earlier run.
-    let version = |id| server.transport.active_since(id).and(server.transport.version_of(id));
-    let knows = |id: &u64| *id == server.identity.member_id || version(*id).is_some_and(|version| format_of(&version) >= FORMAT);
+    let version = |id| {
+        server
+            .transport
+            .active_since(id)
+            .and(server.transport.version_of(id))
+    };
+    let knows = |id: &u64| {
+        *id == server.identity.member_id
+            || version(*id).is_some_and(|version| format_of(&version) >= FORMAT)
+    };
     if members.iter().all(knows)
-        && let Err(error) = server.propose(Command::Format(FormatChange { format: FORMAT, members })).await
+        && let Err(error) = server
+            .propose(Command::Format(FormatChange {
+                format: FORMAT,
+                members,
+            }))
+            .await
     {
         tracing::warn!(%error, "the format of the cluster is not raised yet");
     }

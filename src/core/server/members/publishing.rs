@@ -20,7 +20,10 @@ const RETRY_PAUSE: Duration = Duration::from_millis(100);
 pub async fn publish(server: &ServerHandle, name: String, client_urls: Vec<String>) {
     let member_id = server.identity.member_id;
     let attributes = Attributes { name, client_urls };
-    let command = Command::MemberAttributes(ClusterMemberAttrSetRequest { member_id, member_attributes: Some(attributes) });
+    let command = Command::MemberAttributes(ClusterMemberAttrSetRequest {
+        member_id,
+        member_attributes: Some(attributes),
+    });
     while let Err(error) = try_to_publish(server, &command).await {
         tracing::warn!(%error, "failed to publish this member; trying again");
         server.clock.sleep(RETRY_PAUSE).await;
@@ -32,7 +35,10 @@ pub async fn publish(server: &ServerHandle, name: String, client_urls: Vec<Strin
     }
     // This member does not know how old the existing tokens are, and other members may soon expire
     // them. After this mark, each of them is renewed at its first use here.
-    server.auth.token_expiry.mark_applied(server.progress.index(), server.clock.now());
+    server
+        .auth
+        .token_expiry
+        .mark_applied(server.progress.index(), server.clock.now());
 }
 
 async fn try_to_publish(server: &ServerHandle, command: &Command) -> Result<(), Unavailable> {
@@ -51,7 +57,10 @@ pub(crate) async fn agree_on_origin(server: &ServerHandle, candidate: u64) -> u6
         if let Some(origin) = origin {
             return origin;
         }
-        if let Err(error) = server.propose(Command::ClusterOrigin(ClusterOrigin { id: candidate })).await {
+        if let Err(error) = server
+            .propose(Command::ClusterOrigin(ClusterOrigin { id: candidate }))
+            .await
+        {
             tracing::warn!(%error, "the origin of the cluster is not set yet");
             server.clock.sleep(RETRY_PAUSE).await;
         }

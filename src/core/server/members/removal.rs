@@ -45,7 +45,11 @@ struct Confirmations {
 impl RemovalConfirmations {
     /// `may_stop` is called when member `own` may stop, possibly more than once.
     pub fn new(own: u64, may_stop: OnRemoved) -> Self {
-        Self { own, confirmations: Mutex::default(), may_stop }
+        Self {
+            own,
+            confirmations: Mutex::default(),
+            may_stop,
+        }
     }
 
     /// Records that member `by` refuses this one as removed, and whether `by` is a voter. It
@@ -72,12 +76,18 @@ impl Confirmations {
         // later change.
         let came_later = |by: &u64| members.get(*by).is_none() && !members.is_removed(*by);
         let votes_by_now = |by: &u64| members.get(*by).is_some_and(|member| member.is_learner);
-        let by_a_later_decision = self.by.iter().any(came_later) || self.voting.iter().any(votes_by_now);
-        let voters = members.voters().filter(|voter| self.by.contains(&voter.id)).count();
+        let by_a_later_decision =
+            self.by.iter().any(came_later) || self.voting.iter().any(votes_by_now);
+        let voters = members
+            .voters()
+            .filter(|voter| self.by.contains(&voter.id))
+            .count();
         if voters > 0 {
             self.since.get_or_insert(now);
         }
-        let waited = self.since.is_some_and(|since| now.saturating_duration_since(since) >= CONFIRMATION_TIMEOUT);
+        let waited = self
+            .since
+            .is_some_and(|since| now.saturating_duration_since(since) >= CONFIRMATION_TIMEOUT);
         is_behind || by_a_later_decision || waited || voters >= quorum(members.voters().count())
     }
 }
@@ -92,7 +102,14 @@ mod tests {
     fn members() -> Membership {
         let (mut members, out) = (Membership::default(), Generation::default());
         for id in 1..=6 {
-            members.set(Member { id, is_learner: id == 5, ..Member::default() }, &out);
+            members.set(
+                Member {
+                    id,
+                    is_learner: id == 5,
+                    ..Member::default()
+                },
+                &out,
+            );
         }
         members.remove(1, &out);
         members.remove(6, &out);
@@ -100,7 +117,10 @@ mod tests {
     }
 
     fn may_stop_confirmed_by(own: u64, confirmed_by: &[u64]) -> bool {
-        let mut confirmations = Confirmations { by: confirmed_by.iter().copied().collect(), ..Confirmations::default() };
+        let mut confirmations = Confirmations {
+            by: confirmed_by.iter().copied().collect(),
+            ..Confirmations::default()
+        };
         confirmations.may_stop(own, &members(), Instant::now())
     }
 
@@ -108,15 +128,27 @@ mod tests {
     fn removed_member_stops_after_a_quorum_confirmed() {
         assert!(!may_stop_confirmed_by(1, &[]));
         assert!(!may_stop_confirmed_by(1, &[2]));
-        assert!(!may_stop_confirmed_by(1, &[2, 5, 6]), "a learner does not vote, nor does a removed member");
+        assert!(
+            !may_stop_confirmed_by(1, &[2, 5, 6]),
+            "a learner does not vote, nor does a removed member"
+        );
         assert!(may_stop_confirmed_by(1, &[2, 4]));
     }
 
     #[test]
     fn removed_member_stops_some_time_after_the_first_voter_confirmed() {
-        let (mut confirmations, begin) = (Confirmations { by: [5].into(), ..Confirmations::default() }, Instant::now());
+        let (mut confirmations, begin) = (
+            Confirmations {
+                by: [5].into(),
+                ..Confirmations::default()
+            },
+            Instant::now(),
+        );
         assert!(!confirmations.may_stop(1, &members(), begin));
-        assert!(!confirmations.may_stop(1, &members(), begin + 2 * CONFIRMATION_TIMEOUT), "no voter knows yet");
+        assert!(
+            !confirmations.may_stop(1, &members(), begin + 2 * CONFIRMATION_TIMEOUT),
+            "no voter knows yet"
+        );
         confirmations.by.insert(3);
         assert!(!confirmations.may_stop(1, &members(), begin + 2 * CONFIRMATION_TIMEOUT));
         assert!(confirmations.may_stop(1, &members(), begin + 3 * CONFIRMATION_TIMEOUT));
@@ -131,10 +163,21 @@ mod tests {
     /// it never stopped.
     #[test]
     fn confirmation_by_a_learner_promoted_later_is_enough() {
-        let mut confirmations = Confirmations { by: [5].into(), voting: [5].into(), since: None };
+        let mut confirmations = Confirmations {
+            by: [5].into(),
+            voting: [5].into(),
+            since: None,
+        };
         assert!(confirmations.may_stop(1, &members(), Instant::now()));
-        let mut confirmations = Confirmations { by: [2].into(), voting: [2].into(), since: None };
-        assert!(!confirmations.may_stop(1, &members(), Instant::now()), "it voted before");
+        let mut confirmations = Confirmations {
+            by: [2].into(),
+            voting: [2].into(),
+            since: None,
+        };
+        assert!(
+            !confirmations.may_stop(1, &members(), Instant::now()),
+            "it voted before"
+        );
     }
 
     #[test]

@@ -38,17 +38,30 @@ struct Observer {
 
 impl Activity {
     /// Counts the requests until `end`, with paths of `depth` levels.
-    pub async fn observe(&self, depth: usize, end: impl Future<Output = ()>) -> Result<ActivityResponse, Unavailable> {
+    pub async fn observe(
+        &self,
+        depth: usize,
+        end: impl Future<Output = ()>,
+    ) -> Result<ActivityResponse, Unavailable> {
         let added = self.change(|observers| {
-            (observers.len() < OBSERVERS_MAX).then(|| observers.insert(Observer { depth, ..Observer::default() }))
+            (observers.len() < OBSERVERS_MAX).then(|| {
+                observers.insert(Observer {
+                    depth,
+                    ..Observer::default()
+                })
+            })
         });
         let slot = scopeguard::guard(added.ok_or(Unavailable::TooManyRequests)?, |slot| {
             drop(self.change(|observers| observers.remove(slot)));
         });
         end.await;
         let Observer { paths, clients, .. } = std::mem::take(&mut self.observers.lock()[*slot]);
-        let [paths, clients] =
-            [paths, clients].map(|counts| counts.into_iter().map(|(name, traffic)| Traffic { name, ..traffic }).collect());
+        let [paths, clients] = [paths, clients].map(|counts| {
+            counts
+                .into_iter()
+                .map(|(name, traffic)| Traffic { name, ..traffic })
+                .collect()
+        });
         Ok(ActivityResponse { paths, clients })
     }
 
@@ -84,9 +97,24 @@ impl Activity {
         if !self.is_observed.load(Ordering::Relaxed) {
             return;
         }
-        for (_, Observer { depth, paths, clients }) in self.observers.lock().iter_mut() {
-            for (counts, name) in [(paths, parent_path(key, 0, *depth)), (clients, client.as_bytes())] {
-                let name = if counts.len() < NAMES_MAX || counts.contains_key(name) { name } else { OTHERS };
+        for (
+            _,
+            Observer {
+                depth,
+                paths,
+                clients,
+            },
+        ) in self.observers.lock().iter_mut()
+        {
+            for (counts, name) in [
+                (paths, parent_path(key, 0, *depth)),
+                (clients, client.as_bytes()),
+            ] {
+                let name = if counts.len() < NAMES_MAX || counts.contains_key(name) {
+                    name
+                } else {
+                    OTHERS
+                };
                 add(counts.entry(Bytes::copy_from_slice(name)).or_default());
             }
         }
@@ -95,7 +123,8 @@ impl Activity {
     fn change<T>(&self, change: impl FnOnce(&mut Slab<Observer>) -> T) -> T {
         let mut observers = self.observers.lock();
         let result = change(&mut observers);
-        self.is_observed.store(!observers.is_empty(), Ordering::Relaxed);
+        self.is_observed
+            .store(!observers.is_empty(), Ordering::Relaxed);
         result
     }
 }

@@ -40,12 +40,25 @@ impl AppliedCounts {
     }
 
     /// Adds the batch to the metrics.
-    pub(crate) fn add_to(self, metrics: &Metrics, revisions: &[RevisionChanges], effects: &[Effect]) {
-        let puts = revisions.iter().flat_map(|revision| &revision.changes).filter(|change| change.kind == ChangeKind::Put);
-        metrics.put_size.add(puts.map(|put| put.record.len() as i64).sum());
-        for (counter, count) in
-            [(&metrics.put, self.puts), (&metrics.delete, self.deletes), (&metrics.range, self.ranges), (&metrics.txn, self.txns)]
-        {
+    pub(crate) fn add_to(
+        self,
+        metrics: &Metrics,
+        revisions: &[RevisionChanges],
+        effects: &[Effect],
+    ) {
+        let puts = revisions
+            .iter()
+            .flat_map(|revision| &revision.changes)
+            .filter(|change| change.kind == ChangeKind::Put);
+        metrics
+            .put_size
+            .add(puts.map(|put| put.record.len() as i64).sum());
+        for (counter, count) in [
+            (&metrics.put, self.puts),
+            (&metrics.delete, self.deletes),
+            (&metrics.range, self.ranges),
+            (&metrics.txn, self.txns),
+        ] {
             if count > 0 {
                 counter.inc_by(count);
             }
@@ -70,14 +83,39 @@ mod tests {
 
     #[test]
     fn nested_operations_count_and_refusals_do_not() {
-        let txn = |replies| OpReply::Txn(TxnReply { revision: 7, succeeded: true, replies });
-        let delete = OpReply::Delete(DeleteReply { revision: 7, deleted: 2, previous: Vec::new() });
-        let put = OpReply::Put(PutReply { revision: 7, previous: None });
-        let replies = vec![put, OpReply::Range(RangeReply::default()), txn(vec![delete])];
+        let txn = |replies| {
+            OpReply::Txn(TxnReply {
+                revision: 7,
+                succeeded: true,
+                replies,
+            })
+        };
+        let delete = OpReply::Delete(DeleteReply {
+            revision: 7,
+            deleted: 2,
+            previous: Vec::new(),
+        });
+        let put = OpReply::Put(PutReply {
+            revision: 7,
+            previous: None,
+        });
+        let replies = vec![
+            put,
+            OpReply::Range(RangeReply::default()),
+            txn(vec![delete]),
+        ];
         let mut counts = AppliedCounts::default();
         counts.outcome(&Ok(Reply::Op(txn(replies))));
         counts.outcome(&Err(Refusal::KeyNotFound));
         counts.outcome(&Ok(Reply::Done));
-        assert_eq!(counts, AppliedCounts { puts: 1, deletes: 1, ranges: 1, txns: 2 });
+        assert_eq!(
+            counts,
+            AppliedCounts {
+                puts: 1,
+                deletes: 1,
+                ranges: 1,
+                txns: 2
+            }
+        );
     }
 }

@@ -2,7 +2,9 @@
 
 use std::sync::OnceLock;
 
-use prometheus::{Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, Opts, Registry};
+use prometheus::{
+    Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, Opts, Registry,
+};
 
 /// Names of the gRPC codes, by number, as used in labels.
 pub(crate) const GRPC_CODES: [&str; 17] = [
@@ -64,7 +66,8 @@ pub struct MethodMetrics {
     pub messages_sent: IntCounter,
     /// Only with extensive metrics.
     pub handling_seconds: Option<Histogram>,
-    /// From the first call on: the counters of streams that failed to send and to receive, if it has them.
+    /// From the first call on: the counters of streams that failed to send and to receive, if it
+    /// has them.
     pub failures: OnceLock<Option<[IntCounter; 2]>>,
     handled: Vec<IntCounter>,
 }
@@ -87,35 +90,58 @@ impl GrpcMetrics {
         const LABELS: [&str; 3] = ["grpc_type", "grpc_service", "grpc_method"];
         const WITH_CODE: [&str; 4] = ["grpc_type", "grpc_service", "grpc_method", "grpc_code"];
         let counter = |name: &str, help: &str, labels: &[&str]| {
-            let counter = IntCounterVec::new(Opts::new(name, help), labels).expect("the names and labels are well-formed");
-            registry.register(Box::new(counter.clone())).expect("these names stand only here");
+            let counter = IntCounterVec::new(Opts::new(name, help), labels)
+                .expect("the names and labels are well-formed");
+            registry
+                .register(Box::new(counter.clone()))
+                .expect("these names stand only here");
             counter
         };
         let started = counter("grpc_server_started_total", "RPCs begun", &LABELS);
-        let handled = counter("grpc_server_handled_total", "RPCs ended, by code", &WITH_CODE);
-        let received = counter("grpc_server_msg_received_total", "Messages received in RPCs", &LABELS);
-        let sent = counter("grpc_server_msg_sent_total", "Messages sent in RPCs", &LABELS);
+        let handled = counter(
+            "grpc_server_handled_total",
+            "RPCs ended, by code",
+            &WITH_CODE,
+        );
+        let received = counter(
+            "grpc_server_msg_received_total",
+            "Messages received in RPCs",
+            &LABELS,
+        );
+        let sent = counter(
+            "grpc_server_msg_sent_total",
+            "Messages sent in RPCs",
+            &LABELS,
+        );
         let handling = extensive.then(|| {
             let options = HistogramOpts::new("grpc_server_handling_seconds", "Duration of an RPC");
-            let histogram = HistogramVec::new(options, &LABELS).expect("the names and labels are well-formed");
-            registry.register(Box::new(histogram.clone())).expect("this name stands only here");
+            let histogram =
+                HistogramVec::new(options, &LABELS).expect("the names and labels are well-formed");
+            registry
+                .register(Box::new(histogram.clone()))
+                .expect("this name stands only here");
             histogram
         });
         let methods = methods.iter().map(|method| {
             let labels = [method.kind.label(), &method.service, &method.name];
-            let with_code = |code: &&str| handled.with_label_values(&[labels[0], labels[1], labels[2], code]);
+            let with_code =
+                |code: &&str| handled.with_label_values(&[labels[0], labels[1], labels[2], code]);
             MethodMetrics {
                 name: format!("{}/{}", method.service, method.name),
                 kind: method.kind,
                 started: started.with_label_values(&labels),
                 messages_received: received.with_label_values(&labels),
                 messages_sent: sent.with_label_values(&labels),
-                handling_seconds: handling.as_ref().map(|histogram| histogram.with_label_values(&labels)),
+                handling_seconds: handling
+                    .as_ref()
+                    .map(|histogram| histogram.with_label_values(&labels)),
                 failures: OnceLock::new(),
                 handled: GRPC_CODES.iter().map(with_code).collect(),
             }
         });
-        Self { methods: methods.collect() }
+        Self {
+            methods: methods.collect(),
+        }
     }
 
     /// Returns the metrics of the method with this path.

@@ -8,18 +8,39 @@ impl Metrics {
     pub fn link_event(&self, own: u64, peer: u64, event: LinkEvent) {
         let label = || format!("{peer:x}");
         let add_bytes = |is_sent: bool, bytes: usize| {
-            let find = || if is_sent { &self.peer_sent_bytes } else { &self.peer_received_bytes }.with_label_values(&[&label()]);
-            self.request_series.peer_bytes.update((is_sent, peer), find, |counter| counter.inc_by(bytes as u64));
+            let find = || {
+                if is_sent {
+                    &self.peer_sent_bytes
+                } else {
+                    &self.peer_received_bytes
+                }
+                .with_label_values(&[&label()])
+            };
+            self.request_series
+                .peer_bytes
+                .update((is_sent, peer), find, |counter| {
+                    counter.inc_by(bytes as u64)
+                });
         };
         match event {
             LinkEvent::Sent { bytes } => add_bytes(true, bytes),
             LinkEvent::Received { bytes } => add_bytes(false, bytes),
             LinkEvent::SendFailed => self.peer_sent_failures.with_label_values(&[&label()]).inc(),
-            LinkEvent::ReceiveFailed => self.peer_received_failures.with_label_values(&[&label()]).inc(),
-            LinkEvent::Disconnected => self.disconnected_peers.with_label_values(&[&format!("{own:x}"), &label()]).inc(),
+            LinkEvent::ReceiveFailed => self
+                .peer_received_failures
+                .with_label_values(&[&label()])
+                .inc(),
+            LinkEvent::Disconnected => self
+                .disconnected_peers
+                .with_label_values(&[&format!("{own:x}"), &label()])
+                .inc(),
             LinkEvent::RoundTrip { last, smoothed } => {
-                self.single_round_trip.with_label_values(&[&label()]).observe(last.as_secs_f64());
-                self.peer_round_trip.with_label_values(&[&label()]).observe(smoothed.as_secs_f64());
+                self.single_round_trip
+                    .with_label_values(&[&label()])
+                    .observe(last.as_secs_f64());
+                self.peer_round_trip
+                    .with_label_values(&[&label()])
+                    .observe(smoothed.as_secs_f64());
             }
         }
     }
@@ -32,9 +53,13 @@ impl Metrics {
         let local = format!("{own:x}");
         for (id, is_connected) in members {
             let remote = format!("{id:x}");
-            self.known_peers.with_label_values(&[&local, &remote]).set(1);
+            self.known_peers
+                .with_label_values(&[&local, &remote])
+                .set(1);
             if id != own {
-                self.active_peers.with_label_values(&[&local, &remote]).set(i64::from(is_connected));
+                self.active_peers
+                    .with_label_values(&[&local, &remote])
+                    .set(i64::from(is_connected));
                 // Prometheus sees the first failure as an increase only if the series existed
                 // before.
                 self.peer_sent_failures.with_label_values(&[&remote]);

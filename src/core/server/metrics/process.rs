@@ -11,22 +11,40 @@ use rustix::{
 
 const CPU_SECONDS: &str = "process_cpu_seconds_total";
 /// Metrics that etcd also reports under a second name.
-const SECOND_NAMES: [(&str, &str); 2] = [("process_open_fds", "os_fd_used"), ("process_max_fds", "os_fd_limit")];
+const SECOND_NAMES: [(&str, &str); 2] = [
+    ("process_open_fds", "os_fd_used"),
+    ("process_max_fds", "os_fd_limit"),
+];
 
 /// Returns the current metrics of this process. Outside Linux, there is only the CPU time.
 pub(super) fn process_metrics() -> Vec<MetricFamily> {
     static KNOWN: Mutex<BTreeMap<String, MetricFamily>> = Mutex::new(BTreeMap::new());
     let mut known = KNOWN.lock();
     #[cfg(target_os = "linux")]
-    update(&mut known, prometheus::process_collector::ProcessCollector::for_self().collect());
-    known.values().cloned().chain(cpu_seconds().collect()).collect()
+    update(
+        &mut known,
+        prometheus::process_collector::ProcessCollector::for_self().collect(),
+    );
+    known
+        .values()
+        .cloned()
+        .chain(cpu_seconds().collect())
+        .collect()
 }
 
 /// Takes the gauges that were read. While no file descriptor is free, the library omits them or
 /// reports 0, and the last values stay.
 fn update(known: &mut BTreeMap<String, MetricFamily>, read: Vec<MetricFamily>) {
-    for family in read.into_iter().filter(|family| family.get_metric().iter().any(|one| one.get_gauge().get_value() > 0.0)) {
-        if let Some((_, second_name)) = SECOND_NAMES.iter().find(|(name, _)| *name == family.get_name()) {
+    for family in read.into_iter().filter(|family| {
+        family
+            .get_metric()
+            .iter()
+            .any(|one| one.get_gauge().get_value() > 0.0)
+    }) {
+        if let Some((_, second_name)) = SECOND_NAMES
+            .iter()
+            .find(|(name, _)| *name == family.get_name())
+        {
             let mut copy = family.clone();
             copy.set_name((*second_name).to_owned());
             known.insert((*second_name).to_owned(), copy);
@@ -38,7 +56,8 @@ fn update(known: &mut BTreeMap<String, MetricFamily>, read: Vec<MetricFamily>) {
 /// Returns the CPU time. The library counts whole seconds, which is too coarse for `quorate bench`.
 fn cpu_seconds() -> Counter {
     let time = clock_gettime(ClockId::ProcessCPUTime);
-    let counter = Counter::new(CPU_SECONDS, "CPU time used, in seconds").expect("the name is well-formed");
+    let counter =
+        Counter::new(CPU_SECONDS, "CPU time used, in seconds").expect("the name is well-formed");
     counter.inc_by(time.tv_sec as f64 + time.tv_nsec as f64 / 1e9);
     counter
 }
@@ -65,8 +84,15 @@ mod tests {
         for read in [limit(10), limit(30), limit(0), Vec::new()] {
             update(&mut known, read);
         }
-        let values: Vec<_> =
-            known.values().map(|family| (family.get_name(), family.get_metric()[0].get_gauge().get_value())).collect();
+        let values: Vec<_> = known
+            .values()
+            .map(|family| {
+                (
+                    family.get_name(),
+                    family.get_metric()[0].get_gauge().get_value(),
+                )
+            })
+            .collect();
         assert_eq!(values, [("os_fd_limit", 30.0), ("process_max_fds", 30.0)]);
     }
 }

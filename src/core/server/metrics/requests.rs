@@ -1,8 +1,8 @@
 //! Measures requests: their number by client version, their durations by kind, and their stages.
 //!
 //! The stages appear in traces and in the log of slow requests. Their record is thread-local while
-//! the request runs, so code at any depth can call [`Stage::begin`]. Outside of a request that call does
-//! nothing.
+//! the request runs, so code at any depth can call [`Stage::begin`]. Outside of a request that call
+//! does nothing.
 
 use std::{
     cell::RefCell,
@@ -97,24 +97,37 @@ impl Stages {
         step()
     }
 
-    /// Continues the current request on a task, which also ends its work if the request is cancelled.
+    /// Continues the current request on a task, which also ends its work if the request is
+    /// cancelled.
     ///
     /// # Errors
     /// `work` has panicked, or the member stops.
-    pub(crate) async fn spawn<T: Send + 'static>(work: impl Future<Output = T> + Send + 'static) -> Result<T, JoinError> {
+    pub(crate) async fn spawn<T: Send + 'static>(
+        work: impl Future<Output = T> + Send + 'static,
+    ) -> Result<T, JoinError> {
         let (result, Self(stages)) = spawn_task(async move {
             let (mut work, mut stages) = (pin!(work), Self::new(clock::now()));
-            (poll_fn(|cx| stages.record(|| work.as_mut().poll(cx))).await, stages)
+            (
+                poll_fn(|cx| stages.record(|| work.as_mut().poll(cx))).await,
+                stages,
+            )
         })
         .await?;
-        stages.into_iter().skip(1).for_each(|(stage, time)| stage.began_at(time));
+        stages
+            .into_iter()
+            .skip(1)
+            .for_each(|(stage, time)| stage.began_at(time));
         Ok(result)
     }
 
     /// Returns the stages in order, with their durations. The last one lasts until `end`.
     pub(crate) fn durations(&self, end: Instant) -> Vec<(Stage, Duration)> {
         let ends = self.0.iter().skip(1).map(|(_, start)| *start).chain([end]);
-        self.0.iter().zip(ends).map(|((stage, start), end)| (*stage, end.saturating_duration_since(*start))).collect()
+        self.0
+            .iter()
+            .zip(ends)
+            .map(|((stage, start), end)| (*stage, end.saturating_duration_since(*start)))
+            .collect()
     }
 }
 
@@ -137,42 +150,85 @@ impl RequestTimer<'_> {
 
 impl Drop for RequestTimer<'_> {
     fn drop(&mut self) {
-        let Self { metrics, kind, start, success } = *self;
+        let Self {
+            metrics,
+            kind,
+            start,
+            success,
+        } = *self;
         let find = || match kind {
-            Some(kind) => metrics.request_duration.with_label_values(&[kind, label(success.is_some())]),
-            None => metrics.range_duration.with_label_values(&[label(success.is_some())]),
+            Some(kind) => metrics
+                .request_duration
+                .with_label_values(&[kind, label(success.is_some())]),
+            None => metrics
+                .range_duration
+                .with_label_values(&[label(success.is_some())]),
         };
         let seconds = (success.unwrap_or_else(clock::now) - start).as_secs_f64();
-        metrics.request_series.durations.update((success.is_some(), kind), find, |histogram| histogram.observe(seconds));
+        metrics
+            .request_series
+            .durations
+            .update((success.is_some(), kind), find, |histogram| {
+                histogram.observe(seconds)
+            });
     }
 }
 
 impl Metrics {
     /// Starts to measure a request of this kind, such as `Put`.
     pub(crate) fn time_request(&self, kind: &'static str, start: Instant) -> RequestTimer<'_> {
-        RequestTimer { metrics: self, kind: Some(kind), start, success: None }
+        RequestTimer {
+            metrics: self,
+            kind: Some(kind),
+            start,
+            success: None,
+        }
     }
 
     /// Counts the read of a range, and starts to measure it.
     pub(crate) fn time_range(&self, start: Instant) -> RequestTimer<'_> {
         self.range.inc();
-        RequestTimer { metrics: self, kind: None, start, success: None }
+        RequestTimer {
+            metrics: self,
+            kind: None,
+            start,
+            success: None,
+        }
     }
 
     /// Records the time that an operation took to apply.
     pub fn applied(&self, operation: &'static str, succeeded: bool, took: Duration) {
-        let find = || self.apply_duration.with_label_values(&["v3", operation, label(succeeded)]);
-        self.request_series.applies.update((succeeded, operation), find, |histogram| histogram.observe(took.as_secs_f64()));
+        let find = || {
+            self.apply_duration
+                .with_label_values(&["v3", operation, label(succeeded)])
+        };
+        self.request_series
+            .applies
+            .update((succeeded, operation), find, |histogram| {
+                histogram.observe(took.as_secs_f64())
+            });
     }
 
     /// Counts a call by the API version that its client reports.
     pub(crate) fn client_request(&self, is_unary: bool, version: Option<&str>) {
         // Other texts are not used as labels, or a client could create any number of series.
-        let is_version = |text: &&str| matches!(text.as_bytes(), [b'3', b'.', b'0'..=b'9'] | [b'3', b'.', b'1', b'0'..=b'9']);
+        let is_version = |text: &&str| {
+            matches!(
+                text.as_bytes(),
+                [b'3', b'.', b'0'..=b'9'] | [b'3', b'.', b'1', b'0'..=b'9']
+            )
+        };
         let version = version.filter(is_version).unwrap_or("unknown");
-        let find = || self.client_requests.with_label_values(&[if is_unary { "unary" } else { "stream" }, version]);
+        let find = || {
+            self.client_requests
+                .with_label_values(&[if is_unary { "unary" } else { "stream" }, version])
+        };
         // The length and the last character tell all these versions apart.
-        self.request_series.clients.update((is_unary, version.len(), version.bytes().last()), find, IntCounter::inc);
+        self.request_series.clients.update(
+            (is_unary, version.len(), version.bytes().last()),
+            find,
+            IntCounter::inc,
+        );
     }
 }
 
@@ -199,7 +255,12 @@ impl<K, M> Default for KnownSeries<K, M> {
 impl<K: Copy + PartialEq, M> KnownSeries<K, M> {
     /// Passes the series of `key` to `update`. `find` looks it up by its labels if it is not known.
     pub(super) fn update(&self, key: K, find: impl Fn() -> M, update: impl FnOnce(&M)) {
-        match self.0.iter().map(|slot| slot.get_or_init(|| (key, find()))).find(|(known, _)| *known == key) {
+        match self
+            .0
+            .iter()
+            .map(|slot| slot.get_or_init(|| (key, find())))
+            .find(|(known, _)| *known == key)
+        {
             Some((_, series)) => update(series),
             None => update(&find()),
         }

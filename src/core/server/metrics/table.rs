@@ -4,8 +4,8 @@ use std::{path::PathBuf, sync::OnceLock};
 
 use parking_lot::Mutex;
 use prometheus::{
-    Encoder, Gauge, Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge, IntGaugeVec, Opts, Registry,
-    TextEncoder, exponential_buckets,
+    Encoder, Gauge, Histogram, HistogramOpts, HistogramVec, IntCounter, IntCounterVec, IntGauge,
+    IntGaugeVec, Opts, Registry, TextEncoder, exponential_buckets,
 };
 use quorate_storage::disk_space::DiskSpace;
 
@@ -27,7 +27,11 @@ struct Buckets {
 }
 
 const fn exp(first: f64, factor: f64, count: usize) -> Buckets {
-    Buckets { first, factor, count }
+    Buckets {
+        first,
+        factor,
+        count,
+    }
 }
 
 impl Buckets {
@@ -51,7 +55,8 @@ macro_rules! metrics {
             /// The directories of the data and of the log.
             directories: OnceLock<Vec<PathBuf>>,
             registry: Registry,
-            /// Held during a scrape, so that it does not see a list of members that is half updated.
+            /// Held during a scrape, so that it does not see a list of members that is half
+            /// updated.
             pub(super) rendering: Mutex<()>,
         }
 
@@ -225,22 +230,38 @@ impl Metrics {
     /// Returns the current metrics as Prometheus text.
     pub fn render(&self) -> String {
         let _one_at_a_time = self.rendering.lock();
-        let disks = self.directories.get().into_iter().flatten().map(|path| Some(DiskSpace::of(path)?.free as i64));
-        self.state_disk_available.set(disks.clone().next().flatten().unwrap_or(-1));
+        let disks = self
+            .directories
+            .get()
+            .into_iter()
+            .flatten()
+            .map(|path| Some(DiskSpace::of(path)?.free as i64));
+        self.state_disk_available
+            .set(disks.clone().next().flatten().unwrap_or(-1));
         self.disk_available.set(disks.flatten().min().unwrap_or(-1));
         let mut families = self.registry.gather();
         families.extend(process_metrics());
         families.sort_by(|a, b| a.get_name().cmp(b.get_name()));
         let mut text = Vec::new();
-        TextEncoder::new().encode(&families, &mut text).expect("a vector takes every write, and every family has figures");
+        TextEncoder::new()
+            .encode(&families, &mut text)
+            .expect("a vector takes every write, and every family has figures");
         String::from_utf8(text).expect("the encoder writes text")
     }
 
     /// Reports the settings that `quorate doctor` compares with its measurements.
     pub(crate) fn set_settings(&self, config: &ServerConfig) {
-        self.heartbeat_interval.set(config.heartbeat_interval.as_secs_f64());
-        self.election_timeout.set(config.election_timeout.as_secs_f64());
-        self.directories.get_or_init(|| [&config.data_dir].into_iter().chain(&config.wal_dir).cloned().collect());
+        self.heartbeat_interval
+            .set(config.heartbeat_interval.as_secs_f64());
+        self.election_timeout
+            .set(config.election_timeout.as_secs_f64());
+        self.directories.get_or_init(|| {
+            [&config.data_dir]
+                .into_iter()
+                .chain(&config.wal_dir)
+                .cloned()
+                .collect()
+        });
     }
 
     /// Sets the label with the member's ID.
@@ -255,10 +276,15 @@ impl Metrics {
             ("CompactHashCheck", config.hash_check_interval.is_some()),
             ("InitialCorruptCheck", config.initial_corrupt_check),
             ("LeaseCheckpoint", config.lease_checkpoint.unwrap_or(true)),
-            ("LeaseCheckpointPersist", config.lease_checkpoint.unwrap_or(true)),
+            (
+                "LeaseCheckpointPersist",
+                config.lease_checkpoint.unwrap_or(true),
+            ),
             ("PriorityRequest", true),
         ] {
-            self.feature_enabled.with_label_values(&[name, "ALPHA"]).set(i64::from(is_on));
+            self.feature_enabled
+                .with_label_values(&[name, "ALPHA"])
+                .set(i64::from(is_on));
         }
     }
 
@@ -271,8 +297,11 @@ impl Metrics {
     /// Sets initial values that are not zero, and creates series that dashboards expect.
     fn seed(&self) {
         self.compact_revision.set(-1);
-        self.known_format.set(quorate_state::membership::FORMAT.into());
-        self.server_version.with_label_values(&[crate::limits::SERVER_VERSION]).set(1);
+        self.known_format
+            .set(quorate_state::membership::FORMAT.into());
+        self.server_version
+            .with_label_values(&[crate::limits::SERVER_VERSION])
+            .set(1);
         self.v2_writes.with_label_values(&["set"]);
         for api in ["watch", "lease-keepalive"] {
             for direction in ["send", "receive"] {
@@ -289,11 +318,19 @@ mod tests {
     use crate::server::metrics::CallKind;
 
     fn metrics(extensive: bool) -> Metrics {
-        let method = |service: &str, name: &str, kind| GrpcMethod { service: service.to_owned(), name: name.to_owned(), kind };
+        let method = |service: &str, name: &str, kind| GrpcMethod {
+            service: service.to_owned(),
+            name: name.to_owned(),
+            kind,
+        };
         let methods = [
             method("etcdserverpb.KV", "Put", CallKind::Unary),
             method("etcdserverpb.Watch", "Watch", CallKind::BidiStream),
-            method("etcdserverpb.Maintenance", "Snapshot", CallKind::ServerStream),
+            method(
+                "etcdserverpb.Maintenance",
+                "Snapshot",
+                CallKind::ServerStream,
+            ),
         ];
         Metrics::new(&methods, extensive)
     }
@@ -323,7 +360,10 @@ mod tests {
             "etcd_disk_wal_fsync_duration_seconds_count 1",
             "etcd_debugging_mvcc_compact_revision -1",
         ] {
-            assert!(text.lines().any(|found| found == line), "{line} is missing in\n{text}");
+            assert!(
+                text.lines().any(|found| found == line),
+                "{line} is missing in\n{text}"
+            );
         }
         assert!(!text.contains("cluster_version=\"3.0\""));
     }
@@ -332,8 +372,10 @@ mod tests {
     fn process_metrics_are_present() {
         let text = metrics(false).render();
         let value = |name: &str| -> f64 {
-            let line =
-                text.lines().find(|line| line.starts_with(&format!("{name} "))).unwrap_or_else(|| panic!("{name} is missing"));
+            let line = text
+                .lines()
+                .find(|line| line.starts_with(&format!("{name} ")))
+                .unwrap_or_else(|| panic!("{name} is missing"));
             line.rsplit(' ').next().unwrap().parse().unwrap()
         };
         assert!(value("process_resident_memory_bytes") > 100_000.0);
@@ -360,7 +402,10 @@ mod tests {
             "grpc_server_msg_sent_total{grpc_method=\"Watch\",grpc_service=\"etcdserverpb.Watch\",grpc_type=\"bidi_stream\"} 0",
             "grpc_server_msg_received_total{grpc_method=\"Snapshot\",grpc_service=\"etcdserverpb.Maintenance\",grpc_type=\"server_stream\"} 0",
         ] {
-            assert!(text.lines().any(|found| found == line), "{line} is missing in\n{text}");
+            assert!(
+                text.lines().any(|found| found == line),
+                "{line} is missing in\n{text}"
+            );
         }
         assert!(!text.contains("grpc_server_handling_seconds"));
         assert!(metrics.grpc.find("/etcdserverpb.KV/Nope").is_none());
@@ -369,7 +414,17 @@ mod tests {
     #[test]
     fn call_latencies_are_measured_with_extensive_metrics() {
         let metrics = metrics(true);
-        metrics.grpc.of("/etcdserverpb.KV/Put").handling_seconds.as_ref().unwrap().observe(0.1);
-        assert!(metrics.render().contains("grpc_server_handling_seconds_count{grpc_method=\"Put\""));
+        metrics
+            .grpc
+            .of("/etcdserverpb.KV/Put")
+            .handling_seconds
+            .as_ref()
+            .unwrap()
+            .observe(0.1);
+        assert!(
+            metrics
+                .render()
+                .contains("grpc_server_handling_seconds_count{grpc_method=\"Put\"")
+        );
     }
 }

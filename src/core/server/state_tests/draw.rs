@@ -2,8 +2,8 @@
 
 use bytes::Bytes;
 use quorate_proto::etcdserverpb::{
-    CompactionRequest, Compare, DeleteRangeRequest, LeaseCheckpoint, LeaseCheckpointRequest, LeaseGrantRequest,
-    LeaseRevokeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest,
+    CompactionRequest, Compare, DeleteRangeRequest, LeaseCheckpoint, LeaseCheckpointRequest,
+    LeaseGrantRequest, LeaseRevokeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest,
     compare::{CompareResult, CompareTarget, TargetUnion},
     range_request::{SortOrder, SortTarget},
     request_op::Request,
@@ -82,7 +82,12 @@ impl Draw {
     }
 
     fn put(&mut self) -> PutRequest {
-        let mut put = PutRequest { key: self.key(), value: self.value(), lease: self.lease(), ..PutRequest::default() };
+        let mut put = PutRequest {
+            key: self.key(),
+            value: self.value(),
+            lease: self.lease(),
+            ..PutRequest::default()
+        };
         put.prev_kv = self.chance(30);
         if self.chance(10) {
             put.ignore_value = true;
@@ -96,12 +101,20 @@ impl Draw {
     }
 
     fn delete(&mut self) -> DeleteRangeRequest {
-        DeleteRangeRequest { key: self.key(), range_end: self.few_end(), prev_kv: self.chance(30) }
+        DeleteRangeRequest {
+            key: self.key(),
+            range_end: self.few_end(),
+            prev_kv: self.chance(30),
+        }
     }
 
     /// A range end that does not always select the whole store.
     fn few_end(&mut self) -> Bytes {
-        if self.chance(60) { Bytes::new() } else { self.range_end() }
+        if self.chance(60) {
+            Bytes::new()
+        } else {
+            self.range_end()
+        }
     }
 
     fn txn(&mut self, depth: u64, model: &Model) -> TxnRequest {
@@ -113,28 +126,54 @@ impl Draw {
                     key: draw.key(),
                     range_end: draw.range_end(),
                     limit: draw.below(4) as i64,
-                    revision: if draw.chance(30) { draw.revision(model) } else { 0 },
+                    revision: if draw.chance(30) {
+                        draw.revision(model)
+                    } else {
+                        0
+                    },
                     ..RangeRequest::default()
                 }),
                 6..=7 => Request::RequestDeleteRange(draw.delete()),
                 _ => Request::RequestTxn(draw.txn(depth - 1, model)),
             };
-            (0..count).map(|_| RequestOp { request: Some(op(draw)) }).collect::<Vec<_>>()
+            (0..count)
+                .map(|_| RequestOp {
+                    request: Some(op(draw)),
+                })
+                .collect::<Vec<_>>()
         };
         let (success, failure) = (ops(self), ops(self));
         let compares = self.below(3);
-        TxnRequest { compare: (0..compares).map(|_| self.compare(model)).collect(), success, failure }
+        TxnRequest {
+            compare: (0..compares).map(|_| self.compare(model)).collect(),
+            success,
+            failure,
+        }
     }
 
     fn compare(&mut self, model: &Model) -> Compare {
         let (target, union) = match self.below(5) {
-            0 => (CompareTarget::Version, TargetUnion::Version(self.below(3) as i64)),
-            1 => (CompareTarget::Create, TargetUnion::CreateRevision(self.revision(model))),
-            2 => (CompareTarget::Mod, TargetUnion::ModRevision(self.revision(model))),
+            0 => (
+                CompareTarget::Version,
+                TargetUnion::Version(self.below(3) as i64),
+            ),
+            1 => (
+                CompareTarget::Create,
+                TargetUnion::CreateRevision(self.revision(model)),
+            ),
+            2 => (
+                CompareTarget::Mod,
+                TargetUnion::ModRevision(self.revision(model)),
+            ),
             3 => (CompareTarget::Lease, TargetUnion::Lease(self.lease())),
             _ => (CompareTarget::Value, TargetUnion::Value(self.value())),
         };
-        let result = [CompareResult::Equal, CompareResult::NotEqual, CompareResult::Greater, CompareResult::Less];
+        let result = [
+            CompareResult::Equal,
+            CompareResult::NotEqual,
+            CompareResult::Greater,
+            CompareResult::Less,
+        ];
         Compare {
             result: result[self.below(4) as usize].into(),
             target: target.into(),
@@ -149,11 +188,22 @@ impl Draw {
             0..=49 => Command::Put(self.put()),
             50..=61 => Command::DeleteRange(self.delete()),
             62..=81 => Command::Txn(self.txn(2, model)),
-            82..=88 => Command::Compact(CompactionRequest { revision: self.revision(model), physical: false }),
-            89..=94 => Command::LeaseGrant(LeaseGrantRequest { id: [1, 2, -3][self.below(3) as usize], ttl: 60 }),
-            95..=97 => Command::LeaseRevoke(LeaseRevokeRequest { id: [1, 2, -3][self.below(3) as usize] }),
+            82..=88 => Command::Compact(CompactionRequest {
+                revision: self.revision(model),
+                physical: false,
+            }),
+            89..=94 => Command::LeaseGrant(LeaseGrantRequest {
+                id: [1, 2, -3][self.below(3) as usize],
+                ttl: 60,
+            }),
+            95..=97 => Command::LeaseRevoke(LeaseRevokeRequest {
+                id: [1, 2, -3][self.below(3) as usize],
+            }),
             _ => Command::LeaseCheckpoint(LeaseCheckpointRequest {
-                checkpoints: vec![LeaseCheckpoint { id: self.lease(), remaining_ttl: self.below(60) as i64 }],
+                checkpoints: vec![LeaseCheckpoint {
+                    id: self.lease(),
+                    remaining_ttl: self.below(60) as i64,
+                }],
             }),
         }
     }
@@ -172,19 +222,37 @@ impl Draw {
     pub(crate) fn range(&mut self) -> RangeRequest {
         let all = self.chance(30);
         let (key, range_end) = (self.key(), self.range_end());
-        let (key, range_end) = if all { (Bytes::from_static(b"\0"), Bytes::from_static(b"\0")) } else { (key, range_end) };
-        let mut range = RangeRequest { key, range_end, ..RangeRequest::default() };
+        let (key, range_end) = if all {
+            (Bytes::from_static(b"\0"), Bytes::from_static(b"\0"))
+        } else {
+            (key, range_end)
+        };
+        let mut range = RangeRequest {
+            key,
+            range_end,
+            ..RangeRequest::default()
+        };
         range.limit = [0, 0, 1, 2, 5, -1][self.below(6) as usize];
-        let targets = [SortTarget::Key, SortTarget::Version, SortTarget::Create, SortTarget::Mod, SortTarget::Value];
+        let targets = [
+            SortTarget::Key,
+            SortTarget::Version,
+            SortTarget::Create,
+            SortTarget::Mod,
+            SortTarget::Value,
+        ];
         range.set_sort_target(targets[self.below(5) as usize]);
-        range.set_sort_order([SortOrder::None, SortOrder::Ascend, SortOrder::Descend][self.below(3) as usize]);
+        range.set_sort_order(
+            [SortOrder::None, SortOrder::Ascend, SortOrder::Descend][self.below(3) as usize],
+        );
         range.keys_only = self.chance(20);
         range.count_only = self.chance(10);
         if self.chance(20) {
-            (range.min_mod_revision, range.max_create_revision) = (self.below(40) as i64, self.below(80) as i64);
+            (range.min_mod_revision, range.max_create_revision) =
+                (self.below(40) as i64, self.below(80) as i64);
         }
         if self.chance(10) {
-            (range.max_mod_revision, range.min_create_revision) = (self.below(80) as i64, self.below(20) as i64);
+            (range.max_mod_revision, range.min_create_revision) =
+                (self.below(80) as i64, self.below(20) as i64);
         }
         range
     }

@@ -39,7 +39,15 @@ impl TestMember {
         let revisions = StoredRevisions::read(disk.read().unwrap().as_ref()).unwrap();
         let sweep = SweepProgress::new(revisions.compact, revisions.swept);
         let main_on_disk = revisions.current;
-        Self { disk, backend, state, applier, sweep, main_on_disk, under_way: None }
+        Self {
+            disk,
+            backend,
+            state,
+            applier,
+            sweep,
+            main_on_disk,
+            under_way: None,
+        }
     }
 
     /// Simulates a crash: everything that is not on the disk is lost.
@@ -73,7 +81,12 @@ impl TestMember {
             return;
         }
         let slice = self.sweep.slice(self.main_on_disk);
-        let ClosedGeneration { generation, state, revision, .. } = self.applier.close_generation().unwrap();
+        let ClosedGeneration {
+            generation,
+            state,
+            revision,
+            ..
+        } = self.applier.close_generation().unwrap();
         // Small plans, because a plan may end between any two revisions.
         let rows = slice.map(|slice| self.sweep.rows(slice, &state, 3 * rows, rows).unwrap());
         let flush = Flush::new(state, generation, rows);
@@ -89,7 +102,9 @@ impl TestMember {
 
     pub(crate) fn finish(&mut self) {
         self.commit();
-        let Some((flush, slice, main, _)) = self.under_way.take() else { return };
+        let Some((flush, slice, main, _)) = self.under_way.take() else {
+            return;
+        };
         let swept = flush.finish(&self.backend);
         self.main_on_disk = main;
         if let (Some(slice), Some(swept)) = (slice, swept) {
@@ -99,14 +114,20 @@ impl TestMember {
 
     /// Installs a snapshot of another member's disk.
     pub(crate) fn receive(&mut self, other: &Self) {
-        let index = read_applied(other.disk.read().unwrap().as_ref()).unwrap().index;
+        let index = read_applied(other.disk.read().unwrap().as_ref())
+            .unwrap()
+            .index;
         if index <= self.applied() {
             return;
         }
         let received = super::memory(1).remove(0);
         let source = other.disk.read().unwrap();
         received
-            .commit(&mut |batch| flat_rows(&*source)?.iter().try_for_each(|(table, key, value)| batch.put(*table, key, value)))
+            .commit(&mut |batch| {
+                flat_rows(&*source)?
+                    .iter()
+                    .try_for_each(|(table, key, value)| batch.put(*table, key, value))
+            })
             .unwrap();
         index::convert(&*received).unwrap();
         let revisions = StoredRevisions::read(received.read().unwrap().as_ref()).unwrap();
@@ -132,8 +153,14 @@ impl TestMember {
         let from_disk = SharedState::load(Arc::clone(&self.backend)).unwrap();
         for lessor in [&self.state.lessor, &from_disk.lessor] {
             let lessor = lessor.read();
-            let have: Vec<_> = lessor.iter().map(|(id, lease)| (id, lease.remaining_secs, lease.keys())).collect();
-            let expected = model.leases().iter().map(|(id, lease)| (*id, lease.remaining_secs, model.attached(*id)));
+            let have: Vec<_> = lessor
+                .iter()
+                .map(|(id, lease)| (id, lease.remaining_secs, lease.keys()))
+                .collect();
+            let expected = model
+                .leases()
+                .iter()
+                .map(|(id, lease)| (*id, lease.remaining_secs, model.attached(*id)));
             assert_eq!(have, expected.collect::<Vec<_>>());
         }
     }
@@ -141,11 +168,20 @@ impl TestMember {
     pub(crate) fn dump(&self) -> Dump {
         let disk = self.disk.read().unwrap();
         let rows = flat_rows(&*disk).unwrap();
-        let of = |wanted: &'static [Table]| rows.iter().filter(|(table, ..)| wanted.contains(table));
-        let records = of(&[Table::Record]).map(|(_, key, _)| Revision::from_record_key(key).unwrap()).collect();
+        let of =
+            |wanted: &'static [Table]| rows.iter().filter(|(table, ..)| wanted.contains(table));
+        let records = of(&[Table::Record])
+            .map(|(_, key, _)| Revision::from_record_key(key).unwrap())
+            .collect();
         let entries = |tree| index::Summary::of_tree(&*disk, tree).unwrap().entries as usize;
         let index_rows = entries(index::Tree::Current) + entries(index::Tree::History);
-        let hash = rows.iter().fold(0, |hash, (_, key, value)| crc32c::crc32c_append(crc32c::crc32c_append(hash, key), value));
-        Dump { records, index_rows, hash }
+        let hash = rows.iter().fold(0, |hash, (_, key, value)| {
+            crc32c::crc32c_append(crc32c::crc32c_append(hash, key), value)
+        });
+        Dump {
+            records,
+            index_rows,
+            hash,
+        }
     }
 }

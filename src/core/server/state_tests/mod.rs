@@ -19,7 +19,8 @@ use quorate_raft::{Committed, EntryKind};
 use quorate_state::{
     apply::{Applied, Command, Proposal, Reply, range_options},
     mvcc::{
-        MvccStore, RangeBudget, RangeResult, Revision, RevisionRefusal, View, hash_kv, hash_view, run_range, run_range_within,
+        MvccStore, RangeBudget, RangeResult, Revision, RevisionRefusal, View, hash_kv, hash_view,
+        run_range, run_range_within,
     },
 };
 use quorate_storage::backend::{Durable, Lmdb};
@@ -60,25 +61,51 @@ impl World {
     fn commit(&mut self) {
         let command = self.draw.command(&self.model);
         let index = self.log.len() as u64 + 1;
-        let data = Proposal { id: index, author: Default::default(), command: command.clone() }.encode();
-        let entry = Committed { index, term: 1 + index / 50, kind: EntryKind::Proposal, data };
+        let data = Proposal {
+            id: index,
+            author: Default::default(),
+            command: command.clone(),
+        }
+        .encode();
+        let entry = Committed {
+            index,
+            term: 1 + index / 50,
+            kind: EntryKind::Proposal,
+            data,
+        };
         self.log.push(entry.clone());
         let previous = self.model.compact_revision();
         let member = &mut self.members[0];
-        assert_eq!(member.applied() + 1, index, "the first member is never behind");
+        assert_eq!(
+            member.applied() + 1,
+            index,
+            "the first member is never behind"
+        );
         let applied = member.answer(&entry);
         let is_done = applied.outcome.is_ok();
-        let events = applied.changes.as_ref().map(wire::events).unwrap_or_default();
+        let events = applied
+            .changes
+            .as_ref()
+            .map(wire::events)
+            .unwrap_or_default();
         let before = self.model.revision();
         self.compare(&command, applied);
-        let expected = if self.model.revision() > before { self.model.past().events(before + 1) } else { &[] };
+        let expected = if self.model.revision() > before {
+            self.model.past().events(before + 1)
+        } else {
+            &[]
+        };
         assert_eq!(events, expected, "{command:?}");
         if let (Command::Compact(request), true) = (&command, is_done) {
             let member = &self.members[0];
             let view = View::new(member.backend.state(), request.revision);
             view.disk().unwrap();
             let expected = self.model.past().hash(request.revision, previous);
-            self.late_hashes.push(LateHash { view, compact: previous, expected });
+            self.late_hashes.push(LateHash {
+                view,
+                compact: previous,
+                expected,
+            });
             member.allow_sweep();
         }
     }
@@ -86,19 +113,32 @@ impl World {
     /// Applies the command to the model and compares the outcomes.
     fn compare(&mut self, command: &Command, applied: Applied) {
         if let Command::LeaseCheckpoint(request) = command {
-            request.checkpoints.iter().for_each(|checkpoint| self.model.checkpoint(checkpoint.id, checkpoint.remaining_ttl));
+            request.checkpoints.iter().for_each(|checkpoint| {
+                self.model
+                    .checkpoint(checkpoint.id, checkpoint.remaining_ttl)
+            });
             assert_eq!(applied.outcome, Ok(Reply::Done));
             return;
         }
         let call = wire::call(command).unwrap();
-        assert_eq!(wire::answer(&call, applied.outcome), self.model.apply(&call), "{command:?}");
+        assert_eq!(
+            wire::answer(&call, applied.outcome),
+            self.model.apply(&call),
+            "{command:?}"
+        );
     }
 
     /// Compares a range with the model at a readable revision, even if the model would refuse that
     /// revision by now.
     fn check_range(&self, revision: i64, request: &RangeRequest, found: RangeResult) {
-        let expected = RangeResponse { header: None, ..range(self.model.past().at(revision), request) };
-        let found = RangeResponse { header: None, ..wire::range(found, revision) };
+        let expected = RangeResponse {
+            header: None,
+            ..range(self.model.past().at(revision), request)
+        };
+        let found = RangeResponse {
+            header: None,
+            ..wire::range(found, revision)
+        };
         assert_eq!(found, expected, "at {revision}, {request:?}");
     }
 
@@ -106,7 +146,9 @@ impl World {
         let steps = self.draw.below(12) as usize;
         for _ in 0..steps {
             let next = self.members[at].applied() as usize;
-            let Some(entry) = self.log.get(next) else { return };
+            let Some(entry) = self.log.get(next) else {
+                return;
+            };
             self.members[at].apply(entry);
             self.members[at].allow_sweep();
         }
@@ -141,10 +183,15 @@ impl World {
 
     fn check_reads(&mut self, at: usize) {
         let (revision, request) = (self.draw.revision(&self.model), self.draw.range());
-        let effort = RangeBudget { keys_max: self.draw.below(90) as usize, bytes_max: self.draw.below(400) as usize };
+        let effort = RangeBudget {
+            keys_max: self.draw.below(90) as usize,
+            bytes_max: self.draw.below(400) as usize,
+        };
         let store = &self.members[at].state.store;
         let present = store.current_revision();
-        let read = store.read_at(revision, |view| run_range(view, &range_options(&request))).unwrap();
+        let read = store
+            .read_at(revision, |view| run_range(view, &range_options(&request)))
+            .unwrap();
         let compact = store.compact_revision();
         match &read {
             Ok((result, current)) => {
@@ -159,20 +206,40 @@ impl World {
         }
         match hash_kv(store, revision).unwrap() {
             Ok(hash) => {
-                assert_eq!((hash.compact_revision, hash.current_revision), (compact, present));
-                assert_eq!(hash.hash, self.model.past().hash(hash.revision, compact), "HashKV at {} of {hash:?}", hash.revision);
+                assert_eq!(
+                    (hash.compact_revision, hash.current_revision),
+                    (compact, present)
+                );
+                assert_eq!(
+                    hash.hash,
+                    self.model.past().hash(hash.revision, compact),
+                    "HashKV at {} of {hash:?}",
+                    hash.revision
+                );
             }
-            Err(refusal) => assert_eq!(Err(refusal), read.as_ref().map(drop).map_err(|refusal| *refusal)),
+            Err(refusal) => assert_eq!(
+                Err(refusal),
+                read.as_ref().map(drop).map_err(|refusal| *refusal)
+            ),
         }
     }
 
     /// Checks that a limited range returns nothing only if the result exceeds its limit, and the
     /// full result otherwise.
-    fn check_effort(effort: RangeBudget, store: &MvccStore, revision: i64, request: &RangeRequest, whole: &RangeResult) {
+    fn check_effort(
+        effort: RangeBudget,
+        store: &MvccStore,
+        revision: i64,
+        request: &RangeRequest,
+        whole: &RangeResult,
+    ) {
         let options = range_options(request);
         let run = |effort: RangeBudget| {
             let mut left = effort;
-            let (found, _) = store.read_at(revision, |view| run_range_within(view, &options, &mut left)).unwrap().unwrap();
+            let (found, _) = store
+                .read_at(revision, |view| run_range_within(view, &options, &mut left))
+                .unwrap()
+                .unwrap();
             (found, left)
         };
         let (within, _) = run(effort);
@@ -181,12 +248,18 @@ impl World {
             Some(result) => {
                 assert_eq!(&result, whole);
                 let frames_of = |keys: usize| 4 * keys;
-                assert!(bytes(&result) <= effort.bytes_max + frames_of(result.kvs.len()), "{effort:?}");
+                assert!(
+                    bytes(&result) <= effort.bytes_max + frames_of(result.kvs.len()),
+                    "{effort:?}"
+                );
             }
             None => {
                 let (_, left) = run(RangeBudget::UNLIMITED);
                 let (keys, bytes) = (usize::MAX - left.keys_max, usize::MAX - left.bytes_max);
-                assert!(keys >= effort.keys_max || bytes > effort.bytes_max, "{effort:?} for {request:?}");
+                assert!(
+                    keys >= effort.keys_max || bytes > effort.bytes_max,
+                    "{effort:?} for {request:?}"
+                );
             }
         }
     }
@@ -201,18 +274,33 @@ impl World {
             let got = store.history(next, current, bytes).unwrap();
             let Some(last) = got.last() else { break };
             for revision in &got {
-                assert_eq!(wire::events(revision), self.model.past().events(revision.revision));
+                assert_eq!(
+                    wire::events(revision),
+                    self.model.past().events(revision.revision)
+                );
                 assert!(revision.revision >= next);
                 next = revision.revision;
             }
             next = last.revision + 1;
         }
-        assert!(from > current || next == current + 1, "every revision changes something");
+        assert!(
+            from > current || next == current + 1,
+            "every revision changes something"
+        );
         for key in self.draw.some_keys() {
             let before = from.min(current);
             if before > compact {
-                let expected = self.model.past().at(before - 1).get(&key).map(|kv| Bytes::from(kv.encode_to_vec()));
-                assert_eq!(store.previous(&key, before).unwrap(), expected, "before {before}");
+                let expected = self
+                    .model
+                    .past()
+                    .at(before - 1)
+                    .get(&key)
+                    .map(|kv| Bytes::from(kv.encode_to_vec()));
+                assert_eq!(
+                    store.previous(&key, before).unwrap(),
+                    expected,
+                    "before {before}"
+                );
             }
         }
     }
@@ -238,8 +326,17 @@ impl World {
             }
         }
         if self.draw.below(24) == 0 && !self.late_hashes.is_empty() {
-            let LateHash { view, compact, expected } = self.late_hashes.remove(0);
-            assert_eq!(hash_view(&view, compact).unwrap(), expected, "at {} compacted at {compact}", view.upper().main);
+            let LateHash {
+                view,
+                compact,
+                expected,
+            } = self.late_hashes.remove(0);
+            assert_eq!(
+                hash_view(&view, compact).unwrap(),
+                expected,
+                "at {} compacted at {compact}",
+                view.upper().main
+            );
         }
     }
 
@@ -265,24 +362,37 @@ impl World {
             member.check_leases(&self.model);
         }
         let dumps: Vec<_> = self.members.iter().map(TestMember::dump).collect();
-        let left = self.model.past().left_by_compaction(self.model.compact_revision());
-        let left: Vec<_> =
-            left.into_iter().map(|((main, sub), tombstone)| (Revision::new(main, sub as u32), tombstone)).collect();
+        let left = self
+            .model
+            .past()
+            .left_by_compaction(self.model.compact_revision());
+        let left: Vec<_> = left
+            .into_iter()
+            .map(|((main, sub), tombstone)| (Revision::new(main, sub as u32), tombstone))
+            .collect();
         assert_eq!(dumps[0].records, left, "what is left after sweeping");
         for (at, dump) in dumps.iter().enumerate() {
-            assert_eq!(dump.index_rows, dump.records.len(), "every record is in an index once, and nothing else");
+            assert_eq!(
+                dump.index_rows,
+                dump.records.len(),
+                "every record is in an index once, and nothing else"
+            );
             assert_eq!(dump.hash, dumps[0].hash, "member {at} has other bytes");
         }
     }
 }
 
 fn memory(count: usize) -> Vec<Arc<dyn Durable>> {
-    (0..count).map(|_| Arc::new(MemoryStore::default()) as Arc<dyn Durable>).collect()
+    (0..count)
+        .map(|_| Arc::new(MemoryStore::default()) as Arc<dyn Durable>)
+        .collect()
 }
 
 /// The seeds to run. `QUORATE_SEEDS=first..last` selects more.
 fn seeds(few: std::ops::Range<u64>) -> std::ops::Range<u64> {
-    let Ok(text) = std::env::var("QUORATE_SEEDS") else { return few };
+    let Ok(text) = std::env::var("QUORATE_SEEDS") else {
+        return few;
+    };
     let (first, last) = text.split_once("..").expect("first..last");
     first.parse().unwrap()..last.parse().unwrap()
 }

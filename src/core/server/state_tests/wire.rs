@@ -29,7 +29,10 @@ pub(crate) fn call(command: &Command) -> Option<Call> {
 
 #[expect(clippy::unnecessary_wraps, reason = "as messages have it")]
 fn header(revision: i64) -> Option<ResponseHeader> {
-    Some(ResponseHeader { revision, ..ResponseHeader::default() })
+    Some(ResponseHeader {
+        revision,
+        ..ResponseHeader::default()
+    })
 }
 
 fn read<T: Message + Default>(message: &impl Message) -> T {
@@ -40,30 +43,49 @@ fn read<T: Message + Default>(message: &impl Message) -> T {
 pub(crate) fn answer(call: &Call, outcome: Result<Reply, Refusal>) -> Result<Answer, &'static str> {
     let reply = outcome.map_err(|refusal| ApiError::from(refusal).code_and_text().1)?;
     Ok(match (call, reply) {
-        (Call::Put(_), Reply::Op(OpReply::Put(reply))) => {
-            Answer::Put(read(&stored::PutResponse::new(header(reply.revision), reply)))
-        }
-        (Call::DeleteRange(_), Reply::Op(OpReply::Delete(reply))) => {
-            Answer::DeleteRange(read(&stored::DeleteRangeResponse::new(header(reply.revision), reply)))
-        }
-        (Call::Txn(_), Reply::Op(OpReply::Txn(reply))) => {
-            Answer::Txn(read(&stored::TxnResponse::new(header(reply.revision), reply)))
-        }
+        (Call::Put(_), Reply::Op(OpReply::Put(reply))) => Answer::Put(read(
+            &stored::PutResponse::new(header(reply.revision), reply),
+        )),
+        (Call::DeleteRange(_), Reply::Op(OpReply::Delete(reply))) => Answer::DeleteRange(read(
+            &stored::DeleteRangeResponse::new(header(reply.revision), reply),
+        )),
+        (Call::Txn(_), Reply::Op(OpReply::Txn(reply))) => Answer::Txn(read(
+            &stored::TxnResponse::new(header(reply.revision), reply),
+        )),
         (Call::Compact(_), Reply::Compacted { revision }) => {
-            Answer::Compact(wire::CompactionResponse { header: header(revision) })
+            Answer::Compact(wire::CompactionResponse {
+                header: header(revision),
+            })
         }
-        (Call::LeaseGrant(_), Reply::LeaseGranted { revision, id, ttl_secs }) => {
-            Answer::LeaseGrant(LeaseGrantResponse { header: header(revision), id, ttl: ttl_secs, error: String::new() })
-        }
+        (
+            Call::LeaseGrant(_),
+            Reply::LeaseGranted {
+                revision,
+                id,
+                ttl_secs,
+            },
+        ) => Answer::LeaseGrant(LeaseGrantResponse {
+            header: header(revision),
+            id,
+            ttl: ttl_secs,
+            error: String::new(),
+        }),
         (Call::LeaseRevoke(_), Reply::LeaseRevoked { revision, .. }) => {
-            Answer::LeaseRevoke(LeaseRevokeResponse { header: header(revision) })
+            Answer::LeaseRevoke(LeaseRevokeResponse {
+                header: header(revision),
+            })
         }
         (call, reply) => panic!("{reply:?} does not answer {call:?}"),
     })
 }
 
 pub(crate) fn range(found: RangeResult, current: i64) -> wire::RangeResponse {
-    let reply = RangeReply { revision: current, kvs: found.kvs, more: found.more, count: found.count };
+    let reply = RangeReply {
+        revision: current,
+        kvs: found.kvs,
+        more: found.more,
+        count: found.count,
+    };
     read(&stored::RangeResponse::new(header(current), reply))
 }
 
@@ -74,8 +96,20 @@ pub(crate) fn events(changes: &RevisionChanges) -> Vec<Event> {
         // twice.
         let is_new = kind == ChangeKind::Put && kv.create_revision == changes.revision;
         assert_eq!(creates, is_new, "{kv:?} at {}", changes.revision);
-        let kind = if kind == ChangeKind::Put { EventType::Put } else { EventType::Delete };
-        Event { r#type: kind.into(), kv: Some(kv), prev_kv: None }
+        let kind = if kind == ChangeKind::Put {
+            EventType::Put
+        } else {
+            EventType::Delete
+        };
+        Event {
+            r#type: kind.into(),
+            kv: Some(kv),
+            prev_kv: None,
+        }
     };
-    changes.changes.iter().map(|change| event(change.kind, &change.record, change.creates)).collect()
+    changes
+        .changes
+        .iter()
+        .map(|change| event(change.kind, &change.record, change.creates))
+        .collect()
 }

@@ -17,12 +17,20 @@ pub struct StoreHistory(pub Arc<MvccStore>);
 impl StoreHistory {
     fn check(&self, from: i64) -> Result<(), HistoryError> {
         let compact_revision = self.0.compact_revision();
-        if from < compact_revision { Err(HistoryError::Compacted { compact_revision }) } else { Ok(()) }
+        if from < compact_revision {
+            Err(HistoryError::Compacted { compact_revision })
+        } else {
+            Ok(())
+        }
     }
 
     /// Runs `read`, which needs the history from `from` on. If a compaction has overtaken it, its
     /// result or error is discarded, because swept records may be missing from it.
-    fn read_from<T>(&self, from: i64, read: impl FnOnce(&MvccStore) -> Result<T, BackendError>) -> Result<T, HistoryError> {
+    fn read_from<T>(
+        &self,
+        from: i64,
+        read: impl FnOnce(&MvccStore) -> Result<T, BackendError>,
+    ) -> Result<T, HistoryError> {
         self.check(from)?;
         let given = read(&self.0);
         self.check(from)?;
@@ -43,7 +51,13 @@ impl History for StoreHistory {
         self.read_from(from, |store| store.history(from, to, bytes_max))
     }
 
-    fn search(&self, keys: &KeyRange, from: i64, to: i64, bytes_max: usize) -> Result<Option<(Revisions, i64)>, HistoryError> {
+    fn search(
+        &self,
+        keys: &KeyRange,
+        from: i64,
+        to: i64,
+        bytes_max: usize,
+    ) -> Result<Option<(Revisions, i64)>, HistoryError> {
         self.read_from(from, |store| store.history_of(keys, from, to, bytes_max))
     }
 

@@ -44,12 +44,14 @@ impl QueuedEvents {
     /// Counts a response with this many bytes of events.
     fn add(&self, bytes: usize) {
         self.bytes.fetch_add(bytes, Ordering::Relaxed);
-        self.responses.fetch_add(usize::from(bytes > 0), Ordering::Relaxed);
+        self.responses
+            .fetch_add(usize::from(bytes > 0), Ordering::Relaxed);
     }
 
     fn remove(&self, bytes: usize) {
         self.bytes.fetch_sub(bytes, Ordering::Relaxed);
-        self.responses.fetch_sub(usize::from(bytes > 0), Ordering::Relaxed);
+        self.responses
+            .fetch_sub(usize::from(bytes > 0), Ordering::Relaxed);
     }
 }
 
@@ -85,7 +87,11 @@ pub(crate) struct Taken {
 impl WatchQueue {
     /// An empty queue whose bytes count in `total`.
     pub(crate) fn new(total: Arc<QueuedEvents>) -> Self {
-        Self { state: Mutex::default(), total, below_full: Notify::new() }
+        Self {
+            state: Mutex::default(),
+            total,
+            below_full: Notify::new(),
+        }
     }
 
     /// Takes the next response, or returns the status that ended the stream.
@@ -96,7 +102,11 @@ impl WatchQueue {
         }
         let was_full = state.is_full();
         let Some(delivery) = state.queue.pop_front() else {
-            if !state.waker.as_ref().is_some_and(|known| known.will_wake(cx.waker())) {
+            if !state
+                .waker
+                .as_ref()
+                .is_some_and(|known| known.will_wake(cx.waker()))
+            {
                 state.waker = Some(cx.waker().clone());
             }
             return Poll::Pending;
@@ -104,12 +114,16 @@ impl WatchQueue {
         let freed = bytes(&delivery);
         state.bytes -= freed;
         self.total.remove(freed);
-        let half_free = state.queue.len() <= WATCH_QUEUE_RESPONSES / 2 && state.bytes <= WATCH_QUEUE_BYTES / 2;
+        let half_free =
+            state.queue.len() <= WATCH_QUEUE_RESPONSES / 2 && state.bytes <= WATCH_QUEUE_BYTES / 2;
         let has_capacity = half_free && std::mem::take(&mut state.has_refused);
         if was_full && !state.is_full() {
             self.below_full.notify_waiters();
         }
-        Poll::Ready(Ok(Taken { delivery, has_capacity }))
+        Poll::Ready(Ok(Taken {
+            delivery,
+            has_capacity,
+        }))
     }
 
     /// Waits until the queue is not full.
@@ -175,7 +189,9 @@ impl State {
 
     /// Removes all responses, also from `total`.
     fn clear(&mut self, total: &QueuedEvents) {
-        std::mem::take(&mut self.queue).iter().for_each(|delivery| total.remove(bytes(delivery)));
+        std::mem::take(&mut self.queue)
+            .iter()
+            .for_each(|delivery| total.remove(bytes(delivery)));
         self.bytes = 0;
     }
 
@@ -192,7 +208,8 @@ impl Outlet for WatchQueue {
     }
 
     fn reply(&self, delivery: Delivery) {
-        self.put(delivery, true).expect("what must be taken is never refused");
+        self.put(delivery, true)
+            .expect("what must be taken is never refused");
     }
 }
 
@@ -211,7 +228,12 @@ mod tests {
     use crate::watch::Events;
 
     fn events(bytes: &Bytes) -> Delivery {
-        Delivery { watch_id: 0, revision: 1, may_fragment: false, notice: Notice::Events(Events::One(bytes.clone())) }
+        Delivery {
+            watch_id: 0,
+            revision: 1,
+            may_fragment: false,
+            notice: Notice::Events(Events::One(bytes.clone())),
+        }
     }
 
     fn take(queue: &WatchQueue) -> Option<Taken> {
@@ -225,8 +247,14 @@ mod tests {
     fn each_stream_keeps_one_response_when_the_total_is_full() {
         let total = Arc::<QueuedEvents>::default();
         let large = Bytes::from(vec![7; WATCH_QUEUE_BYTES]);
-        let stuck: Vec<_> = (0..WATCH_QUEUES_BYTES / WATCH_QUEUE_BYTES).map(|_| WatchQueue::new(total.clone())).collect();
-        assert!(stuck.iter().all(|queue| queue.try_send(events(&large)).is_ok()));
+        let stuck: Vec<_> = (0..WATCH_QUEUES_BYTES / WATCH_QUEUE_BYTES)
+            .map(|_| WatchQueue::new(total.clone()))
+            .collect();
+        assert!(
+            stuck
+                .iter()
+                .all(|queue| queue.try_send(events(&large)).is_ok())
+        );
 
         assert_eq!(total.responses(), stuck.len());
 
@@ -234,7 +262,10 @@ mod tests {
         for _ in 0..2 {
             late.try_send(events(&small)).unwrap();
             late.try_send(events(&small)).unwrap_err();
-            assert!(take(&late).unwrap().has_capacity, "what was refused is asked for again");
+            assert!(
+                take(&late).unwrap().has_capacity,
+                "what was refused is asked for again"
+            );
             assert!(take(&late).is_none());
         }
         stuck[0].close();
@@ -244,6 +275,9 @@ mod tests {
         drop(take(&late));
         drop(take(&late));
         stuck[2..].iter().for_each(|queue| drop(take(queue)));
-        assert_eq!((total.bytes.load(Ordering::Relaxed), total.responses()), (0, 0));
+        assert_eq!(
+            (total.bytes.load(Ordering::Relaxed), total.responses()),
+            (0, 0)
+        );
     }
 }

@@ -30,11 +30,12 @@ use super::queue::{QueuedEvents, WatchQueue};
 use crate::{
     background::{RETURN_INTERVAL, return_free_memory},
     limits::{
-        WATCH_FEED_BYTES, WATCH_FEED_REVISIONS, WATCH_REQUESTS_IN_FLIGHT, WATCHERS_BYTES, WATCHERS_BYTES_GUARANTEED,
-        WATCHERS_BYTES_PER_STREAM,
+        WATCH_FEED_BYTES, WATCH_FEED_REVISIONS, WATCH_REQUESTS_IN_FLIGHT, WATCHERS_BYTES,
+        WATCHERS_BYTES_GUARANTEED, WATCHERS_BYTES_PER_STREAM,
     },
     watch::{
-        Delivery, History, HubStats, Interest, Rejection, RevisionChanges, StreamId, WatchFault, WatchHub, WatchLimits, WatchSpec,
+        Delivery, History, HubStats, Interest, Rejection, RevisionChanges, StreamId, WatchFault,
+        WatchHub, WatchLimits, WatchSpec,
     },
 };
 
@@ -109,7 +110,12 @@ impl WatchHandle {
             thread: Mutex::default(),
         });
         let hub = WatchHub::new(history, interest, BOUNDS);
-        (Self { shared: Arc::clone(&shared) }, WatchLoop { shared, hub })
+        (
+            Self {
+                shared: Arc::clone(&shared),
+            },
+            WatchLoop { shared, hub },
+        )
     }
 
     /// Whether any watcher needs revisions. The caller must make the revisions readable before it
@@ -123,7 +129,11 @@ impl WatchHandle {
         if changes.is_empty() || !self.active() {
             return;
         }
-        let bytes: usize = changes.iter().flat_map(|one| &one.changes).map(|c| c.key.len() + c.record.len()).sum();
+        let bytes: usize = changes
+            .iter()
+            .flat_map(|one| &one.changes)
+            .map(|c| c.key.len() + c.record.len())
+            .sum();
         let mut dropped = Vec::new();
         self.shared.update_mailbox(|mailbox| {
             if mailbox.stop {
@@ -144,16 +154,26 @@ impl WatchHandle {
     /// Notifies the hub that the store was replaced by a newer one. All watchers continue from its
     /// history.
     pub fn reset(&self) {
-        self.shared.update_mailbox(|mailbox| mailbox.overflowed = true);
+        self.shared
+            .update_mailbox(|mailbox| mailbox.overflowed = true);
     }
 
     /// Ends all streams that are open now, because authentication was enabled. Clients can open
     /// them again with a user. Requests that are still queued were checked without authentication,
     /// and get no events either.
     pub(crate) fn end_open_streams(&self) {
-        let queues: Vec<_> = self.shared.mailbox.lock().streams.values().cloned().collect();
+        let queues: Vec<_> = self
+            .shared
+            .mailbox
+            .lock()
+            .streams
+            .values()
+            .cloned()
+            .collect();
         for queue in queues {
-            queue.end(Status::unavailable("quorate: authentication was enabled; watch again"));
+            queue.end(Status::unavailable(
+                "quorate: authentication was enabled; watch again",
+            ));
         }
     }
 
@@ -168,12 +188,28 @@ impl WatchHandle {
                 return;
             }
             mailbox.streams.insert(stream, Arc::clone(&to_hub));
-            mailbox.inputs.push_back(Input { stream, request: Request::Open(to_hub), _permit: None });
+            mailbox.inputs.push_back(Input {
+                stream,
+                request: Request::Open(to_hub),
+                _permit: None,
+            });
         });
         let shared = Arc::clone(&self.shared);
         let permits = Arc::new(Semaphore::new(WATCH_REQUESTS_IN_FLIGHT));
-        let requests = WatchRequests { shared: Arc::clone(&shared), stream, queue: Arc::clone(&queue), permits };
-        (requests, WatchResponses { shared, stream, queue })
+        let requests = WatchRequests {
+            shared: Arc::clone(&shared),
+            stream,
+            queue: Arc::clone(&queue),
+            permits,
+        };
+        (
+            requests,
+            WatchResponses {
+                shared,
+                stream,
+                queue,
+            },
+        )
     }
 
     /// The number of responses with events that wait for their clients.
@@ -192,7 +228,9 @@ impl WatchHandle {
     pub fn stop(&self) {
         self.shared.update_mailbox(|mailbox| mailbox.stop = true);
         let thread = self.shared.thread.lock().take();
-        if let Some(thread) = thread.filter(|thread| thread.thread().id() != std::thread::current().id()) {
+        if let Some(thread) =
+            thread.filter(|thread| thread.thread().id() != std::thread::current().id())
+        {
             thread.join().expect("the thread catches its panics");
         }
     }
@@ -237,8 +275,15 @@ impl WatchRequests {
 
     async fn send(&self, request: Request) {
         self.queue.not_full().await;
-        let permit = Arc::clone(&self.permits).acquire_owned().await.expect("the semaphore is never closed");
-        self.shared.input(Input { stream: self.stream, request, _permit: Some(permit) });
+        let permit = Arc::clone(&self.permits)
+            .acquire_owned()
+            .await
+            .expect("the semaphore is never closed");
+        self.shared.input(Input {
+            stream: self.stream,
+            request,
+            _permit: Some(permit),
+        });
     }
 }
 
@@ -254,7 +299,11 @@ impl WatchResponses {
     pub fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Result<Delivery, Status>> {
         self.queue.poll_take(cx).map_ok(|taken| {
             if taken.has_capacity {
-                self.shared.input(Input { stream: self.stream, request: Request::Capacity, _permit: None });
+                self.shared.input(Input {
+                    stream: self.stream,
+                    request: Request::Capacity,
+                    _permit: None,
+                });
             }
             taken.delivery
         })
@@ -273,7 +322,11 @@ impl Drop for WatchResponses {
         self.shared.update_mailbox(|mailbox| {
             mailbox.streams.remove(&self.stream);
             if !mailbox.stop {
-                mailbox.inputs.push_back(Input { stream: self.stream, request: Request::Close, _permit: None });
+                mailbox.inputs.push_back(Input {
+                    stream: self.stream,
+                    request: Request::Close,
+                    _permit: None,
+                });
             }
         });
     }
@@ -321,15 +374,17 @@ impl WatchLoop {
     /// The system's error if it cannot start a thread.
     pub fn spawn(mut self, on_fault: impl FnOnce(WatchFault) + Send + 'static) -> io::Result<()> {
         let shared = Arc::clone(&self.shared);
-        let thread = std::thread::Builder::new().name("watch".into()).spawn(move || {
-            let run = std::panic::catch_unwind(AssertUnwindSafe(|| self.run()));
-            self.shared.end_streams();
-            match run {
-                Ok(Ok(())) => {}
-                Ok(Err(fault)) => on_fault(fault),
-                Err(_) => on_fault(WatchFault("the watch thread panicked".into())),
-            }
-        })?;
+        let thread = std::thread::Builder::new()
+            .name("watch".into())
+            .spawn(move || {
+                let run = std::panic::catch_unwind(AssertUnwindSafe(|| self.run()));
+                self.shared.end_streams();
+                match run {
+                    Ok(Ok(())) => {}
+                    Ok(Err(fault)) => on_fault(fault),
+                    Err(_) => on_fault(WatchFault("the watch thread panicked".into())),
+                }
+            })?;
         *shared.thread.lock() = Some(thread);
         Ok(())
     }
@@ -376,7 +431,12 @@ impl WatchLoop {
             hub.fall_behind();
         }
         hub.on_changes(&changes)?;
-        for Input { stream, request, _permit } in inputs {
+        for Input {
+            stream,
+            request,
+            _permit,
+        } in inputs
+        {
             match request {
                 Request::Open(queue) => hub.open_stream(stream, queue),
                 Request::Create(spec) => hub.create(stream, spec),
@@ -437,8 +497,13 @@ mod tests {
             let history = Arc::new(MemoryHistory::default());
             let (fault, faults) = mpsc::channel();
             let (handle, hub) = WatchHandle::new(history.clone());
-            hub.spawn(move |why| fault.send(why.to_string()).expect("the test listens")).unwrap();
-            Self { history, handle, faults }
+            hub.spawn(move |why| fault.send(why.to_string()).expect("the test listens"))
+                .unwrap();
+            Self {
+                history,
+                handle,
+                faults,
+            }
         }
 
         fn commit(&self, key: &str, value: &str) {
@@ -454,11 +519,17 @@ mod tests {
     }
 
     fn watch_key(key: &'static str, start_revision: i64) -> WatchSpec {
-        WatchSpec { key: Bytes::from(key), start_revision, ..WatchSpec::default() }
+        WatchSpec {
+            key: Bytes::from(key),
+            start_revision,
+            ..WatchSpec::default()
+        }
     }
 
     async fn next(responses: &mut WatchResponses) -> Result<Delivery, Status> {
-        tokio::time::timeout(DEADLINE, poll_fn(|cx| responses.poll_next(cx))).await.expect("in time")
+        tokio::time::timeout(DEADLINE, poll_fn(|cx| responses.poll_next(cx)))
+            .await
+            .expect("in time")
     }
 
     async fn until(what: &str, mut holds: impl FnMut() -> bool) {
@@ -504,7 +575,10 @@ mod tests {
         until("interest is raised", || rig.handle.active()).await;
         drop(responses);
         until("interest is dropped", || !rig.handle.active()).await;
-        until("the stream is forgotten", || rig.handle.facts().streams == 0).await;
+        until("the stream is forgotten", || {
+            rig.handle.facts().streams == 0
+        })
+        .await;
     }
 
     #[tokio::test]
@@ -520,9 +594,15 @@ mod tests {
         assert_eq!(responses.queued().0, WATCH_QUEUE_RESPONSES);
         let mut seen = Vec::new();
         while seen.len() < 5000 {
-            seen.extend(decode(&next(&mut responses).await.unwrap()).iter().map(show));
+            seen.extend(
+                decode(&next(&mut responses).await.unwrap())
+                    .iter()
+                    .map(show),
+            );
         }
-        let expected: Vec<String> = (0..5000).map(|round| format!("a={round}@{}", round + 2)).collect();
+        let expected: Vec<String> = (0..5000)
+            .map(|round| format!("a={round}@{}", round + 2))
+            .collect();
         assert_eq!(seen, expected);
     }
 
@@ -551,7 +631,9 @@ mod tests {
         requests.create(watch_key("a", 0)).await;
         next(&mut responses).await.unwrap();
         let count = WATCH_FEED_REVISIONS + 10;
-        let flood: Vec<_> = (0..count).map(|_| rig.history.commit(&[put("a", "x")])).collect();
+        let flood: Vec<_> = (0..count)
+            .map(|_| rig.history.commit(&[put("a", "x")]))
+            .collect();
         rig.handle.publish(flood);
         let mut expected = 2;
         while expected < count as i64 + 2 {
@@ -592,7 +674,10 @@ mod tests {
             }
         };
         assert_eq!(end.code(), tonic::Code::Unavailable);
-        assert_eq!(rig.faults.recv_timeout(DEADLINE).unwrap(), "watch history is unreadable: torn page");
+        assert_eq!(
+            rig.faults.recv_timeout(DEADLINE).unwrap(),
+            "watch history is unreadable: torn page"
+        );
     }
 
     #[tokio::test]

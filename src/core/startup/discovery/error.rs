@@ -23,9 +23,16 @@ pub enum DiscoveryError {
         "no SRV record of {service} leads to this member's --initial-advertise-peer-urls={}; there are {}",
         .advertised.join(","), .found.join(",")
     )]
-    OwnRecordMissing { service: String, advertised: Vec<String>, found: Vec<String> },
+    OwnRecordMissing {
+        service: String,
+        advertised: Vec<String>,
+        found: Vec<String>,
+    },
     #[error("the SRV record {found} leads to this member, but --initial-advertise-peer-urls={} has another scheme", .advertised.join(","))]
-    OtherScheme { found: String, advertised: Vec<String> },
+    OtherScheme {
+        found: String,
+        advertised: Vec<String>,
+    },
     /// A TLS file cannot be read or used.
     #[error("the discovery service can't be called with TLS: {0}")]
     Tls(String),
@@ -33,13 +40,20 @@ pub enum DiscoveryError {
     BadEndpoint(UrlRefused),
     /// The service was unreachable for too long.
     #[error("the discovery service can't be reached ({}): {reason}", .endpoints.join(","))]
-    Unreachable { endpoints: Vec<String>, reason: String },
+    Unreachable {
+        endpoints: Vec<String>,
+        reason: String,
+    },
     /// The service refused the request permanently.
     #[error("the discovery service refuses to {what}: {reason}")]
     Refused { what: &'static str, reason: String },
-    #[error("the discovery service has no size for the token {token}; make one with `quorate discovery new --size=N`")]
+    #[error(
+        "the discovery service has no size for the token {token}; make one with `quorate discovery new --size=N`"
+    )]
     NoSize { token: String },
-    #[error("the size {value:?} of the discovery token {token} is not a number from 1 to {SIZE_MAX}")]
+    #[error(
+        "the size {value:?} of the discovery token {token} is not a number from 1 to {SIZE_MAX}"
+    )]
     BadSize { token: String, value: String },
     /// Enough other members have registered under the token.
     #[error(
@@ -47,9 +61,17 @@ pub enum DiscoveryError {
          member add` and --initial-cluster-state=existing",
         .members.join(", ")
     )]
-    Full { token: String, size: usize, members: Vec<String> },
-    #[error("another member ({id}) has registered with the name {name} under the discovery token; give each its own --name")]
+    Full {
+        token: String,
+        size: usize,
+        members: Vec<String>,
+    },
+    #[error(
+        "another member ({id}) has registered with the name {name} under the discovery token; give each its own --name"
+    )]
     NameTaken { name: String, id: String },
-    #[error("this member's registration under the discovery token {token} was deleted while it waited for the others")]
+    #[error(
+        "this member's registration under the discovery token {token} was deleted while it waited for the others"
+    )]
     RegistrationLost { token: String },
 }

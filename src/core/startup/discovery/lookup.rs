@@ -21,7 +21,9 @@ pub(crate) async fn server_members(
     let srv_resolver = SrvResolver::new(from.name_server)?;
     let mut found = Vec::new();
     for tls in [true, false] {
-        let records = srv_resolver.srv(&query_name(SERVER_SERVICE, tls, from)).await?;
+        let records = srv_resolver
+            .srv(&query_name(SERVER_SERVICE, tls, from))
+            .await?;
         for record in srv::in_order(records, draw) {
             found.push(UrlTarget::resolve(&record.url(scheme(tls))).await);
         }
@@ -30,7 +32,12 @@ pub(crate) async fn server_members(
         return Err(no_records(SERVER_SERVICE, from));
     }
     let advertised = UrlTarget::resolve_all(advertised).await;
-    srv::members(&found, name, &advertised, &query_name(SERVER_SERVICE, false, from))
+    srv::members(
+        &found,
+        name,
+        &advertised,
+        &query_name(SERVER_SERVICE, false, from),
+    )
 }
 
 /// Returns the client URLs that the records of a domain describe, in the order to try them, those
@@ -39,18 +46,31 @@ pub(crate) async fn server_members(
 /// # Errors
 /// If there are none; with the last failed query as the reason.
 pub async fn client_endpoints(from: &SrvDiscovery) -> Result<Vec<String>, DiscoveryError> {
-    Ok(client_records(from).await?.into_iter().map(|(url, _)| url).collect())
+    Ok(client_records(from)
+        .await?
+        .into_iter()
+        .map(|(url, _)| url)
+        .collect())
 }
 
 /// Returns the URLs of [`client_endpoints`], each with its record.
-pub async fn client_records(from: &SrvDiscovery) -> Result<Vec<(String, SrvRecord)>, DiscoveryError> {
+pub async fn client_records(
+    from: &SrvDiscovery,
+) -> Result<Vec<(String, SrvRecord)>, DiscoveryError> {
     let srv_resolver = SrvResolver::new(from.name_server)?;
     let mut endpoints = Vec::new();
     let mut failure = None;
     for tls in [true, false] {
-        match srv_resolver.srv(&query_name(CLIENT_SERVICE, tls, from)).await {
+        match srv_resolver
+            .srv(&query_name(CLIENT_SERVICE, tls, from))
+            .await
+        {
             Ok(records) => {
-                endpoints.extend(srv::in_order(records, draw).into_iter().map(|record| (record.url(scheme(tls)), record)));
+                endpoints.extend(
+                    srv::in_order(records, draw)
+                        .into_iter()
+                        .map(|record| (record.url(scheme(tls)), record)),
+                );
             }
             Err(error) => failure = Some(error),
         }
@@ -66,14 +86,20 @@ fn query_name(service: &str, tls: bool, from: &SrvDiscovery) -> String {
 }
 
 fn no_records(service: &str, from: &SrvDiscovery) -> DiscoveryError {
-    DiscoveryError::NoRecords { tls: query_name(service, true, from), plain: query_name(service, false, from) }
+    DiscoveryError::NoRecords {
+        tls: query_name(service, true, from),
+        plain: query_name(service, false, from),
+    }
 }
 
 fn scheme(tls: bool) -> &'static str {
     if tls { "https" } else { "http" }
 }
 
-#[expect(clippy::disallowed_methods, reason = "which of equal records comes first is not state")]
+#[expect(
+    clippy::disallowed_methods,
+    reason = "which of equal records comes first is not state"
+)]
 fn draw(most: u32) -> u32 {
     rand::random_range(0..=most)
 }

@@ -1,7 +1,7 @@
 //! Discovery: finds the members of a cluster that are not listed in the flags.
 //!
-//! - **DNS** (`lookup`, [`srv`], `resolver`): SRV records name the members ([`server_members`]) or the
-//!   client endpoints ([`client_endpoints`]).
+//! - **DNS** (`lookup`, [`srv`], `resolver`): SRV records name the members ([`server_members`]) or
+//!   the client endpoints ([`client_endpoints`]).
 //! - **Discovery service** (`service`, [`registry`]): members register under a token in any
 //!   etcd-compatible cluster ([`join`]). The first N of them form the new cluster.
 //!

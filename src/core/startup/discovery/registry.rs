@@ -29,7 +29,9 @@ pub struct Registration {
 /// Returns whether a token is valid in a key: no empty parts, no `.` or `..`, no spaces or control
 /// characters.
 pub fn is_token(token: &str) -> bool {
-    token.split('/').all(|part| !matches!(part, "" | "." | ".."))
+    token
+        .split('/')
+        .all(|part| !matches!(part, "" | "." | ".."))
         && !token.contains(|c: char| c.is_control() || c.is_whitespace())
 }
 
@@ -63,20 +65,38 @@ pub fn range_end(prefix: &str) -> Bytes {
 /// [`DiscoveryError::BadSize`] unless it is a decimal number from 1 to [`SIZE_MAX`].
 pub fn parse_size(token: &str, value: &[u8]) -> Result<usize, DiscoveryError> {
     let text = String::from_utf8_lossy(value);
-    let size = text.parse().ok().filter(|size| (1..=SIZE_MAX).contains(size));
-    size.ok_or_else(|| DiscoveryError::BadSize { token: token.to_owned(), value: text.into_owned() })
+    let size = text
+        .parse()
+        .ok()
+        .filter(|size| (1..=SIZE_MAX).contains(size));
+    size.ok_or_else(|| DiscoveryError::BadSize {
+        token: token.to_owned(),
+        value: text.into_owned(),
+    })
 }
 
 /// Returns the value that a member registers.
 pub fn value(member: &InitialMember) -> Bytes {
-    let parts: Vec<String> = member.peer_urls.iter().map(|url| format!("{}={url}", member.name)).collect();
+    let parts: Vec<String> = member
+        .peer_urls
+        .iter()
+        .map(|url| format!("{}={url}", member.name))
+        .collect();
     parts.join(",").into()
 }
 
 /// Parses a registration; returns `None` for anything else.
 pub fn parse(token: &str, key: &[u8], value: &[u8], create_revision: i64) -> Option<Registration> {
-    let id = std::str::from_utf8(key).ok()?.trim().strip_prefix(&members_prefix(token))?.to_owned();
-    let mut parts = std::str::from_utf8(value).ok()?.trim().split(',').map(|part| part.split_once('='));
+    let id = std::str::from_utf8(key)
+        .ok()?
+        .trim()
+        .strip_prefix(&members_prefix(token))?
+        .to_owned();
+    let mut parts = std::str::from_utf8(value)
+        .ok()?
+        .trim()
+        .split(',')
+        .map(|part| part.split_once('='));
     let (name, first) = parts.next()??;
     let mut peer_urls = vec![first.to_owned()];
     for part in parts {
@@ -91,7 +111,14 @@ pub fn parse(token: &str, key: &[u8], value: &[u8], create_revision: i64) -> Opt
     }
     peer_urls.sort();
     peer_urls.dedup();
-    Some(Registration { id, member: InitialMember { name: name.to_owned(), peer_urls }, create_revision })
+    Some(Registration {
+        id,
+        member: InitialMember {
+            name: name.to_owned(),
+            peer_urls,
+        },
+        create_revision,
+    })
 }
 
 /// Sorts registrations by the time of their creation.
@@ -110,18 +137,33 @@ mod tests {
     fn keys_and_values_match_etcd() {
         assert_eq!(size_key("T"), "/_etcd/registry/T/_config/size");
         assert_eq!(member_key("T", 0x8e9e_05c5_2164_694d), KEY);
-        let member = InitialMember { name: "m".into(), peer_urls: vec!["http://a:1".into(), "http://b:1".into()] };
+        let member = InitialMember {
+            name: "m".into(),
+            peer_urls: vec!["http://a:1".into(), "http://b:1".into()],
+        };
         assert_eq!(value(&member), "m=http://a:1,m=http://b:1");
         assert_eq!(
             parse("T", KEY, &value(&member), 7).unwrap(),
-            Registration { id: "8e9e05c52164694d".into(), member, create_revision: 7 }
+            Registration {
+                id: "8e9e05c52164694d".into(),
+                member,
+                create_revision: 7
+            }
         );
         assert_eq!(range_end("/a/"), "/a0");
     }
 
     #[test]
     fn malformed_registrations_are_ignored() {
-        for value in ["", "m", "=http://a:1", "m=", "m=a:1", "m=http://a:1,http://b:1", "m=http://a:1,n=http://b:1"] {
+        for value in [
+            "",
+            "m",
+            "=http://a:1",
+            "m=",
+            "m=a:1",
+            "m=http://a:1,http://b:1",
+            "m=http://a:1,n=http://b:1",
+        ] {
             assert_eq!(parse("T", KEY, value.as_bytes(), 1), None, "{value}");
         }
         assert_eq!(parse("other", KEY, b"m=http://a:1", 1), None);
@@ -146,21 +188,45 @@ mod tests {
     #[test]
     fn registrations_are_sorted_by_creation() {
         let registration = |id: &str, create_revision| {
-            let member = InitialMember { name: id.into(), peer_urls: Vec::new() };
-            Registration { id: id.into(), member, create_revision }
+            let member = InitialMember {
+                name: id.into(),
+                peer_urls: Vec::new(),
+            };
+            Registration {
+                id: id.into(),
+                member,
+                create_revision,
+            }
         };
-        let ordered = in_order(vec![registration("b", 9), registration("a", 12), registration("c", 3)]);
-        assert_eq!(ordered.iter().map(|registration| registration.id.as_str()).collect::<Vec<_>>(), ["c", "b", "a"]);
+        let ordered = in_order(vec![
+            registration("b", 9),
+            registration("a", 12),
+            registration("c", 3),
+        ]);
+        assert_eq!(
+            ordered
+                .iter()
+                .map(|registration| registration.id.as_str())
+                .collect::<Vec<_>>(),
+            ["c", "b", "a"]
+        );
     }
 
     #[test]
     fn mangled_registrations_are_ignored() {
-        let good = [b"m1=http://a:2380,m1=http://b:2380".to_vec(), b"3".to_vec(), b"m=unix:///run/q".to_vec()];
+        let good = [
+            b"m1=http://a:2380,m1=http://b:2380".to_vec(),
+            b"3".to_vec(),
+            b"m=unix:///run/q".to_vec(),
+        ];
         quorate_testing::mangle::never_panics(&good, |bytes| {
             if let Some(registration) = parse("T", KEY, bytes, 2) {
                 assert!(!registration.member.peer_urls.is_empty());
             }
-            drop((parse_size("T", bytes), parse("T", bytes, b"m=http://a:1", 2)));
+            drop((
+                parse_size("T", bytes),
+                parse("T", bytes, b"m=http://a:1", 2),
+            ));
         });
     }
 }

@@ -24,11 +24,16 @@ impl SrvResolver {
     /// Creates a resolver for the system's name servers, or for the given one.
     pub(crate) fn new(name_server: Option<SocketAddr>) -> Result<Self, DiscoveryError> {
         let builder = match name_server {
-            Some(server) => Ok(TokioResolver::builder_with_config(only(server), TokioRuntimeProvider::default())),
+            Some(server) => Ok(TokioResolver::builder_with_config(
+                only(server),
+                TokioRuntimeProvider::default(),
+            )),
             None => TokioResolver::builder_tokio(),
         };
         let resolver = builder.and_then(hickory_resolver::ResolverBuilder::build);
-        resolver.map(Self).map_err(|error| DiscoveryError::NoNameServer(error.to_string()))
+        resolver
+            .map(Self)
+            .map_err(|error| DiscoveryError::NoNameServer(error.to_string()))
     }
 
     /// Returns the SRV records of `name`, unsorted. The list is empty if the name has none.
@@ -36,21 +41,35 @@ impl SrvResolver {
     /// # Errors
     /// If no name server answers.
     pub(crate) async fn srv(&self, name: &str) -> Result<Vec<SrvRecord>, DiscoveryError> {
-        let failed = |reason: String| DiscoveryError::Lookup { name: name.to_owned(), reason };
-        let asked = tokio::time::timeout(LOOKUP_TIMEOUT, self.0.lookup(name, RecordType::SRV)).await;
-        let answer = match asked.map_err(|_| failed(format!("no answer within {LOOKUP_TIMEOUT:?}")))? {
-            Ok(answer) => answer,
-            Err(error) if has_none(&error) => return Ok(Vec::new()),
-            Err(error) => return Err(failed(error.to_string())),
+        let failed = |reason: String| DiscoveryError::Lookup {
+            name: name.to_owned(),
+            reason,
         };
-        Ok(answer.answers().iter().filter_map(|answer| record(&answer.data)).collect())
+        let asked =
+            tokio::time::timeout(LOOKUP_TIMEOUT, self.0.lookup(name, RecordType::SRV)).await;
+        let answer =
+            match asked.map_err(|_| failed(format!("no answer within {LOOKUP_TIMEOUT:?}")))? {
+                Ok(answer) => answer,
+                Err(error) if has_none(&error) => return Ok(Vec::new()),
+                Err(error) => return Err(failed(error.to_string())),
+            };
+        Ok(answer
+            .answers()
+            .iter()
+            .filter_map(|answer| record(&answer.data))
+            .collect())
     }
 }
 
 fn record(data: &RData) -> Option<SrvRecord> {
     let RData::SRV(srv) = data else { return None };
     let target = srv.target.to_utf8().trim_end_matches('.').to_owned();
-    Some(SrvRecord { priority: srv.priority, weight: srv.weight, port: srv.port, target })
+    Some(SrvRecord {
+        priority: srv.priority,
+        weight: srv.weight,
+        port: srv.port,
+        target,
+    })
 }
 
 fn has_none(error: &NetError) -> bool {
@@ -62,7 +81,11 @@ fn only(server: SocketAddr) -> ResolverConfig {
         connection.port = server.port();
         connection
     });
-    ResolverConfig::from_name_servers(vec![NameServerConfig::new(server.ip(), true, connections.into())])
+    ResolverConfig::from_name_servers(vec![NameServerConfig::new(
+        server.ip(),
+        true,
+        connections.into(),
+    )])
 }
 
 #[cfg(test)]
@@ -85,14 +108,38 @@ mod tests {
         .concat();
         let read = |bytes: &[u8]| -> Option<Vec<SrvRecord>> {
             let message = hickory_resolver::proto::op::Message::from_vec(bytes).ok()?;
-            Some(message.answers.iter().filter_map(|answer| record(&answer.data)).collect())
+            Some(
+                message
+                    .answers
+                    .iter()
+                    .filter_map(|answer| record(&answer.data))
+                    .collect(),
+            )
         };
-        assert_eq!(read(&answer).unwrap(), [SrvRecord { priority: 10, weight: 5, port: 2380, target: "m1.example".into() }]);
+        assert_eq!(
+            read(&answer).unwrap(),
+            [SrvRecord {
+                priority: 10,
+                weight: 5,
+                port: 2380,
+                target: "m1.example".into()
+            }]
+        );
         quorate_testing::mangle::never_panics(&[answer], |bytes| {
             let ordered = srv::in_order(read(bytes).unwrap_or_default(), |most| most);
-            let places: Vec<_> =
-                ordered.iter().map(|record| UrlTarget { url: record.url("http"), addresses: [].into() }).collect();
-            drop(places.iter().map(|place| parse_url(&place.url)).collect::<Vec<_>>());
+            let places: Vec<_> = ordered
+                .iter()
+                .map(|record| UrlTarget {
+                    url: record.url("http"),
+                    addresses: [].into(),
+                })
+                .collect();
+            drop(
+                places
+                    .iter()
+                    .map(|place| parse_url(&place.url))
+                    .collect::<Vec<_>>(),
+            );
             drop(srv::members(&places, "own", &places, "service"));
         });
     }

@@ -42,13 +42,24 @@ pub(crate) fn query_name(service: &str, tls: bool, suffix: &str, domain: &str) -
 ///
 /// `draw(n)` returns a random number in `[0, n]`. Records without a target mean that there is no
 /// service, and are dropped.
-pub(crate) fn in_order(mut records: Vec<SrvRecord>, mut draw: impl FnMut(u32) -> u32) -> Vec<SrvRecord> {
+pub(crate) fn in_order(
+    mut records: Vec<SrvRecord>,
+    mut draw: impl FnMut(u32) -> u32,
+) -> Vec<SrvRecord> {
     records.retain(|record| !record.target.is_empty());
     // Records without weight come first, as RFC 2782 says; otherwise they would never be chosen.
-    records.sort_by(|left, right| (left.priority, left.weight, &left.target).cmp(&(right.priority, right.weight, &right.target)));
+    records.sort_by(|left, right| {
+        (left.priority, left.weight, &left.target).cmp(&(
+            right.priority,
+            right.weight,
+            &right.target,
+        ))
+    });
     let mut ordered = Vec::with_capacity(records.len());
     while let Some(priority) = records.first().map(|record| record.priority) {
-        let same = records.iter().take_while(|record| record.priority == priority);
+        let same = records
+            .iter()
+            .take_while(|record| record.priority == priority);
         let weights: Vec<u32> = same.map(|record| record.weight.into()).collect();
         let mut left = draw(weights.iter().sum());
         let mut at = 0;
@@ -75,14 +86,26 @@ pub(crate) fn members(
     advertised: &[UrlTarget],
     service: &str,
 ) -> Result<Vec<InitialMember>, DiscoveryError> {
-    let urls = |places: &[UrlTarget]| places.iter().map(|place| place.url.clone()).collect::<Vec<_>>();
+    let urls = |places: &[UrlTarget]| {
+        places
+            .iter()
+            .map(|place| place.url.clone())
+            .collect::<Vec<_>>()
+    };
     let mut own = Vec::new();
     let mut members = Vec::new();
     for place in found {
-        let is_own = |advertised: &UrlTarget| advertised.is_same_as(place) || advertised.shares_address(place);
+        let is_own = |advertised: &UrlTarget| {
+            advertised.is_same_as(place) || advertised.shares_address(place)
+        };
         match advertised.iter().find(|advertised| is_own(advertised)) {
             Some(this) if this.scheme() == place.scheme() => own.push(place.url.clone()),
-            Some(_) => return Err(DiscoveryError::OtherScheme { found: place.url.clone(), advertised: urls(advertised) }),
+            Some(_) => {
+                return Err(DiscoveryError::OtherScheme {
+                    found: place.url.clone(),
+                    advertised: urls(advertised),
+                });
+            }
             None => members.push(vec![place.url.clone()]),
         }
     }
@@ -93,13 +116,20 @@ pub(crate) fn members(
             found: urls(found),
         });
     }
-    let mut numbers = (0_usize..).map(|number| number.to_string()).filter(|number| number != name);
-    let numbered = members.into_iter().map(|peer_urls| (numbers.next().expect("numbers do not end"), peer_urls));
-    let all = std::iter::once((name.to_owned(), own)).chain(numbered).map(|(name, mut peer_urls)| {
-        peer_urls.sort();
-        peer_urls.dedup();
-        InitialMember { name, peer_urls }
-    });
+    let mut numbers = (0_usize..)
+        .map(|number| number.to_string())
+        .filter(|number| number != name);
+    let numbered = members
+        .into_iter()
+        .map(|peer_urls| (numbers.next().expect("numbers do not end"), peer_urls));
+    let all =
+        std::iter::once((name.to_owned(), own))
+            .chain(numbered)
+            .map(|(name, mut peer_urls)| {
+                peer_urls.sort();
+                peer_urls.dedup();
+                InitialMember { name, peer_urls }
+            });
     Ok(all.collect())
 }
 
@@ -108,27 +138,52 @@ mod tests {
     use super::*;
 
     fn record(priority: u16, weight: u16, target: &str) -> SrvRecord {
-        SrvRecord { priority, weight, port: 2380, target: target.into() }
+        SrvRecord {
+            priority,
+            weight,
+            port: 2380,
+            target: target.into(),
+        }
     }
 
     fn targets(records: &[SrvRecord]) -> Vec<&str> {
-        records.iter().map(|record| record.target.as_str()).collect()
+        records
+            .iter()
+            .map(|record| record.target.as_str())
+            .collect()
     }
 
     fn place(url: &str, address: &str) -> UrlTarget {
-        UrlTarget { url: url.into(), addresses: [address.parse().unwrap()].into() }
+        UrlTarget {
+            url: url.into(),
+            addresses: [address.parse().unwrap()].into(),
+        }
     }
 
     #[test]
     fn service_names_match_etcd() {
-        assert_eq!(query_name(SERVER_SERVICE, true, "", "example.com"), "_etcd-server-ssl._tcp.example.com");
-        assert_eq!(query_name(CLIENT_SERVICE, false, "blue", "example.com"), "_etcd-client-blue._tcp.example.com");
-        assert_eq!(query_name(SERVER_SERVICE, true, "blue", "x"), "_etcd-server-ssl-blue._tcp.x");
+        assert_eq!(
+            query_name(SERVER_SERVICE, true, "", "example.com"),
+            "_etcd-server-ssl._tcp.example.com"
+        );
+        assert_eq!(
+            query_name(CLIENT_SERVICE, false, "blue", "example.com"),
+            "_etcd-client-blue._tcp.example.com"
+        );
+        assert_eq!(
+            query_name(SERVER_SERVICE, true, "blue", "x"),
+            "_etcd-server-ssl-blue._tcp.x"
+        );
     }
 
     #[test]
     fn lower_priorities_come_first() {
-        let records = vec![record(20, 100, "c"), record(10, 0, "a"), record(10, 5, "b"), record(0, 0, "first")];
+        let records = vec![
+            record(20, 100, "c"),
+            record(10, 0, "a"),
+            record(10, 5, "b"),
+            record(0, 0, "first"),
+        ];
         for drawn in [0, 1, 5] {
             let ordered = in_order(records.clone(), |most| drawn.min(most));
             assert_eq!((targets(&ordered)[0], targets(&ordered)[3]), ("first", "c"));
@@ -137,7 +192,12 @@ mod tests {
 
     #[test]
     fn records_are_chosen_in_proportion_to_their_weight() {
-        let records = vec![record(1, 60, "heavy"), record(1, 0, "none"), record(1, 20, "light"), record(1, 20, "second")];
+        let records = vec![
+            record(1, 60, "heavy"),
+            record(1, 0, "none"),
+            record(1, 20, "light"),
+            record(1, 20, "second"),
+        ];
         let first = |drawn: u32| {
             let ordered = in_order(records.clone(), |most| drawn.min(most));
             assert_eq!(ordered.len(), 4);
@@ -145,7 +205,15 @@ mod tests {
         };
         let firsts: Vec<String> = (0..=100).map(first).collect();
         let count = |target: &str| firsts.iter().filter(|first| *first == target).count();
-        assert_eq!((count("none"), count("light"), count("second"), count("heavy")), (1, 20, 20, 60));
+        assert_eq!(
+            (
+                count("none"),
+                count("light"),
+                count("second"),
+                count("heavy")
+            ),
+            (1, 20, 20, 60)
+        );
     }
 
     #[test]
@@ -162,17 +230,33 @@ mod tests {
         ];
         let advertised = [place("http://192.0.2.1:2380", "192.0.2.1")];
         let members = members(&found, "0", &advertised, "s").unwrap();
-        let members: Vec<_> = members.iter().map(|member| (member.name.as_str(), member.peer_urls[0].as_str())).collect();
-        let expected = [("0", "http://m1.example:2380"), ("1", "http://m3.example:2380"), ("2", "http://m2.example:2380")];
-        assert_eq!(members, expected, "a name that is a number is not given twice");
+        let members: Vec<_> = members
+            .iter()
+            .map(|member| (member.name.as_str(), member.peer_urls[0].as_str()))
+            .collect();
+        let expected = [
+            ("0", "http://m1.example:2380"),
+            ("1", "http://m3.example:2380"),
+            ("2", "http://m2.example:2380"),
+        ];
+        assert_eq!(
+            members, expected,
+            "a name that is a number is not given twice"
+        );
     }
 
     #[test]
     fn members_without_a_record_are_refused() {
         let found = [place("http://m1.example:2380", "192.0.2.1")];
         let members = |url| members(&found, "m", &[place(url, "192.0.2.1")], "s");
-        assert!(matches!(members("http://192.0.2.1:2381"), Err(DiscoveryError::OwnRecordMissing { .. })));
-        assert!(matches!(members("https://192.0.2.1:2380"), Err(DiscoveryError::OtherScheme { .. })));
+        assert!(matches!(
+            members("http://192.0.2.1:2381"),
+            Err(DiscoveryError::OwnRecordMissing { .. })
+        ));
+        assert!(matches!(
+            members("https://192.0.2.1:2380"),
+            Err(DiscoveryError::OtherScheme { .. })
+        ));
         assert!(members("http://192.0.2.1:2380").is_ok());
     }
 }

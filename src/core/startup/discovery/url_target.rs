@@ -26,7 +26,10 @@ impl UrlTarget {
                 Err(error) => tracing::warn!(url, %error, "the host of a URL can't be looked up"),
             }
         }
-        Self { url: url.to_owned(), addresses }
+        Self {
+            url: url.to_owned(),
+            addresses,
+        }
     }
 
     /// Resolves several URLs at the same time.
@@ -53,8 +56,11 @@ impl UrlTarget {
 
 /// Returns whether both lists have the same targets, in any order.
 pub(crate) fn same_targets(left: &[UrlTarget], right: &[UrlTarget]) -> bool {
-    let all_in =
-        |these: &[UrlTarget], those: &[UrlTarget]| these.iter().all(|this| those.iter().any(|that| this.is_same_as(that)));
+    let all_in = |these: &[UrlTarget], those: &[UrlTarget]| {
+        these
+            .iter()
+            .all(|this| those.iter().any(|that| this.is_same_as(that)))
+    };
     left.len() == right.len() && all_in(left, right) && all_in(right, left)
 }
 
@@ -71,7 +77,13 @@ mod tests {
     use super::*;
 
     fn target(url: &str, addresses: &[&str]) -> UrlTarget {
-        UrlTarget { url: url.into(), addresses: addresses.iter().map(|address| address.parse().unwrap()).collect() }
+        UrlTarget {
+            url: url.into(),
+            addresses: addresses
+                .iter()
+                .map(|address| address.parse().unwrap())
+                .collect(),
+        }
     }
 
     #[test]
@@ -79,8 +91,14 @@ mod tests {
         let name = target("http://m1.example:2380", &["192.0.2.1", "2001:db8::1"]);
         let address = target("http://192.0.2.1:2380", &["192.0.2.1"]);
         assert!(name.is_same_as(&address) && address.is_same_as(&name));
-        assert!(!name.is_same_as(&target("http://192.0.2.1:2381", &["192.0.2.1"])), "another port");
-        assert!(!name.is_same_as(&target("https://192.0.2.1:2380", &["192.0.2.1"])), "another scheme");
+        assert!(
+            !name.is_same_as(&target("http://192.0.2.1:2381", &["192.0.2.1"])),
+            "another port"
+        );
+        assert!(
+            !name.is_same_as(&target("https://192.0.2.1:2380", &["192.0.2.1"])),
+            "another scheme"
+        );
         assert!(name.shares_address(&target("https://192.0.2.1:2380", &["192.0.2.1"])));
     }
 
@@ -96,14 +114,23 @@ mod tests {
     #[test]
     fn lists_are_compared_in_any_order() {
         let (a, b) = (target("http://a:1", &[]), target("http://b:1", &[]));
-        assert!(same_targets(&[a.clone(), b.clone()], &[b.clone(), a.clone()]));
-        assert!(!same_targets(&[a.clone(), b.clone()], std::slice::from_ref(&a)));
+        assert!(same_targets(
+            &[a.clone(), b.clone()],
+            &[b.clone(), a.clone()]
+        ));
+        assert!(!same_targets(
+            &[a.clone(), b.clone()],
+            std::slice::from_ref(&a)
+        ));
         assert!(!same_targets(&[a.clone(), a.clone()], &[a, b]));
     }
 
     #[tokio::test]
     async fn localhost_is_looked_up() {
-        let (name, address) = (UrlTarget::resolve("http://localhost:1").await, UrlTarget::resolve("http://127.0.0.1:1").await);
+        let (name, address) = (
+            UrlTarget::resolve("http://localhost:1").await,
+            UrlTarget::resolve("http://127.0.0.1:1").await,
+        );
         assert!(name.is_same_as(&address), "{name:?} {address:?}");
         assert_eq!(host_and_port("http://[::1]:5"), Some(("::1".to_owned(), 5)));
     }

@@ -66,11 +66,18 @@ pub(crate) struct Round {
 pub(crate) async fn round(config: &ServerConfig, member: u64, limit: Duration) -> Round {
     let tls = match super::super::tls_files::peer_calls(config) {
         Ok(tls) => tls,
-        Err(error) => return Round { failures: vec![error.to_string()], ..Round::default() },
+        Err(error) => {
+            return Round {
+                failures: vec![error.to_string()],
+                ..Round::default()
+            };
+        }
     };
     let urls = config.other_initial_urls();
-    let answers =
-        join_all(urls.iter().map(|url| peer::ask_cluster(url, member, limit, tls.as_ref(), config.peer_source_address))).await;
+    let answers = join_all(urls.iter().map(|url| {
+        peer::ask_cluster(url, member, limit, tls.as_ref(), config.peer_source_address)
+    }))
+    .await;
     let mut round = Round::default();
     for (url, answer) in urls.into_iter().zip(answers) {
         match answer {
@@ -94,13 +101,25 @@ fn reason_to_ignore(answer: &wire::ClusterAnswer) -> Option<String> {
         return Some("it does not know its cluster yet".to_owned());
     }
     // This member will store the term, and terms never decrease.
-    (answer.term > term_max(clock::unix_millis())).then(|| format!("its term, {}, is impossibly high", answer.term))
+    (answer.term > term_max(clock::unix_millis()))
+        .then(|| format!("its term, {}, is impossibly high", answer.term))
 }
 
 fn parse_answer(url: String, answer: wire::ClusterAnswer) -> Answer {
     let member = |member: wire::ClusterMember| {
-        let wire::ClusterMember { id, name, peer_urls, client_urls, is_learner: _ } = member;
-        KnownMember { id, name, peer_urls, client_urls }
+        let wire::ClusterMember {
+            id,
+            name,
+            peer_urls,
+            client_urls,
+            is_learner: _,
+        } = member;
+        KnownMember {
+            id,
+            name,
+            peer_urls,
+            client_urls,
+        }
     };
     Answer {
         url,
@@ -118,9 +137,16 @@ mod tests {
 
     #[test]
     fn impossible_term_is_refused() {
-        let answer = |term| wire::ClusterAnswer { members: vec![wire::ClusterMember::default()], term, ..Default::default() };
+        let answer = |term| wire::ClusterAnswer {
+            members: vec![wire::ClusterMember::default()],
+            term,
+            ..Default::default()
+        };
         assert_eq!(reason_to_ignore(&answer(1 << 30)), None);
         assert!(reason_to_ignore(&answer(1 << 62)).is_some());
-        assert_eq!(reason_to_ignore(&answer(u64::MAX)).unwrap(), format!("its term, {}, is impossibly high", u64::MAX));
+        assert_eq!(
+            reason_to_ignore(&answer(u64::MAX)).unwrap(),
+            format!("its term, {}, is impossibly high", u64::MAX)
+        );
     }
 }

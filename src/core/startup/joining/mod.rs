@@ -40,7 +40,8 @@ use quorate_state::membership::member_id;
 const JOIN_TIMEOUT: Duration = Duration::from_secs(10);
 /// How many answers may lack this member before joining fails.
 const ANSWERS_WITHOUT_THIS_MEMBER_MAX: u32 = 4;
-/// For how many heartbeat intervals the only member of a new cluster waits for calls of an earlier one.
+/// For how many heartbeat intervals the only member of a new cluster waits for calls of an earlier
+/// one.
 const CALLS_AWAITED_HEARTBEATS: u32 = 3;
 /// Pause between two rounds of queries.
 const ROUND_INTERVAL: Duration = Duration::from_millis(500);
@@ -59,43 +60,73 @@ pub(crate) async fn find(config: &ServerConfig) -> Result<NewMember, ServeError>
 }
 
 /// Refuses to start while an etcd of an unsupported version runs at one of these peer URLs.
-pub(crate) async fn refuse_etcd_peers(config: &ServerConfig, urls: &[String]) -> Result<(), ServeError> {
+pub(crate) async fn refuse_etcd_peers(
+    config: &ServerConfig,
+    urls: &[String],
+) -> Result<(), ServeError> {
     let tls = super::tls_files::peer_calls(config)?;
-    let answers = join_all(
-        urls.iter().map(|url| peer::unsupported_etcd(url, asking::SLOW_QUERY_TIMEOUT, tls.as_ref(), config.peer_source_address)),
-    )
+    let answers = join_all(urls.iter().map(|url| {
+        peer::unsupported_etcd(
+            url,
+            asking::SLOW_QUERY_TIMEOUT,
+            tls.as_ref(),
+            config.peer_source_address,
+        )
+    }))
     .await;
-    let etcd = urls.iter().zip(answers).find_map(|(url, refusal)| Some((url.clone(), refusal?)));
-    etcd.map_or(Ok(()), |(url, refusal)| Err(ServeError::UnsupportedEtcd { url, refusal }))
+    let etcd = urls
+        .iter()
+        .zip(answers)
+        .find_map(|(url, refusal)| Some((url.clone(), refusal?)));
+    etcd.map_or(Ok(()), |(url, refusal)| {
+        Err(ServeError::UnsupportedEtcd { url, refusal })
+    })
 }
 
 /// Refuses to start a cluster with one member while the members of an earlier one call it.
 ///
 /// The first member of a cluster often keeps the flags of its first start, which name no other
 /// member. Without its data it would serve an empty store beside the others.
-pub(crate) async fn refuse_running_cluster(config: &ServerConfig, own: Identity, ports: &BoundPorts) -> Result<(), JoinError> {
-    let ids = peer::Ids { cluster_id: own.cluster_id, member_id: own.member_id };
+pub(crate) async fn refuse_running_cluster(
+    config: &ServerConfig,
+    own: Identity,
+    ports: &BoundPorts,
+) -> Result<(), JoinError> {
+    let ids = peer::Ids {
+        cluster_id: own.cluster_id,
+        member_id: own.member_id,
+    };
     let is_local = |url: &ListenUrl| !matches!(url.address, ListenAddress::Tcp(address) if !address.ip().is_loopback());
-    let mut wait = config.heartbeat_interval.max(peer::RETRY_PAUSE_UNREACHABLE) * CALLS_AWAITED_HEARTBEATS;
+    let mut wait =
+        config.heartbeat_interval.max(peer::RETRY_PAUSE_UNREACHABLE) * CALLS_AWAITED_HEARTBEATS;
     if !config.listen_peer.iter().all(is_local) {
         // A caller on another machine may first have to give up an attempt that got no answer.
         wait += config.election_timeout;
     }
     match tokio::time::timeout(wait, ports.called(ids)).await {
-        Ok(()) => Err(JoinError::StillCalled { id: own.member_id, data_dir: config.data_dir.display().to_string() }),
+        Ok(()) => Err(JoinError::StillCalled {
+            id: own.member_id,
+            data_dir: config.data_dir.display().to_string(),
+        }),
         Err(_) => Ok(()),
     }
 }
 
 /// Returns the peer URLs of the other members, for a member that has joined but not applied them
 /// yet. Returns `None` if no member of its cluster answers.
-pub(crate) async fn find_peers(config: &ServerConfig, identity: Identity) -> Option<Vec<(u64, Vec<String>)>> {
+pub(crate) async fn find_peers(
+    config: &ServerConfig,
+    identity: Identity,
+) -> Option<Vec<(u64, Vec<String>)>> {
     let listed = match &config.cluster_source {
         ClusterSource::Srv(from) => listed_by_dns(config, from).await.ok()?,
         _ => config.clone(),
     };
     let round = asking::round(&listed, identity.member_id, asking::QUERY_TIMEOUT).await;
-    let known = round.answers.into_iter().find(|answer| answer.cluster_id == identity.cluster_id)?;
+    let known = round
+        .answers
+        .into_iter()
+        .find(|answer| answer.cluster_id == identity.cluster_id)?;
     Some(peers_of(&known.members, identity.member_id))
 }
 
@@ -110,17 +141,30 @@ async fn listed(config: &ServerConfig) -> Result<ServerConfig, JoinError> {
         }
         ClusterSource::Service(_) if config.join_existing => Err(JoinError::ServiceOfExisting),
         ClusterSource::Service(from) => {
-            let own = config.initial_cluster.iter().find(|member| member.name == config.name);
+            let own = config
+                .initial_cluster
+                .iter()
+                .find(|member| member.name == config.name);
             let own = own.expect("while others are to be found, the list has this member");
             let id = member_id(&own.peer_urls, &config.initial_cluster_token);
-            Ok(ServerConfig { initial_cluster: discovery::join(from, id, own).await?, ..config.clone() })
+            Ok(ServerConfig {
+                initial_cluster: discovery::join(from, id, own).await?,
+                ..config.clone()
+            })
         }
     }
 }
 
-async fn listed_by_dns(config: &ServerConfig, from: &SrvDiscovery) -> Result<ServerConfig, DiscoveryError> {
-    let initial_cluster = discovery::server_members(from, &config.name, &config.initial_advertise_peer_urls).await?;
-    Ok(ServerConfig { initial_cluster, ..config.clone() })
+async fn listed_by_dns(
+    config: &ServerConfig,
+    from: &SrvDiscovery,
+) -> Result<ServerConfig, DiscoveryError> {
+    let initial_cluster =
+        discovery::server_members(from, &config.name, &config.initial_advertise_peer_urls).await?;
+    Ok(ServerConfig {
+        initial_cluster,
+        ..config.clone()
+    })
 }
 
 /// Returns `founder`, or a member that joins if the other founders have begun without it. Refuses
@@ -140,12 +184,21 @@ async fn found_or_join(config: &ServerConfig, founder: NewMember) -> Result<NewM
         // Their first entries may differ from this member's, after a conversion or a restore. etcd
         // stores the names of founders before they start.
         let has_begun = |answer: &&asking::Answer| {
-            let own = answer.members.iter().find(|member| member.id == identity.member_id);
-            answer.cluster_id == identity.cluster_id && own.is_some_and(|own| answer.term > 1 || !own.name.is_empty())
+            let own = answer
+                .members
+                .iter()
+                .find(|member| member.id == identity.member_id);
+            answer.cluster_id == identity.cluster_id
+                && own.is_some_and(|own| answer.term > 1 || !own.name.is_empty())
         };
         if let Some(answer) = round.answers.iter().find(has_begun) {
             let peers = peers_of(&answer.members, identity.member_id);
-            return Ok(NewMember { identity, members: Vec::new(), peers, term: answer.term });
+            return Ok(NewMember {
+                identity,
+                members: Vec::new(),
+                peers,
+                term: answer.term,
+            });
         }
         if !round.is_unfinished {
             break;
@@ -157,8 +210,14 @@ async fn found_or_join(config: &ServerConfig, founder: NewMember) -> Result<NewM
 
 /// Finds this member in the cluster that it joins.
 async fn join(config: &ServerConfig) -> Result<NewMember, JoinError> {
-    if config.initial_cluster.iter().all(|member| member.name == config.name) {
-        return Err(JoinError::NoOtherMember { name: config.name.clone() });
+    if config
+        .initial_cluster
+        .iter()
+        .all(|member| member.name == config.name)
+    {
+        return Err(JoinError::NoOtherMember {
+            name: config.name.clone(),
+        });
     }
     let began = crate::clock::now();
     let mut without_this_member = 0;
@@ -171,8 +230,16 @@ async fn join(config: &ServerConfig) -> Result<NewMember, JoinError> {
         let error = match matching::choose(config, &round.answers).await {
             Some(Ok(found)) => {
                 let peers = peers_of(&found.members, found.identity.member_id);
-                tracing::info!(members = found.members.len(), "found this member in the cluster that it joins");
-                return Ok(NewMember { identity: found.identity, members: Vec::new(), peers, term: found.term });
+                tracing::info!(
+                    members = found.members.len(),
+                    "found this member in the cluster that it joins"
+                );
+                return Ok(NewMember {
+                    identity: found.identity,
+                    members: Vec::new(),
+                    peers,
+                    term: found.term,
+                });
             }
             Some(Err(error)) => {
                 // A follower may not have applied yet that this member was added.
@@ -182,8 +249,14 @@ async fn join(config: &ServerConfig) -> Result<NewMember, JoinError> {
                 }
                 error
             }
-            None if began.elapsed() >= JOIN_TIMEOUT => return Err(JoinError::Unreachable { tried: round.failures }),
-            None => JoinError::Unreachable { tried: round.failures },
+            None if began.elapsed() >= JOIN_TIMEOUT => {
+                return Err(JoinError::Unreachable {
+                    tried: round.failures,
+                });
+            }
+            None => JoinError::Unreachable {
+                tried: round.failures,
+            },
         };
         tracing::warn!(%error, "cannot join the cluster yet; trying again");
         tokio::time::sleep(ROUND_INTERVAL).await;
@@ -191,5 +264,9 @@ async fn join(config: &ServerConfig) -> Result<NewMember, JoinError> {
 }
 
 fn peers_of(members: &[asking::KnownMember], own: u64) -> Vec<(u64, Vec<String>)> {
-    members.iter().filter(|member| member.id != own).map(|member| (member.id, member.peer_urls.clone())).collect()
+    members
+        .iter()
+        .filter(|member| member.id != own)
+        .map(|member| (member.id, member.peer_urls.clone()))
+        .collect()
 }

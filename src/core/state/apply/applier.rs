@@ -4,7 +4,9 @@ use std::sync::Arc;
 
 use prost::Message;
 use quorate_proto::{
-    etcdserverpb::{AlarmRequest, CompactionRequest, LeaseGrantRequest, TxnRequest, alarm_request::AlarmAction},
+    etcdserverpb::{
+        AlarmRequest, CompactionRequest, LeaseGrantRequest, TxnRequest, alarm_request::AlarmAction,
+    },
     peer,
     storage::tree_entry::Action,
 };
@@ -14,7 +16,9 @@ use super::{
         alarm::AlarmKind,
         auth::{AuthCommand, Author, has_keys},
         lease::LEASE_TTL_SECS_MAX,
-        membership::{FormatChange, Member, MemberChange, Membership, Operation, TREE_TABLE_FORMAT, quorum},
+        membership::{
+            FormatChange, Member, MemberChange, Membership, Operation, TREE_TABLE_FORMAT, quorum,
+        },
         mvcc::{RevisionChanges, WriteTxn, WriterDisk},
         refusal::Refusal,
         tree::{TreeWrite, old_format},
@@ -28,7 +32,9 @@ use super::{
     tree, txn,
 };
 use quorate_raft::{AppliedState, Committed, EntryKind};
-use quorate_storage::backend::{BackendError, Durable, DurableRead, Generation, State, Table, table::meta};
+use quorate_storage::backend::{
+    BackendError, Durable, DurableRead, Generation, State, Table, table::meta,
+};
 
 /// Why this member can't continue: it can't apply an entry that other members may have applied.
 #[derive(Debug, thiserror::Error)]
@@ -71,7 +77,12 @@ impl Applier {
     pub fn open(state: SharedState) -> Result<Self, BackendError> {
         let disk = state.store.backend().state().durable.read()?;
         let applied = read_applied(disk.as_ref())?;
-        Ok(Self { state, applied, disk: WriterDisk::default(), etcd_settings: EtcdSettings::default() })
+        Ok(Self {
+            state,
+            applied,
+            disk: WriterDisk::default(),
+            etcd_settings: EtcdSettings::default(),
+        })
     }
 
     /// The last applied entry, with the configuration.
@@ -87,7 +98,10 @@ impl Applier {
     /// Replaces the state by a received snapshot. After an error the member must stop.
     pub fn install(&mut self, durable: Arc<dyn Durable>) -> Result<(), BackendError> {
         let applied = read_applied(durable.read()?.as_ref())?;
-        assert!(applied.index > self.applied.index, "a received snapshot is newer than the applied state");
+        assert!(
+            applied.index > self.applied.index,
+            "a received snapshot is newer than the applied state"
+        );
         self.disk = WriterDisk::default();
         self.state.replace(durable)?;
         self.applied = applied;
@@ -104,7 +118,12 @@ impl Applier {
         let backend = self.state.store.backend();
         let generation = backend.rotate()?;
         let (applied, revision) = (self.applied.clone(), self.state.store.current_revision());
-        Some(ClosedGeneration { generation, state: backend.state(), applied, revision })
+        Some(ClosedGeneration {
+            generation,
+            state: backend.state(),
+            applied,
+            revision,
+        })
     }
 
     /// Replaces the disk file by a defragmented copy. It takes `&mut self` so that no snapshot is
@@ -118,7 +137,11 @@ impl Applier {
     fn seal(&self) {
         let generation = self.state.generation();
         generation.put_small(Table::Meta, meta::APPLIED, &encode_applied(&self.applied));
-        generation.put_small(Table::Meta, meta::CURRENT_REVISION, &self.state.store.current_revision().to_le_bytes());
+        generation.put_small(
+            Table::Meta,
+            meta::CURRENT_REVISION,
+            &self.state.store.current_revision().to_le_bytes(),
+        );
     }
 
     /// Applies one entry. `reads` gets the id of the proposal, and returns how much may be read for
@@ -126,19 +149,31 @@ impl Applier {
     ///
     /// # Errors
     /// A [`Fault`], with which the member must stop.
-    pub fn apply(&mut self, entry: &Committed, reads: impl FnOnce(u64) -> Reads) -> Result<Applied, Fault> {
+    pub fn apply(
+        &mut self,
+        entry: &Committed,
+        reads: impl FnOnce(u64) -> Reads,
+    ) -> Result<Applied, Fault> {
         if entry.index != self.applied.index + 1 {
-            return Err(Fault::Gap { applied: self.applied.index, found: entry.index });
+            return Err(Fault::Gap {
+                applied: self.applied.index,
+                found: entry.index,
+            });
         }
-        assert!(entry.term >= self.applied.term, "terms only grow along the log");
+        assert!(
+            entry.term >= self.applied.term,
+            "terms only grow along the log"
+        );
         let applied = match entry.kind {
             EntryKind::Proposal if entry.data.is_empty() => Applied::nothing(),
             EntryKind::Proposal => {
-                let mut proposal = Proposal::decode(entry.data.clone()).map_err(|error| Fault::Unknown(error, entry.index))?;
+                let mut proposal = Proposal::decode(entry.data.clone())
+                    .map_err(|error| Fault::Unknown(error, entry.index))?;
                 proposal.command.hash_password(proposal.id, entry.index);
                 let mut reads = reads(proposal.id);
                 let before = self.state.store.current_revision();
-                let mut done = self.command(&proposal.command, &proposal.author, entry, &mut reads)?;
+                let mut done =
+                    self.command(&proposal.command, &proposal.author, entry, &mut reads)?;
                 if done.outcome.is_err()
                     && self.state.is_etcd_mode_before("3.7")
                     && let Some(writes) = proposal.command.without_ranges()
@@ -146,10 +181,20 @@ impl Applier {
                     done = self.command(&writes, &proposal.author, entry, &mut reads)?;
                 }
                 let added = self.state.store.current_revision() - before;
-                assert_eq!(added, i64::from(done.changes.is_some()), "a command adds one revision if it changes keys, else none");
-                assert!(done.outcome.is_ok() || added == 0, "a refused command changes no key");
+                assert_eq!(
+                    added,
+                    i64::from(done.changes.is_some()),
+                    "a command adds one revision if it changes keys, else none"
+                );
+                assert!(
+                    done.outcome.is_ok() || added == 0,
+                    "a refused command changes no key"
+                );
                 if let Some(changes) = &done.changes {
-                    self.state.quotas.write().record(&self.state.store, changes)?;
+                    self.state
+                        .quotas
+                        .write()
+                        .record(&self.state.store, changes)?;
                 }
                 self.update_tree(&proposal.command, done.changes.as_ref())?;
                 done.id = proposal.id;
@@ -170,21 +215,38 @@ impl Applier {
 
     fn check_permission(&self, author: &Author, command: &Command) -> Result<(), Refusal> {
         match command {
-            Command::LeaseRevoke(revoke) if self.state.is_etcd_mode() && !has_keys(&self.state.lessor.read(), revoke.id) => {
+            Command::LeaseRevoke(revoke)
+                if self.state.is_etcd_mode() && !has_keys(&self.state.lessor.read(), revoke.id) =>
+            {
                 Ok(())
             }
             Command::Txn(txn) if self.state.auth.is_enabled() && self.state.is_etcd_mode() => {
-                self.state.check_command_permission(author, command, &self.state.lessor)?;
+                self.state
+                    .check_command_permission(author, command, &self.state.lessor)?;
                 let orders_ends = !self.state.is_etcd_mode_before("3.7");
-                Ok(self.state.auth.read().check_reversed_ranges(author, txn, orders_ends)?)
+                Ok(self
+                    .state
+                    .auth
+                    .read()
+                    .check_reversed_ranges(author, txn, orders_ends)?)
             }
-            _ => self.state.check_command_permission(author, command, &self.state.lessor),
+            _ => self
+                .state
+                .check_command_permission(author, command, &self.state.lessor),
         }
     }
 
     /// Applies the command of an entry.
-    fn command(&mut self, command: &Command, author: &Author, entry: &Committed, reads: &mut Reads) -> Result<Applied, Fault> {
-        let allowed = self.alarms_allow(command).and_then(|()| self.check_permission(author, command));
+    fn command(
+        &mut self,
+        command: &Command,
+        author: &Author,
+        entry: &Committed,
+        reads: &mut Reads,
+    ) -> Result<Applied, Fault> {
+        let allowed = self
+            .alarms_allow(command)
+            .and_then(|()| self.check_permission(author, command));
         if let Err(refusal) = allowed {
             return Ok(Applied::refused(refusal));
         }
@@ -195,7 +257,10 @@ impl Applier {
                 if let Err(refusal) = kv::check_put(&txn, &lessor, request)? {
                     return Ok(Applied::refused(refusal));
                 }
-                if let Err(refusal) = self.state.check_quotas(|| kv::planned_write(request).into_iter().collect())? {
+                if let Err(refusal) = self
+                    .state
+                    .check_quotas(|| kv::planned_write(request).into_iter().collect())?
+                {
                     return Ok(Applied::refused(refusal));
                 }
                 let reply = kv::put(&mut txn, &mut lessor, request, reads)?;
@@ -203,14 +268,21 @@ impl Applier {
             }
             Command::DeleteRange(request) => {
                 let mut txn = WriteTxn::begin(&self.state.store, &mut self.disk);
-                let reply = kv::delete_range(&mut txn, &mut self.state.lessor.write(), request, reads)?;
+                let reply =
+                    kv::delete_range(&mut txn, &mut self.state.lessor.write(), request, reads)?;
                 Ok(Applied::op(OpReply::Delete(reply), reads, txn.end()))
             }
             Command::Txn(request) => self.txn(request, reads),
             Command::Tree(write) => self.tree(write, author, reads),
             Command::TreeTxn(write) => {
                 let mut txn = WriteTxn::begin(&self.state.store, &mut self.disk);
-                match tree::transaction(&self.state, &mut txn, &mut self.state.lessor.write(), write, reads)? {
+                match tree::transaction(
+                    &self.state,
+                    &mut txn,
+                    &mut self.state.lessor.write(),
+                    write,
+                    reads,
+                )? {
                     Ok(reply) => Ok(Applied::op(OpReply::Txn(reply), reads, txn.end())),
                     Err(refusal) => Ok(Applied::refused(refusal)),
                 }
@@ -218,50 +290,84 @@ impl Applier {
             Command::Compact(request) => Ok(self.compact(request)),
             Command::LeaseGrant(request) => Ok(self.lease_grant(request)),
             Command::LeaseRevoke(request) => self.lease_revoke(request.id),
-            Command::LeaseExpire(expiry) if expiry.term != entry.term => Ok(Applied::refused(Refusal::StaleTerm)),
+            Command::LeaseExpire(expiry) if expiry.term != entry.term => {
+                Ok(Applied::refused(Refusal::StaleTerm))
+            }
             Command::LeaseExpire(expiry) => self.lease_revoke(expiry.id),
             Command::LeaseCheckpoint(request) => {
                 let (mut lessor, generation) = (self.state.lessor.write(), self.state.generation());
                 let mut effects = Vec::with_capacity(request.checkpoints.len());
                 for checkpoint in &request.checkpoints {
                     lessor.checkpoint(checkpoint.id, checkpoint.remaining_ttl, &generation);
-                    effects.push(Effect::LeaseCheckpointed { id: checkpoint.id, remaining_secs: checkpoint.remaining_ttl });
+                    effects.push(Effect::LeaseCheckpointed {
+                        id: checkpoint.id,
+                        remaining_secs: checkpoint.remaining_ttl,
+                    });
                 }
                 Ok(Applied::done(Reply::Done, effects))
             }
             Command::Alarm(request) => Ok(self.alarm(request)),
             Command::ClusterVersion(request) => {
-                self.state.members.write().set_cluster_version(request.ver.clone(), &self.state.generation());
-                Ok(Applied::done(Reply::Done, vec![Effect::ClusterVersion { version: request.ver.clone() }]))
+                self.state
+                    .members
+                    .write()
+                    .set_cluster_version(request.ver.clone(), &self.state.generation());
+                Ok(Applied::done(
+                    Reply::Done,
+                    vec![Effect::ClusterVersion {
+                        version: request.ver.clone(),
+                    }],
+                ))
             }
             Command::Downgrade(request) => {
-                self.state.members.write().set_downgrade(request.enabled.then(|| request.ver.clone()), &self.state.generation());
+                self.state.members.write().set_downgrade(
+                    request.enabled.then(|| request.ver.clone()),
+                    &self.state.generation(),
+                );
                 Ok(Applied::nothing())
             }
             Command::Quota(change) => {
-                let changed =
-                    self.state.quotas.write().change(change.clone(), &self.state.store, &self.state.tree.records.read())?;
+                let changed = self.state.quotas.write().change(
+                    change.clone(),
+                    &self.state.store,
+                    &self.state.tree.records.read(),
+                )?;
                 Ok(changed.map_or_else(Applied::refused, |()| Applied::nothing()))
             }
             Command::Format(change) => self.raise_format(change),
             Command::Nothing => Ok(Applied::nothing()),
             Command::EndEtcdMode => {
-                self.state.members.write().set_etcd_mode(false, &self.state.generation());
+                self.state
+                    .members
+                    .write()
+                    .set_etcd_mode(false, &self.state.generation());
                 Ok(Applied::nothing())
             }
             Command::ClusterOrigin(origin) => {
-                self.state.members.write().set_origin(origin.id, &self.state.generation());
+                self.state
+                    .members
+                    .write()
+                    .set_origin(origin.id, &self.state.generation());
                 Ok(Applied::done(Reply::Done, Vec::new()))
             }
             Command::MemberUpdate(request) => {
-                let member = Member { id: request.id, peer_urls: request.peer_ur_ls.clone(), ..Member::default() };
+                let member = Member {
+                    id: request.id,
+                    peer_urls: request.peer_ur_ls.clone(),
+                    ..Member::default()
+                };
                 Ok(self.change_member(&MemberChange::new(Operation::Update, member)))
             }
             Command::Auth(change) => Ok(self.auth(change, author, entry.index)),
             Command::MemberAttributes(request) => {
                 let own = request.member_attributes.clone().unwrap_or_default();
                 let generation = self.state.generation();
-                self.state.members.write().set_attributes(request.member_id, own.name, own.client_urls, &generation);
+                self.state.members.write().set_attributes(
+                    request.member_id,
+                    own.name,
+                    own.client_urls,
+                    &generation,
+                );
                 Ok(Applied::done(Reply::Done, vec![Effect::MembersChanged]))
             }
         }
@@ -290,7 +396,14 @@ impl Applier {
         let grows = match command {
             Command::LeaseGrant(_) => true,
             Command::Tree(write) => write.action().stores(),
-            Command::TreeTxn(write) if write.entries.iter().any(|entry| entry.action() != Action::Remove) => true,
+            Command::TreeTxn(write)
+                if write
+                    .entries
+                    .iter()
+                    .any(|entry| entry.action() != Action::Remove) =>
+            {
+                true
+            }
             _ => command.has_put(|_| true),
         };
         if grows && alarms.is_raised(AlarmKind::NoSpace) {
@@ -301,17 +414,35 @@ impl Applier {
 
     fn auth(&self, change: &AuthCommand, author: &Author, index: u64) -> Applied {
         let revision = self.state.store.current_revision();
-        match self.state.auth.apply(change, author, index, self.state.is_etcd_mode(), &self.state.generation()) {
+        match self.state.auth.apply(
+            change,
+            author,
+            index,
+            self.state.is_etcd_mode(),
+            &self.state.generation(),
+        ) {
             Ok(()) if matches!(change, AuthCommand::TokenIssue(_)) => {
                 Applied::done(Reply::TokenIssued { revision, index }, Vec::new())
             }
-            Ok(()) if matches!(change, AuthCommand::Login(_)) => {
-                Applied::done(Reply::TokenIssued { revision, index: index - 1 }, Vec::new())
+            Ok(()) if matches!(change, AuthCommand::Login(_)) => Applied::done(
+                Reply::TokenIssued {
+                    revision,
+                    index: index - 1,
+                },
+                Vec::new(),
+            ),
+            Ok(()) if matches!(change, AuthCommand::TokenRenew(_)) => {
+                Applied::done(Reply::Done, Vec::new())
             }
-            Ok(()) if matches!(change, AuthCommand::TokenRenew(_)) => Applied::done(Reply::Done, Vec::new()),
             Ok(()) => {
                 let auth_revision = self.state.auth.revision();
-                Applied::done(Reply::UsersChanged { revision, auth_revision }, Vec::new())
+                Applied::done(
+                    Reply::UsersChanged {
+                        revision,
+                        auth_revision,
+                    },
+                    Vec::new(),
+                )
             }
             Err(refusal) => Applied::refused(refusal.into()),
         }
@@ -329,14 +460,22 @@ impl Applier {
             }
             Err(refusal) => return Ok(Applied::refused(refusal)),
         };
-        if let Err(refusal) = self.state.check_quotas(|| checked.planned_writes(request))? {
+        if let Err(refusal) = self
+            .state
+            .check_quotas(|| checked.planned_writes(request))?
+        {
             return Ok(Applied::refused(refusal));
         }
         let reply = txn::run_txn(&mut txn, &mut lessor, request, &checked, reads)?;
         Ok(Applied::op(OpReply::Txn(reply), reads, txn.end()))
     }
 
-    fn tree(&mut self, write: &TreeWrite, author: &Author, reads: &mut Reads) -> Result<Applied, Fault> {
+    fn tree(
+        &mut self,
+        write: &TreeWrite,
+        author: &Author,
+        reads: &mut Reads,
+    ) -> Result<Applied, Fault> {
         let scope = match write.scope(&self.state.auth.read(), author) {
             Ok(scope) => scope,
             Err(refusal) => return Ok(Applied::refused(refusal.into())),
@@ -347,11 +486,19 @@ impl Applier {
             Ok(reply) => Reply::Tree(Box::new(reply)),
             Err(refusal) => return Ok(Applied::refused(refusal)),
         };
-        Ok(Applied { read_bytes: reads.bytes(), changes: txn.end(), ..Applied::done(reply, Vec::new()) })
+        Ok(Applied {
+            read_bytes: reads.bytes(),
+            changes: txn.end(),
+            ..Applied::done(reply, Vec::new())
+        })
     }
 
     /// Updates the records of the tree after a command of the v3 API.
-    fn update_tree(&self, command: &Command, changes: Option<&RevisionChanges>) -> Result<(), BackendError> {
+    fn update_tree(
+        &self,
+        command: &Command,
+        changes: Option<&RevisionChanges>,
+    ) -> Result<(), BackendError> {
         let records = &self.state.tree.records;
         match (command, changes) {
             (Command::Tree(_) | Command::TreeTxn(_), _) => {}
@@ -370,27 +517,58 @@ impl Applier {
 
     /// Raises the format of the cluster, and converts the state to it.
     fn raise_format(&mut self, change: &FormatChange) -> Result<Applied, Fault> {
-        if !self.state.members.write().raise_format(change, &self.state.generation())? {
+        if !self
+            .state
+            .members
+            .write()
+            .raise_format(change, &self.state.generation())?
+        {
             return Ok(Applied::nothing());
         }
         let (mut changes, mut expiring) = (None, Vec::new());
         // A restored backup may have the table already.
         if change.format >= TREE_TABLE_FORMAT && !self.state.tree.records.read().has_table() {
-            changes = tree::move_records(&self.state, WriteTxn::begin(&self.state.store, &mut self.disk))?;
+            changes = tree::move_records(
+                &self.state,
+                WriteTxn::begin(&self.state.store, &mut self.disk),
+            )?;
             let records = self.state.tree.records.read();
-            expiring
-                .extend(records.deadlines().map(|(_, path)| path).filter(|path| records.ttl_is_of_directory(path) == Some(true)));
+            expiring.extend(
+                records
+                    .deadlines()
+                    .map(|(_, path)| path)
+                    .filter(|path| records.ttl_is_of_directory(path) == Some(true)),
+            );
         }
-        Ok(Applied { changes, ..Applied::done(Reply::Done, vec![Effect::FormatRaised { format: change.format, expiring }]) })
+        Ok(Applied {
+            changes,
+            ..Applied::done(
+                Reply::Done,
+                vec![Effect::FormatRaised {
+                    format: change.format,
+                    expiring,
+                }],
+            )
+        })
     }
 
     fn compact(&self, request: &CompactionRequest) -> Applied {
         let previous = self.state.store.compact_revision();
         match self.state.store.compact(request.revision) {
             Ok(()) => {
-                self.state.tree.records.write().forget_before(request.revision, &self.state.generation());
+                self.state
+                    .tree
+                    .records
+                    .write()
+                    .forget_before(request.revision, &self.state.generation());
                 let revision = self.state.store.current_revision();
-                Applied::done(Reply::Compacted { revision }, vec![Effect::Compacted { revision: request.revision, previous }])
+                Applied::done(
+                    Reply::Compacted { revision },
+                    vec![Effect::Compacted {
+                        revision: request.revision,
+                        previous,
+                    }],
+                )
             }
             Err(refusal) => Applied::refused(refusal.into()),
         }
@@ -404,11 +582,23 @@ impl Applier {
             }
             ttl_secs = ttl_secs.max(self.etcd_settings.lease_ttl_secs_min);
         }
-        if !self.state.lessor.write().grant(id, ttl_secs, &self.state.generation()) {
+        if !self
+            .state
+            .lessor
+            .write()
+            .grant(id, ttl_secs, &self.state.generation())
+        {
             return Applied::refused(Refusal::LeaseExists);
         }
         let revision = self.state.store.current_revision();
-        Applied::done(Reply::LeaseGranted { revision, id, ttl_secs }, vec![Effect::LeaseGranted { id, ttl_secs }])
+        Applied::done(
+            Reply::LeaseGranted {
+                revision,
+                id,
+                ttl_secs,
+            },
+            vec![Effect::LeaseGranted { id, ttl_secs }],
+        )
     }
 
     /// Deletes a lease and all its keys, in key order and in one revision.
@@ -419,19 +609,30 @@ impl Applier {
             return Ok(Applied::refused(Refusal::LeaseNotFound));
         };
         for key in keys.iter().take(CHECKED_KEYS_MAX) {
-            assert!(txn.get(key)?.is_some_and(|found| found.version.lease == id), "an attached key exists and names its lease");
+            assert!(
+                txn.get(key)?.is_some_and(|found| found.version.lease == id),
+                "an attached key exists and names its lease"
+            );
         }
         for key in &keys {
             txn.delete(key);
         }
         let changes = txn.end();
-        let reply = Reply::LeaseRevoked { revision: self.state.store.current_revision(), keys };
-        Ok(Applied { changes, ..Applied::done(reply, vec![Effect::LeaseRevoked { id }]) })
+        let reply = Reply::LeaseRevoked {
+            revision: self.state.store.current_revision(),
+            keys,
+        };
+        Ok(Applied {
+            changes,
+            ..Applied::done(reply, vec![Effect::LeaseRevoked { id }])
+        })
     }
 
     fn alarm(&self, request: &AlarmRequest) -> Applied {
         // The numbers of our own kinds mean nothing in etcd.
-        let is_known = |kind: &AlarmKind| matches!(kind, AlarmKind::NoSpace | AlarmKind::Corrupt) || !self.state.is_etcd_mode();
+        let is_known = |kind: &AlarmKind| {
+            matches!(kind, AlarmKind::NoSpace | AlarmKind::Corrupt) || !self.state.is_etcd_mode()
+        };
         let kind = AlarmKind::from_number(request.alarm.cast_unsigned()).filter(is_known);
         let may_exclude = self.may_exclude(request.member_id);
         let mut alarms = self.state.alarms.write();
@@ -439,10 +640,15 @@ impl Applier {
         let member = request.member_id;
         let mut effects = Vec::new();
         let raised = match (request.action(), kind) {
-            (AlarmAction::Get, kind) => {
-                alarms.iter().filter(|(raised, _)| kind.is_none_or(|kind| kind.public_type() == raised.public_type())).collect()
-            }
-            (AlarmAction::Activate, Some(AlarmKind::Damaged | AlarmKind::RepairRequested)) if !may_exclude => {
+            (AlarmAction::Get, kind) => alarms
+                .iter()
+                .filter(|(raised, _)| {
+                    kind.is_none_or(|kind| kind.public_type() == raised.public_type())
+                })
+                .collect(),
+            (AlarmAction::Activate, Some(AlarmKind::Damaged | AlarmKind::RepairRequested))
+                if !may_exclude =>
+            {
                 return Applied::refused(Refusal::TooManyDamaged);
             }
             (AlarmAction::Activate, Some(kind)) => {
@@ -459,21 +665,32 @@ impl Applier {
             }
             (AlarmAction::Activate | AlarmAction::Deactivate, None) => Vec::new(),
         };
-        Applied::done(Reply::Alarms { revision: self.state.store.current_revision(), raised }, effects)
+        Applied::done(
+            Reply::Alarms {
+                revision: self.state.store.current_revision(),
+                raised,
+            },
+            effects,
+        )
     }
 
     /// Whether the undamaged voters are a quorum without this member.
     fn may_exclude(&self, member: u64) -> bool {
         let (configuration, alarms) = (&self.applied.configuration, self.state.alarms.read());
-        let others = configuration.voters.iter().filter(|id| **id != member && !alarms.has(AlarmKind::Damaged, **id));
+        let others = configuration
+            .voters
+            .iter()
+            .filter(|id| **id != member && !alarms.has(AlarmKind::Damaged, **id));
         configuration.has(member) && others.count() >= quorum(configuration.voters.len())
     }
 
     /// Applies a membership change. If it is refused, the configuration stays the same.
     fn conf_change(&mut self, entry: &Committed) -> Result<Applied, Fault> {
-        let mut change = MemberChange::from_context(&entry.data).ok_or(Fault::NoMember(entry.index))?;
+        let mut change =
+            MemberChange::from_context(&entry.data).ok_or(Fault::NoMember(entry.index))?;
         if !change.etcd_data.is_empty() {
-            // A member that joins may get the whole log of a converted cluster instead of a snapshot.
+            // A member that joins may get the whole log of a converted cluster instead of a
+            // snapshot.
             if entry.index == 1 {
                 self.state.enter_etcd_mode(&Membership::default());
             }
@@ -501,7 +718,10 @@ impl Applier {
         if change.operation() != Operation::Remove {
             return Applied::done(Reply::Done, vec![Effect::MembersChanged]);
         }
-        self.state.alarms.write().disarm(AlarmKind::Damaged, member, &generation);
+        self.state
+            .alarms
+            .write()
+            .disarm(AlarmKind::Damaged, member, &generation);
         Applied::done(Reply::Done, vec![Effect::MemberRemoved { member }])
     }
 }
@@ -512,16 +732,41 @@ impl Applied {
     }
 
     fn refused(refusal: Refusal) -> Self {
-        Self { id: 0, operation: None, outcome: Err(refusal), read_bytes: 0, changes: None, effects: Vec::new() }
+        Self {
+            id: 0,
+            operation: None,
+            outcome: Err(refusal),
+            read_bytes: 0,
+            changes: None,
+            effects: Vec::new(),
+        }
     }
 
     fn op(reply: OpReply, reads: &Reads, changes: Option<RevisionChanges>) -> Self {
-        let reply = if reads.is_incomplete() { Reply::OpTooLarge(reply) } else { Reply::Op(reply) };
-        Self { id: 0, operation: None, outcome: Ok(reply), read_bytes: reads.bytes(), changes, effects: Vec::new() }
+        let reply = if reads.is_incomplete() {
+            Reply::OpTooLarge(reply)
+        } else {
+            Reply::Op(reply)
+        };
+        Self {
+            id: 0,
+            operation: None,
+            outcome: Ok(reply),
+            read_bytes: reads.bytes(),
+            changes,
+            effects: Vec::new(),
+        }
     }
 
     fn done(reply: Reply, effects: Vec<Effect>) -> Self {
-        Self { id: 0, operation: None, outcome: Ok(reply), read_bytes: 0, changes: None, effects }
+        Self {
+            id: 0,
+            operation: None,
+            outcome: Ok(reply),
+            read_bytes: 0,
+            changes: None,
+            effects,
+        }
     }
 }
 
@@ -535,8 +780,12 @@ pub fn encode_applied(applied: &AppliedState) -> Vec<u8> {
 /// # Errors
 /// If the backend can't be read or the row is damaged.
 pub fn read_applied(disk: &dyn DurableRead) -> Result<AppliedState, BackendError> {
-    let Some(bytes) = disk.get(Table::Meta, meta::APPLIED)? else { return Ok(AppliedState::default()) };
-    let stored = peer::Snapshot::decode(bytes)
-        .map_err(|_| BackendError::Damaged { table: Table::Meta.name(), key: meta::APPLIED.to_vec() })?;
+    let Some(bytes) = disk.get(Table::Meta, meta::APPLIED)? else {
+        return Ok(AppliedState::default());
+    };
+    let stored = peer::Snapshot::decode(bytes).map_err(|_| BackendError::Damaged {
+        table: Table::Meta.name(),
+        key: meta::APPLIED.to_vec(),
+    })?;
     Ok(stored.into())
 }

@@ -9,15 +9,19 @@ use bytes::{Buf, Bytes};
 use prost::{
     DecodeError, Message,
     encoding::{
-        DecodeContext, WireType, decode_key, decode_varint, encode_key, encode_varint, encoded_len_varint, key_len, skip_field,
+        DecodeContext, WireType, decode_key, decode_varint, encode_key, encode_varint,
+        encoded_len_varint, key_len, skip_field,
     },
 };
 use quorate_proto::{
     etcdserverpb::{
-        AlarmRequest, CompactionRequest, Compare, DeleteRangeRequest, LeaseCheckpointRequest, LeaseGrantRequest,
-        LeaseRevokeRequest, MemberUpdateRequest, PutRequest, RequestHeader, RequestOp, TxnRequest, request_op::Request,
+        AlarmRequest, CompactionRequest, Compare, DeleteRangeRequest, LeaseCheckpointRequest,
+        LeaseGrantRequest, LeaseRevokeRequest, MemberUpdateRequest, PutRequest, RequestHeader,
+        RequestOp, TxnRequest, request_op::Request,
     },
-    membershippb::{ClusterMemberAttrSetRequest, ClusterVersionSetRequest, DowngradeInfoSetRequest},
+    membershippb::{
+        ClusterMemberAttrSetRequest, ClusterVersionSetRequest, DowngradeInfoSetRequest,
+    },
     storage::WriteTreeRequest,
 };
 
@@ -120,11 +124,14 @@ impl Command {
     /// Whether it is such a put, or a transaction with one in any branch, at any depth.
     pub(crate) fn has_put(&self, matches: fn(&PutRequest) -> bool) -> bool {
         fn in_txn(txn: &TxnRequest, matches: fn(&PutRequest) -> bool) -> bool {
-            txn.success.iter().chain(&txn.failure).any(|op| match &op.request {
-                Some(Request::RequestPut(put)) => matches(put),
-                Some(Request::RequestTxn(nested)) => in_txn(nested, matches),
-                _ => false,
-            })
+            txn.success
+                .iter()
+                .chain(&txn.failure)
+                .any(|op| match &op.request {
+                    Some(Request::RequestPut(put)) => matches(put),
+                    Some(Request::RequestTxn(nested)) => in_txn(nested, matches),
+                    _ => false,
+                })
         }
         match self {
             Self::Put(put) => matches(put),
@@ -195,7 +202,10 @@ impl Command {
         Ok(Some(match tag {
             4 => Self::Put(PutRequest::decode(body)?),
             5 => Self::DeleteRange(DeleteRangeRequest::decode(body)?),
-            6 => Self::Txn(TxnRequest::decode(body.clone()).or_else(|_| decode_deep_txn(body, NESTED_TXNS_MAX))?),
+            6 => Self::Txn(
+                TxnRequest::decode(body.clone())
+                    .or_else(|_| decode_deep_txn(body, NESTED_TXNS_MAX))?,
+            ),
             7 => Self::Compact(CompactionRequest::decode(body)?),
             8 => Self::LeaseGrant(LeaseGrantRequest::decode(body)?),
             9 => Self::LeaseRevoke(LeaseRevokeRequest::decode(body)?),
@@ -240,12 +250,23 @@ fn decode_deep_txn(body: Bytes, levels: usize) -> Result<TxnRequest, DecodeError
         txn: Option<Bytes>,
     }
     let decode = |op: Bytes| match Op::decode(op.clone())?.txn.filter(|_| levels > 0) {
-        Some(nested) => Ok(RequestOp { request: Some(Request::RequestTxn(decode_deep_txn(nested, levels - 1)?)) }),
+        Some(nested) => Ok(RequestOp {
+            request: Some(Request::RequestTxn(decode_deep_txn(nested, levels - 1)?)),
+        }),
         None => RequestOp::decode(op),
     };
-    let Txn { compare, success, failure } = Txn::decode(body)?;
-    let [success, failure] = [success, failure].map(|ops| ops.into_iter().map(decode).collect::<Result<_, _>>());
-    Ok(TxnRequest { compare, success: success?, failure: failure? })
+    let Txn {
+        compare,
+        success,
+        failure,
+    } = Txn::decode(body)?;
+    let [success, failure] =
+        [success, failure].map(|ops| ops.into_iter().map(decode).collect::<Result<_, _>>());
+    Ok(TxnRequest {
+        compare,
+        success: success?,
+        failure: failure?,
+    })
 }
 
 fn auth_tag(command: &AuthCommand) -> u32 {
@@ -328,11 +349,19 @@ impl Proposal {
         Self::prepare(self.author.clone(), &self.command)(self.id)
     }
 
-    /// Encodes a proposal whose id is not known yet. The result adds the id, without copying the command.
+    /// Encodes a proposal whose id is not known yet. The result adds the id, without copying the
+    /// command.
     pub fn prepare(author: Author, command: &Command) -> impl FnOnce(u64) -> Bytes + use<> {
         let framed = |tag, len: usize| key_len(tag) + encoded_len_varint(len as u64) + len;
-        let mut header = RequestHeader { id: u64::MAX, username: author.user, auth_revision: author.revision };
-        let (header_max, body_len) = (framed(TAG_HEADER, Message::encoded_len(&header)), command.body_len());
+        let mut header = RequestHeader {
+            id: u64::MAX,
+            username: author.user,
+            auth_revision: author.revision,
+        };
+        let (header_max, body_len) = (
+            framed(TAG_HEADER, Message::encoded_len(&header)),
+            command.body_len(),
+        );
         let mut out = Vec::with_capacity(header_max + framed(command.tag(), body_len));
         out.resize(header_max, 0);
         encode_key(command.tag(), WireType::LengthDelimited, &mut out);
@@ -341,7 +370,11 @@ impl Proposal {
         move |id| {
             header.id = id;
             let unused = header_max - framed(TAG_HEADER, Message::encoded_len(&header));
-            prost::encoding::message::encode(TAG_HEADER, &header, &mut &mut out[unused..header_max]);
+            prost::encoding::message::encode(
+                TAG_HEADER,
+                &header,
+                &mut &mut out[unused..header_max],
+            );
             let mut out = Bytes::from(out);
             out.advance(unused);
             out
@@ -367,14 +400,19 @@ impl Proposal {
     /// entry must not be skipped then, since other members may have applied it.
     pub fn decode(mut bytes: Bytes) -> Result<Self, UnknownCommand> {
         if let Some(request) = V2Request::of(&bytes) {
-            return Ok(Self { id: 0, author: Author::default(), command: request.command() });
+            return Ok(Self {
+                id: 0,
+                author: Author::default(),
+                command: request.command(),
+            });
         }
         let damaged = |error: DecodeError| UnknownCommand(error.to_string());
         let (mut header, mut command) = (RequestHeader::default(), None);
         while !bytes.is_empty() {
             let (tag, wire_type) = decode_key(&mut bytes).map_err(damaged)?;
             if wire_type != WireType::LengthDelimited {
-                skip_field(wire_type, tag, &mut bytes, DecodeContext::default()).map_err(damaged)?;
+                skip_field(wire_type, tag, &mut bytes, DecodeContext::default())
+                    .map_err(damaged)?;
                 continue;
             }
             let len = decode_varint(&mut bytes).map_err(damaged)? as usize;
@@ -385,12 +423,23 @@ impl Proposal {
             if tag == TAG_HEADER {
                 header = RequestHeader::decode(body).map_err(damaged)?;
             } else {
-                command = Command::decode_body(tag, body).map_err(damaged)?.or(command);
+                command = Command::decode_body(tag, body)
+                    .map_err(damaged)?
+                    .or(command);
             }
         }
-        let command = command.ok_or_else(|| UnknownCommand("an operation that this version does not know".into()))?;
-        let RequestHeader { id, username: user, auth_revision: revision } = header;
-        Ok(Self { id, author: Author { user, revision }, command })
+        let command = command
+            .ok_or_else(|| UnknownCommand("an operation that this version does not know".into()))?;
+        let RequestHeader {
+            id,
+            username: user,
+            auth_revision: revision,
+        } = header;
+        Ok(Self {
+            id,
+            author: Author { user, revision },
+            command,
+        })
     }
 }
 
@@ -401,20 +450,37 @@ pub struct UnknownCommand(String);
 
 #[cfg(test)]
 mod tests {
-    use quorate_proto::etcdserverpb::{AuthRoleAddRequest, Compare, InternalRaftRequest, LeaseCheckpoint, RequestOp};
+    use quorate_proto::etcdserverpb::{
+        AuthRoleAddRequest, Compare, InternalRaftRequest, LeaseCheckpoint, RequestOp,
+    };
 
     use super::*;
     use quorate_testing::mangle::never_panics;
 
     #[test]
     fn the_encoding_is_that_of_the_internal_raft_request() {
-        let put = PutRequest { key: "k".into(), value: "v".into(), lease: 5, ..PutRequest::default() };
-        let author = Author { user: "u".into(), revision: 7 };
-        let proposal = Proposal { id: u64::MAX, author, command: Command::Put(put.clone()) };
+        let put = PutRequest {
+            key: "k".into(),
+            value: "v".into(),
+            lease: 5,
+            ..PutRequest::default()
+        };
+        let author = Author {
+            user: "u".into(),
+            revision: 7,
+        };
+        let proposal = Proposal {
+            id: u64::MAX,
+            author,
+            command: Command::Put(put.clone()),
+        };
         let bytes = proposal.encode();
         let theirs = InternalRaftRequest::decode(bytes.clone()).unwrap();
         let header = theirs.header.unwrap();
-        assert_eq!((header.id, header.username.as_str(), header.auth_revision), (u64::MAX, "u", 7));
+        assert_eq!(
+            (header.id, header.username.as_str(), header.auth_revision),
+            (u64::MAX, "u", 7)
+        );
         assert_eq!(theirs.put.unwrap(), put);
         assert_eq!(Proposal::id_of(&bytes), Some(u64::MAX));
         assert_eq!(Proposal::decode(bytes).unwrap(), proposal);
@@ -424,8 +490,15 @@ mod tests {
     fn headers_of_any_length_leave_no_gap() {
         for id in (0..64).map(|bit| 1 << bit).chain([0]) {
             for name_bytes in 0..130 {
-                let author = Author { user: "u".repeat(name_bytes), revision: 7 };
-                let proposal = Proposal { id, author, command: Command::LeaseRevoke(LeaseRevokeRequest { id: 5 }) };
+                let author = Author {
+                    user: "u".repeat(name_bytes),
+                    revision: 7,
+                };
+                let proposal = Proposal {
+                    id,
+                    author,
+                    command: Command::LeaseRevoke(LeaseRevokeRequest { id: 5 }),
+                };
                 assert_eq!(Proposal::decode(proposal.encode()).unwrap(), proposal);
             }
         }
@@ -441,23 +514,57 @@ mod tests {
     /// A decoded proposal must be equal after it is encoded and decoded again.
     #[test]
     fn mangled_entries_never_panic() {
-        let range = RequestOp { request: Some(Request::RequestDeleteRange(DeleteRangeRequest::default())) };
+        let range = RequestOp {
+            request: Some(Request::RequestDeleteRange(DeleteRangeRequest::default())),
+        };
         let txn = TxnRequest {
-            compare: vec![Compare { key: "k".into(), ..Compare::default() }],
+            compare: vec![Compare {
+                key: "k".into(),
+                ..Compare::default()
+            }],
             success: vec![range],
             failure: vec![],
         };
-        let lease = LeaseCheckpoint { id: 7, remaining_ttl: 60 };
+        let lease = LeaseCheckpoint {
+            id: 7,
+            remaining_ttl: 60,
+        };
         let good: Vec<_> = [
-            Command::Put(PutRequest { key: "k".into(), value: "v".into(), lease: 5, ..PutRequest::default() }),
+            Command::Put(PutRequest {
+                key: "k".into(),
+                value: "v".into(),
+                lease: 5,
+                ..PutRequest::default()
+            }),
             Command::Txn(txn),
-            Command::Compact(CompactionRequest { revision: 9, physical: true }),
-            Command::LeaseCheckpoint(LeaseCheckpointRequest { checkpoints: vec![lease; 3] }),
-            Command::MemberUpdate(MemberUpdateRequest { id: 3, peer_ur_ls: vec!["http://a:1".into()] }),
-            Command::Auth(AuthCommand::RoleAdd(AuthRoleAddRequest { name: "r".into() })),
+            Command::Compact(CompactionRequest {
+                revision: 9,
+                physical: true,
+            }),
+            Command::LeaseCheckpoint(LeaseCheckpointRequest {
+                checkpoints: vec![lease; 3],
+            }),
+            Command::MemberUpdate(MemberUpdateRequest {
+                id: 3,
+                peer_ur_ls: vec!["http://a:1".into()],
+            }),
+            Command::Auth(AuthCommand::RoleAdd(AuthRoleAddRequest {
+                name: "r".into(),
+            })),
         ]
         .into_iter()
-        .map(|command| Proposal { id: 1, author: Author { user: "u".into(), revision: 2 }, command }.encode().to_vec())
+        .map(|command| {
+            Proposal {
+                id: 1,
+                author: Author {
+                    user: "u".into(),
+                    revision: 2,
+                },
+                command,
+            }
+            .encode()
+            .to_vec()
+        })
         .collect();
         never_panics(&good, |bytes| {
             if let Ok(proposal) = Proposal::decode(Bytes::copy_from_slice(bytes)) {

@@ -19,10 +19,18 @@ use crate::key_range::KeyRange;
 use quorate_storage::backend::Result;
 
 /// What may be read to evaluate compares one by one: a few milliseconds of work.
-const SEPARATE_LIMIT: RangeBudget = RangeBudget { keys_max: 50_000, bytes_max: 16 * 1024 * 1024 };
+const SEPARATE_LIMIT: RangeBudget = RangeBudget {
+    keys_max: 50_000,
+    bytes_max: 16 * 1024 * 1024,
+};
 
-const TARGETS: [CompareTarget; 5] =
-    [CompareTarget::Version, CompareTarget::Create, CompareTarget::Mod, CompareTarget::Value, CompareTarget::Lease];
+const TARGETS: [CompareTarget; 5] = [
+    CompareTarget::Version,
+    CompareTarget::Create,
+    CompareTarget::Mod,
+    CompareTarget::Value,
+    CompareTarget::Lease,
+];
 
 /// Evaluates the compares of one request.
 pub(crate) struct Compares<'a> {
@@ -35,7 +43,12 @@ pub(crate) struct Compares<'a> {
 
 impl<'a> Compares<'a> {
     pub(crate) fn new(view: &'a View, request: &'a TxnRequest) -> Self {
-        Self { view, request, budget: SEPARATE_LIMIT, swept: None }
+        Self {
+            view,
+            request,
+            budget: SEPARATE_LIMIT,
+            swept: None,
+        }
     }
 
     /// Whether all these compares hold. They belong to the request or to a nested transaction.
@@ -63,7 +76,9 @@ impl<'a> Compares<'a> {
             self.swept = Some(sweep(self.view, &all)?);
         }
         let swept = self.swept.as_ref().expect("set just above");
-        Ok(*swept.get(&ptr::from_ref(compare)).expect("the sweep was over all compares of the request"))
+        Ok(*swept
+            .get(&ptr::from_ref(compare))
+            .expect("the sweep was over all compares of the request"))
     }
 }
 
@@ -82,10 +97,17 @@ fn add_all<'a>(request: &'a TxnRequest, all: &mut Vec<&'a Compare>) {
 /// even if it tests for inequality.
 ///
 /// Source: etcd 3.7, `server/etcdserver/txn/txn.go`.
-fn holds_within(view: &View, compare: &Compare, target: CompareTarget, budget: &mut RangeBudget) -> Result<Option<bool>> {
+fn holds_within(
+    view: &View,
+    compare: &Compare,
+    target: CompareTarget,
+    budget: &mut RangeBudget,
+) -> Result<Option<bool>> {
     let wanted = wanted(compare, target);
     let holds_for = |found: &Found, bytes_left: &mut RangeBudget| {
-        let (holds, bytes) = with_value(view, found, target, |held| (result_holds(compare, held.cmp(&wanted)), held.len()))?;
+        let (holds, bytes) = with_value(view, found, target, |held| {
+            (result_holds(compare, held.cmp(&wanted)), held.len())
+        })?;
         Ok(bytes_left.take_bytes(bytes).then_some(holds))
     };
     let range = KeyRange::new(&compare.key, &compare.range_end);
@@ -110,7 +132,8 @@ fn holds_within(view: &View, compare: &Compare, target: CompareTarget, budget: &
 }
 
 fn holds_without_keys(compare: &Compare, target: CompareTarget) -> bool {
-    target != CompareTarget::Value && result_holds(compare, sortable(0)[..].cmp(&wanted(compare, target)))
+    target != CompareTarget::Value
+        && result_holds(compare, sortable(0)[..].cmp(&wanted(compare, target)))
 }
 
 /// Whether the order of stored and wanted value satisfies a compare. An unknown operator is always
@@ -146,9 +169,19 @@ fn wanted(compare: &Compare, target: CompareTarget) -> Cow<'_, [u8]> {
 }
 
 /// Calls `take` with the key's value for this target, in the same encoding.
-fn with_value<T>(view: &View, found: &Found, target: CompareTarget, take: impl FnOnce(&[u8]) -> T) -> Result<T> {
+fn with_value<T>(
+    view: &View,
+    found: &Found,
+    target: CompareTarget,
+    take: impl FnOnce(&[u8]) -> T,
+) -> Result<T> {
     let int = match target {
-        CompareTarget::Value => return Ok(take(value_of(&view.record_in_place(found)?, found.revision)?)),
+        CompareTarget::Value => {
+            return Ok(take(value_of(
+                &view.record_in_place(found)?,
+                found.revision,
+            )?));
+        }
         CompareTarget::Version => found.version.version,
         CompareTarget::Create => found.version.create,
         CompareTarget::Mod => found.revision.main,
@@ -163,18 +196,31 @@ fn with_value<T>(view: &View, found: &Found, target: CompareTarget, take: impl F
 /// segments. For each segment and target it records the lowest and highest value of its keys, and
 /// which wanted values occur. That is enough to evaluate every compare.
 fn sweep(view: &View, compares: &[&Compare]) -> Result<HashMap<*const Compare, bool>> {
-    let ranges: Vec<(Bytes, Option<Bytes>)> = compares.iter().map(|compare| interval(compare)).collect();
-    let mut starts: Vec<&Bytes> = ranges.iter().flat_map(|(start, end)| std::iter::once(start).chain(end)).collect();
+    let ranges: Vec<(Bytes, Option<Bytes>)> =
+        compares.iter().map(|compare| interval(compare)).collect();
+    let mut starts: Vec<&Bytes> = ranges
+        .iter()
+        .flat_map(|(start, end)| std::iter::once(start).chain(end))
+        .collect();
     starts.sort_unstable();
     starts.dedup();
     let place = |key: &Bytes| starts.partition_point(|start| *start < key);
-    let rows: Vec<(usize, usize)> =
-        ranges.iter().map(|(start, end)| (place(start), end.as_ref().map_or(starts.len(), place))).collect();
+    let rows: Vec<(usize, usize)> = ranges
+        .iter()
+        .map(|(start, end)| (place(start), end.as_ref().map_or(starts.len(), place)))
+        .collect();
 
     let mut columns: Vec<Column<'_>> = Vec::new();
     for target in TARGETS {
-        let of_target = compares.iter().zip(&rows).filter(|(compare, _)| compare.target == target as i32);
-        columns.extend(Column::new(target, of_target.map(|(compare, row)| (*compare, *row)), starts.len()));
+        let of_target = compares
+            .iter()
+            .zip(&rows)
+            .filter(|(compare, _)| compare.target == target as i32);
+        columns.extend(Column::new(
+            target,
+            of_target.map(|(compare, row)| (*compare, *row)),
+            starts.len(),
+        ));
     }
     let is_needed = |segment: usize| columns.iter().any(|column| column.is_needed[segment]);
     let asked: Vec<bool> = (0..starts.len()).map(is_needed).collect();
@@ -186,13 +232,18 @@ fn sweep(view: &View, compares: &[&Compare]) -> Result<HashMap<*const Compare, b
         }
         let behind = (segment..starts.len()).find(|at| !asked[*at]);
         let start = starts[segment].clone();
-        let range = behind.map_or(KeyRange::From(start.clone()), |end| KeyRange::Between(start, starts[end].clone()));
+        let range = behind.map_or(KeyRange::From(start.clone()), |end| {
+            KeyRange::Between(start, starts[end].clone())
+        });
         let mut scan = view.scan(&range)?;
         while let Some((key, found)) = scan.next_key()? {
             while starts.get(segment + 1).is_some_and(|next| ***next <= *key) {
                 segment += 1;
             }
-            for column in columns.iter_mut().filter(|column| column.is_needed[segment]) {
+            for column in columns
+                .iter_mut()
+                .filter(|column| column.is_needed[segment])
+            {
                 with_value(view, found, column.target, |held| column.add(segment, held))?;
             }
         }
@@ -202,7 +253,11 @@ fn sweep(view: &View, compares: &[&Compare]) -> Result<HashMap<*const Compare, b
     let mut verdicts = HashMap::with_capacity(compares.len());
     for column in &mut columns {
         column.join();
-        for (compare, row) in compares.iter().zip(&rows).filter(|(compare, _)| compare.target == column.target as i32) {
+        for (compare, row) in compares
+            .iter()
+            .zip(&rows)
+            .filter(|(compare, _)| compare.target == column.target as i32)
+        {
             verdicts.insert(ptr::from_ref(*compare), column.holds(compare, *row));
         }
     }
@@ -301,7 +356,10 @@ impl<'a> Column<'a> {
 
     /// Whether a compare holds for all keys of the segments `[from, to)`.
     fn holds(&self, compare: &Compare, (from, to): (usize, usize)) -> bool {
-        let (mut left, mut right) = (from + self.extremes.len() / 2, to.max(from) + self.extremes.len() / 2);
+        let (mut left, mut right) = (
+            from + self.extremes.len() / 2,
+            to.max(from) + self.extremes.len() / 2,
+        );
         let mut extremes = Self::NOTHING;
         while left < right {
             if left % 2 == 1 {
@@ -324,7 +382,9 @@ impl<'a> Column<'a> {
             Ok(CompareResult::Equal) => lowest == rank && highest == rank,
             Ok(CompareResult::NotEqual) => {
                 let equal = &self.equal[rank / 2];
-                equal.get(equal.partition_point(|segment| *segment < from)).is_none_or(|segment| *segment >= to)
+                equal
+                    .get(equal.partition_point(|segment| *segment < from))
+                    .is_none_or(|segment| *segment >= to)
             }
             Ok(CompareResult::Greater) => lowest > rank,
             Ok(CompareResult::Less) => highest < rank,
@@ -346,7 +406,10 @@ mod tests {
 
     /// A store in which some keys have several versions, and some are deleted.
     fn store() -> MvccStore {
-        let store = MvccStore::open(Arc::new(Backend::open(Arc::new(MemoryStore::default())).unwrap())).unwrap();
+        let store = MvccStore::open(Arc::new(
+            Backend::open(Arc::new(MemoryStore::default())).unwrap(),
+        ))
+        .unwrap();
         for (at, key) in KEYS.iter().chain(&["b", "c", "f", "b"]).enumerate() {
             let mut disk = WriterDisk::default();
             let mut txn = WriteTxn::begin(&store, &mut disk);
@@ -382,7 +445,13 @@ mod tests {
                     };
                     for result in 0..=4 {
                         let (key, range_end) = (key.into(), range_end.into());
-                        all.push(Compare { key, range_end, target, result, target_union: union.clone() });
+                        all.push(Compare {
+                            key,
+                            range_end,
+                            target,
+                            result,
+                            target_union: union.clone(),
+                        });
                     }
                 }
             }
@@ -394,10 +463,22 @@ mod tests {
     fn a_sweep_gives_the_same_results_as_separate_compares() {
         let (store, all) = (store(), compares());
         let view = View::new(store.backend().state(), store.current_revision());
-        let request = TxnRequest { compare: all.clone(), ..TxnRequest::default() };
-        let mut alone = Compares { budget: RangeBudget::UNLIMITED, ..Compares::new(&view, &request) };
-        let none = RangeBudget { keys_max: 0, bytes_max: 0 };
-        let mut together = Compares { budget: none, ..Compares::new(&view, &request) };
+        let request = TxnRequest {
+            compare: all.clone(),
+            ..TxnRequest::default()
+        };
+        let mut alone = Compares {
+            budget: RangeBudget::UNLIMITED,
+            ..Compares::new(&view, &request)
+        };
+        let none = RangeBudget {
+            keys_max: 0,
+            bytes_max: 0,
+        };
+        let mut together = Compares {
+            budget: none,
+            ..Compares::new(&view, &request)
+        };
         let mut held = 0;
         for compare in &request.compare {
             let holds = alone.holds(compare).unwrap();
@@ -405,7 +486,11 @@ mod tests {
             held += usize::from(holds);
         }
         assert!(alone.swept.is_none() && together.swept.is_some());
-        assert!(held > all.len() / 5 && held < all.len() * 4 / 5, "{held} of {}", all.len());
+        assert!(
+            held > all.len() / 5 && held < all.len() * 4 / 5,
+            "{held} of {}",
+            all.len()
+        );
     }
 
     /// One by one, these compares would take hundreds of millions of steps on every member.
@@ -413,7 +498,10 @@ mod tests {
     fn many_compares_of_many_keys_read_each_key_a_few_times() {
         const COMPARES: usize = 30_000;
         const KEYS: usize = 30_000;
-        let store = MvccStore::open(Arc::new(Backend::open(Arc::new(MemoryStore::default())).unwrap())).unwrap();
+        let store = MvccStore::open(Arc::new(
+            Backend::open(Arc::new(MemoryStore::default())).unwrap(),
+        ))
+        .unwrap();
         let mut disk = WriterDisk::default();
         let mut txn = WriteTxn::begin(&store, &mut disk);
         for at in 0..KEYS {
@@ -422,12 +510,19 @@ mod tests {
         txn.end();
         let mut all = Vec::new();
         for at in 0..COMPARES {
-            let mut compare = Compare { key: format!("{at:05}").into(), range_end: "\0".into(), ..Compare::default() };
+            let mut compare = Compare {
+                key: format!("{at:05}").into(),
+                range_end: "\0".into(),
+                ..Compare::default()
+            };
             compare.set_target(CompareTarget::Value);
             compare.target_union = Some(TargetUnion::Value("v".into()));
             all.push(compare);
         }
-        let request = TxnRequest { compare: all, ..TxnRequest::default() };
+        let request = TxnRequest {
+            compare: all,
+            ..TxnRequest::default()
+        };
         let view = View::new(store.backend().state(), store.current_revision());
         let mut compares = Compares::new(&view, &request);
         assert!(compares.hold(&request.compare).unwrap());

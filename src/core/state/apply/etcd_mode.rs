@@ -13,10 +13,13 @@
 //! | alarm of a kind that etcd lacks | has no effect |
 //! | password in plain text, from etcd 3.4 | is hashed when it is applied |
 //!
-//! Source: etcd 3.5 to 3.7, `applyEntryNormal` and `applyConfChange` in `server/etcdserver/server.go`.
+//! Source: etcd 3.5 to 3.7, `applyEntryNormal` and `applyConfChange` in
+//! `server/etcdserver/server.go`.
 
 use base64::{Engine, prelude::BASE64_STANDARD};
-use quorate_proto::etcdserverpb::{AlarmType, LeaseRevokeRequest, RequestOp, TxnRequest, request_op::Request};
+use quorate_proto::etcdserverpb::{
+    AlarmType, LeaseRevokeRequest, RequestOp, TxnRequest, request_op::Request,
+};
 
 use super::{Command, OpReply, Reply, SharedState};
 use crate::{
@@ -36,25 +39,39 @@ pub struct EtcdSettings {
 
 impl Default for EtcdSettings {
     fn default() -> Self {
-        Self { lease_ttl_secs_min: 2, learners_max: 1 }
+        Self {
+            lease_ttl_secs_min: 2,
+            learners_max: 1,
+        }
     }
 }
 
 impl SharedState {
-    /// Gives a command the form in which etcd proposes it, or refuses it with [`Refusal::EtcdMode`].
-    /// Every proposal in etcd mode passes here.
-    pub fn adapt_to_etcd(&self, author: &mut Author, command: &mut Command) -> Result<Option<NestedRanges>, Refusal> {
+    /// Gives a command the form in which etcd proposes it, or refuses it with
+    /// [`Refusal::EtcdMode`]. Every proposal in etcd mode passes here.
+    pub fn adapt_to_etcd(
+        &self,
+        author: &mut Author,
+        command: &mut Command,
+    ) -> Result<Option<NestedRanges>, Refusal> {
         match command {
             Command::Txn(txn) if self.members.read().is_before("3.7") => {
                 return Ok(Some(NestedRanges::nest(txn, self.auth.is_enabled())));
             }
             Command::LeaseExpire(expiry) => {
-                *author = Author { user: ROOT.to_owned(), revision: self.auth.revision() };
+                *author = Author {
+                    user: ROOT.to_owned(),
+                    revision: self.auth.revision(),
+                };
                 *command = Command::LeaseRevoke(LeaseRevokeRequest { id: expiry.id });
             }
             _ => {}
         }
-        if command.is_known_to_etcd() || *command == Command::EndEtcdMode { Ok(None) } else { Err(Refusal::EtcdMode) }
+        if command.is_known_to_etcd() || *command == Command::EndEtcdMode {
+            Ok(None)
+        } else {
+            Err(Refusal::EtcdMode)
+        }
     }
 }
 
@@ -63,7 +80,10 @@ impl Command {
     pub fn is_known_to_etcd(&self) -> bool {
         match self {
             Self::Alarm(request) => AlarmType::try_from(request.alarm).is_ok(),
-            Self::Auth(change) => !matches!(change, AuthCommand::TokenIssue(_) | AuthCommand::TokenRenew(_)),
+            Self::Auth(change) => !matches!(
+                change,
+                AuthCommand::TokenIssue(_) | AuthCommand::TokenRenew(_)
+            ),
             _ => matches!(self.tag(), 4..=11 | 1013 | 1300..=1302),
         }
     }
@@ -74,7 +94,11 @@ impl Command {
         let others = |ops: &[RequestOp]| ops.iter().filter(|op| !is_range(op)).cloned().collect();
         let has_ranges = txn.success.iter().chain(&txn.failure).any(is_range);
         has_ranges.then(|| {
-            Self::Txn(TxnRequest { compare: txn.compare.clone(), success: others(&txn.success), failure: others(&txn.failure) })
+            Self::Txn(TxnRequest {
+                compare: txn.compare.clone(),
+                success: others(&txn.success),
+                failure: others(&txn.failure),
+            })
         })
     }
 
@@ -83,12 +107,15 @@ impl Command {
     pub(super) fn hash_password(&mut self, request: u64, index: u64) {
         let (password, hash) = match self {
             Self::Auth(AuthCommand::UserAdd(user)) => (&user.password, &mut user.hashed_password),
-            Self::Auth(AuthCommand::UserChangePassword(user)) => (&user.password, &mut user.hashed_password),
+            Self::Auth(AuthCommand::UserChangePassword(user)) => {
+                (&user.password, &mut user.hashed_password)
+            }
             _ => return,
         };
         if !password.is_empty() && hash.is_empty() {
             let salt = (u128::from(request) << 64 | u128::from(index)).to_le_bytes();
-            let hashed = bcrypt::hash_with_salt(password, BCRYPT_COST, salt).expect("the cost is valid");
+            let hashed =
+                bcrypt::hash_with_salt(password, BCRYPT_COST, salt).expect("the cost is valid");
             *hash = BASE64_STANDARD.encode(hashed.format_for_version(bcrypt::Version::TwoA));
         }
     }
@@ -101,12 +128,13 @@ fn is_range(op: &RequestOp) -> bool {
 /// The positions of the ranges that were put into nested transactions, in each branch.
 ///
 /// If an outer range is refused, etcd 3.5 and 3.6 report that to the client, but all other members
-/// apply the writes (etcd's issue 18667). If a nested range is refused, all members refuse the whole
-/// transaction. So a member in etcd mode nests the ranges before it proposes them.
+/// apply the writes (etcd's issue 18667). If a nested range is refused, all members refuse the
+/// whole transaction. So a member in etcd mode nests the ranges before it proposes them.
 pub struct NestedRanges([Vec<usize>; 2]);
 
 impl NestedRanges {
-    /// Nests the ranges that may be refused: those at a revision, and all if permissions are checked.
+    /// Nests the ranges that may be refused: those at a revision, and all if permissions are
+    /// checked.
     fn nest(txn: &mut TxnRequest, checks_permissions: bool) -> Self {
         Self([&mut txn.failure, &mut txn.success].map(|ops| {
             let may_be_refused =
@@ -122,7 +150,9 @@ impl NestedRanges {
 
     /// Turns the reply into that of the original transaction.
     pub fn unnest(&self, reply: &mut Reply) {
-        let Reply::Op(OpReply::Txn(txn)) = reply else { return };
+        let Reply::Op(OpReply::Txn(txn)) = reply else {
+            return;
+        };
         for at in &self.0[usize::from(txn.succeeded)] {
             if let Some(OpReply::Txn(inner)) = txn.replies.get_mut(*at)
                 && let Some(range) = inner.replies.pop()

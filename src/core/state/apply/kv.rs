@@ -49,7 +49,11 @@ pub fn range_options(request: &RangeRequest) -> RangeOptions {
 /// [`Refusal::LeaseNotFound`] for an unknown lease, and otherwise with [`Refusal::KeyNotFound`] if
 /// it keeps the value or lease of a key that does not exist. Source: etcd 3.7,
 /// `server/etcdserver/txn/put.go`.
-pub(crate) fn check_put(txn: &WriteTxn<'_>, lessor: &Lessor, put: &PutRequest) -> Result<std::result::Result<(), Refusal>> {
+pub(crate) fn check_put(
+    txn: &WriteTxn<'_>,
+    lessor: &Lessor,
+    put: &PutRequest,
+) -> Result<std::result::Result<(), Refusal>> {
     if put.lease != 0 && lessor.get(put.lease).is_none() {
         return Ok(Err(Refusal::LeaseNotFound));
     }
@@ -65,7 +69,12 @@ pub(crate) fn planned_write(put: &PutRequest) -> Option<(Bytes, Option<usize>)> 
 }
 
 /// Puts a key. [`check_put`] must have succeeded.
-pub(crate) fn put(txn: &mut WriteTxn<'_>, lessor: &mut Lessor, put: &PutRequest, reads: &mut Reads) -> Result<PutReply> {
+pub(crate) fn put(
+    txn: &mut WriteTxn<'_>,
+    lessor: &mut Lessor,
+    put: &PutRequest,
+    reads: &mut Reads,
+) -> Result<PutReply> {
     let before = txn.get(&put.key)?;
     let mut value = put.value.clone();
     let mut previous = None;
@@ -78,7 +87,11 @@ pub(crate) fn put(txn: &mut WriteTxn<'_>, lessor: &mut Lessor, put: &PutRequest,
         }
     }
     let old_lease = before.as_ref().map_or(0, |found| found.version.lease);
-    let lease = if put.ignore_lease { old_lease } else { put.lease };
+    let lease = if put.ignore_lease {
+        old_lease
+    } else {
+        put.lease
+    };
     let revision = txn.put(&put.key, &value, lease, before.as_ref());
     if old_lease != 0 || lease != 0 {
         let generation = txn.generation();
@@ -89,7 +102,10 @@ pub(crate) fn put(txn: &mut WriteTxn<'_>, lessor: &mut Lessor, put: &PutRequest,
             lessor.attach(lease, &put.key, revision, generation);
         }
     }
-    Ok(PutReply { revision: revision.main, previous })
+    Ok(PutReply {
+        revision: revision.main,
+        previous,
+    })
 }
 
 /// Deletes all keys of the range, in key order.
@@ -100,22 +116,45 @@ pub(crate) fn delete_range(
     reads: &mut Reads,
 ) -> Result<DeleteReply> {
     let (mut previous, generation) = (Vec::new(), Arc::clone(txn.generation()));
-    let deleted = txn.delete_range(&KeyRange::new(&request.key, &request.range_end), |view, key, found| {
-        if request.prev_kv {
-            previous.extend(reads.record(view, found)?);
-        }
-        if found.version.lease != 0 {
-            lessor.detach(found.version.lease, key, &generation);
-        }
-        Ok(())
-    })?;
-    Ok(DeleteReply { revision: txn.revision(), deleted: deleted as i64, previous })
+    let deleted = txn.delete_range(
+        &KeyRange::new(&request.key, &request.range_end),
+        |view, key, found| {
+            if request.prev_kv {
+                previous.extend(reads.record(view, found)?);
+            }
+            if found.version.lease != 0 {
+                lessor.detach(found.version.lease, key, &generation);
+            }
+            Ok(())
+        },
+    )?;
+    Ok(DeleteReply {
+        revision: txn.revision(),
+        deleted: deleted as i64,
+        previous,
+    })
 }
 
 /// Reads a range at this point of a transaction, or at the requested revision.
-pub(crate) fn range(txn: &WriteTxn<'_>, request: &RangeRequest, reads: &mut Reads) -> Result<RangeReply> {
-    let view: View = if request.revision > 0 { txn.view_at(request.revision) } else { txn.view() };
-    let options = RangeOptions { keys_have_leases: reads.keys_have_leases, ..range_options(request) };
+pub(crate) fn range(
+    txn: &WriteTxn<'_>,
+    request: &RangeRequest,
+    reads: &mut Reads,
+) -> Result<RangeReply> {
+    let view: View = if request.revision > 0 {
+        txn.view_at(request.revision)
+    } else {
+        txn.view()
+    };
+    let options = RangeOptions {
+        keys_have_leases: reads.keys_have_leases,
+        ..range_options(request)
+    };
     let found = reads.range(&view, &options)?;
-    Ok(RangeReply { revision: txn.revision(), kvs: found.kvs, more: found.more, count: found.count })
+    Ok(RangeReply {
+        revision: txn.revision(),
+        kvs: found.kvs,
+        more: found.more,
+        count: found.count,
+    })
 }

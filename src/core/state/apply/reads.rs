@@ -23,13 +23,24 @@ pub struct Reads {
 
 impl Reads {
     /// Reads nothing, because no client of this member waits.
-    pub const NONE: Self = Self { left: None, is_incomplete: false, bytes: 0, keys_have_leases: false };
+    pub const NONE: Self = Self {
+        left: None,
+        is_incomplete: false,
+        bytes: 0,
+        keys_have_leases: false,
+    };
     /// Reads everything that the command requests.
     pub const ALL: Self = Self::within(RangeBudget::UNLIMITED);
 
-    /// Reads up to this limit. After that nothing more is read, and [`Self::is_incomplete`] returns true.
+    /// Reads up to this limit. After that nothing more is read, and [`Self::is_incomplete`] returns
+    /// true.
     pub const fn within(budget: RangeBudget) -> Self {
-        Self { left: Some(budget), is_incomplete: false, bytes: 0, keys_have_leases: false }
+        Self {
+            left: Some(budget),
+            is_incomplete: false,
+            bytes: 0,
+            keys_have_leases: false,
+        }
     }
 
     /// Whether requested data is missing because the limit was exceeded.
@@ -44,7 +55,9 @@ impl Reads {
 
     /// Runs a range. The result is empty if no client waits or the limit is exceeded.
     pub fn range(&mut self, view: &View, options: &RangeOptions) -> Result<RangeResult> {
-        let Some(budget) = &mut self.left else { return Ok(RangeResult::default()) };
+        let Some(budget) = &mut self.left else {
+            return Ok(RangeResult::default());
+        };
         match run_range_within(view, options, budget)? {
             Some(found) => {
                 self.bytes += found.kvs.frames().len();
@@ -59,7 +72,9 @@ impl Reads {
 
     /// Returns the record of a version. `None` if no client waits or the limit is exceeded.
     pub fn record(&mut self, view: &View, found: &Found) -> Result<Option<Bytes>> {
-        let Some(budget) = &mut self.left else { return Ok(None) };
+        let Some(budget) = &mut self.left else {
+            return Ok(None);
+        };
         let record = view.record(found)?;
         if budget.take_bytes(record.len()) {
             self.bytes += record.len();
@@ -71,7 +86,9 @@ impl Reads {
 
     /// Returns whether the reply may keep `bytes` that were read for the write itself.
     pub fn admit(&mut self, bytes: usize) -> bool {
-        let Some(budget) = &mut self.left else { return false };
+        let Some(budget) = &mut self.left else {
+            return false;
+        };
         if budget.take_bytes(bytes) {
             self.bytes += bytes;
             return true;

@@ -23,11 +23,30 @@ fn decode_row(bytes: &[u8]) -> Option<(Table, &[u8], &[u8])> {
 
 #[test]
 fn mangled_rows_are_loaded_or_reported_as_damaged() {
-    let user = authpb::User { name: "alice".into(), roles: vec!["reader".into()], ..Default::default() };
-    let role = authpb::Role { name: "reader".into(), key_permission: vec![authpb::Permission::default()] };
+    let user = authpb::User {
+        name: "alice".into(),
+        roles: vec!["reader".into()],
+        ..Default::default()
+    };
+    let role = authpb::Role {
+        name: "reader".into(),
+        key_permission: vec![authpb::Permission::default()],
+    };
     let good = [
-        encode_row(Table::Lease, &7i64.to_be_bytes(), &[60i64.to_le_bytes(), 60i64.to_le_bytes()].concat()),
-        encode_row(Table::Attach, &[&7i64.to_be_bytes()[..], &[0, 0, 0, 0, 0, 0, 0, 2, 0, 0, 0, 0]].concat(), b"key"),
+        encode_row(
+            Table::Lease,
+            &7i64.to_be_bytes(),
+            &[60i64.to_le_bytes(), 60i64.to_le_bytes()].concat(),
+        ),
+        encode_row(
+            Table::Attach,
+            &[
+                &7i64.to_be_bytes()[..],
+                &[0, 0, 0, 0, 0, 0, 0, 2, 0, 0, 0, 0],
+            ]
+            .concat(),
+            b"key",
+        ),
         encode_row(Table::Alarm, &[0, 0, 0, 1, 0, 0, 0, 0, 0, 0, 0, 9], b""),
         encode_row(Table::Member, &9u64.to_be_bytes(), b"\x08\x09"),
         encode_row(Table::User, b"alice", &user.encode_to_vec()),
@@ -36,7 +55,9 @@ fn mangled_rows_are_loaded_or_reported_as_damaged() {
         encode_row(Table::Meta, b"auth-revision", &3u64.to_le_bytes()),
     ];
     quorate_testing::mangle::never_panics(&good, |bytes| {
-        let Some((table, key, value)) = decode_row(bytes) else { return };
+        let Some((table, key, value)) = decode_row(bytes) else {
+            return;
+        };
         let store = MemoryStore::default();
         store
             .commit(&mut |batch: &mut dyn Batch| {
@@ -46,6 +67,11 @@ fn mangled_rows_are_loaded_or_reported_as_damaged() {
             .unwrap();
         let disk = store.read().unwrap();
         let disk = disk.as_ref();
-        drop((Lessor::load(disk), Alarms::load(disk), AuthStore::load(disk), Membership::load(disk)));
+        drop((
+            Lessor::load(disk),
+            Alarms::load(disk),
+            AuthStore::load(disk),
+            Membership::load(disk),
+        ));
     });
 }

@@ -11,9 +11,10 @@ use prost::Message;
 use quorate_proto::{
     authpb::{Permission, permission::Type},
     etcdserverpb::{
-        AlarmRequest, AlarmType, AuthDisableRequest, AuthEnableRequest, AuthRoleAddRequest, AuthRoleDeleteRequest,
-        AuthRoleGrantPermissionRequest, AuthUserAddRequest, AuthUserDeleteRequest, AuthUserGrantRoleRequest,
-        AuthUserRevokeRoleRequest, CompactionRequest, Compare, DeleteRangeRequest, LeaseCheckpoint, LeaseCheckpointRequest,
+        AlarmRequest, AlarmType, AuthDisableRequest, AuthEnableRequest, AuthRoleAddRequest,
+        AuthRoleDeleteRequest, AuthRoleGrantPermissionRequest, AuthUserAddRequest,
+        AuthUserDeleteRequest, AuthUserGrantRoleRequest, AuthUserRevokeRoleRequest,
+        CompactionRequest, Compare, DeleteRangeRequest, LeaseCheckpoint, LeaseCheckpointRequest,
         LeaseGrantRequest, LeaseRevokeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest,
         alarm_request::AlarmAction,
         compare::{CompareResult, CompareTarget, TargetUnion},
@@ -27,7 +28,8 @@ use super::{
         auth::{AuthCommand, Author, TokenIssue},
         mvcc::{Flush, Revision, RevisionChanges, SweepPlan, hash_kv, run_range},
     },
-    Applied, Applier, ClosedGeneration, Command, OpReply, Proposal, Reads, Reply, SharedState, range_options,
+    Applied, Applier, ClosedGeneration, Command, OpReply, Proposal, Reads, Reply, SharedState,
+    range_options,
 };
 use quorate_raft::{Committed, EntryKind};
 use quorate_storage::backend::{Backend, Durable, Table};
@@ -44,16 +46,28 @@ impl World {
         let backend = Arc::new(Backend::open(Arc::clone(&disk) as Arc<dyn Durable>).unwrap());
         let state = SharedState::load(backend).unwrap();
         let applier = Applier::open(state.clone()).unwrap();
-        Self { disk, state, applier }
+        Self {
+            disk,
+            state,
+            applier,
+        }
     }
 
     fn flush(&mut self) {
-        let (backend, compact) = (self.state.store.backend(), self.state.store.compact_revision());
+        let (backend, compact) = (
+            self.state.store.backend(),
+            self.state.store.compact_revision(),
+        );
         for sweep in [None, Some(compact).filter(|_| compact >= 0)] {
-            let ClosedGeneration { generation, state, .. } = self.applier.close_generation().unwrap();
+            let ClosedGeneration {
+                generation, state, ..
+            } = self.applier.close_generation().unwrap();
             let swept = sweep.map(|to| {
                 let disk = state.durable.read().unwrap();
-                SweepPlan::new(&*disk, to, usize::MAX).unwrap().next_slice(&*disk, usize::MAX).unwrap()
+                SweepPlan::new(&*disk, to, usize::MAX)
+                    .unwrap()
+                    .next_slice(&*disk, usize::MAX)
+                    .unwrap()
             });
             let flush = Flush::new(state, generation, swept);
             flush.commit().unwrap();
@@ -67,11 +81,25 @@ impl World {
         match verb.as_str() {
             "get" => {
                 let request = words.get();
-                let read = self.state.store.read_at(request.revision, |view| run_range(view, &range_options(&request))).unwrap();
+                let read = self
+                    .state
+                    .store
+                    .read_at(request.revision, |view| {
+                        run_range(view, &range_options(&request))
+                    })
+                    .unwrap();
                 match read {
                     Ok((found, revision)) => {
-                        writeln!(out, "  revision {revision}, count {}, more {}", found.count, found.more).unwrap();
-                        found.kvs.iter().for_each(|kv| writeln!(out, "    {}", show(kv)).unwrap());
+                        writeln!(
+                            out,
+                            "  revision {revision}, count {}, more {}",
+                            found.count, found.more
+                        )
+                        .unwrap();
+                        found
+                            .kvs
+                            .iter()
+                            .for_each(|kv| writeln!(out, "    {}", show(kv)).unwrap());
                     }
                     Err(refusal) => writeln!(out, "  refused: {refusal:?}").unwrap(),
                 }
@@ -82,7 +110,12 @@ impl World {
             }
             "history" => {
                 let from = words.next().parse().unwrap();
-                for changes in self.state.store.history(from, self.state.store.current_revision(), usize::MAX).unwrap() {
+                for changes in self
+                    .state
+                    .store
+                    .history(from, self.state.store.current_revision(), usize::MAX)
+                    .unwrap()
+                {
                     show_changes(&changes, out);
                 }
             }
@@ -90,7 +123,12 @@ impl World {
                 self.flush();
                 for row in self.disk.read().unwrap().scan(Table::Record, &[]).unwrap() {
                     let (revision, tombstone) = Revision::from_record_key(row.unwrap().0).unwrap();
-                    writeln!(out, "  on disk: {revision}{}", if tombstone { " tombstone" } else { "" }).unwrap();
+                    writeln!(
+                        out,
+                        "  on disk: {revision}{}",
+                        if tombstone { " tombstone" } else { "" }
+                    )
+                    .unwrap();
                 }
             }
             "reopen" => {
@@ -107,7 +145,9 @@ impl World {
             "install" => {
                 let disk = Arc::clone(&self.disk);
                 *self = Self::open(Arc::default());
-                self.applier.install(Arc::clone(&disk) as Arc<dyn Durable>).unwrap();
+                self.applier
+                    .install(Arc::clone(&disk) as Arc<dyn Durable>)
+                    .unwrap();
                 self.disk = disk;
                 writeln!(out, "  applied index {}", self.applier.applied().index).unwrap();
             }
@@ -118,7 +158,13 @@ impl World {
             }
             "leases" => {
                 for (id, lease) in self.state.lessor.read().iter() {
-                    writeln!(out, "  lease {id} for {} s, {} keys", lease.granted_secs, lease.keys().len()).unwrap();
+                    writeln!(
+                        out,
+                        "  lease {id} for {} s, {} keys",
+                        lease.granted_secs,
+                        lease.keys().len()
+                    )
+                    .unwrap();
                 }
             }
             "users" => self.show_users(out),
@@ -134,13 +180,24 @@ impl World {
 
     fn show_users(&self, out: &mut String) {
         let auth = self.state.auth.read();
-        writeln!(out, "  revision {}, {}", auth.revision(), if auth.is_enabled() { "on" } else { "off" }).unwrap();
+        writeln!(
+            out,
+            "  revision {}, {}",
+            auth.revision(),
+            if auth.is_enabled() { "on" } else { "off" }
+        )
+        .unwrap();
         for user in auth.users() {
             writeln!(out, "  user {} has {:?}", user.name(), user.roles()).unwrap();
         }
         for name in auth.role_names() {
             let grants = auth.role(name).unwrap().key_permission.iter().map(|held| {
-                format!("{} {}..{}", held.perm_type().as_str_name(), held.key.escape_ascii(), held.range_end.escape_ascii())
+                format!(
+                    "{} {}..{}",
+                    held.perm_type().as_str_name(),
+                    held.key.escape_ascii(),
+                    held.range_end.escape_ascii()
+                )
             });
             writeln!(out, "  role {name} grants {:?}", grants.collect::<Vec<_>>()).unwrap();
         }
@@ -153,14 +210,33 @@ impl World {
             Some((user, revision)) => (user, revision.parse().unwrap()),
             None => (word, self.state.auth.revision()),
         };
-        Author { user: user.into(), revision }
+        Author {
+            user: user.into(),
+            revision,
+        }
     }
 
     fn apply(&mut self, author: Author, command: Command, out: &mut String) {
         let index = self.applier.applied().index + 1;
-        let data = Proposal { id: index, author, command }.encode();
-        let entry = Committed { index, term: 1, kind: EntryKind::Proposal, data };
-        let Applied { id, outcome, changes, effects, .. } = self.applier.apply(&entry, |_| Reads::ALL).unwrap();
+        let data = Proposal {
+            id: index,
+            author,
+            command,
+        }
+        .encode();
+        let entry = Committed {
+            index,
+            term: 1,
+            kind: EntryKind::Proposal,
+            data,
+        };
+        let Applied {
+            id,
+            outcome,
+            changes,
+            effects,
+            ..
+        } = self.applier.apply(&entry, |_| Reads::ALL).unwrap();
         assert_eq!(id, index);
         self.applier.end_batch();
         match outcome {
@@ -169,14 +245,29 @@ impl World {
             Ok(reply) => writeln!(out, "  {reply:?}").unwrap(),
             Err(refusal) => writeln!(out, "  refused: {refusal:?} ({refusal})").unwrap(),
         }
-        changes.iter().for_each(|changes| show_changes(changes, out));
-        effects.iter().for_each(|effect| writeln!(out, "  effect: {effect:?}").unwrap());
+        changes
+            .iter()
+            .for_each(|changes| show_changes(changes, out));
+        effects
+            .iter()
+            .for_each(|effect| writeln!(out, "  effect: {effect:?}").unwrap());
     }
 }
 
 fn show(record: &[u8]) -> String {
-    let KeyValue { key, value, create_revision, mod_revision, version, lease } = KeyValue::decode(record).unwrap();
-    let lease = if lease == 0 { String::new() } else { format!(" lease {lease}") };
+    let KeyValue {
+        key,
+        value,
+        create_revision,
+        mod_revision,
+        version,
+        lease,
+    } = KeyValue::decode(record).unwrap();
+    let lease = if lease == 0 {
+        String::new()
+    } else {
+        format!(" lease {lease}")
+    };
     format!(
         "{} = \"{}\" create {create_revision} mod {mod_revision} version {version}{lease}",
         key.escape_ascii(),
@@ -187,7 +278,14 @@ fn show(record: &[u8]) -> String {
 fn show_changes(changes: &RevisionChanges, out: &mut String) {
     for change in &changes.changes {
         let creates = if change.creates { " (creates)" } else { "" };
-        writeln!(out, "  event at {}: {:?} {}{creates}", changes.revision, change.kind, show(&change.record)).unwrap();
+        writeln!(
+            out,
+            "  event at {}: {:?} {}{creates}",
+            changes.revision,
+            change.kind,
+            show(&change.record)
+        )
+        .unwrap();
     }
 }
 
@@ -199,15 +297,34 @@ fn show_op(op: &OpReply, indent: usize, out: &mut String) {
     };
     match op {
         OpReply::Range(r) => {
-            list(format!("range: revision {}, count {}, more {}", r.revision, r.count, r.more), &mut r.kvs.iter());
+            list(
+                format!(
+                    "range: revision {}, count {}, more {}",
+                    r.revision, r.count, r.more
+                ),
+                &mut r.kvs.iter(),
+            );
         }
-        OpReply::Put(r) => list(format!("put: revision {}", r.revision), &mut r.previous.iter().map(AsRef::as_ref)),
+        OpReply::Put(r) => list(
+            format!("put: revision {}", r.revision),
+            &mut r.previous.iter().map(AsRef::as_ref),
+        ),
         OpReply::Delete(r) => {
-            list(format!("delete: revision {}, deleted {}", r.revision, r.deleted), &mut r.previous.iter().map(AsRef::as_ref));
+            list(
+                format!("delete: revision {}, deleted {}", r.revision, r.deleted),
+                &mut r.previous.iter().map(AsRef::as_ref),
+            );
         }
         OpReply::Txn(r) => {
-            writeln!(out, "{pad}txn: revision {}, succeeded {}", r.revision, r.succeeded).unwrap();
-            r.replies.iter().for_each(|reply| show_op(reply, indent + 2, out));
+            writeln!(
+                out,
+                "{pad}txn: revision {}, succeeded {}",
+                r.revision, r.succeeded
+            )
+            .unwrap();
+            r.replies
+                .iter()
+                .for_each(|reply| show_op(reply, indent + 2, out));
         }
     }
 }
@@ -217,8 +334,18 @@ struct Words(std::iter::Peekable<std::vec::IntoIter<String>>);
 
 impl Words {
     fn new(line: &str) -> Self {
-        let spaced = line.replace('(', " ( ").replace(')', " ) ").replace(';', " ; ");
-        Self(spaced.split_whitespace().map(str::to_owned).collect::<Vec<_>>().into_iter().peekable())
+        let spaced = line
+            .replace('(', " ( ")
+            .replace(')', " ) ")
+            .replace(';', " ; ");
+        Self(
+            spaced
+                .split_whitespace()
+                .map(str::to_owned)
+                .collect::<Vec<_>>()
+                .into_iter()
+                .peekable(),
+        )
     }
 
     fn next(&mut self) -> String {
@@ -237,11 +364,20 @@ impl Words {
     fn command(&mut self, verb: &str) -> Command {
         let mut number = || self.next().parse().expect("a number");
         match verb {
-            "compact" => Command::Compact(CompactionRequest { revision: number(), physical: false }),
-            "grant" => Command::LeaseGrant(LeaseGrantRequest { id: number(), ttl: number() }),
+            "compact" => Command::Compact(CompactionRequest {
+                revision: number(),
+                physical: false,
+            }),
+            "grant" => Command::LeaseGrant(LeaseGrantRequest {
+                id: number(),
+                ttl: number(),
+            }),
             "revoke" => Command::LeaseRevoke(LeaseRevokeRequest { id: number() }),
             "checkpoint" => Command::LeaseCheckpoint(LeaseCheckpointRequest {
-                checkpoints: vec![LeaseCheckpoint { id: number(), remaining_ttl: number() }],
+                checkpoints: vec![LeaseCheckpoint {
+                    id: number(),
+                    remaining_ttl: number(),
+                }],
             }),
             "alarm" => Command::Alarm(self.alarm()),
             "auth" | "user" | "role" | "login" => Command::Auth(self.auth(verb)),
@@ -255,28 +391,52 @@ impl Words {
     }
 
     fn auth(&mut self, verb: &str) -> AuthCommand {
-        let action = if verb == "login" { String::new() } else { self.next() };
+        let action = if verb == "login" {
+            String::new()
+        } else {
+            self.next()
+        };
         let mut word = || self.next();
         match (verb, action.as_str()) {
             ("auth", "enable") => AuthCommand::Enable(AuthEnableRequest {}),
             ("auth", "disable") => AuthCommand::Disable(AuthDisableRequest {}),
-            ("user", "add") => AuthCommand::UserAdd(AuthUserAddRequest { name: word(), ..Default::default() }),
+            ("user", "add") => AuthCommand::UserAdd(AuthUserAddRequest {
+                name: word(),
+                ..Default::default()
+            }),
             ("user", "delete") => AuthCommand::UserDelete(AuthUserDeleteRequest { name: word() }),
-            ("user", "grant") => AuthCommand::UserGrantRole(AuthUserGrantRoleRequest { user: word(), role: word() }),
-            ("user", "revoke") => AuthCommand::UserRevokeRole(AuthUserRevokeRoleRequest { name: word(), role: word() }),
+            ("user", "grant") => AuthCommand::UserGrantRole(AuthUserGrantRoleRequest {
+                user: word(),
+                role: word(),
+            }),
+            ("user", "revoke") => AuthCommand::UserRevokeRole(AuthUserRevokeRoleRequest {
+                name: word(),
+                role: word(),
+            }),
             ("role", "add") => AuthCommand::RoleAdd(AuthRoleAddRequest { name: word() }),
             ("role", "delete") => AuthCommand::RoleDelete(AuthRoleDeleteRequest { role: word() }),
             ("role", "grant") => {
                 let (name, kind) = (word(), word().to_uppercase());
                 let (key, range_end) = range(&word());
-                let perm_type = Type::from_str_name(&kind).expect("read, write or readwrite").into();
-                let perm = Some(Permission { perm_type, key, range_end });
+                let perm_type = Type::from_str_name(&kind)
+                    .expect("read, write or readwrite")
+                    .into();
+                let perm = Some(Permission {
+                    perm_type,
+                    key,
+                    range_end,
+                });
                 AuthCommand::RoleGrantPermission(AuthRoleGrantPermissionRequest { name, perm })
             }
             ("login", _) => {
                 let (user, revision) = (word(), word().parse().expect("the revision of users"));
                 let digest = Bytes::copy_from_slice(&[user.len() as u8; 32]);
-                AuthCommand::TokenIssue(TokenIssue { user, digest, revision, expired: Vec::new() })
+                AuthCommand::TokenIssue(TokenIssue {
+                    user,
+                    digest,
+                    revision,
+                    expired: Vec::new(),
+                })
             }
             _ => panic!("no command {verb} {action}"),
         }
@@ -296,19 +456,29 @@ impl Words {
             other => panic!("alarm {other}"),
         };
         let member_id = self.rest().first().map_or(0, |word| word.parse().unwrap());
-        AlarmRequest { action: action.into(), member_id, alarm: alarm.into() }
+        AlarmRequest {
+            action: action.into(),
+            member_id,
+            alarm: alarm.into(),
+        }
     }
 
     fn op(&mut self, verb: &str) -> Request {
         match verb {
             "put" => {
                 let (key, value) = (bytes(&self.next()), bytes(&self.next()));
-                let mut put = PutRequest { key, value, ..PutRequest::default() };
+                let mut put = PutRequest {
+                    key,
+                    value,
+                    ..PutRequest::default()
+                };
                 for word in self.rest() {
                     match word.split_once('=') {
                         Some(("lease", id)) => put.lease = id.parse().unwrap(),
                         None if word == "prev" => put.prev_kv = true,
-                        None if word == "ignore-value" => (put.ignore_value, put.value) = (true, Bytes::new()),
+                        None if word == "ignore-value" => {
+                            (put.ignore_value, put.value) = (true, Bytes::new())
+                        }
                         None if word == "ignore-lease" => put.ignore_lease = true,
                         _ => panic!("put … {word}"),
                     }
@@ -317,7 +487,11 @@ impl Words {
             }
             "del" => {
                 let (key, range_end) = range(&self.next());
-                Request::RequestDeleteRange(DeleteRangeRequest { key, range_end, prev_kv: self.take("prev") })
+                Request::RequestDeleteRange(DeleteRangeRequest {
+                    key,
+                    range_end,
+                    prev_kv: self.take("prev"),
+                })
             }
             "get" => Request::RequestRange(self.get()),
             "txn" => Request::RequestTxn(self.txn()),
@@ -327,7 +501,11 @@ impl Words {
 
     fn get(&mut self) -> RangeRequest {
         let (key, range_end) = range(&self.next());
-        let mut get = RangeRequest { key, range_end, ..RangeRequest::default() };
+        let mut get = RangeRequest {
+            key,
+            range_end,
+            ..RangeRequest::default()
+        };
         for word in self.rest() {
             match word.split_once('=') {
                 Some(("rev", revision)) => get.revision = revision.parse().unwrap(),
@@ -344,7 +522,10 @@ impl Words {
     fn txn(&mut self) -> TxnRequest {
         let mut txn = TxnRequest::default();
         if self.take("if") {
-            while let Some(word) = self.0.next_if(|word| word != "then" && word != "else" && word != ")" && word != ";") {
+            while let Some(word) = self
+                .0
+                .next_if(|word| word != "then" && word != "else" && word != ")" && word != ";")
+            {
                 txn.compare.push(compare(&word));
             }
         }
@@ -362,7 +543,9 @@ impl Words {
         let mut ops = Vec::new();
         while !self.take(")") {
             let verb = self.next();
-            ops.push(RequestOp { request: Some(self.op(&verb)) });
+            ops.push(RequestOp {
+                request: Some(self.op(&verb)),
+            });
             self.take(";");
         }
         ops
@@ -417,14 +600,23 @@ fn compare(word: &str) -> Compare {
         other => panic!("compare {other}"),
     };
     let (key, range_end) = range(key);
-    Compare { result: result.into(), target: target.into(), key, range_end, target_union: Some(union) }
+    Compare {
+        result: result.into(),
+        target: target.into(),
+        key,
+        range_end,
+        target_union: Some(union),
+    }
 }
 
 #[test]
 fn scripts_have_the_expected_output() {
     let dir = Path::new(env!("CARGO_MANIFEST_DIR")).join("apply/testscripts");
     let update = std::env::var_os("QUORATE_UPDATE_SCRIPTS").is_some();
-    let mut names: Vec<_> = fs::read_dir(&dir).unwrap().map(|entry| entry.unwrap().path()).collect();
+    let mut names: Vec<_> = fs::read_dir(&dir)
+        .unwrap()
+        .map(|entry| entry.unwrap().path())
+        .collect();
     names.sort();
     assert!(names.len() >= 12);
     for path in names {
@@ -440,6 +632,10 @@ fn scripts_have_the_expected_output() {
         if update {
             fs::write(&path, &out).unwrap();
         }
-        assert!(out == script || update, "{} gives another output:\n{out}", path.display());
+        assert!(
+            out == script || update,
+            "{} gives another output:\n{out}",
+            path.display()
+        );
     }
 }

@@ -18,7 +18,9 @@ use super::{
     command::Command,
 };
 use crate::prefix_quota::{PlannedWrites, PrefixQuotas};
-use quorate_storage::backend::{Backend, BackendError, Durable, DurableRead, Generation, Table, table::meta};
+use quorate_storage::backend::{
+    Backend, BackendError, Durable, DurableRead, Generation, Table, table::meta,
+};
 
 /// The parts of the replicated state. Apply changes them, and requests read them.
 #[derive(Clone)]
@@ -33,9 +35,9 @@ pub struct SharedState {
 }
 
 impl SharedState {
-    /// Checks whether the author may change keys, revoke a lease, set a prefix quota or end etcd mode.
-    /// Fails with the refusals of [`AuthStore::check_range`] or [`AuthStore::check_root`]. Source:
-    /// etcd 3.7, `server/etcdserver/apply/auth.go`.
+    /// Checks whether the author may change keys, revoke a lease, set a prefix quota or end etcd
+    /// mode. Fails with the refusals of [`AuthStore::check_range`] or [`AuthStore::check_root`].
+    /// Source: etcd 3.7, `server/etcdserver/apply/auth.go`.
     pub(crate) fn check_command_permission(
         &self,
         author: &Author,
@@ -51,14 +53,31 @@ impl SharedState {
             Command::DeleteRange(delete) => auth.check_delete(author, delete)?,
             Command::Txn(txn) => auth.check_txn(author, txn, &lessor.read())?,
             Command::TreeTxn(write) => {
-                write.txn.iter().try_for_each(|txn| auth.check_txn(author, txn, &lessor.read()))?;
-                // The TTL of a directory deletes all its keys. That of a file needs a put, which is checked above.
-                for directory in write.entries.iter().filter_map(|entry| directory_path(&entry.key)) {
+                write
+                    .txn
+                    .iter()
+                    .try_for_each(|txn| auth.check_txn(author, txn, &lessor.read()))?;
+                // The TTL of a directory deletes all its keys. That of a file needs a put, which is
+                // checked above.
+                for directory in write
+                    .entries
+                    .iter()
+                    .filter_map(|entry| directory_path(&entry.key))
+                {
                     let (key, range_end) = path::range_below(&directory);
-                    auth.check_delete(author, &DeleteRangeRequest { key, range_end, prev_kv: false })?;
+                    auth.check_delete(
+                        author,
+                        &DeleteRangeRequest {
+                            key,
+                            range_end,
+                            prev_kv: false,
+                        },
+                    )?;
                 }
             }
-            Command::LeaseRevoke(revoke) => auth.check_lease_write(author, revoke.id, &lessor.read())?,
+            Command::LeaseRevoke(revoke) => {
+                auth.check_lease_write(author, revoke.id, &lessor.read())?
+            }
             Command::Quota(_) | Command::EndEtcdMode => auth.check_root(author)?,
             // Changes of users, roles and the tree are checked when they are applied.
             _ => {}
@@ -69,19 +88,24 @@ impl SharedState {
     /// Returns the refusal that a command without a user would get, so that it need not be
     /// proposed. `None` if it has a user or needs none, or if an alarm could cause another refusal.
     pub fn refusal_without_user(&self, author: &Author, command: &Command) -> Option<Refusal> {
-        if !author.is_anonymous() || !self.auth.is_enabled() || self.alarms.read().iter().next().is_some() {
+        if !author.is_anonymous()
+            || !self.auth.is_enabled()
+            || self.alarms.read().iter().next().is_some()
+        {
             return None;
         }
         match command {
             Command::Auth(change) if change.is_about_tokens() => None,
             Command::Auth(_) => self.auth.read().check_root(author).err().map(Refusal::from),
             // No lease changes this refusal, and a long write may hold the lock of the real ones.
-            _ => self.check_command_permission(author, command, &RwLock::default()).err(),
+            _ => self
+                .check_command_permission(author, command, &RwLock::default())
+                .err(),
         }
     }
 
-    /// Whether a command of a client would forge a record of the tree, while those are keys. It must
-    /// not be proposed: members of earlier builds would apply it.
+    /// Whether a command of a client would forge a record of the tree, while those are keys. It
+    /// must not be proposed: members of earlier builds would apply it.
     pub fn forges_record(&self, command: &Command) -> bool {
         command.has_put(|put| is_record(&put.key)) && !self.tree.records.read().has_table()
     }
@@ -91,8 +115,8 @@ impl SharedState {
         self.members.read().is_etcd_mode()
     }
 
-    /// Whether the cluster is in etcd mode, with a version below one such as `3.7`. Entries then have the effects
-    /// of that earlier version, and clients get its answers.
+    /// Whether the cluster is in etcd mode, with a version below one such as `3.7`. Entries then
+    /// have the effects of that earlier version, and clients get its answers.
     pub fn is_etcd_mode_before(&self, version: &str) -> bool {
         let members = self.members.read();
         members.is_etcd_mode() && members.is_before(version)
@@ -103,9 +127,14 @@ impl SharedState {
         self.is_etcd_mode_before("3.7")
     }
 
-    /// Enters etcd mode, in a state without changes in memory. The members are those of the etcd cluster.
+    /// Enters etcd mode, in a state without changes in memory. The members are those of the etcd
+    /// cluster.
     pub fn enter_etcd_mode(&self, members: &Membership) {
-        let (mut own, mut records, out) = (self.members.write(), self.tree.records.write(), self.generation());
+        let (mut own, mut records, out) = (
+            self.members.write(),
+            self.tree.records.write(),
+            self.generation(),
+        );
         own.take_over(members, &out);
         own.set_etcd_mode(true, &out);
         // Keys with the names of the tree's records are plain keys for etcd.
@@ -115,8 +144,15 @@ impl SharedState {
     }
 
     /// Checks that the planned writes fit into the prefix quotas. etcd does not know them.
-    pub(super) fn check_quotas(&self, plan: impl FnOnce() -> PlannedWrites) -> Result<Result<(), Refusal>, BackendError> {
-        if self.is_etcd_mode() { Ok(Ok(())) } else { self.quotas.read().check(&self.store, plan, &[]) }
+    pub(super) fn check_quotas(
+        &self,
+        plan: impl FnOnce() -> PlannedWrites,
+    ) -> Result<Result<(), Refusal>, BackendError> {
+        if self.is_etcd_mode() {
+            Ok(Ok(()))
+        } else {
+            self.quotas.read().check(&self.store, plan, &[])
+        }
     }
 
     /// Loads the state from the backend.
@@ -144,7 +180,9 @@ impl SharedState {
         let alarms = Alarms::load(disk.as_ref())?;
         let quotas = PrefixQuotas::load(disk.as_ref())?;
         let auth = AuthStore::load(disk.as_ref())?;
-        let tree = Tree::load(Arc::new(MvccStore::open(Arc::new(Backend::open(Arc::clone(&durable))?))?))?;
+        let tree = Tree::load(Arc::new(MvccStore::open(Arc::new(Backend::open(
+            Arc::clone(&durable),
+        )?))?))?;
         // Users are replaced before keys. A read that was permitted by the old users and finds the
         // new keys notices it when it checks the revision of users again.
         self.auth.replace(auth);
@@ -173,7 +211,10 @@ fn refuse_unfinished_copy(disk: &dyn DurableRead) -> Result<(), BackendError> {
         #[prost(bool, tag = "3")]
         is_finished: bool,
     }
-    match disk.get(Table::Meta, meta::MIGRATION)?.map(<Progress as prost::Message>::decode) {
+    match disk
+        .get(Table::Meta, meta::MIGRATION)?
+        .map(<Progress as prost::Message>::decode)
+    {
         None | Some(Ok(Progress { is_finished: true })) => Ok(()),
         Some(_) => Err(BackendError::UnfinishedCopy),
     }

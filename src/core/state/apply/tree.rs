@@ -12,7 +12,8 @@ use super::{
         mvcc::{RevisionChanges, WriteTxn},
         refusal::Refusal,
         tree::{
-            Event, KeyChange, Reader, Records, Scope, TreeRefusal, TreeReply, TreeWrite, entries, old_format, path, plan,
+            Event, KeyChange, Reader, Records, Scope, TreeRefusal, TreeReply, TreeWrite, entries,
+            old_format, path, plan,
             records::{DIRECTORY, Record, is_record},
         },
     },
@@ -34,23 +35,36 @@ pub(crate) fn write(
     scope: Scope,
     reads: &mut Reads,
 ) -> Result<Result<TreeReply, Refusal>, BackendError> {
-    let planned = plan(Reader { tree: &state.tree, view: &txn.view(), scope }, write)?;
+    let planned = plan(
+        Reader {
+            tree: &state.tree,
+            view: &txn.view(),
+            scope,
+        },
+        write,
+    )?;
     let mut result = match planned {
         Ok(plan) => {
-            let changes = match Changes::check(state, txn.main(), plan.changes, PlannedWrites::new())? {
-                Ok(changes) => changes,
-                Err(refusal) => return Ok(Err(refusal)),
-            };
+            let changes =
+                match Changes::check(state, txn.main(), plan.changes, PlannedWrites::new())? {
+                    Ok(changes) => changes,
+                    Err(refusal) => return Ok(Err(refusal)),
+                };
             changes.apply(state, txn, lessor, reads)?;
             Ok(plan.event)
         }
         Err(refusal) => Err(refusal),
     };
     limit_values(&mut result, reads);
-    Ok(Ok(TreeReply { revision: txn.revision(), result, is_incomplete: reads.is_incomplete() }))
+    Ok(Ok(TreeReply {
+        revision: txn.revision(),
+        result,
+        is_incomplete: reads.is_incomplete(),
+    }))
 }
 
-/// Runs a transaction, and writes directories and TTLs in its revision. A refused one changes nothing.
+/// Runs a transaction, and writes directories and TTLs in its revision. A refused one changes
+/// nothing.
 pub(crate) fn transaction(
     state: &SharedState,
     txn: &mut WriteTxn<'_>,
@@ -65,8 +79,19 @@ pub(crate) fn transaction(
         Err(refusal) => return Ok(Err(refusal)),
     };
     let writes = checked.planned_writes(request);
-    let chosen = write.entries.iter().filter(|entry| checked.succeeds() || entries::directory_path(&entry.key).is_none());
-    let changes = match entries::plan(Reader { tree: &state.tree, view: &txn.view(), scope: Scope::ALL }, chosen, &writes)? {
+    let chosen = write
+        .entries
+        .iter()
+        .filter(|entry| checked.succeeds() || entries::directory_path(&entry.key).is_none());
+    let changes = match entries::plan(
+        Reader {
+            tree: &state.tree,
+            view: &txn.view(),
+            scope: Scope::ALL,
+        },
+        chosen,
+        &writes,
+    )? {
         Ok(changes) => Changes::check(state, txn.main(), changes, writes)?,
         Err(refusal) => Err(refusal),
     };
@@ -76,7 +101,10 @@ pub(crate) fn transaction(
     };
     let reply = run_txn(txn, lessor, request, &checked, reads)?;
     changes.apply(state, txn, lessor, reads)?;
-    Ok(Ok(TxnReply { revision: txn.revision(), ..reply }))
+    Ok(Ok(TxnReply {
+        revision: txn.revision(),
+        ..reply
+    }))
 }
 
 /// Changes of keys and records that fit into the prefix quotas.
@@ -94,10 +122,21 @@ impl Changes {
         writes: PlannedWrites,
     ) -> Result<Result<Self, Refusal>, BackendError> {
         let has_table = state.tree.records.read().has_table();
-        let (of_records, of_keys): (Vec<_>, Vec<_>) = changes.into_iter().partition(|change| has_table && !is_of_keys(change));
+        let (of_records, of_keys): (Vec<_>, Vec<_>) = changes
+            .into_iter()
+            .partition(|change| has_table && !is_of_keys(change));
         let versions = new_versions(&state.tree.records.read(), of_records, main);
-        let planned_writes = || writes.into_iter().chain(of_keys.iter().filter_map(planned_write)).collect();
-        let verdict = state.quotas.read().check(&state.store, planned_writes, &directories(&versions))?;
+        let planned_writes = || {
+            writes
+                .into_iter()
+                .chain(of_keys.iter().filter_map(planned_write))
+                .collect()
+        };
+        let verdict =
+            state
+                .quotas
+                .read()
+                .check(&state.store, planned_writes, &directories(&versions))?;
         Ok(verdict.map(|()| Self { of_keys, versions }))
     }
 
@@ -110,36 +149,61 @@ impl Changes {
         reads: &mut Reads,
     ) -> Result<(), BackendError> {
         let earlier = txn.changes().len();
-        self.of_keys.into_iter().try_for_each(|change| change_key(txn, lessor, change, reads))?;
+        self.of_keys
+            .into_iter()
+            .try_for_each(|change| change_key(txn, lessor, change, reads))?;
         if !self.versions.is_empty() {
             txn.use_revision()?;
         }
-        state.quotas.write().record_directories(&directories(&self.versions), txn.generation());
+        state
+            .quotas
+            .write()
+            .record_directories(&directories(&self.versions), txn.generation());
         let mut records = state.tree.records.write();
         if !records.has_table() {
             return old_format::follow(&mut records, txn.main(), txn.changes(), txn.generation());
         }
         records.remove_ttls(txn.main(), &txn.changes()[..earlier], txn.generation());
-        self.versions.iter().for_each(|version| records.add(txn.main(), version, txn.generation()));
+        self.versions
+            .iter()
+            .for_each(|version| records.add(txn.main(), version, txn.generation()));
         Ok(())
     }
 }
 
 /// Moves the records from the keys to their table. It deletes these keys in one revision, if there
 /// are any.
-pub(crate) fn move_records(state: &SharedState, mut txn: WriteTxn<'_>) -> Result<Option<RevisionChanges>, BackendError> {
+pub(crate) fn move_records(
+    state: &SharedState,
+    mut txn: WriteTxn<'_>,
+) -> Result<Option<RevisionChanges>, BackendError> {
     let view = txn.view();
     let keys = old_format::keys(&view)?;
-    let mut moved = Records::with_table(if keys.is_empty() { 0 } else { txn.main() }, txn.generation());
+    let mut moved = Records::with_table(
+        if keys.is_empty() { 0 } else { txn.main() },
+        txn.generation(),
+    );
     for (key, found) in keys {
         if let Some(record) = old_format::converted(&view, &found)? {
             moved.add(txn.main(), &record, txn.generation());
         }
-        let request = DeleteRangeRequest { key, ..DeleteRangeRequest::default() };
-        kv::delete_range(&mut txn, &mut state.lessor.write(), &request, &mut { Reads::NONE })?;
+        let request = DeleteRangeRequest {
+            key,
+            ..DeleteRangeRequest::default()
+        };
+        kv::delete_range(&mut txn, &mut state.lessor.write(), &request, &mut {
+            Reads::NONE
+        })?;
     }
-    let directories: Vec<_> = moved.counted_directories(&[]).into_iter().map(|path| (path, true)).collect();
-    state.quotas.write().record_directories(&directories, txn.generation());
+    let directories: Vec<_> = moved
+        .counted_directories(&[])
+        .into_iter()
+        .map(|path| (path, true))
+        .collect();
+    state
+        .quotas
+        .write()
+        .record_directories(&directories, txn.generation());
     // Readers wait for this lock, and then find the new revision.
     let mut records = state.tree.records.write();
     *records = moved;
@@ -148,18 +212,29 @@ pub(crate) fn move_records(state: &SharedState, mut txn: WriteTxn<'_>) -> Result
 
 fn is_of_keys(change: &KeyChange) -> bool {
     match change {
-        KeyChange::Put(key, _) | KeyChange::Delete(key) | KeyChange::DeleteBelow(key) => !is_record(key),
+        KeyChange::Put(key, _) | KeyChange::Delete(key) | KeyChange::DeleteBelow(key) => {
+            !is_record(key)
+        }
     }
 }
 
 /// Returns the versions that changes of records add at revision `main`.
 fn new_versions(records: &Records, changes: Vec<KeyChange>, main: i64) -> Vec<Record> {
-    let deleted = |record: &Record| Record { name: record.name.clone(), ..Record::default() };
+    let deleted = |record: &Record| Record {
+        name: record.name.clone(),
+        ..Record::default()
+    };
     let mut versions = Vec::new();
     for change in changes {
         match change {
-            KeyChange::Put(name, value) => versions.push(Record { name, value, created: main }),
-            KeyChange::Delete(name) => versions.extend(records.get(&name, main).map(|(_, record)| deleted(record))),
+            KeyChange::Put(name, value) => versions.push(Record {
+                name,
+                value,
+                created: main,
+            }),
+            KeyChange::Delete(name) => {
+                versions.extend(records.get(&name, main).map(|(_, record)| deleted(record)))
+            }
             KeyChange::DeleteBelow(name) => {
                 let (start, end) = path::range_below(&name);
                 versions.extend(records.scan(&start, main, |name| name < end).map(deleted));
@@ -169,10 +244,15 @@ fn new_versions(records: &Records, changes: Vec<KeyChange>, main: i64) -> Vec<Re
     versions
 }
 
-/// Returns the paths of the directories among new versions, and whether they are created or deleted.
+/// Returns the paths of the directories among new versions, and whether they are created or
+/// deleted.
 fn directories(versions: &[Record]) -> Vec<(Bytes, bool)> {
-    let of_directories = versions.iter().filter(|version| version.name.starts_with(DIRECTORY));
-    of_directories.map(|version| (version.name.slice(DIRECTORY.len()..), version.exists())).collect()
+    let of_directories = versions
+        .iter()
+        .filter(|version| version.name.starts_with(DIRECTORY));
+    of_directories
+        .map(|version| (version.name.slice(DIRECTORY.len()..), version.exists()))
+        .collect()
 }
 
 fn planned_write(change: &KeyChange) -> Option<(Bytes, Option<usize>)> {
@@ -183,21 +263,49 @@ fn planned_write(change: &KeyChange) -> Option<(Bytes, Option<usize>)> {
     }
 }
 
-fn change_key(txn: &mut WriteTxn<'_>, lessor: &mut Lessor, change: KeyChange, reads: &mut Reads) -> Result<(), BackendError> {
+fn change_key(
+    txn: &mut WriteTxn<'_>,
+    lessor: &mut Lessor,
+    change: KeyChange,
+    reads: &mut Reads,
+) -> Result<(), BackendError> {
     let (key, range_end) = match change {
         KeyChange::Put(key, value) => {
-            return kv::put(txn, lessor, &PutRequest { key, value, ..PutRequest::default() }, reads).map(drop);
+            return kv::put(
+                txn,
+                lessor,
+                &PutRequest {
+                    key,
+                    value,
+                    ..PutRequest::default()
+                },
+                reads,
+            )
+            .map(drop);
         }
         KeyChange::Delete(key) => (key, Bytes::new()),
         KeyChange::DeleteBelow(key) => path::range_below(&key),
     };
-    kv::delete_range(txn, lessor, &DeleteRangeRequest { key, range_end, prev_kv: false }, reads).map(drop)
+    kv::delete_range(
+        txn,
+        lessor,
+        &DeleteRangeRequest {
+            key,
+            range_end,
+            prev_kv: false,
+        },
+        reads,
+    )
+    .map(drop)
 }
 
 /// Removes the values that the reply may not hold.
 fn limit_values(result: &mut Result<Event, TreeRefusal>, reads: &mut Reads) {
     let values = match result {
-        Ok(Event { node, previous, .. }) => [node.value.as_mut(), previous.as_mut().and_then(|node| node.value.as_mut())],
+        Ok(Event { node, previous, .. }) => [
+            node.value.as_mut(),
+            previous.as_mut().and_then(|node| node.value.as_mut()),
+        ],
         Err(refusal) => [Some(&mut refusal.cause), None],
     };
     for value in values.into_iter().flatten() {

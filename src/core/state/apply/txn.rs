@@ -1,7 +1,9 @@
 //! Transactions: evaluates the compares, checks the operations of the chosen branch, then runs them
 //! in order in one revision.
 
-use quorate_proto::etcdserverpb::{PutRequest, RangeRequest, RequestOp, TxnRequest, request_op::Request};
+use quorate_proto::etcdserverpb::{
+    PutRequest, RangeRequest, RequestOp, TxnRequest, request_op::Request,
+};
 
 use super::{
     super::{
@@ -42,8 +44,17 @@ impl CheckedTxn {
     }
 }
 
-fn plan_writes(request: &TxnRequest, path: &mut std::slice::Iter<'_, bool>, writes: &mut PlannedWrites) {
-    for op in chosen_branch(request, *path.next().expect("the path has a verdict for each transaction on it")) {
+fn plan_writes(
+    request: &TxnRequest,
+    path: &mut std::slice::Iter<'_, bool>,
+    writes: &mut PlannedWrites,
+) {
+    for op in chosen_branch(
+        request,
+        *path
+            .next()
+            .expect("the path has a verdict for each transaction on it"),
+    ) {
         match &op.request {
             Some(Request::RequestPut(put)) => writes.extend(kv::planned_write(put)),
             Some(Request::RequestDeleteRange(delete)) if delete.range_end.is_empty() => {
@@ -73,9 +84,9 @@ pub fn check_txn(
     Ok(check(txn, store, lessor, request, &path, &mut at)?.map(|()| CheckedTxn { path }))
 }
 
-/// Returns the refusal that etcd 3.5 or 3.6 reports first. They check the key of a put before its lease, and
-/// etcd 3.5 checks all puts before the ranges. Source: etcd 3.5, `server/etcdserver/apply.go`, and etcd 3.6,
-/// `server/etcdserver/txn/txn.go`.
+/// Returns the refusal that etcd 3.5 or 3.6 reports first. They check the key of a put before its
+/// lease, and etcd 3.5 checks all puts before the ranges. Source: etcd 3.5,
+/// `server/etcdserver/apply.go`, and etcd 3.6, `server/etcdserver/txn/txn.go`.
 pub(super) fn first_refusal_of_older_etcd(
     txn: &WriteTxn<'_>,
     state: &SharedState,
@@ -91,7 +102,14 @@ pub(super) fn first_refusal_of_older_etcd(
         let verdict = match op {
             Request::RequestRange(range) => check_range(txn, &state.store, range),
             Request::RequestPut(put) => {
-                let of_key = kv::check_put(txn, lessor, &PutRequest { lease: 0, ..put.clone() })?;
+                let of_key = kv::check_put(
+                    txn,
+                    lessor,
+                    &PutRequest {
+                        lease: 0,
+                        ..put.clone()
+                    },
+                )?;
                 of_key.and(kv::check_put(txn, lessor, put)?)
             }
             Request::RequestDeleteRange(_) | Request::RequestTxn(_) => Ok(()),
@@ -103,7 +121,11 @@ pub(super) fn first_refusal_of_older_etcd(
     Ok(None)
 }
 
-fn collect_chosen_ops<'r>(compares: &mut Compares<'_>, request: &'r TxnRequest, ops: &mut Vec<&'r Request>) -> Result<()> {
+fn collect_chosen_ops<'r>(
+    compares: &mut Compares<'_>,
+    request: &'r TxnRequest,
+    ops: &mut Vec<&'r Request>,
+) -> Result<()> {
     for op in chosen_branch(request, compares.hold(&request.compare)?) {
         match &op.request {
             Some(Request::RequestTxn(nested)) => collect_chosen_ops(compares, nested, ops)?,
@@ -113,7 +135,11 @@ fn collect_chosen_ops<'r>(compares: &mut Compares<'_>, request: &'r TxnRequest, 
     Ok(())
 }
 
-fn choose_branches(compares: &mut Compares<'_>, request: &TxnRequest, path: &mut BranchPath) -> Result<()> {
+fn choose_branches(
+    compares: &mut Compares<'_>,
+    request: &TxnRequest,
+    path: &mut BranchPath,
+) -> Result<()> {
     let holds = compares.hold(&request.compare)?;
     path.push(holds);
     for op in chosen_branch(request, holds) {
@@ -125,7 +151,11 @@ fn choose_branches(compares: &mut Compares<'_>, request: &TxnRequest, path: &mut
 }
 
 fn chosen_branch(request: &TxnRequest, holds: bool) -> &[RequestOp] {
-    if holds { &request.success } else { &request.failure }
+    if holds {
+        &request.success
+    } else {
+        &request.failure
+    }
 }
 
 fn check(
@@ -156,7 +186,11 @@ fn check(
 /// current one. So it counts as compacted, unless the store was never compacted (-1).
 ///
 /// Source: etcd 3.7, `server/etcdserver/txn/range.go`.
-fn check_range(txn: &WriteTxn<'_>, store: &MvccStore, range: &RangeRequest) -> std::result::Result<(), Refusal> {
+fn check_range(
+    txn: &WriteTxn<'_>,
+    store: &MvccStore,
+    range: &RangeRequest,
+) -> std::result::Result<(), Refusal> {
     if range.revision == 0 {
         Ok(())
     } else if range.revision > txn.before() {
@@ -188,19 +222,29 @@ fn run(
     path: &mut std::slice::Iter<'_, bool>,
     reads: &mut Reads,
 ) -> Result<TxnReply> {
-    let succeeded = *path.next().expect("the path has a verdict for each transaction on it");
+    let succeeded = *path
+        .next()
+        .expect("the path has a verdict for each transaction on it");
     let ops = chosen_branch(request, succeeded);
     let mut replies = Vec::with_capacity(ops.len());
     for op in ops {
         replies.push(match &op.request {
             Some(Request::RequestRange(range)) => OpReply::Range(kv::range(txn, range, reads)?),
             Some(Request::RequestPut(put)) => OpReply::Put(kv::put(txn, lessor, put, reads)?),
-            Some(Request::RequestDeleteRange(delete)) => OpReply::Delete(kv::delete_range(txn, lessor, delete, reads)?),
-            Some(Request::RequestTxn(nested)) => OpReply::Txn(run(txn, lessor, nested, path, reads)?),
+            Some(Request::RequestDeleteRange(delete)) => {
+                OpReply::Delete(kv::delete_range(txn, lessor, delete, reads)?)
+            }
+            Some(Request::RequestTxn(nested)) => {
+                OpReply::Txn(run(txn, lessor, nested, path, reads)?)
+            }
             None => unreachable!("the API refuses operations without content"),
         });
     }
-    Ok(TxnReply { revision: 0, succeeded, replies })
+    Ok(TxnReply {
+        revision: 0,
+        succeeded,
+        replies,
+    })
 }
 
 /// Runs a read-only transaction on the current state, without replicating it. `None` if it reads

@@ -5,7 +5,9 @@
 
 use bytes::Bytes;
 use prost::Message;
-use quorate_proto::membershippb::{Attributes, ClusterMemberAttrSetRequest, ClusterVersionSetRequest};
+use quorate_proto::membershippb::{
+    Attributes, ClusterMemberAttrSetRequest, ClusterVersionSetRequest,
+};
 
 use super::Command;
 use crate::membership::Member;
@@ -30,24 +32,38 @@ pub(crate) struct V2Request {
 }
 
 impl V2Request {
-    /// Decodes the data of an entry. `None` for any other entry: only these begin with field 1, their id.
+    /// Decodes the data of an entry. `None` for any other entry: only these begin with field 1,
+    /// their id.
     pub(crate) fn of(data: &Bytes) -> Option<Self> {
-        (data.first() == Some(&0x08)).then(|| Self::decode(data.clone()).ok()).flatten().filter(|found| !found.method.is_empty())
+        (data.first() == Some(&0x08))
+            .then(|| Self::decode(data.clone()).ok())
+            .flatten()
+            .filter(|found| !found.method.is_empty())
     }
 
     /// Returns the command with the same effect. Requests for keys have none: a directory with v2
     /// keys is not converted.
     pub(crate) fn command(&self) -> Command {
         let attributes = |path: &str| {
-            let member_id = u64::from_str_radix(path.strip_prefix("/0/members/")?.strip_suffix("/attributes")?, 16).ok()?;
-            let Member { name, client_urls, .. } = Member::from_json(&self.value)?;
+            let member_id = u64::from_str_radix(
+                path.strip_prefix("/0/members/")?
+                    .strip_suffix("/attributes")?,
+                16,
+            )
+            .ok()?;
+            let Member {
+                name, client_urls, ..
+            } = Member::from_json(&self.value)?;
             let member_attributes = Some(Attributes { name, client_urls });
-            Some(Command::MemberAttributes(ClusterMemberAttrSetRequest { member_id, member_attributes }))
+            Some(Command::MemberAttributes(ClusterMemberAttrSetRequest {
+                member_id,
+                member_attributes,
+            }))
         };
         match (self.method.as_str(), &*String::from_utf8_lossy(&self.path)) {
-            ("PUT", "/0/version") => {
-                Command::ClusterVersion(ClusterVersionSetRequest { ver: String::from_utf8_lossy(&self.value).into_owned() })
-            }
+            ("PUT", "/0/version") => Command::ClusterVersion(ClusterVersionSetRequest {
+                ver: String::from_utf8_lossy(&self.value).into_owned(),
+            }),
             ("PUT", path) => attributes(path).unwrap_or(Command::Nothing),
             _ => Command::Nothing,
         }

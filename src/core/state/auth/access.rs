@@ -57,7 +57,11 @@ enum Permissions<'a> {
 impl AuthStore {
     /// Checks that the request has a user. Refused with [`AuthRefusal::UserEmpty`] otherwise.
     pub fn check_authenticated(&self, author: &Author) -> Verdict {
-        if self.is_enabled() && author.is_anonymous() { Err(AuthRefusal::UserEmpty) } else { Ok(()) }
+        if self.is_enabled() && author.is_anonymous() {
+            Err(AuthRefusal::UserEmpty)
+        } else {
+            Ok(())
+        }
     }
 
     /// Checks that the user has the role root.
@@ -73,7 +77,11 @@ impl AuthStore {
             return Err(AuthRefusal::UserEmpty);
         }
         let user = self.user(&author.user).ok_or(AuthRefusal::UserNotFound)?;
-        if user.has_role(ROOT) { Ok(()) } else { Err(AuthRefusal::PermissionDenied) }
+        if user.has_role(ROOT) {
+            Ok(())
+        } else {
+            Err(AuthRefusal::PermissionDenied)
+        }
     }
 
     /// Like [`Self::check_root`], but a user may also read itself. A request without a user may
@@ -89,7 +97,13 @@ impl AuthStore {
     /// Like [`Self::check_root`], but a user may also read its own roles.
     pub fn check_role_get(&self, author: &Author, role: &str) -> Verdict {
         match self.check_root(author) {
-            Err(_) if self.user(&author.user).is_some_and(|user| user.has_role(role)) => Ok(()),
+            Err(_)
+                if self
+                    .user(&author.user)
+                    .is_some_and(|user| user.has_role(role)) =>
+            {
+                Ok(())
+            }
             verdict => verdict,
         }
     }
@@ -108,7 +122,8 @@ impl AuthStore {
     /// Checks whether the author may put. This needs write access to the key and to all keys that
     /// are attached to the lease, and read access if the previous value is requested.
     pub fn check_put(&self, author: &Author, put: &PutRequest, lessor: &Lessor) -> Verdict {
-        self.permissions(author)?.may_put(put, lessor, &mut BTreeSet::new())
+        self.permissions(author)?
+            .may_put(put, lessor, &mut BTreeSet::new())
     }
 
     /// Checks whether the author may delete this range, and read it if `prev_kv` is set.
@@ -143,33 +158,69 @@ impl AuthStore {
             return Ok(());
         }
         let permissions = self.permissions(author)?;
-        keys.iter().try_for_each(|key| permissions.may(Access::Read, key, &Bytes::new()))
+        keys.iter()
+            .try_for_each(|key| permissions.may(Access::Read, key, &Bytes::new()))
     }
 
     /// Checks that users and roles have not changed since `revision`, so that earlier permission
     /// checks are still valid. Refused with [`AuthRefusal::OldRevision`] otherwise.
     pub fn check_auth_revision(&self, revision: u64) -> Verdict {
-        if revision == self.revision() { Ok(()) } else { Err(AuthRefusal::OldRevision) }
+        if revision == self.revision() {
+            Ok(())
+        } else {
+            Err(AuthRefusal::OldRevision)
+        }
     }
 
-    /// Checks the reversed ranges of a permitted transaction as etcd does. `orders_ends` holds from etcd 3.7 on.
-    pub(crate) fn check_reversed_ranges(&self, author: &Author, txn: &TxnRequest, orders_ends: bool) -> Verdict {
-        let Permissions::Of(user) = self.permissions(author)? else { return Ok(()) };
+    /// Checks the reversed ranges of a permitted transaction as etcd does. `orders_ends` holds from
+    /// etcd 3.7 on.
+    pub(crate) fn check_reversed_ranges(
+        &self,
+        author: &Author,
+        txn: &TxnRequest,
+        orders_ends: bool,
+    ) -> Verdict {
+        let Permissions::Of(user) = self.permissions(author)? else {
+            return Ok(());
+        };
         let tree_of = |kind: Type| {
-            let held = user.roles().iter().filter_map(|role| self.role(role)).flat_map(|role| &role.key_permission);
-            let grants =
-                held.filter(|held| held.perm_type == kind as i32 || held.perm_type == Type::Readwrite as i32).map(|held| {
-                    let end = if held.range_end.is_empty() { [&held.key[..], &[0]].concat() } else { held.range_end.to_vec() };
+            let held = user
+                .roles()
+                .iter()
+                .filter_map(|role| self.role(role))
+                .flat_map(|role| &role.key_permission);
+            let grants = held
+                .filter(|held| {
+                    held.perm_type == kind as i32 || held.perm_type == Type::Readwrite as i32
+                })
+                .map(|held| {
+                    let end = if held.range_end.is_empty() {
+                        [&held.key[..], &[0]].concat()
+                    } else {
+                        held.range_end.to_vec()
+                    };
                     (held.key.to_vec(), Some(end).filter(|end| *end != [0]))
                 });
             GrantTree::of(grants, orders_ends)
         };
         let trees = [OnceCell::new(), OnceCell::new()];
         let is_permitted = all_ranges(txn, &|access, key, end| {
-            let kind = if access == Access::Read { Type::Read } else { Type::Write };
-            matches!(**end, [] | [0]) || key <= end || trees[access as usize].get_or_init(|| tree_of(kind)).finds(key, end)
+            let kind = if access == Access::Read {
+                Type::Read
+            } else {
+                Type::Write
+            };
+            matches!(**end, [] | [0])
+                || key <= end
+                || trees[access as usize]
+                    .get_or_init(|| tree_of(kind))
+                    .finds(key, end)
         });
-        if is_permitted { Ok(()) } else { Err(AuthRefusal::PermissionDenied) }
+        if is_permitted {
+            Ok(())
+        } else {
+            Err(AuthRefusal::PermissionDenied)
+        }
     }
 
     fn check_lease(&self, access: Access, author: &Author, lease: i64, lessor: &Lessor) -> Verdict {
@@ -190,14 +241,22 @@ impl AuthStore {
         if author.revision < self.revision() {
             return Err(AuthRefusal::OldRevision);
         }
-        let user = self.user(&author.user).ok_or(AuthRefusal::PermissionDenied)?;
-        Ok(if user.has_role(ROOT) { Permissions::All } else { Permissions::Of(user) })
+        let user = self
+            .user(&author.user)
+            .ok_or(AuthRefusal::PermissionDenied)?;
+        Ok(if user.has_role(ROOT) {
+            Permissions::All
+        } else {
+            Permissions::Of(user)
+        })
     }
 }
 
 impl Permissions<'_> {
     fn may(&self, access: Access, key: &Bytes, range_end: &Bytes) -> Verdict {
-        self.granted(access, |granted| granted.cover(&KeyRange::new(key, range_end)))
+        self.granted(access, |granted| {
+            granted.cover(&KeyRange::new(key, range_end))
+        })
     }
 
     fn granted(&self, access: Access, cover: impl FnOnce(&Intervals) -> bool) -> Verdict {
@@ -206,7 +265,11 @@ impl Permissions<'_> {
             Access::Read => user.readable(),
             Access::Write => user.writable(),
         };
-        if cover(granted) { Ok(()) } else { Err(AuthRefusal::PermissionDenied) }
+        if cover(granted) {
+            Ok(())
+        } else {
+            Err(AuthRefusal::PermissionDenied)
+        }
     }
 
     /// `checked` contains leases whose keys may all be written. It avoids checking a lease with
@@ -217,12 +280,20 @@ impl Permissions<'_> {
             self.may_all(Access::Write, put.lease, lessor)?;
             checked.insert(put.lease);
         }
-        if put.prev_kv { self.may(Access::Read, &put.key, &Bytes::new()) } else { Ok(()) }
+        if put.prev_kv {
+            self.may(Access::Read, &put.key, &Bytes::new())
+        } else {
+            Ok(())
+        }
     }
 
     fn may_delete(&self, delete: &DeleteRangeRequest) -> Verdict {
         self.may(Access::Write, &delete.key, &delete.range_end)?;
-        if delete.prev_kv { self.may(Access::Read, &delete.key, &delete.range_end) } else { Ok(()) }
+        if delete.prev_kv {
+            self.may(Access::Read, &delete.key, &delete.range_end)
+        } else {
+            Ok(())
+        }
     }
 
     fn may_txn(&self, txn: &TxnRequest, lessor: &Lessor, checked: &mut BTreeSet<i64>) -> Verdict {
@@ -234,7 +305,9 @@ impl Permissions<'_> {
         }
         for op in txn.success.iter().chain(&txn.failure) {
             match &op.request {
-                Some(Request::RequestRange(range)) => self.may(Access::Read, &range.key, &range.range_end)?,
+                Some(Request::RequestRange(range)) => {
+                    self.may(Access::Read, &range.key, &range.range_end)?
+                }
                 Some(Request::RequestPut(put)) => self.may_put(put, lessor, checked)?,
                 Some(Request::RequestDeleteRange(delete)) => self.may_delete(delete)?,
                 Some(Request::RequestTxn(nested)) => self.may_txn(nested, lessor, checked)?,
@@ -245,8 +318,12 @@ impl Permissions<'_> {
     }
 
     fn may_all(&self, access: Access, lease: i64, lessor: &Lessor) -> Verdict {
-        let Some(lease) = lessor.get(lease) else { return Ok(()) };
-        self.granted(access, |granted| granted.cover_keys(|from| lease.key_from(from)))
+        let Some(lease) = lessor.get(lease) else {
+            return Ok(());
+        };
+        self.granted(access, |granted| {
+            granted.cover_keys(|from| lease.key_from(from))
+        })
     }
 }
 
@@ -254,18 +331,27 @@ impl Permissions<'_> {
 fn all_ranges(txn: &TxnRequest, holds: &dyn Fn(Access, &Bytes, &Bytes) -> bool) -> bool {
     let of_op = |op: &RequestOp| match &op.request {
         Some(Request::RequestRange(range)) => holds(Access::Read, &range.key, &range.range_end),
-        Some(Request::RequestDeleteRange(DeleteRangeRequest { key, range_end, prev_kv })) => {
-            holds(Access::Write, key, range_end) && (!prev_kv || holds(Access::Read, key, range_end))
+        Some(Request::RequestDeleteRange(DeleteRangeRequest {
+            key,
+            range_end,
+            prev_kv,
+        })) => {
+            holds(Access::Write, key, range_end)
+                && (!prev_kv || holds(Access::Read, key, range_end))
         }
         Some(Request::RequestTxn(nested)) => all_ranges(nested, holds),
         Some(Request::RequestPut(_)) | None => true,
     };
-    txn.compare.iter().all(|compare| holds(Access::Read, &compare.key, &compare.range_end))
+    txn.compare
+        .iter()
+        .all(|compare| holds(Access::Read, &compare.key, &compare.range_end))
         && txn.success.iter().chain(&txn.failure).all(of_op)
 }
 
 pub(crate) fn has_keys(lessor: &Lessor, lease: i64) -> bool {
-    lessor.get(lease).is_some_and(|lease| lease.key_from(&[]).is_some())
+    lessor
+        .get(lease)
+        .is_some_and(|lease| lease.key_from(&[]).is_some())
 }
 
 fn asks_nothing(txn: &TxnRequest) -> bool {

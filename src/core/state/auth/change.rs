@@ -6,14 +6,16 @@ use base64::{Engine, prelude::BASE64_STANDARD};
 use quorate_proto::{
     authpb::{Permission, Role, UserAddOptions},
     etcdserverpb::{
-        AuthDisableRequest, AuthEnableRequest, AuthRoleAddRequest, AuthRoleDeleteRequest, AuthRoleGrantPermissionRequest,
-        AuthRoleRevokePermissionRequest, AuthUserAddRequest, AuthUserChangePasswordRequest, AuthUserDeleteRequest,
-        AuthUserGrantRoleRequest, AuthUserRevokeRoleRequest, InternalAuthenticateRequest,
+        AuthDisableRequest, AuthEnableRequest, AuthRoleAddRequest, AuthRoleDeleteRequest,
+        AuthRoleGrantPermissionRequest, AuthRoleRevokePermissionRequest, AuthUserAddRequest,
+        AuthUserChangePasswordRequest, AuthUserDeleteRequest, AuthUserGrantRoleRequest,
+        AuthUserRevokeRoleRequest, InternalAuthenticateRequest,
     },
 };
 
 use super::{
-    super::refusal::AuthRefusal, AuthStore, Author, GUEST, ROOT, Token, TokenDigest, TokenIssue, TokenRenewal, User, token_digest,
+    super::refusal::AuthRefusal, AuthStore, Author, GUEST, ROOT, Token, TokenDigest, TokenIssue,
+    TokenRenewal, User, token_digest,
 };
 use crate::key_range::KeyRange;
 use quorate_storage::backend::Generation;
@@ -41,7 +43,10 @@ pub enum AuthCommand {
 impl AuthCommand {
     /// Whether it changes no user and no role.
     pub fn is_about_tokens(&self) -> bool {
-        matches!(self, Self::TokenIssue(_) | Self::TokenRenew(_) | Self::Login(_))
+        matches!(
+            self,
+            Self::TokenIssue(_) | Self::TokenRenew(_) | Self::Login(_)
+        )
     }
 }
 
@@ -50,7 +55,13 @@ type Verdict = Result<(), AuthRefusal>;
 impl AuthStore {
     /// Applies a change, whose log entry has this index. Only root may change users and roles
     /// ([`Self::check_root`]). A refused command changes nothing.
-    pub fn apply(&mut self, command: &AuthCommand, author: &Author, index: u64, out: &Generation) -> Verdict {
+    pub fn apply(
+        &mut self,
+        command: &AuthCommand,
+        author: &Author,
+        index: u64,
+        out: &Generation,
+    ) -> Verdict {
         match command {
             // Every user may log in, and members renew tokens themselves.
             AuthCommand::TokenIssue(issue) => return self.issue_token(issue, index, out),
@@ -70,13 +81,19 @@ impl AuthStore {
             AuthCommand::UserAdd(request) => self.user_add(request, out),
             AuthCommand::UserDelete(request) => self.user_delete(&request.name, out),
             AuthCommand::UserChangePassword(request) => self.user_change_password(request, out),
-            AuthCommand::UserGrantRole(request) => self.user_grant_role(&request.user, &request.role, out),
-            AuthCommand::UserRevokeRole(request) => self.user_revoke_role(&request.name, &request.role, out),
+            AuthCommand::UserGrantRole(request) => {
+                self.user_grant_role(&request.user, &request.role, out)
+            }
+            AuthCommand::UserRevokeRole(request) => {
+                self.user_revoke_role(&request.name, &request.role, out)
+            }
             AuthCommand::RoleAdd(request) => self.role_add(&request.name, out),
             AuthCommand::RoleDelete(request) => self.role_delete(&request.role, out),
             AuthCommand::RoleGrantPermission(request) => self.role_grant(request, out),
             AuthCommand::RoleRevokePermission(request) => self.role_revoke(request, out),
-            AuthCommand::TokenIssue(_) | AuthCommand::TokenRenew(_) | AuthCommand::Login(_) => unreachable!("answered above"),
+            AuthCommand::TokenIssue(_) | AuthCommand::TokenRenew(_) | AuthCommand::Login(_) => {
+                unreachable!("answered above")
+            }
         }
     }
 
@@ -89,20 +106,43 @@ impl AuthStore {
         if issue.revision != self.revision() {
             return Err(AuthRefusal::OldRevision);
         }
-        let Ok(digest) = TokenDigest::try_from(issue.digest.as_ref()) else { return Err(AuthRefusal::AuthFailed) };
-        self.tokens.issue(digest, Token { user: issue.user.clone(), index, renewed: index }, &issue.expired, out);
+        let Ok(digest) = TokenDigest::try_from(issue.digest.as_ref()) else {
+            return Err(AuthRefusal::AuthFailed);
+        };
+        self.tokens.issue(
+            digest,
+            Token {
+                user: issue.user.clone(),
+                index,
+                renewed: index,
+            },
+            &issue.expired,
+            out,
+        );
         Ok(())
     }
 
     /// Issues a token as etcd does: its text ends with the index before that of the entry.
-    fn login(&mut self, login: &InternalAuthenticateRequest, index: u64, out: &Generation) -> Verdict {
+    fn login(
+        &mut self,
+        login: &InternalAuthenticateRequest,
+        index: u64,
+        out: &Generation,
+    ) -> Verdict {
         if !self.is_enabled() {
             return Err(AuthRefusal::NotEnabled);
         }
-        self.user(&login.name).filter(|user| !user.has_no_password()).ok_or(AuthRefusal::AuthFailed)?;
+        self.user(&login.name)
+            .filter(|user| !user.has_no_password())
+            .ok_or(AuthRefusal::AuthFailed)?;
         if !login.simple_token.is_empty() {
-            let token = Token { user: login.name.clone(), index: index - 1, renewed: index };
-            self.tokens.issue(token_digest(&login.simple_token), token, &[], out);
+            let token = Token {
+                user: login.name.clone(),
+                index: index - 1,
+                renewed: index,
+            };
+            self.tokens
+                .issue(token_digest(&login.simple_token), token, &[], out);
         }
         Ok(())
     }
@@ -142,9 +182,18 @@ impl AuthStore {
         if self.user(&request.name).is_some() {
             return Err(AuthRefusal::UserExists);
         }
-        let options = request.options.unwrap_or(UserAddOptions { no_password: false });
-        let password = if options.no_password { Vec::new() } else { hash_of(&request.hashed_password)? };
-        self.set_user(User::new(&request.name, password, Vec::new(), Some(options)), out);
+        let options = request
+            .options
+            .unwrap_or(UserAddOptions { no_password: false });
+        let password = if options.no_password {
+            Vec::new()
+        } else {
+            hash_of(&request.hashed_password)?
+        };
+        self.set_user(
+            User::new(&request.name, password, Vec::new(), Some(options)),
+            out,
+        );
         self.increment_revision(out);
         Ok(())
     }
@@ -162,10 +211,23 @@ impl AuthStore {
         Ok(())
     }
 
-    fn user_change_password(&mut self, request: &AuthUserChangePasswordRequest, out: &Generation) -> Verdict {
+    fn user_change_password(
+        &mut self,
+        request: &AuthUserChangePasswordRequest,
+        out: &Generation,
+    ) -> Verdict {
         let user = self.user(&request.name).ok_or(AuthRefusal::UserNotFound)?;
-        let password = if user.has_no_password() { Vec::new() } else { hash_of(&request.hashed_password)? };
-        let changed = User::new(&request.name, password, user.roles().to_vec(), user.options());
+        let password = if user.has_no_password() {
+            Vec::new()
+        } else {
+            hash_of(&request.hashed_password)?
+        };
+        let changed = User::new(
+            &request.name,
+            password,
+            user.roles().to_vec(),
+            user.options(),
+        );
         self.set_user(changed, out);
         self.tokens.delete_of_user(&request.name, out);
         self.increment_revision(out);
@@ -210,7 +272,13 @@ impl AuthStore {
         if self.role(name).is_some() {
             return Err(AuthRefusal::RoleExists);
         }
-        self.set_role(Role { name: name.to_owned().into(), key_permission: Vec::new() }, out);
+        self.set_role(
+            Role {
+                name: name.to_owned().into(),
+                key_permission: Vec::new(),
+            },
+            out,
+        );
         self.increment_revision(out);
         Ok(())
     }
@@ -223,7 +291,11 @@ impl AuthStore {
             return Err(AuthRefusal::RoleNotFound);
         }
         self.remove_role(name, out);
-        let holders: Vec<User> = self.users().filter(|user| user.has_role(name)).map(|user| user.without_role(name)).collect();
+        let holders: Vec<User> = self
+            .users()
+            .filter(|user| user.has_role(name))
+            .map(|user| user.without_role(name))
+            .collect();
         for user in holders {
             self.set_user(user, out);
         }
@@ -231,17 +303,33 @@ impl AuthStore {
         Ok(())
     }
 
-    fn role_grant(&mut self, request: &AuthRoleGrantPermissionRequest, out: &Generation) -> Verdict {
-        let granted = request.perm.as_ref().ok_or(AuthRefusal::PermissionNotGiven)?;
+    fn role_grant(
+        &mut self,
+        request: &AuthRoleGrantPermissionRequest,
+        out: &Generation,
+    ) -> Verdict {
+        let granted = request
+            .perm
+            .as_ref()
+            .ok_or(AuthRefusal::PermissionNotGiven)?;
         if granted.key.is_empty() || KeyRange::new(&granted.key, &granted.range_end).is_empty() {
             return Err(AuthRefusal::InvalidManagement);
         }
-        let mut role = self.role(&request.name).cloned().ok_or(AuthRefusal::RoleNotFound)?;
+        let mut role = self
+            .role(&request.name)
+            .cloned()
+            .ok_or(AuthRefusal::RoleNotFound)?;
         // Only the first of several grants with this start key is compared. If another one has the
         // same range, it remains next to the new one, with its own permission, until the range is
         // revoked. Source: etcd 3.7, `server/auth/store.go`.
-        let first = role.key_permission.partition_point(|held| held.key < granted.key);
-        match role.key_permission.get_mut(first).filter(|held| is_same_range(held, granted)) {
+        let first = role
+            .key_permission
+            .partition_point(|held| held.key < granted.key);
+        match role
+            .key_permission
+            .get_mut(first)
+            .filter(|held| is_same_range(held, granted))
+        {
             Some(held) => held.perm_type = granted.perm_type,
             None => {
                 role.key_permission.push(granted.clone());
@@ -254,10 +342,18 @@ impl AuthStore {
         Ok(())
     }
 
-    fn role_revoke(&mut self, request: &AuthRoleRevokePermissionRequest, out: &Generation) -> Verdict {
-        let mut role = self.role(&request.role).cloned().ok_or(AuthRefusal::RoleNotFound)?;
+    fn role_revoke(
+        &mut self,
+        request: &AuthRoleRevokePermissionRequest,
+        out: &Generation,
+    ) -> Verdict {
+        let mut role = self
+            .role(&request.role)
+            .cloned()
+            .ok_or(AuthRefusal::RoleNotFound)?;
         let before = role.key_permission.len();
-        role.key_permission.retain(|held| held.key != request.key || held.range_end != request.range_end);
+        role.key_permission
+            .retain(|held| held.key != request.key || held.range_end != request.range_end);
         if role.key_permission.len() == before {
             return Err(AuthRefusal::PermissionNotGranted);
         }
@@ -269,7 +365,9 @@ impl AuthStore {
 
 /// Decodes a password hash of a request.
 fn hash_of(text: &str) -> Result<Vec<u8>, AuthRefusal> {
-    BASE64_STANDARD.decode(text).map_err(|_| AuthRefusal::NoPasswordUser)
+    BASE64_STANDARD
+        .decode(text)
+        .map_err(|_| AuthRefusal::NoPasswordUser)
 }
 
 fn is_same_range(a: &Permission, b: &Permission) -> bool {

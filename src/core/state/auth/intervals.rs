@@ -34,7 +34,10 @@ impl Interval {
 impl Intervals {
     /// Returns the union of these ranges. Empty ranges add nothing.
     pub(crate) fn of<'a>(ranges: impl Iterator<Item = &'a KeyRange>) -> Self {
-        let mut sorted: Vec<Interval> = ranges.filter(|range| !range.is_empty()).map(Interval::of).collect();
+        let mut sorted: Vec<Interval> = ranges
+            .filter(|range| !range.is_empty())
+            .map(Interval::of)
+            .collect();
         sorted.sort_unstable_by(|a, b| a.start.cmp(&b.start));
         let mut merged: Vec<Interval> = Vec::with_capacity(sorted.len());
         for next in sorted {
@@ -62,7 +65,9 @@ impl Intervals {
     pub(crate) fn cover(&self, range: &KeyRange) -> bool {
         let Interval { start, end } = Interval::of(range);
         let at = self.0.partition_point(|interval| interval.start <= start);
-        let Some(found) = at.checked_sub(1).map(|at| &self.0[at]) else { return false };
+        let Some(found) = at.checked_sub(1).map(|at| &self.0[at]) else {
+            return false;
+        };
         match (&found.end, &end) {
             (None, _) => true,
             (Some(_), None) => false,
@@ -92,7 +97,10 @@ mod tests {
     use super::*;
 
     fn range(key: &str, end: &str) -> KeyRange {
-        KeyRange::new(&Bytes::copy_from_slice(key.as_bytes()), &Bytes::copy_from_slice(end.as_bytes()))
+        KeyRange::new(
+            &Bytes::copy_from_slice(key.as_bytes()),
+            &Bytes::copy_from_slice(end.as_bytes()),
+        )
     }
 
     fn covered(grants: &[(&str, &str)], asked: (&str, &str)) -> bool {
@@ -104,9 +112,15 @@ mod tests {
     fn adjacent_grants_are_merged() {
         let grants = [("c", "e"), ("a", "b"), ("b", "c"), ("e", "")];
         assert!(covered(&grants, ("a", "e")));
-        assert!(covered(&grants, ("a", "e\0")), "the one key e goes up to its successor");
+        assert!(
+            covered(&grants, ("a", "e\0")),
+            "the one key e goes up to its successor"
+        );
         assert!(!covered(&grants, ("a", "e\0\0")));
-        assert!(!covered(&[("a", "b"), ("b\0", "c")], ("a", "c")), "the key b is missing");
+        assert!(
+            !covered(&[("a", "b"), ("b\0", "c")], ("a", "c")),
+            "the key b is missing"
+        );
     }
 
     #[test]
@@ -131,16 +145,28 @@ mod tests {
 
     #[test]
     fn a_list_of_keys_is_covered_if_each_key_is() {
-        let sets: [&[(&str, &str)]; 5] =
-            [&[], &[("a", "c"), ("e", "")], &[("a", "b"), ("b", ""), ("d", "f")], &[("c", "\0")], &[("\0", "\0")]];
+        let sets: [&[(&str, &str)]; 5] = [
+            &[],
+            &[("a", "c"), ("e", "")],
+            &[("a", "b"), ("b", ""), ("d", "f")],
+            &[("c", "\0")],
+            &[("\0", "\0")],
+        ];
         let keys = ["a", "b", "b\0", "c", "e", "e\0", "f"];
         for grants in sets {
             let grants: Vec<_> = grants.iter().map(|(key, end)| range(key, end)).collect();
             let set = Intervals::of(grants.iter());
             for chosen in 0..1 << keys.len() {
-                let some: Vec<_> = (0..keys.len()).filter(|at| chosen & 1 << at != 0).map(|at| keys[at]).collect();
+                let some: Vec<_> = (0..keys.len())
+                    .filter(|at| chosen & 1 << at != 0)
+                    .map(|at| keys[at])
+                    .collect();
                 let each = some.iter().all(|key| set.cover(&range(key, "")));
-                let next = |from: &[u8]| some.iter().map(|key| key.as_bytes()).find(|key| *key >= from);
+                let next = |from: &[u8]| {
+                    some.iter()
+                        .map(|key| key.as_bytes())
+                        .find(|key| *key >= from)
+                };
                 assert_eq!(set.cover_keys(next), each, "{some:?} in {grants:?}");
             }
         }
@@ -150,12 +176,18 @@ mod tests {
     #[test]
     fn many_keys_are_checked_once_per_interval() {
         let keys: Vec<_> = (10_000..99_999).map(|at| format!("k{at}")).collect();
-        let grants = [range("a", "b"), range("k1", "k3"), range("k3x", "k4"), range("k30", "\0")];
+        let grants = [
+            range("a", "b"),
+            range("k1", "k3"),
+            range("k3x", "k4"),
+            range("k30", "\0"),
+        ];
         let set = Intervals::of(grants.iter());
         let asked = std::cell::Cell::new(0);
         let next = |from: &[u8]| {
             asked.set(asked.get() + 1);
-            keys.get(keys.partition_point(|key| key.as_bytes() < from)).map(String::as_bytes)
+            keys.get(keys.partition_point(|key| key.as_bytes() < from))
+                .map(String::as_bytes)
         };
         assert!(set.cover_keys(next));
         assert!(asked.get() <= grants.len(), "asked {} times", asked.get());
@@ -164,6 +196,9 @@ mod tests {
     #[test]
     fn a_grant_within_another_changes_nothing() {
         let grants = [range("a", "z"), range("c", "d"), range("a", "")];
-        assert_eq!(Intervals::of(grants.iter()), Intervals::of(grants[..1].iter()));
+        assert_eq!(
+            Intervals::of(grants.iter()),
+            Intervals::of(grants[..1].iter())
+        );
     }
 }

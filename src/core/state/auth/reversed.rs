@@ -1,8 +1,8 @@
 //! Whether etcd permits a reversed range, whose end lies below its start.
 //!
-//! Such a range has no keys, and we permit it if its start is granted. etcd searches a red-black tree
-//! of the grants, and misses the start if a grant between the two ends is in the way. That refuses a
-//! whole transaction, so in etcd mode the tree is built here too.
+//! Such a range has no keys, and we permit it if its start is granted. etcd searches a red-black
+//! tree of the grants, and misses the start if a grant between the two ends is in the way. That
+//! refuses a whole transaction, so in etcd mode the tree is built here too.
 //!
 //! Source: etcd 3.5 to 3.7, `server/auth/range_perm_cache.go` and `pkg/adt/interval_tree.go`.
 
@@ -24,10 +24,13 @@ struct Node {
 impl GrantTree {
     /// From etcd 3.7 on, grants with the same start are ordered by their ends.
     pub(super) fn of(grants: impl Iterator<Item = Grant>, orders_ends: bool) -> Self {
-        let goes_right = |(start, end): &Grant, (other_start, other_end): &Grant| match start.cmp(other_start) {
-            Ordering::Equal if orders_ends => (end.is_none(), end) >= (other_end.is_none(), other_end),
-            order => order.is_ge(),
-        };
+        let goes_right =
+            |(start, end): &Grant, (other_start, other_end): &Grant| match start.cmp(other_start) {
+                Ordering::Equal if orders_ends => {
+                    (end.is_none(), end) >= (other_end.is_none(), other_end)
+                }
+                order => order.is_ge(),
+            };
         grants.fold(Self::default(), |tree, grant| {
             let mut root = tree.insert(grant, &goes_right);
             root.is_red = false;
@@ -37,20 +40,35 @@ impl GrantTree {
 
     /// Whether the search for the reversed range finds a grant that contains `start`.
     pub(super) fn finds(&self, start: &[u8], end: &[u8]) -> bool {
-        let Some(Node { grant: (from, to), children, .. }) = self.0.as_deref() else { return false };
+        let Some(Node {
+            grant: (from, to),
+            children,
+            ..
+        }) = self.0.as_deref()
+        else {
+            return false;
+        };
         if start < from.as_slice() {
             return children[0].finds(start, end);
         }
-        to.as_deref().is_none_or(|to| start < to) || from.as_slice() < end && children.iter().any(|child| child.finds(start, end))
+        to.as_deref().is_none_or(|to| start < to)
+            || from.as_slice() < end && children.iter().any(|child| child.finds(start, end))
     }
 
     fn is_red(&self) -> bool {
         self.0.as_ref().is_some_and(|node| node.is_red)
     }
 
-    /// Inserts from the leaf upwards, as in Cormen et al., Introduction to Algorithms, section 13.3.
+    /// Inserts from the leaf upwards, as in Cormen et al., Introduction to Algorithms, section
+    /// 13.3.
     fn insert(self, grant: Grant, goes_right: &impl Fn(&Grant, &Grant) -> bool) -> Node {
-        let Some(mut node) = self.0.map(|node| *node) else { return Node { grant, is_red: true, children: Default::default() } };
+        let Some(mut node) = self.0.map(|node| *node) else {
+            return Node {
+                grant,
+                is_red: true,
+                children: Default::default(),
+            };
+        };
         let side = usize::from(goes_right(&grant, &node.grant));
         let mut child = std::mem::take(&mut node.children[side]).insert(grant, goes_right);
         let has_two_reds = child.is_red && child.children.iter().any(Self::is_red);
@@ -61,7 +79,10 @@ impl GrantTree {
         node.children[side] = Self(Some(Box::new(child)));
         if has_two_reds {
             node.is_red = true;
-            node.children.iter_mut().flat_map(|child| &mut child.0).for_each(|child| child.is_red = false);
+            node.children
+                .iter_mut()
+                .flat_map(|child| &mut child.0)
+                .for_each(|child| child.is_red = false);
         }
         if rotates { node.lift(side) } else { node }
     }

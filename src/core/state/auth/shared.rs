@@ -22,8 +22,15 @@ pub struct SharedAuth {
 
 impl SharedAuth {
     pub fn new(store: AuthStore) -> Self {
-        let (enabled, revision) = (AtomicBool::new(store.is_enabled()), AtomicU64::new(store.revision()));
-        Self { enabled, revision, store: ShardedLock::new(store) }
+        let (enabled, revision) = (
+            AtomicBool::new(store.is_enabled()),
+            AtomicU64::new(store.revision()),
+        );
+        Self {
+            enabled,
+            revision,
+            store: ShardedLock::new(store),
+        }
     }
 
     pub fn is_enabled(&self) -> bool {
@@ -46,7 +53,8 @@ impl SharedAuth {
         self.publish(&own);
     }
 
-    /// Applies a change; see [`AuthStore::apply`]. Disabling also removes the user of guests, except in etcd mode.
+    /// Applies a change; see [`AuthStore::apply`]. Disabling also removes the user of guests,
+    /// except in etcd mode.
     pub fn apply(
         &self,
         command: &AuthCommand,

@@ -15,8 +15,8 @@ use quorate_storage::backend::{DurableRead, Generation, Result, Table, table::me
 
 /// The name of the user, and of the role, that has all permissions.
 pub const ROOT: &str = "root";
-/// The user and the role for v2 requests without credentials. It is not named `guest`, because a role of
-/// this name may exist for other reasons.
+/// The user and the role for v2 requests without credentials. It is not named `guest`, because a
+/// role of this name may exist for other reasons.
 pub const GUEST: &str = "v2-guest";
 /// The revision of users and roles before any change.
 const FIRST_REVISION: u64 = 1;
@@ -37,17 +37,35 @@ struct Granted {
 }
 
 impl User {
-    pub(super) fn new(name: &str, password: Vec<u8>, mut roles: Vec<String>, options: Option<UserAddOptions>) -> Self {
+    pub(super) fn new(
+        name: &str,
+        password: Vec<u8>,
+        mut roles: Vec<String>,
+        options: Option<UserAddOptions>,
+    ) -> Self {
         roles.sort_unstable();
         let name = name.to_owned();
-        let stored = authpb::User { name: name.clone().into(), password: password.into(), roles, options };
-        Self { name, stored, granted: OnceLock::new() }
+        let stored = authpb::User {
+            name: name.clone().into(),
+            password: password.into(),
+            roles,
+            options,
+        };
+        Self {
+            name,
+            stored,
+            granted: OnceLock::new(),
+        }
     }
 
     fn decode(bytes: &[u8]) -> Option<Self> {
         let stored = authpb::User::decode(bytes).ok()?;
         let name = String::from_utf8(stored.name.to_vec()).ok()?;
-        Some(Self { name, stored, granted: OnceLock::new() })
+        Some(Self {
+            name,
+            stored,
+            granted: OnceLock::new(),
+        })
     }
 
     pub fn name(&self) -> &str {
@@ -70,7 +88,9 @@ impl User {
 
     /// Whether the user has no password and can only use a client certificate.
     pub fn has_no_password(&self) -> bool {
-        self.stored.options.is_some_and(|options| options.no_password)
+        self.stored
+            .options
+            .is_some_and(|options| options.no_password)
     }
 
     pub(super) fn options(&self) -> Option<UserAddOptions> {
@@ -79,12 +99,26 @@ impl User {
 
     pub(super) fn with_roles(&self, mut roles: Vec<String>) -> Self {
         roles.sort_unstable();
-        let stored = authpb::User { roles, ..self.stored.clone() };
-        Self { name: self.name.clone(), stored, granted: OnceLock::new() }
+        let stored = authpb::User {
+            roles,
+            ..self.stored.clone()
+        };
+        Self {
+            name: self.name.clone(),
+            stored,
+            granted: OnceLock::new(),
+        }
     }
 
     pub(super) fn without_role(&self, role: &str) -> Self {
-        self.with_roles(self.stored.roles.iter().filter(|held| *held != role).cloned().collect())
+        self.with_roles(
+            self.stored
+                .roles
+                .iter()
+                .filter(|held| *held != role)
+                .cloned()
+                .collect(),
+        )
     }
 
     /// The keys that the user may read. [`AuthStore::user`] has computed them.
@@ -98,7 +132,9 @@ impl User {
     }
 
     fn granted(&self) -> &Granted {
-        self.granted.get().expect("permissions are set when a user is looked up")
+        self.granted
+            .get()
+            .expect("permissions are set when a user is looked up")
     }
 }
 
@@ -116,13 +152,22 @@ pub struct AuthStore {
 impl Default for AuthStore {
     fn default() -> Self {
         let (users, roles) = (BTreeMap::new(), BTreeMap::new());
-        Self { enabled: false, revision: FIRST_REVISION, users, roles, tokens: Tokens::default() }
+        Self {
+            enabled: false,
+            revision: FIRST_REVISION,
+            users,
+            roles,
+            tokens: Tokens::default(),
+        }
     }
 }
 
 impl AuthStore {
     pub fn load(disk: &dyn DurableRead) -> Result<Self> {
-        let mut store = Self { tokens: Tokens::load(disk)?, ..Self::default() };
+        let mut store = Self {
+            tokens: Tokens::load(disk)?,
+            ..Self::default()
+        };
         for row in disk.scan(Table::User, &[])? {
             let (key, value) = row?;
             let user = User::decode(value).ok_or_else(|| damaged(Table::User, key))?;
@@ -130,13 +175,17 @@ impl AuthStore {
         }
         for row in disk.scan(Table::Role, &[])? {
             let (key, value) = row?;
-            let role = Role::decode(value).ok().and_then(|role| Some((String::from_utf8(role.name.to_vec()).ok()?, role)));
+            let role = Role::decode(value)
+                .ok()
+                .and_then(|role| Some((String::from_utf8(role.name.to_vec()).ok()?, role)));
             let (name, role) = role.ok_or_else(|| damaged(Table::Role, key))?;
             store.roles.insert(name, role);
         }
         store.enabled = disk.get(Table::Meta, meta::AUTH_ENABLED)?.is_some();
         if let Some(revision) = disk.get(Table::Meta, meta::AUTH_REVISION)? {
-            let revision = revision.try_into().map_err(|_| damaged(Table::Meta, meta::AUTH_REVISION))?;
+            let revision = revision
+                .try_into()
+                .map_err(|_| damaged(Table::Meta, meta::AUTH_REVISION))?;
             store.revision = u64::from_le_bytes(revision);
         }
         Ok(store)
@@ -176,13 +225,24 @@ impl AuthStore {
     }
 
     fn granted_to(&self, user: &User) -> Granted {
-        let permissions = || user.roles().iter().filter_map(|role| self.roles.get(role)).flat_map(|role| &role.key_permission);
+        let permissions = || {
+            user.roles()
+                .iter()
+                .filter_map(|role| self.roles.get(role))
+                .flat_map(|role| &role.key_permission)
+        };
         let of = |kinds: [Type; 2]| {
-            let granted = permissions().filter(|held| kinds.iter().any(|kind| *kind as i32 == held.perm_type));
-            let ranges: Vec<KeyRange> = granted.map(|held| KeyRange::new(&held.key, &held.range_end)).collect();
+            let granted = permissions()
+                .filter(|held| kinds.iter().any(|kind| *kind as i32 == held.perm_type));
+            let ranges: Vec<KeyRange> = granted
+                .map(|held| KeyRange::new(&held.key, &held.range_end))
+                .collect();
             Intervals::of(ranges.iter())
         };
-        Granted { readable: of([Type::Read, Type::Readwrite]), writable: of([Type::Write, Type::Readwrite]) }
+        Granted {
+            readable: of([Type::Read, Type::Readwrite]),
+            writable: of([Type::Write, Type::Readwrite]),
+        }
     }
 
     pub(super) fn set_enabled(&mut self, enabled: bool, out: &Generation) {
@@ -196,11 +256,19 @@ impl AuthStore {
 
     pub(super) fn increment_revision(&mut self, out: &Generation) {
         self.revision += 1;
-        out.put_small(Table::Meta, meta::AUTH_REVISION, &self.revision.to_le_bytes());
+        out.put_small(
+            Table::Meta,
+            meta::AUTH_REVISION,
+            &self.revision.to_le_bytes(),
+        );
     }
 
     pub(super) fn set_user(&mut self, user: User, out: &Generation) {
-        out.put_small(Table::User, &row_key(&user.name), &user.stored.encode_to_vec());
+        out.put_small(
+            Table::User,
+            &row_key(&user.name),
+            &user.stored.encode_to_vec(),
+        );
         self.users.insert(user.name.clone(), user);
     }
 

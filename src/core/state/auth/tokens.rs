@@ -11,7 +11,8 @@
 //! tokens that have expired on the member that handles it. They are deleted, unless they were
 //! renewed meanwhile.
 //!
-//! **Etcd mode** has etcd's logins instead. Their entries have the letters, and delete no expired tokens.
+//! **Etcd mode** has etcd's logins instead. Their entries have the letters, and delete no expired
+//! tokens.
 //!
 //! **Limits.** At [`TOKENS_OF_USER_MAX`] a new token replaces the user's token that was renewed
 //! longest ago. At [`TOKENS_MAX`] it replaces the token of any user that was renewed longest ago.
@@ -39,7 +40,10 @@ const INDEX_MAX: u64 = 1 << 40;
 pub type TokenDigest = [u8; 32];
 
 pub fn token_digest(letters: &str) -> TokenDigest {
-    digest(&SHA256, letters.as_bytes()).as_ref().try_into().expect("SHA-256 has 32 bytes")
+    digest(&SHA256, letters.as_bytes())
+        .as_ref()
+        .try_into()
+        .expect("SHA-256 has 32 bytes")
 }
 
 /// Issues a token for a login. The log contains only the token's digest.
@@ -101,10 +105,18 @@ impl Tokens {
         for row in disk.scan(Table::Token, &[])? {
             let (key, value) = row?;
             let read = || {
-                let int = |at: usize| Some(u64::from_le_bytes(value.get(at..at + 8)?.try_into().ok()?));
+                let int =
+                    |at: usize| Some(u64::from_le_bytes(value.get(at..at + 8)?.try_into().ok()?));
                 let user = std::str::from_utf8(value.get(16..)?).ok()?.to_owned();
                 let (index, renewed) = (int(0)?, int(8)?);
-                Some((key.try_into().ok()?, Token { user, index, renewed: if renewed < INDEX_MAX { renewed } else { index } }))
+                Some((
+                    key.try_into().ok()?,
+                    Token {
+                        user,
+                        index,
+                        renewed: if renewed < INDEX_MAX { renewed } else { index },
+                    },
+                ))
             };
             let (digest, token) = read().ok_or_else(|| damaged(Table::Token, key))?;
             tokens.insert(digest, token);
@@ -118,14 +130,24 @@ impl Tokens {
 
     /// Returns all tokens. Those that were renewed longest ago come first.
     pub fn iter(&self) -> impl Iterator<Item = &Token> {
-        self.by_age.iter().map(|(_, digest)| &self.by_digest[digest])
+        self.by_age
+            .iter()
+            .map(|(_, digest)| &self.by_digest[digest])
     }
 
     /// Returns the tokens that were last renewed by entry `index` or an earlier one, for a login to
     /// delete. The oldest come first, at most [`EXPIRED_TOKENS_PER_LOGIN`].
     pub fn renewed_until(&self, index: u64) -> Vec<ExpiredToken> {
-        let old = self.by_age.iter().take_while(|(renewed, _)| *renewed <= index).take(EXPIRED_TOKENS_PER_LOGIN);
-        old.map(|(renewed, digest)| ExpiredToken { digest: Bytes::copy_from_slice(digest), renewed: *renewed }).collect()
+        let old = self
+            .by_age
+            .iter()
+            .take_while(|(renewed, _)| *renewed <= index)
+            .take(EXPIRED_TOKENS_PER_LOGIN);
+        old.map(|(renewed, digest)| ExpiredToken {
+            digest: Bytes::copy_from_slice(digest),
+            renewed: *renewed,
+        })
+        .collect()
     }
 
     pub fn len(&self) -> usize {
@@ -137,10 +159,21 @@ impl Tokens {
     }
 
     /// Adds the token of a login, and deletes the expired tokens that the login names.
-    pub(super) fn issue(&mut self, digest: TokenDigest, token: Token, expired: &[ExpiredToken], out: &Generation) {
+    pub(super) fn issue(
+        &mut self,
+        digest: TokenDigest,
+        token: Token,
+        expired: &[ExpiredToken],
+        out: &Generation,
+    ) {
         for over in expired.iter().take(EXPIRED_TOKENS_PER_LOGIN) {
-            let Ok(digest) = TokenDigest::try_from(over.digest.as_ref()) else { continue };
-            if self.get(&digest).is_some_and(|token| token.renewed == over.renewed) {
+            let Ok(digest) = TokenDigest::try_from(over.digest.as_ref()) else {
+                continue;
+            };
+            if self
+                .get(&digest)
+                .is_some_and(|token| token.renewed == over.renewed)
+            {
                 self.delete(&digest, out);
             }
         }
@@ -154,16 +187,29 @@ impl Tokens {
     /// Renews those tokens that still exist.
     pub(super) fn renew(&mut self, renewal: &TokenRenewal, index: u64, out: &Generation) {
         for digest in &renewal.digests {
-            let Ok(digest) = TokenDigest::try_from(digest.as_ref()) else { continue };
-            let Some(token) = self.get(&digest) else { continue };
-            let renewed = Token { renewed: index, ..token.clone() };
+            let Ok(digest) = TokenDigest::try_from(digest.as_ref()) else {
+                continue;
+            };
+            let Some(token) = self.get(&digest) else {
+                continue;
+            };
+            let renewed = Token {
+                renewed: index,
+                ..token.clone()
+            };
             write(&digest, &renewed, out);
             self.insert(digest, renewed);
         }
     }
 
     pub(super) fn delete_of_user(&mut self, user: &str, out: &Generation) {
-        let own: Vec<TokenDigest> = self.by_user.get(user).into_iter().flatten().map(|(_, digest)| *digest).collect();
+        let own: Vec<TokenDigest> = self
+            .by_user
+            .get(user)
+            .into_iter()
+            .flatten()
+            .map(|(_, digest)| *digest)
+            .collect();
         for digest in own {
             self.delete(&digest, out);
         }
@@ -185,7 +231,10 @@ impl Tokens {
     fn insert(&mut self, digest: TokenDigest, token: Token) {
         self.remove(&digest);
         self.by_age.insert((token.renewed, digest));
-        self.by_user.entry(token.user.clone()).or_default().insert((token.renewed, digest));
+        self.by_user
+            .entry(token.user.clone())
+            .or_default()
+            .insert((token.renewed, digest));
         self.by_digest.insert(digest, token);
     }
 
@@ -204,9 +253,13 @@ impl Tokens {
 
     /// Returns the token that must be deleted before `user` can get another one.
     fn token_to_replace(&self, user: &str) -> Option<TokenDigest> {
-        let own = self.by_user.get(user).filter(|own| own.len() >= TOKENS_OF_USER_MAX);
+        let own = self
+            .by_user
+            .get(user)
+            .filter(|own| own.len() >= TOKENS_OF_USER_MAX);
         let full = own.or_else(|| (self.len() >= TOKENS_MAX).then_some(&self.by_age));
-        full.and_then(|ages| ages.first()).map(|(_, digest)| *digest)
+        full.and_then(|ages| ages.first())
+            .map(|(_, digest)| *digest)
     }
 }
 

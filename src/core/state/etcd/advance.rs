@@ -7,8 +7,8 @@ use quorate_proto::{authpb, mvccpb::KeyValue, storage::Quota};
 
 use super::{
     buckets::{
-        ALARM, AUTH, AUTH_ENABLED, AUTH_REVISION, AUTH_ROLES, AUTH_USERS, CLUSTER, DOWNGRADE, KEY, LEASE, LeaseRow, META,
-        PREFIX_QUOTAS, RAISE, SCHEDULED_COMPACTION, TREE,
+        ALARM, AUTH, AUTH_ENABLED, AUTH_REVISION, AUTH_ROLES, AUTH_USERS, CLUSTER, DOWNGRADE, KEY,
+        LEASE, LeaseRow, META, PREFIX_QUOTAS, RAISE, SCHEDULED_COMPACTION, TREE,
     },
     error::{Result, damaged},
     export::{Rows, write_rows},
@@ -38,16 +38,26 @@ pub struct Users {
 impl Users {
     /// Reads them from a database, with the hashes of their passwords.
     pub fn read(file: &Database<impl ReadAt>) -> Result<Self> {
-        fn all<M: Message + Default>(file: &Database<impl ReadAt>, bucket: &[u8]) -> Result<Vec<M>> {
-            let decode =
-                |(key, value): (Vec<u8>, Vec<u8>)| M::decode(&value[..]).map_err(|_| damaged(bucket, &key, "it is malformed"));
+        fn all<M: Message + Default>(
+            file: &Database<impl ReadAt>,
+            bucket: &[u8],
+        ) -> Result<Vec<M>> {
+            let decode = |(key, value): (Vec<u8>, Vec<u8>)| {
+                M::decode(&value[..]).map_err(|_| damaged(bucket, &key, "it is malformed"))
+            };
             rows_of(file, bucket)?.into_iter().map(decode).collect()
         }
         let settings = Rows::from_iter(rows_of(file, AUTH)?);
-        let revision = settings.get(AUTH_REVISION).map(|value| value[..].try_into()).transpose();
-        let revision = revision.map_err(|_| damaged(AUTH, AUTH_REVISION, "its value is not a number"))?;
+        let revision = settings
+            .get(AUTH_REVISION)
+            .map(|value| value[..].try_into())
+            .transpose();
+        let revision =
+            revision.map_err(|_| damaged(AUTH, AUTH_REVISION, "its value is not a number"))?;
         Ok(Self {
-            is_enabled: settings.get(AUTH_ENABLED).is_some_and(|value| *value == [1]),
+            is_enabled: settings
+                .get(AUTH_ENABLED)
+                .is_some_and(|value| *value == [1]),
             revision: revision.map_or(1, u64::from_be_bytes),
             users: all(file, AUTH_USERS)?,
             roles: all(file, AUTH_ROLES)?,
@@ -72,10 +82,14 @@ pub struct Unversioned {
 impl Unversioned {
     pub fn read(file: &Database<impl ReadAt>) -> Result<Self> {
         let lease = |(key, value): (Vec<u8>, Vec<u8>)| {
-            let lease = LeaseRow::decode(&value[..]).map_err(|_| damaged(LEASE, &key, "its value is not a lease"))?;
+            let lease = LeaseRow::decode(&value[..])
+                .map_err(|_| damaged(LEASE, &key, "its value is not a lease"))?;
             Ok((lease.id, lease.granted_secs))
         };
-        let leases = rows_of(file, LEASE)?.into_iter().map(lease).collect::<Result<_>>()?;
+        let leases = rows_of(file, LEASE)?
+            .into_iter()
+            .map(lease)
+            .collect::<Result<_>>()?;
         Ok(Self {
             compact_revision: compact_revision(file)?,
             leases,
@@ -87,7 +101,8 @@ impl Unversioned {
     }
 }
 
-/// How the revision of a moment is raised when it is restored. The file has it, so that all members begin alike.
+/// How the revision of a moment is raised when it is restored. The file has it, so that all members
+/// begin alike.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Raise {
     /// The highest revision that clients are known to have seen.
@@ -99,14 +114,23 @@ pub struct Raise {
 impl Raise {
     /// Returns `None` unless the file is a moment of a continuous backup.
     ///
-    /// etcd keeps the row in the cluster that it restores. So the row counts only while the file has its first revision.
+    /// etcd keeps the row in the cluster that it restores. So the row counts only while the file
+    /// has its first revision.
     pub fn read(file: &Database<impl ReadAt>) -> Result<Option<Self>> {
-        let Some((key, value)) = rows_of(file, META)?.into_iter().find(|(key, _)| key == RAISE) else { return Ok(None) };
+        let Some((key, value)) = rows_of(file, META)?
+            .into_iter()
+            .find(|(key, _)| key == RAISE)
+        else {
+            return Ok(None);
+        };
         let (&[moment, seen, to], []) = value.as_chunks() else {
             return Err(damaged(META, &key, "its value is not three revisions"));
         };
         let is_that_moment = i64::from_be_bytes(moment) == revision_of_file(file)?;
-        Ok(is_that_moment.then_some(Self { seen: i64::from_be_bytes(seen), to: i64::from_be_bytes(to) }))
+        Ok(is_that_moment.then_some(Self {
+            seen: i64::from_be_bytes(seen),
+            to: i64::from_be_bytes(to),
+        }))
     }
 }
 
@@ -115,9 +139,10 @@ pub type AddRecord<'a> = dyn FnMut(Revision, bool, &[u8]) -> Result<()> + 'a;
 
 /// Copies the database `from`, with the records that `later` adds and with `state`.
 ///
-/// A revision up to `revision` that gets no record is one that changed no key. It gets the records of
-/// `WriteTxn::use_revision`. A new compaction is only scheduled: [`Survivors`](super::Survivors) carries it out.
-/// Alarms and a downgrade are left out, because they concern the members of the old cluster.
+/// A revision up to `revision` that gets no record is one that changed no key. It gets the records
+/// of `WriteTxn::use_revision`. A new compaction is only scheduled: [`Survivors`](super::Survivors)
+/// carries it out. Alarms and a downgrade are left out, because they concern the members of the old
+/// cluster.
 pub fn advance(
     from: &Database<impl ReadAt>,
     later: impl Fn(&mut AddRecord<'_>) -> Result<()>,
@@ -126,9 +151,16 @@ pub fn advance(
     file: &mut dyn Buckets,
 ) -> Result<()> {
     let (old_compact, users) = (compact_revision(from)?, &state.users);
-    let mut names: BTreeSet<_> =
-        from.buckets()?.into_iter().chain([AUTH, AUTH_ROLES, AUTH_USERS, LEASE].map(Vec::from)).collect();
-    if state.quotas.as_ref().is_some_and(|quotas| !quotas.is_empty()) {
+    let mut names: BTreeSet<_> = from
+        .buckets()?
+        .into_iter()
+        .chain([AUTH, AUTH_ROLES, AUTH_USERS, LEASE].map(Vec::from))
+        .collect();
+    if state
+        .quotas
+        .as_ref()
+        .is_some_and(|quotas| !quotas.is_empty())
+    {
         names.insert(PREFIX_QUOTAS.into());
     }
     names.extend(state.tree.has_table().then(|| TREE.to_vec()));
@@ -139,16 +171,32 @@ pub fn advance(
                 continue;
             }
             ALARM => Rows::new(),
-            CLUSTER => rows_of(from, CLUSTER)?.into_iter().filter(|(key, _)| key != DOWNGRADE).collect(),
+            CLUSTER => rows_of(from, CLUSTER)?
+                .into_iter()
+                .filter(|(key, _)| key != DOWNGRADE)
+                .collect(),
             AUTH => Rows::from([
                 (AUTH_ENABLED.into(), vec![users.is_enabled.into()]),
                 (AUTH_REVISION.into(), users.revision.to_be_bytes().into()),
             ]),
-            AUTH_ROLES => users.roles.iter().map(|role| (role.name.to_vec(), role.encode_to_vec())).collect(),
-            AUTH_USERS => users.users.iter().map(|user| (user.name.to_vec(), user.encode_to_vec())).collect(),
+            AUTH_ROLES => users
+                .roles
+                .iter()
+                .map(|role| (role.name.to_vec(), role.encode_to_vec()))
+                .collect(),
+            AUTH_USERS => users
+                .users
+                .iter()
+                .map(|user| (user.name.to_vec(), user.encode_to_vec()))
+                .collect(),
             LEASE => {
-                let rows = state.leases.iter().map(|(&id, &granted_secs)| LeaseRow { id, granted_secs, remaining_secs: 0 });
-                rows.map(|row| (row.id.to_be_bytes().into(), row.encode_to_vec())).collect()
+                let rows = state.leases.iter().map(|(&id, &granted_secs)| LeaseRow {
+                    id,
+                    granted_secs,
+                    remaining_secs: 0,
+                });
+                rows.map(|row| (row.id.to_be_bytes().into(), row.encode_to_vec()))
+                    .collect()
             }
             META => {
                 let mut rows = Rows::from_iter(rows_of(from, META)?);
@@ -156,12 +204,18 @@ pub fn advance(
                     let scheduled = Revision::new(state.compact_revision, 0).record_key(false);
                     rows.insert(SCHEDULED_COMPACTION.into(), scheduled.as_ref().into());
                 }
-                rows.insert(RAISE.into(), [revision, state.raise.seen, state.raise.to].map(i64::to_be_bytes).concat());
+                rows.insert(
+                    RAISE.into(),
+                    [revision, state.raise.seen, state.raise.to]
+                        .map(i64::to_be_bytes)
+                        .concat(),
+                );
                 rows
             }
-            PREFIX_QUOTAS if let Some(quotas) = &state.quotas => {
-                quotas.iter().map(|quota| (quota.prefix.to_vec(), quota.encode_to_vec())).collect()
-            }
+            PREFIX_QUOTAS if let Some(quotas) = &state.quotas => quotas
+                .iter()
+                .map(|quota| (quota.prefix.to_vec(), quota.encode_to_vec()))
+                .collect(),
             TREE => state.tree.rows(),
             _ => rows_of(from, name)?.into_iter().collect(),
         };
@@ -191,9 +245,21 @@ fn advance_records(
     }
     let mut fill_below = |end: i64, file: &mut dyn Buckets| {
         for main in last + 1..end {
-            let create_revision = if std::mem::take(&mut has_empty_key) { 0 } else { main };
-            let record = KeyValue { create_revision, mod_revision: main, version: 1, ..KeyValue::default() };
-            file.row(Revision::new(main, 0).record_key(false).as_ref(), &record.encode_to_vec())?;
+            let create_revision = if std::mem::take(&mut has_empty_key) {
+                0
+            } else {
+                main
+            };
+            let record = KeyValue {
+                create_revision,
+                mod_revision: main,
+                version: 1,
+                ..KeyValue::default()
+            };
+            file.row(
+                Revision::new(main, 0).record_key(false).as_ref(),
+                &record.encode_to_vec(),
+            )?;
             file.row(Revision::new(main, 1).record_key(true).as_ref(), &[])?;
         }
         last = last.max(end);

@@ -20,8 +20,8 @@ pub(super) const CLUSTER_VERSION: &[u8] = b"clusterVersion";
 pub(super) const DOWNGRADE: &[u8] = b"downgrade";
 pub(super) const SCHEDULED_COMPACTION: &[u8] = b"scheduledCompactRev";
 pub(super) const FINISHED_COMPACTION: &[u8] = b"finishedCompactRev";
-/// A row of [`META`] in a moment of a continuous backup. etcd ignores it. Its value is the revision of the moment and the
-/// two of its [`Raise`](super::Raise), each in 8 big-endian bytes.
+/// A row of [`META`] in a moment of a continuous backup. etcd ignores it. Its value is the revision
+/// of the moment and the two of its [`Raise`](super::Raise), each in 8 big-endian bytes.
 pub(super) const RAISE: &[u8] = b"quorateRaise";
 
 /// The value of [`DOWNGRADE`].

@@ -63,25 +63,43 @@ impl Node {
     fn create(&mut self, path: &str) -> &mut Self {
         path.split('/').skip(1).fold(self, |node, name| {
             let path = format!("{}/{name}", node.path.trim_end_matches('/'));
-            node.children.get_or_insert_default().entry(name.to_owned()).or_insert(Self { path, ..Self::default() })
+            node.children
+                .get_or_insert_default()
+                .entry(name.to_owned())
+                .or_insert(Self {
+                    path,
+                    ..Self::default()
+                })
         })
     }
 }
 
 /// Returns the v2 store of a cluster without v2 keys.
 pub fn v2_store(members: &Membership) -> Vec<u8> {
-    let mut root = Node { path: "/".into(), ..Node::default() };
+    let mut root = Node {
+        path: "/".into(),
+        ..Node::default()
+    };
     root.create("/1").children = Some(BTreeMap::new());
-    for (member, file) in members.iter().flat_map(|member| [(member, "attributes"), (member, "raftAttributes")]) {
+    for (member, file) in members
+        .iter()
+        .flat_map(|member| [(member, "attributes"), (member, "raftAttributes")])
+    {
         // etcd takes the fields that it needs from each file.
-        root.create(&format!("/0/members/{:x}/{file}", member.id)).value =
-            String::from_utf8_lossy(&member.to_json()).into_owned();
+        root.create(&format!("/0/members/{:x}/{file}", member.id))
+            .value = String::from_utf8_lossy(&member.to_json()).into_owned();
     }
-    members.removed().for_each(|id| _ = root.create(&format!("/0/removed_members/{id:x}")));
+    members
+        .removed()
+        .for_each(|id| _ = root.create(&format!("/0/removed_members/{id:x}")));
     if let Some(version) = members.cluster_version() {
         version.clone_into(&mut root.create("/0/version").value);
     }
-    serde_json::to_vec(&Store { root, current_version: 2 }).expect("numbers and strings are JSON")
+    serde_json::to_vec(&Store {
+        root,
+        current_version: 2,
+    })
+    .expect("numbers and strings are JSON")
 }
 
 /// Returns the members and versions at the start of `log`. `v2_store` is that of its last snapshot,
@@ -100,27 +118,44 @@ pub fn read_cluster(
         if key == CLUSTER_VERSION {
             members.set_cluster_version(String::from_utf8_lossy(&value).into_owned(), unused);
         } else if key == DOWNGRADE {
-            let found: Downgrade = serde_json::from_slice(&value).map_err(|_| damaged(CLUSTER, &key, "it is malformed"))?;
+            let found: Downgrade = serde_json::from_slice(&value)
+                .map_err(|_| damaged(CLUSTER, &key, "it is malformed"))?;
             downgrade = found.enabled.then_some(found.target_version);
         }
     }
     let mut v2 = BTreeMap::new();
     let uses_v2_store = members.is_before("3.6");
     if uses_v2_store && log.snapshot.index > 0 {
-        serde_json::from_slice::<Store>(&v2_store()?).map_err(|_| EtcdFileError::V2Store)?.root.list(&mut v2);
+        serde_json::from_slice::<Store>(&v2_store()?)
+            .map_err(|_| EtcdFileError::V2Store)?
+            .root
+            .list(&mut v2);
     }
     check_no_v2_keys(v2.keys().cloned().collect(), log)?;
     // A restore by etcd 3.7 may leave the members out of the v2 store.
-    if uses_v2_store && (log.snapshot.index == 0 || v2.keys().any(|path| path.starts_with("/0/members/"))) {
-        let ids = [rows_of(file, MEMBERS)?, rows_of(file, MEMBERS_REMOVED)?].concat().into_iter().map(|(id, _)| id).collect();
+    if uses_v2_store
+        && (log.snapshot.index == 0 || v2.keys().any(|path| path.starts_with("/0/members/")))
+    {
+        let ids = [rows_of(file, MEMBERS)?, rows_of(file, MEMBERS_REMOVED)?]
+            .concat()
+            .into_iter()
+            .map(|(id, _)| id)
+            .collect();
         members_of_v2_store(&v2, log, &ids, &mut members).ok_or(EtcdFileError::V2Store)?;
     } else {
         for (key, value) in rows_of(file, MEMBERS)? {
-            members.set(Member::from_json(&value).ok_or_else(|| damaged(MEMBERS, &key, "its value is not a member"))?, unused);
+            members.set(
+                Member::from_json(&value)
+                    .ok_or_else(|| damaged(MEMBERS, &key, "its value is not a member"))?,
+                unused,
+            );
         }
         for (key, _) in rows_of(file, MEMBERS_REMOVED)? {
             let id = u64::from_str_radix(&String::from_utf8_lossy(&key), 16);
-            members.remove(id.map_err(|_| damaged(MEMBERS_REMOVED, &key, "the key is not an id"))?, unused);
+            members.remove(
+                id.map_err(|_| damaged(MEMBERS_REMOVED, &key, "the key is not an id"))?,
+                unused,
+            );
         }
     }
     members.set_downgrade(downgrade, unused);
@@ -141,11 +176,32 @@ fn members_of_v2_store(
         let id = |hex| u64::from_str_radix(hex, 16).ok();
         match path.split('/').collect::<Vec<_>>()[..] {
             ["", "0", "members", hex, "attributes"] => {
-                members.set(Member { id: id(hex)?, ..Member::from_json(value.as_bytes())? }, unused);
+                members.set(
+                    Member {
+                        id: id(hex)?,
+                        ..Member::from_json(value.as_bytes())?
+                    },
+                    unused,
+                );
             }
             ["", "0", "members", hex, "raftAttributes"] => {
-                let (id, Member { peer_urls, is_learner, .. }) = (id(hex)?, Member::from_json(value.as_bytes())?);
-                members.set(Member { id, peer_urls, is_learner, ..members.get(id).cloned().unwrap_or_default() }, unused);
+                let (
+                    id,
+                    Member {
+                        peer_urls,
+                        is_learner,
+                        ..
+                    },
+                ) = (id(hex)?, Member::from_json(value.as_bytes())?);
+                members.set(
+                    Member {
+                        id,
+                        peer_urls,
+                        is_learner,
+                        ..members.get(id).cloned().unwrap_or_default()
+                    },
+                    unused,
+                );
             }
             ["", "0", "removed_members", hex] => members.remove(id(hex)?, unused),
             _ => {}
@@ -154,11 +210,18 @@ fn members_of_v2_store(
     for entry in &log.replayed {
         if entry.kind != 0 {
             let mut change = MemberChange::from_etcd(entry.data.clone())?;
-            // etcd 3.5 allows one learner. A later etcd may have allowed more, in a cluster that is still of version 3.5.
-            change.learners_max = if ids.contains(format!("{:x}", change.member().id).as_bytes()) { u64::MAX } else { 1 };
+            // etcd 3.5 allows one learner. A later etcd may have allowed more, in a cluster that is
+            // still of version 3.5.
+            change.learners_max = if ids.contains(format!("{:x}", change.member().id).as_bytes()) {
+                u64::MAX
+            } else {
+                1
+            };
             // A refused change has had no effect in etcd either.
             let _ = members.apply(&change, unused);
-        } else if let Ok(Command::MemberAttributes(set)) = Proposal::decode(entry.data.clone()).map(|entry| entry.command) {
+        } else if let Ok(Command::MemberAttributes(set)) =
+            Proposal::decode(entry.data.clone()).map(|entry| entry.command)
+        {
             let own = set.member_attributes?;
             members.set_attributes(set.member_id, own.name, own.client_urls, unused);
         }
@@ -168,9 +231,18 @@ fn members_of_v2_store(
 
 /// Follows the v2 requests of the log. A key counts as deleted only if that is certain.
 fn check_no_v2_keys(mut paths: BTreeSet<String>, log: &EtcdLog) -> Result<()> {
-    for entry in log.replayed.iter().chain(&log.entries).filter(|entry| entry.kind == 0) {
-        let Some(request) = V2Request::of(&entry.data) else { continue };
-        let path = String::from_utf8_lossy(&request.path).trim_end_matches('/').to_owned();
+    for entry in log
+        .replayed
+        .iter()
+        .chain(&log.entries)
+        .filter(|entry| entry.kind == 0)
+    {
+        let Some(request) = V2Request::of(&entry.data) else {
+            continue;
+        };
+        let path = String::from_utf8_lossy(&request.path)
+            .trim_end_matches('/')
+            .to_owned();
         let is_certain = request.previous_value.is_empty() && request.previous_index == 0;
         match request.method.as_str() {
             "PUT" if !request.directory => paths.extend([path]),
@@ -183,7 +255,16 @@ fn check_no_v2_keys(mut paths: BTreeSet<String>, log: &EtcdLog) -> Result<()> {
             _ => {}
         }
     }
-    let key = paths.iter().find_map(|path| path.strip_prefix("/1/")).map(|key| format!("the key /{key}"));
-    let user = || paths.iter().find_map(|path| path.strip_prefix("/2/users/")).map(|user| format!("the user {user}"));
-    key.or_else(user).map_or(Ok(()), |found| Err(EtcdFileError::V2Keys(found)))
+    let key = paths
+        .iter()
+        .find_map(|path| path.strip_prefix("/1/"))
+        .map(|key| format!("the key /{key}"));
+    let user = || {
+        paths
+            .iter()
+            .find_map(|path| path.strip_prefix("/2/users/"))
+            .map(|user| format!("the user {user}"))
+    };
+    key.or_else(user)
+        .map_or(Ok(()), |found| Err(EtcdFileError::V2Keys(found)))
 }

@@ -14,14 +14,18 @@ pub enum EtcdFileError {
     File(#[from] BboltError),
     #[error("it has no bucket {0}: it is a bbolt file, but not the database of an etcd 3 member")]
     NoBucket(&'static str),
-    #[error("its storage version is {0}, and this program knows versions up to {CLUSTER_VERSION}; use a newer quorate")]
+    #[error(
+        "its storage version is {0}, and this program knows versions up to {CLUSTER_VERSION}; use a newer quorate"
+    )]
     Newer(String),
     #[error(
         "it has data of the v2 API, such as {0}, which cannot be converted. Start etcd with --enable-v2, copy the keys that you \
          need, and delete all v2 keys and users. If they are gone already, also give it --snapshot-count=1"
     )]
     V2Keys(String),
-    #[error("its v2 store, which lists the members, is missing or damaged; replace this member, or import another one")]
+    #[error(
+        "its v2 store, which lists the members, is missing or damaged; replace this member, or import another one"
+    )]
     V2Store,
     #[error("the converted data has the hash {found}, but etcd's has {expected}; check the disk")]
     OtherHash { found: u32, expected: u32 },
@@ -30,7 +34,11 @@ pub enum EtcdFileError {
     #[error("revision {asked} is below the compact revision, {compact}")]
     Compacted { asked: i64, compact: i64 },
     #[error("it is damaged in bucket {bucket} at key {key}: {detail}")]
-    Damaged { bucket: String, key: String, detail: String },
+    Damaged {
+        bucket: String,
+        key: String,
+        detail: String,
+    },
 }
 
 impl From<io::Error> for EtcdFileError {
@@ -44,5 +52,9 @@ pub(super) type Result<T> = std::result::Result<T, EtcdFileError>;
 /// Returns the error for a row with invalid contents.
 pub(super) fn damaged(bucket: &[u8], key: &[u8], detail: &str) -> EtcdFileError {
     let bucket = String::from_utf8_lossy(bucket).into_owned();
-    EtcdFileError::Damaged { bucket, key: key.escape_ascii().to_string(), detail: detail.to_owned() }
+    EtcdFileError::Damaged {
+        bucket,
+        key: key.escape_ascii().to_string(),
+        detail: detail.to_owned(),
+    }
 }

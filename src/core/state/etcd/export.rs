@@ -25,8 +25,9 @@ use super::{
         tree::records::{EXPIRY, Record, is_record},
     },
     buckets::{
-        ALARM, AUTH, AUTH_ENABLED, AUTH_REVISION, AUTH_ROLES, AUTH_USERS, CLUSTER, CLUSTER_VERSION, DOWNGRADE, Downgrade,
-        FINISHED_COMPACTION, KEY, LEASE, LeaseRow, MEMBERS, MEMBERS_REMOVED, META, PREFIX_QUOTAS, SCHEDULED_COMPACTION, TREE,
+        ALARM, AUTH, AUTH_ENABLED, AUTH_REVISION, AUTH_ROLES, AUTH_USERS, CLUSTER, CLUSTER_VERSION,
+        DOWNGRADE, Downgrade, FINISHED_COMPACTION, KEY, LEASE, LeaseRow, MEMBERS, MEMBERS_REMOVED,
+        META, PREFIX_QUOTAS, SCHEDULED_COMPACTION, TREE,
     },
     error::Result,
 };
@@ -46,25 +47,62 @@ pub(super) type Rows = BTreeMap<Vec<u8>, Vec<u8>>;
 /// Adds all buckets to a file. Memory holds users, roles, members and alarms, but neither keys nor
 /// leases.
 ///
-/// Leases get no checkpoint. By default etcd never clears one, and renews the lease only for that time.
+/// Leases get no checkpoint. By default etcd never clears one, and renews the lease only for that
+/// time.
 pub fn export(disk: &dyn DurableRead, file: &mut dyn Buckets) -> Result<()> {
     export_with(disk, file, &Rows::new(), false)
 }
 
-/// Like [`export`], with the cluster version and the checkpoints of leases. It is for a member that continues as an etcd.
+/// Like [`export`], with the cluster version and the checkpoints of leases. It is for a member that
+/// continues as an etcd.
 pub fn export_member(disk: &dyn DurableRead, file: &mut dyn Buckets) -> Result<()> {
     let members = Membership::load(disk)?;
-    let version = members.cluster_version().map(|version| (CLUSTER_VERSION.to_vec(), version.into()));
-    let downgrade = |target: &str| (DOWNGRADE.to_vec(), json(&Downgrade { target_version: target.to_owned(), enabled: true }));
-    export_with(disk, file, &version.into_iter().chain(members.downgrade().map(downgrade)).collect(), true)
+    let version = members
+        .cluster_version()
+        .map(|version| (CLUSTER_VERSION.to_vec(), version.into()));
+    let downgrade = |target: &str| {
+        (
+            DOWNGRADE.to_vec(),
+            json(&Downgrade {
+                target_version: target.to_owned(),
+                enabled: true,
+            }),
+        )
+    };
+    export_with(
+        disk,
+        file,
+        &version
+            .into_iter()
+            .chain(members.downgrade().map(downgrade))
+            .collect(),
+        true,
+    )
 }
 
-fn export_with(disk: &dyn DurableRead, file: &mut dyn Buckets, cluster: &Rows, with_checkpoints: bool) -> Result<()> {
+fn export_with(
+    disk: &dyn DurableRead,
+    file: &mut dyn Buckets,
+    cluster: &Rows,
+    with_checkpoints: bool,
+) -> Result<()> {
     let membership = Membership::load(disk)?;
     write_rows(file, ALARM, &alarms(disk)?)?;
     write_rows(file, AUTH, &auth(disk)?)?;
-    write_rows(file, AUTH_ROLES, &named(disk, Table::Role, |value| Some(authpb::Role::decode(value).ok()?.name.into()))?)?;
-    write_rows(file, AUTH_USERS, &named(disk, Table::User, |value| Some(authpb::User::decode(value).ok()?.name.into()))?)?;
+    write_rows(
+        file,
+        AUTH_ROLES,
+        &named(disk, Table::Role, |value| {
+            Some(authpb::Role::decode(value).ok()?.name.into())
+        })?,
+    )?;
+    write_rows(
+        file,
+        AUTH_USERS,
+        &named(disk, Table::User, |value| {
+            Some(authpb::User::decode(value).ok()?.name.into())
+        })?,
+    )?;
     write_rows(file, CLUSTER, cluster)?;
     file.bucket(KEY)?;
     let mut has_names_of_records = false;
@@ -78,19 +116,46 @@ fn export_with(disk: &dyn DurableRead, file: &mut dyn Buckets, cluster: &Rows, w
     for row in disk.scan(Table::Lease, &[])? {
         let (key, value) = row?;
         let lease = lease(key, value).ok_or_else(|| damaged(Table::Lease, key))?;
-        let lease = if with_checkpoints { lease } else { LeaseRow { remaining_secs: 0, ..lease } };
+        let lease = if with_checkpoints {
+            lease
+        } else {
+            LeaseRow {
+                remaining_secs: 0,
+                ..lease
+            }
+        };
         file.row(key, &lease.encode_to_vec())?;
     }
-    write_rows(file, MEMBERS, &membership.iter().map(|member| (hex(member.id), member.to_json())).collect())?;
-    write_rows(file, MEMBERS_REMOVED, &membership.removed().map(|id| (hex(id), REMOVED.to_vec())).collect())?;
+    write_rows(
+        file,
+        MEMBERS,
+        &membership
+            .iter()
+            .map(|member| (hex(member.id), member.to_json()))
+            .collect(),
+    )?;
+    write_rows(
+        file,
+        MEMBERS_REMOVED,
+        &membership
+            .removed()
+            .map(|id| (hex(id), REMOVED.to_vec()))
+            .collect(),
+    )?;
     write_rows(file, META, &meta(disk)?)?;
-    let quotas = named(disk, Table::Quota, |value| Some(Quota::decode(value).ok()?.prefix.into()))?;
+    let quotas = named(disk, Table::Quota, |value| {
+        Some(Quota::decode(value).ok()?.prefix.into())
+    })?;
     if !quotas.is_empty() {
         write_rows(file, PREFIX_QUOTAS, &quotas)?;
     }
-    // The first row only shows that the table is in use. Without it, a restore would take keys with the
-    // names of records for records.
-    if disk.scan(Table::Tree, &[])?.nth(usize::from(!has_names_of_records)).is_some() {
+    // The first row only shows that the table is in use. Without it, a restore would take keys with
+    // the names of records for records.
+    if disk
+        .scan(Table::Tree, &[])?
+        .nth(usize::from(!has_names_of_records))
+        .is_some()
+    {
         file.bucket(TREE)?;
         for row in disk.scan(Table::Tree, &[])? {
             let (key, value) = row?;
@@ -126,7 +191,13 @@ pub struct ForNewCluster<'a> {
 
 impl<'a> ForNewCluster<'a> {
     pub fn new(file: &'a mut dyn Buckets, members: &'a [Member]) -> Self {
-        Self { file, members, bucket: Vec::new(), rows: Rows::new(), ttls: BTreeSet::new() }
+        Self {
+            file,
+            members,
+            bucket: Vec::new(),
+            rows: Rows::new(),
+            ttls: BTreeSet::new(),
+        }
     }
 
     /// Whether the data has TTLs of the tree, which etcd ignores.
@@ -144,7 +215,9 @@ impl<'a> ForNewCluster<'a> {
 
     /// Completes the current bucket. Must be called after the last one.
     pub fn end_bucket(&mut self) -> io::Result<()> {
-        std::mem::take(&mut self.rows).iter().try_for_each(|(key, value)| self.file.row(key, value))
+        std::mem::take(&mut self.rows)
+            .iter()
+            .try_for_each(|(key, value)| self.file.row(key, value))
     }
 }
 
@@ -156,12 +229,22 @@ impl Buckets for ForNewCluster<'_> {
         }
         self.end_bucket()?;
         if name == MEMBERS {
-            self.rows = self.members.iter().map(|member| (hex(member.id), member.to_json())).collect();
+            self.rows = self
+                .members
+                .iter()
+                .map(|member| (hex(member.id), member.to_json()))
+                .collect();
         } else if name == META {
-            let configuration =
-                Configuration { voters: self.members.iter().map(|member| member.id).collect(), ..Configuration::default() };
+            let configuration = Configuration {
+                voters: self.members.iter().map(|member| member.id).collect(),
+                ..Configuration::default()
+            };
             // `etcdutl snapshot restore` counts one entry for each member too.
-            self.rows = position(&AppliedState { index: self.members.len() as u64, term: 1, configuration });
+            self.rows = position(&AppliedState {
+                index: self.members.len() as u64,
+                term: 1,
+                configuration,
+            });
         }
         name.clone_into(&mut self.bucket);
         self.file.bucket(name)
@@ -170,7 +253,10 @@ impl Buckets for ForNewCluster<'_> {
     fn row(&mut self, key: &[u8], value: &[u8]) -> io::Result<()> {
         // Earlier builds have stored the records of the tree as keys.
         if self.bucket == KEY {
-            self.track_ttl(key_in(value).unwrap_or_default(), matches!(Revision::from_record_key(key), Some((_, false))));
+            self.track_ttl(
+                key_in(value).unwrap_or_default(),
+                matches!(Revision::from_record_key(key), Some((_, false))),
+            );
         } else if self.bucket == TREE
             && let Ok(record) = Record::decode(value)
         {
@@ -196,7 +282,10 @@ pub(super) fn write_rows(file: &mut dyn Buckets, bucket: &[u8], rows: &Rows) -> 
 }
 
 fn damaged(table: Table, key: &[u8]) -> BackendError {
-    BackendError::Damaged { table: table.name(), key: key.to_vec() }
+    BackendError::Damaged {
+        table: table.name(),
+        key: key.to_vec(),
+    }
 }
 
 fn alarms(disk: &dyn DurableRead) -> Result<Rows> {
@@ -208,7 +297,14 @@ fn alarms(disk: &dyn DurableRead) -> Result<Rows> {
             // These alarms concern the files of one member, and not the exported data.
             AlarmKind::Damaged | AlarmKind::RepairRequested => return None,
         };
-        Some((AlarmMember { member_id, alarm: alarm.into() }.encode_to_vec(), Vec::new()))
+        Some((
+            AlarmMember {
+                member_id,
+                alarm: alarm.into(),
+            }
+            .encode_to_vec(),
+            Vec::new(),
+        ))
     });
     Ok(encoded.collect())
 }
@@ -216,7 +312,11 @@ fn alarms(disk: &dyn DurableRead) -> Result<Rows> {
 fn auth(disk: &dyn DurableRead) -> Result<Rows> {
     let is_enabled = disk.get(Table::Meta, meta::AUTH_ENABLED)?.is_some();
     let revision = match disk.get(Table::Meta, meta::AUTH_REVISION)? {
-        Some(revision) => u64::from_le_bytes(revision.try_into().map_err(|_| damaged(Table::Meta, meta::AUTH_REVISION))?),
+        Some(revision) => u64::from_le_bytes(
+            revision
+                .try_into()
+                .map_err(|_| damaged(Table::Meta, meta::AUTH_REVISION))?,
+        ),
         None => 1,
     };
     Ok(Rows::from([
@@ -225,12 +325,20 @@ fn auth(disk: &dyn DurableRead) -> Result<Rows> {
     ]))
 }
 
-/// Returns the rows of users, roles or prefix quotas under their names. Our tables order long names differently.
-fn named(disk: &dyn DurableRead, table: Table, name: impl Fn(&[u8]) -> Option<Vec<u8>>) -> Result<Rows> {
+/// Returns the rows of users, roles or prefix quotas under their names. Our tables order long names
+/// differently.
+fn named(
+    disk: &dyn DurableRead,
+    table: Table,
+    name: impl Fn(&[u8]) -> Option<Vec<u8>>,
+) -> Result<Rows> {
     let mut rows = Rows::new();
     for row in disk.scan(table, &[])? {
         let (key, value) = row?;
-        rows.insert(name(value).ok_or_else(|| damaged(table, key))?, value.to_vec());
+        rows.insert(
+            name(value).ok_or_else(|| damaged(table, key))?,
+            value.to_vec(),
+        );
     }
     Ok(rows)
 }
@@ -246,8 +354,14 @@ fn lease(key: &[u8], value: &[u8]) -> Option<LeaseRow> {
 
 fn position(applied: &AppliedState) -> Rows {
     Rows::from([
-        (b"confState".to_vec(), json(&ConfState::of(&applied.configuration))),
-        (b"consistent_index".to_vec(), applied.index.to_be_bytes().to_vec()),
+        (
+            b"confState".to_vec(),
+            json(&ConfState::of(&applied.configuration)),
+        ),
+        (
+            b"consistent_index".to_vec(),
+            applied.index.to_be_bytes().to_vec(),
+        ),
         (b"term".to_vec(), applied.term.to_be_bytes().to_vec()),
     ])
 }
@@ -258,7 +372,13 @@ fn meta(disk: &dyn DurableRead) -> Result<Rows> {
     if compact >= 0 {
         // It counts as finished even if the sweep is not. etcd's next compaction deletes the rest.
         for key in [SCHEDULED_COMPACTION, FINISHED_COMPACTION] {
-            rows.insert(key.to_vec(), Revision::new(compact, 0).record_key(false).as_ref().to_vec());
+            rows.insert(
+                key.to_vec(),
+                Revision::new(compact, 0)
+                    .record_key(false)
+                    .as_ref()
+                    .to_vec(),
+            );
         }
     }
     Ok(rows)
@@ -287,7 +407,19 @@ struct ConfState<'a> {
 
 impl<'a> ConfState<'a> {
     fn of(configuration: &'a Configuration) -> Self {
-        let Configuration { voters, learners, voters_outgoing, learners_next, auto_leave } = configuration;
-        Self { voters, learners, voters_outgoing, learners_next, auto_leave: *auto_leave }
+        let Configuration {
+            voters,
+            learners,
+            voters_outgoing,
+            learners_next,
+            auto_leave,
+        } = configuration;
+        Self {
+            voters,
+            learners,
+            voters_outgoing,
+            learners_next,
+            auto_leave: *auto_leave,
+        }
     }
 }

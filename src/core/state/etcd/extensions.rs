@@ -41,31 +41,64 @@ impl Extensions {
     pub fn read(file: &Database<impl ReadAt>) -> Result<Self> {
         let rows = |bucket| rows_of(file, bucket);
         let quota = |(key, value): (Vec<u8>, Vec<u8>)| {
-            let quota = Quota::decode(&value[..]).ok().filter(|quota| quota.prefix == key);
-            quota.ok_or_else(|| damaged(PREFIX_QUOTAS, &key, "its value is not the quota of this prefix"))
+            let quota = Quota::decode(&value[..])
+                .ok()
+                .filter(|quota| quota.prefix == key);
+            quota.ok_or_else(|| {
+                damaged(
+                    PREFIX_QUOTAS,
+                    &key,
+                    "its value is not the quota of this prefix",
+                )
+            })
         };
-        let (quotas, tree) = (rows(PREFIX_QUOTAS)?.into_iter().map(quota).collect::<Result<_>>()?, rows(TREE)?);
+        let (quotas, tree) = (
+            rows(PREFIX_QUOTAS)?
+                .into_iter()
+                .map(quota)
+                .collect::<Result<_>>()?,
+            rows(TREE)?,
+        );
         SavedTree::read(file)?;
-        Ok(Self { quotas, tree, is_from_etcd: !rows(CLUSTER)?.is_empty() })
+        Ok(Self {
+            quotas,
+            tree,
+            is_from_etcd: !rows(CLUSTER)?.is_empty(),
+        })
     }
 
     /// Adds them to a store that has all its keys.
     pub fn add_to(mut self, store: &Arc<dyn Durable>) -> backend::Result<()> {
-        let keys = Arc::new(MvccStore::open(Arc::new(Backend::open(Arc::clone(store))?))?);
+        let keys = Arc::new(MvccStore::open(Arc::new(Backend::open(Arc::clone(
+            store,
+        ))?))?);
         let view = || View::new(keys.backend().state(), keys.current_revision());
         // Any user of etcd may have written keys with the names of records. They must stay keys.
         if self.tree.is_empty() && self.is_from_etcd && !old_format::keys(&view())?.is_empty() {
-            self.tree.push((TREE_OLDEST_ROW.to_vec(), 0_i64.to_le_bytes().to_vec()));
+            self.tree
+                .push((TREE_OLDEST_ROW.to_vec(), 0_i64.to_le_bytes().to_vec()));
         }
         // etcd has ignored the TTLs, and its clients may rely on the keys now.
-        let is_ttl = |row: &[u8]| Record::decode(row).is_ok_and(|record| record.name.starts_with(EXPIRY));
-        self.tree.retain(|(key, row)| !self.is_from_etcd || *key == TREE_OLDEST_ROW || !is_ttl(row));
-        store.commit(&mut |batch| self.tree.iter().try_for_each(|(key, value)| batch.put(Table::Tree, key, value)))?;
+        let is_ttl =
+            |row: &[u8]| Record::decode(row).is_ok_and(|record| record.name.starts_with(EXPIRY));
+        self.tree
+            .retain(|(key, row)| !self.is_from_etcd || *key == TREE_OLDEST_ROW || !is_ttl(row));
+        store.commit(&mut |batch| {
+            self.tree
+                .iter()
+                .try_for_each(|(key, value)| batch.put(Table::Tree, key, value))
+        })?;
         let records = Tree::load(Arc::clone(&keys))?.records.into_inner();
         for quota in self.quotas {
             let mut counted = PrefixQuotaChange::count(quota, &view())?;
             counted.add_directories(&records);
-            store.commit(&mut |batch| batch.put(Table::Quota, &counted.quota.prefix, &counted.quota.encode_to_vec()))?;
+            store.commit(&mut |batch| {
+                batch.put(
+                    Table::Quota,
+                    &counted.quota.prefix,
+                    &counted.quota.encode_to_vec(),
+                )
+            })?;
         }
         Ok(())
     }

@@ -19,8 +19,8 @@ use super::{
         mvcc::key_in,
     },
     buckets::{
-        ALARM, AUTH, AUTH_ENABLED, AUTH_REVISION, AUTH_ROLES, AUTH_USERS, FINISHED_COMPACTION, KEY, LEASE, LeaseRow, META,
-        SCHEDULED_COMPACTION,
+        ALARM, AUTH, AUTH_ENABLED, AUTH_REVISION, AUTH_ROLES, AUTH_USERS, FINISHED_COMPACTION, KEY,
+        LEASE, LeaseRow, META, SCHEDULED_COMPACTION,
     },
     error::{EtcdFileError, Result, damaged},
 };
@@ -48,13 +48,17 @@ const ROWS_PER_COMMIT: usize = 100_000;
 /// A row of a small table: its key and its value.
 type Row = (Table, Vec<u8>, Vec<u8>);
 
-/// Fills an empty store from a file. Returns the [`records_hash`] of the file. `progress` is called with the number of
-/// bytes of records so far.
+/// Fills an empty store from a file. Returns the [`records_hash`] of the file. `progress` is called
+/// with the number of bytes of records so far.
 ///
 /// # Errors
 /// [`EtcdFileError::NoBucket`] if the file is not etcd's, [`EtcdFileError::Damaged`] for an invalid
 /// row, and the errors of the file and the store. The store is incomplete then.
-pub fn import(file: &Database<impl ReadAt>, store: &dyn Durable, progress: &mut dyn FnMut(u64)) -> Result<u32> {
+pub fn import(
+    file: &Database<impl ReadAt>,
+    store: &dyn Durable,
+    progress: &mut dyn FnMut(u64),
+) -> Result<u32> {
     let compact = compact_revision(file)?;
     let mut keys = KeyImport::default();
     keys.run(file, store, progress)?;
@@ -62,10 +66,15 @@ pub fn import(file: &Database<impl ReadAt>, store: &dyn Durable, progress: &mut 
     let revision = keys.last.main.max(compact).max(1);
     let rows = [auth_rows(file)?, alarm_rows(file)?].concat();
     store.commit(&mut |batch| {
-        rows.iter().try_for_each(|(table, key, value)| batch.put(*table, key, value))?;
+        rows.iter()
+            .try_for_each(|(table, key, value)| batch.put(*table, key, value))?;
         batch.put(Table::Meta, meta::CURRENT_REVISION, &revision.to_le_bytes())?;
         // No swept revision is stored, so the first sweep covers all history below this one.
-        if compact >= 0 { batch.put(Table::Meta, meta::COMPACT_REVISION, &compact.to_le_bytes()) } else { Ok(()) }
+        if compact >= 0 {
+            batch.put(Table::Meta, meta::COMPACT_REVISION, &compact.to_le_bytes())
+        } else {
+            Ok(())
+        }
     })?;
     Ok(keys.hash)
 }
@@ -79,11 +88,16 @@ pub fn records_hash(disk: &dyn DurableRead) -> backend::Result<u32> {
         hash = add_to_hash(hash, key, &unpack_record(disk, key, stored)?);
         records += 1;
     }
-    let counted = Summary::of_tree(disk, Tree::Current)?.entries + Summary::of_tree(disk, Tree::History)?.entries;
+    let counted = Summary::of_tree(disk, Tree::Current)?.entries
+        + Summary::of_tree(disk, Tree::History)?.entries;
     if counted == records {
         Ok(hash)
     } else {
-        Err(BackendError::RowCount { table: Table::Record.name(), counted, found: records })
+        Err(BackendError::RowCount {
+            table: Table::Record.name(),
+            counted,
+            found: records,
+        })
     }
 }
 
@@ -108,7 +122,12 @@ pub fn compact_revision(file: &Database<impl ReadAt>) -> Result<i64> {
     while let Some((key, value)) = rows.next()? {
         if [SCHEDULED_COMPACTION, FINISHED_COMPACTION].contains(&key) {
             let revision = Revision::from_record_key(value);
-            compact = compact.max(revision.ok_or_else(|| damaged(META, key, "its value is not a revision"))?.0.main);
+            compact = compact.max(
+                revision
+                    .ok_or_else(|| damaged(META, key, "its value is not a revision"))?
+                    .0
+                    .main,
+            );
         }
     }
     Ok(compact)
@@ -116,7 +135,8 @@ pub fn compact_revision(file: &Database<impl ReadAt>) -> Result<i64> {
 
 /// Parses a row of the bucket `key`.
 pub(super) fn parse_record(key: &[u8], value: Bytes) -> Result<(Revision, bool, KeyValue)> {
-    let (revision, tombstone) = Revision::from_record_key(key).ok_or_else(|| damaged(KEY, key, "the key is not a revision"))?;
+    let (revision, tombstone) = Revision::from_record_key(key)
+        .ok_or_else(|| damaged(KEY, key, "the key is not a revision"))?;
     let is_empty = value.is_empty();
     let kv = KeyValue::decode(value.clone()).ok();
     // Most readers of a record do not decode it, and take its first field for the key.
@@ -124,7 +144,11 @@ pub(super) fn parse_record(key: &[u8], value: Bytes) -> Result<(Revision, bool, 
     let kv = kv.ok_or_else(|| damaged(KEY, key, "its value is not a key and its value"))?;
     // etcd writes an empty record to raise the revision during a restore.
     if !tombstone && !is_empty && kv.mod_revision != revision.main {
-        return Err(damaged(KEY, key, &format!("its value is of revision {}", kv.mod_revision)));
+        return Err(damaged(
+            KEY,
+            key,
+            &format!("its value is of revision {}", kv.mod_revision),
+        ));
     }
     Ok((revision, tombstone, kv))
 }
@@ -156,7 +180,12 @@ struct KeyRows {
 }
 
 impl KeyImport {
-    fn run(&mut self, file: &Database<impl ReadAt>, store: &dyn Durable, progress: &mut dyn FnMut(u64)) -> Result<()> {
+    fn run(
+        &mut self,
+        file: &Database<impl ReadAt>,
+        store: &dyn Durable,
+        progress: &mut dyn FnMut(u64),
+    ) -> Result<()> {
         let mut rows = file.bucket(KEY)?.ok_or(EtcdFileError::NoBucket("key"))?;
         let (mut pending, mut compressor) = (KeyRows::default(), Compressor::for_import());
         while let Some((key, value)) = rows.next()? {
@@ -178,20 +207,35 @@ impl KeyImport {
     fn add(&mut self, key: &[u8], record: Bytes, rows: &mut KeyRows) -> Result<()> {
         let (revision, tombstone, kv) = parse_record(key, record.clone())?;
         if revision <= self.last {
-            return Err(damaged(KEY, key, &format!("its revision is not above {}", self.last)));
+            return Err(damaged(
+                KEY,
+                key,
+                &format!("its revision is not above {}", self.last),
+            ));
         }
         // Readers of the history continue at the next sub revision.
         if revision.sub == u32::MAX {
-            return Err(damaged(KEY, key, "its sub revision is higher than any transaction reaches"));
+            return Err(damaged(
+                KEY,
+                key,
+                "its sub revision is higher than any transaction reaches",
+            ));
         }
         let version = if tombstone {
             Version::TOMBSTONE
         } else {
             let value_bytes = kv.value.len() as u32;
-            Version { create: kv.create_revision, version: kv.version, lease: kv.lease, tombstone, value_bytes }
+            Version {
+                create: kv.create_revision,
+                version: kv.version,
+                lease: kv.lease,
+                tombstone,
+                value_bytes,
+            }
         };
         if version.lease != 0 {
-            self.attached.insert(Bytes::copy_from_slice(&kv.key), (version.lease, revision));
+            self.attached
+                .insert(Bytes::copy_from_slice(&kv.key), (version.lease, revision));
         } else if !self.attached.is_empty() {
             self.attached.remove(&kv.key);
         }
@@ -207,14 +251,17 @@ impl KeyImport {
 
 impl Unindexed {
     fn add(&mut self, key: &[u8], revision: Revision, version: Version) {
-        // Growing in steps would need the old and the new memory at once. Untouched pages cost nothing.
+        // Growing in steps would need the old and the new memory at once. Untouched pages cost
+        // nothing.
         if self.versions.is_empty() {
             self.keys.reserve(INDEX_BYTES_SORTED);
-            self.versions.reserve(INDEX_BYTES_SORTED / size_of::<KeyVersion<Range<u32>>>() + 1);
+            self.versions
+                .reserve(INDEX_BYTES_SORTED / size_of::<KeyVersion<Range<u32>>>() + 1);
         }
         let start = self.keys.len() as u32;
         self.keys.extend_from_slice(key);
-        self.versions.push((start..self.keys.len() as u32, revision, version));
+        self.versions
+            .push((start..self.keys.len() as u32, revision, version));
     }
 
     fn bytes(&self) -> usize {
@@ -223,9 +270,13 @@ impl Unindexed {
 
     fn write(&mut self, store: &dyn Durable) -> Result<()> {
         let key = |place: &Range<u32>| &self.keys[place.start as usize..place.end as usize];
-        self.versions.sort_unstable_by_key(|(place, revision, _)| (key(place), *revision));
+        self.versions
+            .sort_unstable_by_key(|(place, revision, _)| (key(place), *revision));
         for versions in self.versions.chunks(VERSIONS_PER_COMMIT) {
-            let versions: Vec<_> = versions.iter().map(|(place, revision, version)| (key(place), *revision, *version)).collect();
+            let versions: Vec<_> = versions
+                .iter()
+                .map(|(place, revision, version)| (key(place), *revision, *version))
+                .collect();
             store.commit(&mut |batch| index::add_versions(batch, &versions))?;
         }
         self.keys.clear();
@@ -238,9 +289,9 @@ impl KeyRows {
     fn commit(self, store: &dyn Durable, compressor: &mut Compressor) -> Result<()> {
         store.commit(&mut |batch| {
             let mut batch = compressor.wrap(batch);
-            self.records
-                .iter()
-                .try_for_each(|(at, tombstone, record)| batch.append(Table::Record, at.record_key(*tombstone).as_ref(), record))
+            self.records.iter().try_for_each(|(at, tombstone, record)| {
+                batch.append(Table::Record, at.record_key(*tombstone).as_ref(), record)
+            })
         })?;
         Ok(())
     }
@@ -249,27 +300,49 @@ impl KeyRows {
 /// Imports the leases and their keys.
 ///
 /// A key whose lease does not exist stays without expiry, as in etcd.
-fn import_leases(file: &Database<impl ReadAt>, store: &dyn Durable, attached: &HashMap<Bytes, (i64, Revision)>) -> Result<()> {
+fn import_leases(
+    file: &Database<impl ReadAt>,
+    store: &dyn Durable,
+    attached: &HashMap<Bytes, (i64, Revision)>,
+) -> Result<()> {
     let mut keys: HashMap<i64, Vec<(Revision, &Bytes)>> = HashMap::new();
     for (key, (lease, revision)) in attached {
         keys.entry(*lease).or_default().push((*revision, key));
     }
-    let Some(mut rows) = file.bucket(LEASE)? else { return Ok(()) };
+    let Some(mut rows) = file.bucket(LEASE)? else {
+        return Ok(());
+    };
     let mut pending = Vec::new();
     let write = |rows: &mut Vec<Row>| {
-        let written = store.commit(&mut |batch| rows.iter().try_for_each(|(table, key, value)| batch.put(*table, key, value)));
+        let written = store.commit(&mut |batch| {
+            rows.iter()
+                .try_for_each(|(table, key, value)| batch.put(*table, key, value))
+        });
         rows.clear();
         written
     };
     while let Some((key, value)) = rows.next()? {
-        let lease = LeaseRow::decode(value).map_err(|_| damaged(LEASE, key, "its value is not a lease"))?;
+        let lease =
+            LeaseRow::decode(value).map_err(|_| damaged(LEASE, key, "its value is not a lease"))?;
         if *key != lease.id.to_be_bytes() {
-            return Err(damaged(LEASE, key, &format!("its value is lease {:x}", lease.id)));
+            return Err(damaged(
+                LEASE,
+                key,
+                &format!("its value is lease {:x}", lease.id),
+            ));
         }
-        let times = [lease.granted_secs.to_le_bytes(), lease.remaining_secs.to_le_bytes()].concat();
+        let times = [
+            lease.granted_secs.to_le_bytes(),
+            lease.remaining_secs.to_le_bytes(),
+        ]
+        .concat();
         pending.push((Table::Lease, table::lease_key(lease.id).to_vec(), times));
         for (revision, key) in keys.remove(&lease.id).unwrap_or_default() {
-            pending.push((Table::Attach, table::attach_key(lease.id, revision).to_vec(), key.to_vec()));
+            pending.push((
+                Table::Attach,
+                table::attach_key(lease.id, revision).to_vec(),
+                key.to_vec(),
+            ));
         }
         if pending.len() >= ROWS_PER_COMMIT {
             write(&mut pending)?;
@@ -285,9 +358,13 @@ fn auth_rows(file: &Database<impl ReadAt>) -> Result<Vec<Row>> {
     if let Some(mut rows) = file.bucket(AUTH)? {
         while let Some((key, value)) = rows.next()? {
             match key {
-                AUTH_ENABLED if value == [1] => found.push((Table::Meta, meta::AUTH_ENABLED.to_vec(), vec![1])),
+                AUTH_ENABLED if value == [1] => {
+                    found.push((Table::Meta, meta::AUTH_ENABLED.to_vec(), vec![1]))
+                }
                 AUTH_REVISION => {
-                    let revision = value.try_into().map_err(|_| damaged(AUTH, key, "its value is not a number"))?;
+                    let revision = value
+                        .try_into()
+                        .map_err(|_| damaged(AUTH, key, "its value is not a number"))?;
                     let revision = u64::from_be_bytes(revision).to_le_bytes().to_vec();
                     found.push((Table::Meta, meta::AUTH_REVISION.to_vec(), revision));
                 }
@@ -296,31 +373,46 @@ fn auth_rows(file: &Database<impl ReadAt>) -> Result<Vec<Row>> {
         }
     }
     let mut add = |bucket: &[u8], table: Table, name: fn(&[u8]) -> Option<Bytes>| -> Result<()> {
-        let Some(mut rows) = file.bucket(bucket)? else { return Ok(()) };
+        let Some(mut rows) = file.bucket(bucket)? else {
+            return Ok(());
+        };
         while let Some((key, value)) = rows.next()? {
-            let name = name(value).filter(|name| *name == key).and_then(|name| String::from_utf8(name.into()).ok());
+            let name = name(value)
+                .filter(|name| *name == key)
+                .and_then(|name| String::from_utf8(name.into()).ok());
             let name = name.ok_or_else(|| damaged(bucket, key, "its value has another name"))?;
             found.push((table, row_key(&name), value.to_vec()));
         }
         Ok(())
     };
-    add(AUTH_USERS, Table::User, |value| Some(authpb::User::decode(value).ok()?.name))?;
-    add(AUTH_ROLES, Table::Role, |value| Some(authpb::Role::decode(value).ok()?.name))?;
+    add(AUTH_USERS, Table::User, |value| {
+        Some(authpb::User::decode(value).ok()?.name)
+    })?;
+    add(AUTH_ROLES, Table::Role, |value| {
+        Some(authpb::Role::decode(value).ok()?.name)
+    })?;
     Ok(found)
 }
 
 fn alarm_rows(file: &Database<impl ReadAt>) -> Result<Vec<Row>> {
     let mut found = Vec::new();
-    let Some(mut rows) = file.bucket(ALARM)? else { return Ok(found) };
+    let Some(mut rows) = file.bucket(ALARM)? else {
+        return Ok(found);
+    };
     while let Some((key, _)) = rows.next()? {
-        let alarm = AlarmMember::decode(key).map_err(|_| damaged(ALARM, key, "the key is not an alarm"))?;
+        let alarm =
+            AlarmMember::decode(key).map_err(|_| damaged(ALARM, key, "the key is not an alarm"))?;
         let kind = match alarm.alarm() {
             AlarmType::Nospace => AlarmKind::NoSpace,
             AlarmType::Corrupt => AlarmKind::Corrupt,
             // Such an alarm has no effect in etcd.
             AlarmType::None => continue,
         };
-        found.push((Table::Alarm, alarm::row_key(kind, alarm.member_id).to_vec(), Vec::new()));
+        found.push((
+            Table::Alarm,
+            alarm::row_key(kind, alarm.member_id).to_vec(),
+            Vec::new(),
+        ));
     }
     Ok(found)
 }

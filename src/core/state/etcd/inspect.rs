@@ -38,7 +38,10 @@ pub struct FileStatus {
 /// Reads the whole file and summarizes it. Memory holds the names of all keys.
 pub fn status_of_file(file: &Database<impl ReadAt>) -> Result<FileStatus> {
     compact_revision(file)?;
-    let mut status = FileStatus { bytes: file.bytes(), ..FileStatus::default() };
+    let mut status = FileStatus {
+        bytes: file.bytes(),
+        ..FileStatus::default()
+    };
     let mut alive = HashSet::new();
     for bucket in file.buckets()? {
         let mut rows = file.bucket(&bucket)?.expect("the file has this bucket");
@@ -64,8 +67,15 @@ pub fn status_of_file(file: &Database<impl ReadAt>) -> Result<FileStatus> {
 
 /// Returns the index of the last log entry that a database contains, or 0.
 pub fn applied_index(file: &Database<impl ReadAt>) -> Result<u64> {
-    let Some((key, value)) = rows_of(file, META)?.into_iter().find(|(key, _)| key == b"consistent_index") else { return Ok(0) };
-    Ok(u64::from_be_bytes(value.try_into().map_err(|_| damaged(META, &key, "its value is not a number"))?))
+    let Some((key, value)) = rows_of(file, META)?
+        .into_iter()
+        .find(|(key, _)| key == b"consistent_index")
+    else {
+        return Ok(0);
+    };
+    Ok(u64::from_be_bytes(value.try_into().map_err(|_| {
+        damaged(META, &key, "its value is not a number")
+    })?))
 }
 
 /// Whether etcd has only created the database, and never put data into it.
@@ -85,11 +95,17 @@ pub fn is_unused(file: &Database<impl ReadAt>) -> Result<bool> {
 pub fn check_version(file: &Database<impl ReadAt>) -> Result<()> {
     // A member that was killed during its first start may lack all buckets.
     let Some(mut rows) = file.bucket(META)? else {
-        return if is_unused(file)? { Ok(()) } else { Err(EtcdFileError::NoBucket("meta")) };
+        return if is_unused(file)? {
+            Ok(())
+        } else {
+            Err(EtcdFileError::NoBucket("meta"))
+        };
     };
     while let Some((key, value)) = rows.next()? {
         let version = String::from_utf8_lossy(value);
-        if key == b"storageVersion" && compare_versions(&version, CLUSTER_VERSION).is_none_or(|order| order.is_gt()) {
+        if key == b"storageVersion"
+            && compare_versions(&version, CLUSTER_VERSION).is_none_or(|order| order.is_gt())
+        {
             return Err(EtcdFileError::Newer(version.into_owned()));
         }
     }
@@ -116,17 +132,32 @@ pub fn hash_kv_of_file(file: &Database<impl ReadAt>, revision: i64) -> Result<Fi
     let compact_revision = compact_revision(file)?;
     let current = revision_of_file(file)?;
     if revision > current {
-        return Err(EtcdFileError::FutureRevision { asked: revision, current });
+        return Err(EtcdFileError::FutureRevision {
+            asked: revision,
+            current,
+        });
     }
     if revision > 0 && revision < compact_revision {
-        return Err(EtcdFileError::Compacted { asked: revision, compact: compact_revision });
+        return Err(EtcdFileError::Compacted {
+            asked: revision,
+            compact: compact_revision,
+        });
     }
     let revision = if revision <= 0 { current } else { revision };
-    hash_of_file(file, revision, compact_revision).map(|hash| FileHash { hash, revision, compact_revision })
+    hash_of_file(file, revision, compact_revision).map(|hash| FileHash {
+        hash,
+        revision,
+        compact_revision,
+    })
 }
 
-/// Returns the hash at `revision` as if the history were compacted at `compact_revision`. The file must have both.
-pub fn hash_of_file(file: &Database<impl ReadAt>, revision: i64, compact_revision: i64) -> Result<u32> {
+/// Returns the hash at `revision` as if the history were compacted at `compact_revision`. The file
+/// must have both.
+pub fn hash_of_file(
+    file: &Database<impl ReadAt>,
+    revision: i64,
+    compact_revision: i64,
+) -> Result<u32> {
     // The rules are those of `mvcc::hash_view`.
     let mut newest = newest_versions(file, revision)?;
     if newest.is_empty() {
@@ -148,7 +179,10 @@ pub fn hash_of_file(file: &Database<impl ReadAt>, revision: i64, compact_revisio
 }
 
 /// Calls `each` with all encoded records in order, until it returns `false`.
-pub fn for_each_record(file: &Database<impl ReadAt>, mut each: impl FnMut(&[u8]) -> bool) -> Result<()> {
+pub fn for_each_record(
+    file: &Database<impl ReadAt>,
+    mut each: impl FnMut(&[u8]) -> bool,
+) -> Result<()> {
     let mut rows = records(file)?;
     while let Some((_, value)) = rows.next()? {
         if !each(value) {
@@ -159,8 +193,13 @@ pub fn for_each_record(file: &Database<impl ReadAt>, mut each: impl FnMut(&[u8])
 }
 
 /// Returns all rows of a small bucket, which need not exist.
-pub(super) fn rows_of(file: &Database<impl ReadAt>, bucket: &[u8]) -> Result<Vec<(Vec<u8>, Vec<u8>)>> {
-    let (Some(mut rows), mut all) = (file.bucket(bucket)?, Vec::new()) else { return Ok(Vec::new()) };
+pub(super) fn rows_of(
+    file: &Database<impl ReadAt>,
+    bucket: &[u8],
+) -> Result<Vec<(Vec<u8>, Vec<u8>)>> {
+    let (Some(mut rows), mut all) = (file.bucket(bucket)?, Vec::new()) else {
+        return Ok(Vec::new());
+    };
     while let Some((key, value)) = rows.next()? {
         all.push((key.to_vec(), value.to_vec()));
     }
@@ -185,7 +224,10 @@ pub fn revision_of_file(file: &Database<impl ReadAt>) -> Result<i64> {
 }
 
 /// Returns the keys that exist at a revision, each with the revision of its newest version.
-fn newest_versions(file: &Database<impl ReadAt>, until: i64) -> Result<HashMap<Box<[u8]>, Revision>> {
+fn newest_versions(
+    file: &Database<impl ReadAt>,
+    until: i64,
+) -> Result<HashMap<Box<[u8]>, Revision>> {
     let (mut rows, mut newest) = (records(file)?, HashMap::new());
     while let Some((key, value)) = rows.next()? {
         let (at, tombstone) = revision_of(key)?;

@@ -15,8 +15,8 @@
 //!                  scheduledCompactRev, finished..      revisions as in `key`
 //! ```
 //!
-//! Integers are big-endian. Our tables `quota` and `tree` become the buckets `quorate_prefix_quotas`
-//! and `quorate_tree`, if they are used.
+//! Integers are big-endian. Our tables `quota` and `tree` become the buckets
+//! `quorate_prefix_quotas` and `quorate_tree`, if they are used.
 //!
 //! - [`export()`] writes the buckets from our tables
 //! - [`import()`] fills our tables from the buckets, and [`Extensions`] from our own two
@@ -51,8 +51,8 @@ pub use export::{ForNewCluster, copy, export, export_member};
 pub use extensions::Extensions;
 pub use import::{add_empty_record, compact_revision, import, records_hash};
 pub use inspect::{
-    FileHash, FileStatus, applied_index, check_version, for_each_record, hash_kv_of_file, hash_of_file, is_unused,
-    revision_of_file, status_of_file,
+    FileHash, FileStatus, applied_index, check_version, for_each_record, hash_kv_of_file,
+    hash_of_file, is_unused, revision_of_file, status_of_file,
 };
 pub use member::{begin_etcd_mode, import_member};
 pub use saved_tree::{SavedTree, tree_of_file};

@@ -39,8 +39,13 @@ impl SavedTree {
         if rows.is_empty() {
             return Ok(Self(None));
         }
-        match Records::from_rows(rows.iter().map(|(key, value)| Ok((&key[..], &value[..]))), revision_of_file(file)?) {
-            Err(BackendError::Damaged { key, .. }) => Err(damaged(TREE, &key, "it is not a record of this backup")),
+        match Records::from_rows(
+            rows.iter().map(|(key, value)| Ok((&key[..], &value[..]))),
+            revision_of_file(file)?,
+        ) {
+            Err(BackendError::Damaged { key, .. }) => {
+                Err(damaged(TREE, &key, "it is not a record of this backup"))
+            }
             records => Ok(Self(records?)),
         }
     }
@@ -71,10 +76,16 @@ pub fn tree_of_file(file: &Database<impl ReadAt>, prefix: &Bytes) -> Result<Vec<
         None if is_from_etcd => return Ok(Vec::new()),
         None => records_among_keys(file)?,
     };
-    let mut request = ReadTreeRequest { prefix: prefix.clone(), revision: i64::MAX, ..ReadTreeRequest::default() };
+    let mut request = ReadTreeRequest {
+        prefix: prefix.clone(),
+        revision: i64::MAX,
+        ..ReadTreeRequest::default()
+    };
     let mut entries = Vec::new();
     loop {
-        let page = records.read(&request).expect("the newest revision is never forgotten");
+        let page = records
+            .read(&request)
+            .expect("the newest revision is never forgotten");
         entries.extend(page.entries);
         if page.next_page.is_empty() {
             break;
@@ -91,7 +102,10 @@ pub fn tree_of_file(file: &Database<impl ReadAt>, prefix: &Bytes) -> Result<Vec<
             true
         })?;
     }
-    entries.retain(|entry| directory_path(&entry.key).is_some() || !is_from_etcd && modified[&entry.key] == entry.revision);
+    entries.retain(|entry| {
+        directory_path(&entry.key).is_some()
+            || !is_from_etcd && modified[&entry.key] == entry.revision
+    });
     // etcd has ignored the TTLs.
     for directory in entries.iter_mut().filter(|_| is_from_etcd) {
         directory.expires_millis = None;
@@ -109,7 +123,14 @@ fn records_among_keys(file: &Database<impl ReadAt>) -> Result<Records> {
         {
             // The record of a deletion has only the key.
             main = main.max(kv.mod_revision);
-            records.add_in_memory(main, Record { name: kv.key, value: kv.value, created: kv.create_revision });
+            records.add_in_memory(
+                main,
+                Record {
+                    name: kv.key,
+                    value: kv.value,
+                    created: kv.create_revision,
+                },
+            );
         }
         true
     })?;

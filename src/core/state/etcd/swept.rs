@@ -1,7 +1,8 @@
 //! Leaves out the records that a compaction makes unreadable, while a database is written.
 //!
 //! A server would delete them only after its start. Until then they count for its quota, and etcd's
-//! file does not shrink afterwards. Source of the rule: etcd 3.7, `server/storage/mvcc/key_index.go`.
+//! file does not shrink afterwards. Source of the rule: etcd 3.7,
+//! `server/storage/mvcc/key_index.go`.
 
 use std::{
     collections::{HashMap, HashSet},
@@ -20,19 +21,34 @@ pub struct Survivors {
 }
 
 impl Survivors {
-    /// Searches the rows that `fill` adds. Memory holds the names of the keys that exist at the compact revision.
+    /// Searches the rows that `fill` adds. Memory holds the names of the keys that exist at the
+    /// compact revision.
     ///
     /// # Errors
     /// Those of `fill`.
-    pub fn find(compact_revision: i64, fill: impl FnOnce(&mut dyn Buckets) -> Result<()>) -> Result<Self> {
-        let mut search = Search { compact_revision, has_records: false, newest: HashMap::new() };
+    pub fn find(
+        compact_revision: i64,
+        fill: impl FnOnce(&mut dyn Buckets) -> Result<()>,
+    ) -> Result<Self> {
+        let mut search = Search {
+            compact_revision,
+            has_records: false,
+            newest: HashMap::new(),
+        };
         fill(&mut search)?;
-        Ok(Self { compact_revision, older: search.newest.into_values().collect() })
+        Ok(Self {
+            compact_revision,
+            older: search.newest.into_values().collect(),
+        })
     }
 
     /// Returns a filter that passes all rows on to `file`, except for the unreadable records.
     pub fn filter<'a>(&'a self, file: &'a mut dyn Buckets) -> impl Buckets + 'a {
-        Filter { survivors: self, has_records: false, file }
+        Filter {
+            survivors: self,
+            has_records: false,
+            file,
+        }
     }
 
     fn contains(&self, revision: Revision) -> bool {

@@ -25,13 +25,19 @@ pub struct Lease {
 impl Lease {
     /// Returns the first attached key that is not below `from`.
     pub(crate) fn key_from(&self, from: &[u8]) -> Option<&[u8]> {
-        let (key, _) = self.keys.range::<[u8], _>((Bound::Included(from), Bound::Unbounded)).next()?;
+        let (key, _) = self
+            .keys
+            .range::<[u8], _>((Bound::Included(from), Bound::Unbounded))
+            .next()?;
         Some(key)
     }
 
     /// Returns the attached keys in order.
     pub fn keys(&self) -> Vec<Bytes> {
-        self.keys.keys().map(|key| Bytes::copy_from_slice(key)).collect()
+        self.keys
+            .keys()
+            .map(|key| Bytes::copy_from_slice(key))
+            .collect()
     }
 
     pub fn key_count(&self) -> usize {
@@ -40,7 +46,11 @@ impl Lease {
 
     /// The seconds that a new leader must wait at least before the lease expires.
     pub fn seconds_left(&self) -> i64 {
-        if self.remaining_secs > 0 { self.remaining_secs } else { self.granted_secs }
+        if self.remaining_secs > 0 {
+            self.remaining_secs
+        } else {
+            self.granted_secs
+        }
     }
 }
 
@@ -56,15 +66,33 @@ impl Lessor {
         let mut leases = BTreeMap::new();
         for row in disk.scan(Table::Lease, &[])? {
             let (key, value) = row?;
-            let damaged = || BackendError::Damaged { table: Table::Lease.name(), key: key.to_vec() };
+            let damaged = || BackendError::Damaged {
+                table: Table::Lease.name(),
+                key: key.to_vec(),
+            };
             let id = i64::from_be_bytes(key.try_into().map_err(|_| damaged())?);
-            let int =
-                |at: usize| value.get(at..at + 8).and_then(|b| b.try_into().ok()).map(i64::from_le_bytes).ok_or_else(damaged);
-            leases.insert(id, Lease { granted_secs: int(0)?, remaining_secs: int(8)?, keys: BTreeMap::new() });
+            let int = |at: usize| {
+                value
+                    .get(at..at + 8)
+                    .and_then(|b| b.try_into().ok())
+                    .map(i64::from_le_bytes)
+                    .ok_or_else(damaged)
+            };
+            leases.insert(
+                id,
+                Lease {
+                    granted_secs: int(0)?,
+                    remaining_secs: int(8)?,
+                    keys: BTreeMap::new(),
+                },
+            );
         }
         for row in disk.scan(Table::Attach, &[])? {
             let (key, value) = row?;
-            let damaged = || BackendError::Damaged { table: Table::Attach.name(), key: key.to_vec() };
+            let damaged = || BackendError::Damaged {
+                table: Table::Attach.name(),
+                key: key.to_vec(),
+            };
             let (id, tail) = key.split_at_checked(8).ok_or_else(damaged)?;
             let id = i64::from_be_bytes(id.try_into().map_err(|_| damaged())?);
             let revision = table::from_revision_key(tail).ok_or_else(damaged)?;
@@ -94,7 +122,9 @@ impl Lessor {
     /// Returns the leases with ids greater than this one, ordered by id.
     pub fn after(&self, id: Option<i64>) -> impl Iterator<Item = (i64, &Lease)> {
         let from = id.map_or(Bound::Unbounded, Bound::Excluded);
-        self.leases.range((from, Bound::Unbounded)).map(|(id, lease)| (*id, lease))
+        self.leases
+            .range((from, Bound::Unbounded))
+            .map(|(id, lease)| (*id, lease))
     }
 
     /// Adds a lease. Returns `false` if the id is already used.
@@ -102,7 +132,10 @@ impl Lessor {
         if self.leases.contains_key(&id) {
             return false;
         }
-        let lease = Lease { granted_secs, ..Lease::default() };
+        let lease = Lease {
+            granted_secs,
+            ..Lease::default()
+        };
         write(id, &lease, out);
         self.leases.insert(id, lease);
         true
@@ -113,7 +146,13 @@ impl Lessor {
     pub fn remove(&mut self, id: i64, out: &Generation) -> Option<Vec<Bytes>> {
         let lease = self.leases.remove(&id)?;
         out.delete_small(Table::Lease, &table::lease_key(id));
-        out.delete_small_rows(Table::Attach, lease.keys.values().map(|revision| table::attach_key(id, *revision)));
+        out.delete_small_rows(
+            Table::Attach,
+            lease
+                .keys
+                .values()
+                .map(|revision| table::attach_key(id, *revision)),
+        );
         Some(lease.keys.into_keys().map(Bytes::from).collect())
     }
 
@@ -121,7 +160,13 @@ impl Lessor {
     pub fn clear(&mut self, out: &Generation) {
         for (id, lease) in std::mem::take(&mut self.leases) {
             out.delete_small(Table::Lease, &table::lease_key(id));
-            out.delete_small_rows(Table::Attach, lease.keys.into_values().map(|revision| table::attach_key(id, revision)));
+            out.delete_small_rows(
+                Table::Attach,
+                lease
+                    .keys
+                    .into_values()
+                    .map(|revision| table::attach_key(id, revision)),
+            );
         }
     }
 
@@ -136,7 +181,10 @@ impl Lessor {
 
     /// Attaches `key`, put at `revision`, to lease `id`.
     pub fn attach(&mut self, id: i64, key: &Bytes, revision: Revision, out: &Generation) {
-        let lease = self.leases.get_mut(&id).expect("a put names only a lease that exists");
+        let lease = self
+            .leases
+            .get_mut(&id)
+            .expect("a put names only a lease that exists");
         // Copied, because the key shares the buffer of its request. That buffer would stay in
         // memory as long as the lease.
         if let Some(before) = lease.keys.insert(key.as_ref().into(), revision) {
@@ -174,7 +222,10 @@ mod tests {
         lessor.attach(7, &"k".into(), Revision::new(3, 0), &out);
         assert_eq!(lessor.get(7).unwrap().keys(), ["k"]);
         let small = out.small();
-        let rows: Vec<_> = small.iter().filter(|((table, _), value)| *table == Table::Attach && value.is_some()).collect();
+        let rows: Vec<_> = small
+            .iter()
+            .filter(|((table, _), value)| *table == Table::Attach && value.is_some())
+            .collect();
         assert_eq!(rows.len(), 1);
     }
 

@@ -1,4 +1,5 @@
-//! The replicated leases with their keys. Only the leader counts time: see `server/leases/expiry.rs`.
+//! The replicated leases with their keys. Only the leader counts time: see
+//! `server/leases/expiry.rs`.
 
 mod lessor;
 

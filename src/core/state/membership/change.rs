@@ -57,10 +57,19 @@ pub struct MemberChange {
 impl MemberChange {
     /// Creates a change of `member`. To promote or remove a member, only its id matters.
     pub fn new(operation: Operation, member: Member) -> Self {
-        let Member { id, name, peer_urls, client_urls, is_learner } = member;
+        let Member {
+            id,
+            name,
+            peer_urls,
+            client_urls,
+            is_learner,
+        } = member;
         Self {
             id,
-            raft_attributes: Some(RaftAttributes { peer_urls, is_learner }),
+            raft_attributes: Some(RaftAttributes {
+                peer_urls,
+                is_learner,
+            }),
             member_attributes: Some(Attributes { name, client_urls }),
             operation: operation.into(),
             ..Self::default()
@@ -77,7 +86,9 @@ impl MemberChange {
     pub fn step(&self) -> MembershipChange {
         match self.operation() {
             Operation::Remove => MembershipChange::Remove(self.id),
-            Operation::Add | Operation::Bootstrap if self.member().is_learner => MembershipChange::AddLearner(self.id),
+            Operation::Add | Operation::Bootstrap if self.member().is_learner => {
+                MembershipChange::AddLearner(self.id)
+            }
             _ => MembershipChange::AddVoter(self.id),
         }
     }
@@ -100,11 +111,26 @@ impl Membership {
     /// Carries out a change, unless [`Self::check`] refuses it.
     pub fn apply(&mut self, change: &MemberChange, out: &Generation) -> Result<(), Refusal> {
         self.check(change)?;
-        let (member, known) = (change.member(), self.get(change.id).cloned().unwrap_or_default());
+        let (member, known) = (
+            change.member(),
+            self.get(change.id).cloned().unwrap_or_default(),
+        );
         match change.operation() {
             Operation::Bootstrap | Operation::Add => self.set(member, out),
-            Operation::Promote => self.set(Member { is_learner: false, ..known }, out),
-            Operation::Update => self.set(Member { peer_urls: member.peer_urls, ..known }, out),
+            Operation::Promote => self.set(
+                Member {
+                    is_learner: false,
+                    ..known
+                },
+                out,
+            ),
+            Operation::Update => self.set(
+                Member {
+                    peer_urls: member.peer_urls,
+                    ..known
+                },
+                out,
+            ),
             Operation::Remove => self.remove(change.id, out),
         }
         Ok(())
@@ -153,22 +179,32 @@ impl Membership {
                 Some(_) => self.may_promote(),
             },
             Operation::Update if known.is_none() => return Err(Refusal::MemberNotFound),
-            Operation::Update if self.uses_any(&change.member().peer_urls, id) => return Err(Refusal::PeerUrlExists),
+            Operation::Update if self.uses_any(&change.member().peer_urls, id) => {
+                return Err(Refusal::PeerUrlExists);
+            }
             Operation::Update => true,
             Operation::Remove => match known {
                 None => return Err(Refusal::MemberNotFound),
                 // Without a voter nothing could be committed any more, not even a new voter.
-                Some(member) if !member.is_learner && self.voters().count() == 1 => return Err(Refusal::NotEnoughStarted),
+                Some(member) if !member.is_learner && self.voters().count() == 1 => {
+                    return Err(Refusal::NotEnoughStarted);
+                }
                 Some(member) => member.is_learner || self.may_remove_voter(id),
             },
         };
-        if change.strict && !safe { Err(Refusal::NotEnoughStarted) } else { Ok(()) }
+        if change.strict && !safe {
+            Err(Refusal::NotEnoughStarted)
+        } else {
+            Ok(())
+        }
     }
 
     /// Whether a member other than `except` has one of these peer URLs.
     fn uses_any(&self, peer_urls: &[String], except: u64) -> bool {
         let wanted: BTreeSet<_> = peer_urls.iter().collect();
-        self.iter().any(|member| member.id != except && member.peer_urls.iter().any(|url| wanted.contains(url)))
+        self.iter().any(|member| {
+            member.id != except && member.peer_urls.iter().any(|url| wanted.contains(url))
+        })
     }
 }
 
@@ -178,7 +214,13 @@ mod tests {
 
     fn member(id: u64, is_learner: bool) -> Member {
         let peer_urls = vec![format!("http://m{id}:2380")];
-        Member { id, name: format!("m{id}"), peer_urls, is_learner, ..Member::default() }
+        Member {
+            id,
+            name: format!("m{id}"),
+            peer_urls,
+            is_learner,
+            ..Member::default()
+        }
     }
 
     fn cluster() -> Membership {
@@ -192,7 +234,11 @@ mod tests {
     }
 
     fn check(operation: Operation, member: Member) -> Result<(), Refusal> {
-        let change = MemberChange { learners_max: 1, strict: true, ..MemberChange::new(operation, member) };
+        let change = MemberChange {
+            learners_max: 1,
+            strict: true,
+            ..MemberChange::new(operation, member)
+        };
         let read = MemberChange::from_context(&change.encode_to_vec()).unwrap();
         assert_eq!(read, change);
         cluster().check(&read)
@@ -201,9 +247,15 @@ mod tests {
     #[test]
     fn the_first_entries_of_a_cluster_are_bootstrap_entries() {
         let read = MemberChange::from_context(&member(7, false).encode()).unwrap();
-        assert_eq!((read.operation(), read.proposal, read.member()), (Operation::Bootstrap, 0, member(7, false)));
+        assert_eq!(
+            (read.operation(), read.proposal, read.member()),
+            (Operation::Bootstrap, 0, member(7, false))
+        );
         assert_eq!(MemberChange::from_context(b""), None);
-        let unknown = MemberChange { operation: 77, ..MemberChange::new(Operation::Add, member(7, false)) };
+        let unknown = MemberChange {
+            operation: 77,
+            ..MemberChange::new(Operation::Add, member(7, false))
+        };
         assert_eq!(MemberChange::from_context(&unknown.encode_to_vec()), None);
     }
 
@@ -213,39 +265,90 @@ mod tests {
         assert_eq!(check(Add, member(6, false)), Ok(()));
         assert_eq!(check(Add, member(6, true)), Err(Refusal::TooManyLearners));
         assert_eq!(check(Add, member(1, false)), Err(Refusal::MemberExists));
-        assert_eq!(check(Add, member(5, false)), Err(Refusal::MemberNotFound), "an id does not come back");
-        assert_eq!(check(Add, Member { id: 6, ..member(2, false) }), Err(Refusal::PeerUrlExists));
+        assert_eq!(
+            check(Add, member(5, false)),
+            Err(Refusal::MemberNotFound),
+            "an id does not come back"
+        );
+        assert_eq!(
+            check(
+                Add,
+                Member {
+                    id: 6,
+                    ..member(2, false)
+                }
+            ),
+            Err(Refusal::PeerUrlExists)
+        );
         assert_eq!(check(Promote, member(4, false)), Ok(()));
-        assert_eq!(check(Promote, member(1, false)), Err(Refusal::MemberNotLearner));
-        assert_eq!(check(Promote, member(6, false)), Err(Refusal::MemberNotFound));
+        assert_eq!(
+            check(Promote, member(1, false)),
+            Err(Refusal::MemberNotLearner)
+        );
+        assert_eq!(
+            check(Promote, member(6, false)),
+            Err(Refusal::MemberNotFound)
+        );
         assert_eq!(check(Remove, member(3, false)), Ok(()));
         assert_eq!(check(Remove, member(4, false)), Ok(()));
-        assert_eq!(check(Remove, member(5, false)), Err(Refusal::MemberNotFound));
+        assert_eq!(
+            check(Remove, member(5, false)),
+            Err(Refusal::MemberNotFound)
+        );
     }
 
     #[test]
     fn a_second_removal_that_endangers_the_quorum_is_refused() {
         let mut members = cluster();
-        let remove = |id| MemberChange { strict: true, ..MemberChange::new(Operation::Remove, member(id, false)) };
-        members.set(Member { name: String::new(), ..member(3, false) }, &Generation::default());
-        assert_eq!(members.check(&remove(1)), Err(Refusal::NotEnoughStarted), "2 has started and 3 has not");
+        let remove = |id| MemberChange {
+            strict: true,
+            ..MemberChange::new(Operation::Remove, member(id, false))
+        };
+        members.set(
+            Member {
+                name: String::new(),
+                ..member(3, false)
+            },
+            &Generation::default(),
+        );
+        assert_eq!(
+            members.check(&remove(1)),
+            Err(Refusal::NotEnoughStarted),
+            "2 has started and 3 has not"
+        );
         members.set(member(3, false), &Generation::default());
         assert_eq!(members.check(&remove(1)), Ok(()));
         members.remove(1, &Generation::default());
         assert_eq!(members.check(&remove(2)), Ok(()));
         members.remove(2, &Generation::default());
-        assert_eq!(members.check(&remove(3)), Err(Refusal::NotEnoughStarted), "no member would be left");
-        let lax = MemberChange { strict: false, ..remove(3) };
-        assert_eq!(members.check(&lax), Err(Refusal::NotEnoughStarted), "the last voter stays whatever was asked for");
+        assert_eq!(
+            members.check(&remove(3)),
+            Err(Refusal::NotEnoughStarted),
+            "no member would be left"
+        );
+        let lax = MemberChange {
+            strict: false,
+            ..remove(3)
+        };
+        assert_eq!(
+            members.check(&lax),
+            Err(Refusal::NotEnoughStarted),
+            "the last voter stays whatever was asked for"
+        );
     }
 
     #[test]
     fn mangled_changes_never_panic() {
-        let changes = [Operation::Add, Operation::Promote, Operation::Remove].map(|of| MemberChange::new(of, member(4, true)));
+        let changes = [Operation::Add, Operation::Promote, Operation::Remove]
+            .map(|of| MemberChange::new(of, member(4, true)));
         let good = changes.map(|change| change.encode_to_vec());
         quorate_testing::mangle::never_panics(&good, |bytes| {
             if let Some(change) = MemberChange::from_context(bytes) {
-                assert!(change.id != 0 && MemberChange::from_context(&change.encode_to_vec()) == Some(change.clone()));
+                assert!(
+                    change.id != 0
+                        && MemberChange::from_context(&change.encode_to_vec())
+                            == Some(change.clone())
+                );
                 let _ = cluster().check(&change);
             }
         });

@@ -27,14 +27,44 @@ struct MemberJson {
 }
 
 impl From<Member> for MemberJson {
-    fn from(Member { id, name, peer_urls, client_urls, is_learner }: Member) -> Self {
-        Self { id, peer_urls: Some(peer_urls), is_learner, name, client_urls, is_promote: false }
+    fn from(
+        Member {
+            id,
+            name,
+            peer_urls,
+            client_urls,
+            is_learner,
+        }: Member,
+    ) -> Self {
+        Self {
+            id,
+            peer_urls: Some(peer_urls),
+            is_learner,
+            name,
+            client_urls,
+            is_promote: false,
+        }
     }
 }
 
 impl From<MemberJson> for Member {
-    fn from(MemberJson { id, peer_urls, is_learner, name, client_urls, is_promote: _ }: MemberJson) -> Self {
-        Self { id, name, peer_urls: peer_urls.unwrap_or_default(), client_urls, is_learner }
+    fn from(
+        MemberJson {
+            id,
+            peer_urls,
+            is_learner,
+            name,
+            client_urls,
+            is_promote: _,
+        }: MemberJson,
+    ) -> Self {
+        Self {
+            id,
+            name,
+            peer_urls: peer_urls.unwrap_or_default(),
+            client_urls,
+            is_learner,
+        }
     }
 }
 
@@ -52,12 +82,20 @@ impl Member {
 
     /// Parses etcd's JSON. Missing fields are empty. `None` if it is malformed.
     pub fn from_json(json: &[u8]) -> Option<Self> {
-        serde_json::from_slice::<MemberJson>(json).ok().map(Self::from)
+        serde_json::from_slice::<MemberJson>(json)
+            .ok()
+            .map(Self::from)
     }
 
     /// Like [`Self::from_json`], for a list of members.
     pub fn list_from_json(json: &[u8]) -> Option<Vec<Self>> {
-        Some(serde_json::from_slice::<Vec<MemberJson>>(json).ok()?.into_iter().map(Self::from).collect())
+        Some(
+            serde_json::from_slice::<Vec<MemberJson>>(json)
+                .ok()?
+                .into_iter()
+                .map(Self::from)
+                .collect(),
+        )
     }
 }
 
@@ -83,8 +121,17 @@ const ADD_LEARNER: i32 = 3;
 impl MemberChange {
     /// Converts the data of an entry of etcd, and keeps it. `None` if it is malformed.
     pub fn from_etcd(data: Bytes) -> Option<Self> {
-        let ConfChange { proposal, kind, member: id, context } = Message::decode(data.clone()).ok()?;
-        let json: MemberJson = if kind == REMOVE { MemberJson::default() } else { serde_json::from_slice(&context).ok()? };
+        let ConfChange {
+            proposal,
+            kind,
+            member: id,
+            context,
+        } = Message::decode(data.clone()).ok()?;
+        let json: MemberJson = if kind == REMOVE {
+            MemberJson::default()
+        } else {
+            serde_json::from_slice(&context).ok()?
+        };
         let operation = match kind {
             ADD if json.is_promote => Operation::Promote,
             ADD | ADD_LEARNER => Operation::Add,
@@ -92,7 +139,14 @@ impl MemberChange {
             UPDATE => Operation::Update,
             _ => return None,
         };
-        let mut change = Self::new(operation, Member { id, is_learner: kind == ADD_LEARNER, ..json.into() });
+        let mut change = Self::new(
+            operation,
+            Member {
+                id,
+                is_learner: kind == ADD_LEARNER,
+                ..json.into()
+            },
+        );
         (change.proposal, change.etcd_data) = (proposal, data);
         (id != 0).then_some(change)
     }
@@ -102,13 +156,26 @@ impl MemberChange {
         if !self.etcd_data.is_empty() {
             return self.etcd_data.clone();
         }
-        let json = MemberJson { is_promote: self.operation() == Operation::Promote, ..self.member().into() };
+        let json = MemberJson {
+            is_promote: self.operation() == Operation::Promote,
+            ..self.member().into()
+        };
         let (kind, context) = match self.operation() {
             Operation::Remove => (REMOVE, Vec::new()),
             Operation::Update => (UPDATE, json.encode()),
-            _ => (if json.is_learner { ADD_LEARNER } else { ADD }, json.encode()),
+            _ => (
+                if json.is_learner { ADD_LEARNER } else { ADD },
+                json.encode(),
+            ),
         };
-        ConfChange { proposal: self.proposal, kind, member: json.id, context }.encode_to_vec().into()
+        ConfChange {
+            proposal: self.proposal,
+            kind,
+            member: json.id,
+            context,
+        }
+        .encode_to_vec()
+        .into()
     }
 }
 
@@ -117,8 +184,16 @@ mod tests {
     use super::*;
 
     fn changes() -> [MemberChange; 5] {
-        let member = |is_learner| Member { id: u64::MAX, peer_urls: vec!["http://a:1".into()], is_learner, ..Member::default() };
-        let only_id = Member { id: 7, ..Member::default() };
+        let member = |is_learner| Member {
+            id: u64::MAX,
+            peer_urls: vec!["http://a:1".into()],
+            is_learner,
+            ..Member::default()
+        };
+        let only_id = Member {
+            id: 7,
+            ..Member::default()
+        };
         [
             MemberChange::new(Operation::Add, member(false)),
             MemberChange::new(Operation::Add, member(true)),
@@ -134,14 +209,20 @@ mod tests {
             // A field that this build does not know.
             let data = Bytes::from([&change.to_etcd()[..], &[0x78, 1]].concat());
             let read = MemberChange::from_etcd(data.clone()).unwrap();
-            assert_eq!((read.operation(), read.member(), read.to_etcd()), (change.operation(), change.member(), data));
+            assert_eq!(
+                (read.operation(), read.member(), read.to_etcd()),
+                (change.operation(), change.member(), data)
+            );
         }
     }
 
     #[test]
     fn mangled_changes_of_etcd_never_panic() {
-        quorate_testing::mangle::never_panics(&changes().map(|change| change.to_etcd().to_vec()), |bytes| {
-            drop(MemberChange::from_etcd(Bytes::copy_from_slice(bytes)));
-        });
+        quorate_testing::mangle::never_panics(
+            &changes().map(|change| change.to_etcd().to_vec()),
+            |bytes| {
+                drop(MemberChange::from_etcd(Bytes::copy_from_slice(bytes)));
+            },
+        );
     }
 }

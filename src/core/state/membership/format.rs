@@ -29,10 +29,20 @@ pub struct FormatChange {
 
 /// Returns the format in the version that a member reports, such as `3.7.1+3`.
 pub fn format_of(version: &str) -> u32 {
-    version.split_once('+').and_then(|(_, format)| format.parse().ok()).unwrap_or(1)
+    version
+        .split_once('+')
+        .and_then(|(_, format)| format.parse().ok())
+        .unwrap_or(1)
 }
 
 /// Fails if this build does not know a format.
 pub(super) fn check_format(found: u32) -> Result<u32> {
-    if found > FORMAT { Err(BackendError::NewerFormat { found, known: FORMAT }) } else { Ok(found) }
+    if found > FORMAT {
+        Err(BackendError::NewerFormat {
+            found,
+            known: FORMAT,
+        })
+    } else {
+        Ok(found)
+    }
 }

@@ -26,14 +26,17 @@ pub fn added_member_id(peer_urls: &[String], unix_secs: u64) -> u64 {
 pub fn cluster_id(mut member_ids: Vec<u64>) -> u64 {
     member_ids.sort_unstable();
     let mut hash = Sha1::new();
-    member_ids.iter().for_each(|id| hash.update(id.to_be_bytes()));
+    member_ids
+        .iter()
+        .for_each(|id| hash.update(id.to_be_bytes()));
     first_eight(hash)
 }
 
 fn over_urls(peer_urls: &[String]) -> Sha1 {
     let mut urls = peer_urls.to_vec();
     urls.sort_unstable();
-    urls.iter().fold(Sha1::new(), |hash, url| hash.chain_update(url))
+    urls.iter()
+        .fold(Sha1::new(), |hash, url| hash.chain_update(url))
 }
 
 fn first_eight(hash: Sha1) -> u64 {

@@ -12,7 +12,8 @@ use super::{
 use quorate_raft::Configuration;
 use quorate_storage::backend::{BackendError, DurableRead, Generation, Result, Table, table::meta};
 
-/// The origin of every converted cluster. etcd's log has no entry by which members could agree on another.
+/// The origin of every converted cluster. etcd's log has no entry by which members could agree on
+/// another.
 const ORIGIN_IN_ETCD: u64 = 1;
 
 /// A member of the cluster.
@@ -31,8 +32,14 @@ impl Member {
     pub fn encode(&self) -> Vec<u8> {
         membershippb::Member {
             id: self.id,
-            raft_attributes: Some(RaftAttributes { peer_urls: self.peer_urls.clone(), is_learner: self.is_learner }),
-            member_attributes: Some(Attributes { name: self.name.clone(), client_urls: self.client_urls.clone() }),
+            raft_attributes: Some(RaftAttributes {
+                peer_urls: self.peer_urls.clone(),
+                is_learner: self.is_learner,
+            }),
+            member_attributes: Some(Attributes {
+                name: self.name.clone(),
+                client_urls: self.client_urls.clone(),
+            }),
         }
         .encode_to_vec()
     }
@@ -43,7 +50,13 @@ impl Member {
         let raft = member.raft_attributes.unwrap_or_default();
         let own = member.member_attributes.unwrap_or_default();
         let Attributes { name, client_urls } = own;
-        Some(Self { id: member.id, name, peer_urls: raft.peer_urls, client_urls, is_learner: raft.is_learner })
+        Some(Self {
+            id: member.id,
+            name,
+            peer_urls: raft.peer_urls,
+            client_urls,
+            is_learner: raft.is_learner,
+        })
     }
 }
 
@@ -66,7 +79,10 @@ impl Membership {
         let mut membership = Self::default();
         for row in disk.scan(Table::Member, &[])? {
             let (key, value) = row?;
-            let damaged = || BackendError::Damaged { table: Table::Member.name(), key: key.to_vec() };
+            let damaged = || BackendError::Damaged {
+                table: Table::Member.name(),
+                key: key.to_vec(),
+            };
             let id = u64::from_be_bytes(key.try_into().map_err(|_| damaged())?);
             let member = Member::decode(value).ok_or_else(damaged)?;
             if member.id == 0 {
@@ -78,15 +94,25 @@ impl Membership {
         if let Some(version) = disk.get(Table::Meta, meta::CLUSTER_VERSION)? {
             membership.cluster_version = Some(String::from_utf8_lossy(version).into_owned());
         }
-        membership.downgrade =
-            disk.get(Table::Meta, meta::DOWNGRADE)?.map(|version| String::from_utf8_lossy(version).into_owned());
+        membership.downgrade = disk
+            .get(Table::Meta, meta::DOWNGRADE)?
+            .map(|version| String::from_utf8_lossy(version).into_owned());
         if let Some(origin) = disk.get(Table::Meta, meta::CLUSTER_ORIGIN)? {
-            let damaged = || BackendError::Damaged { table: Table::Meta.name(), key: meta::CLUSTER_ORIGIN.to_vec() };
-            membership.origin = Some(u64::from_le_bytes(origin.try_into().map_err(|_| damaged())?));
+            let damaged = || BackendError::Damaged {
+                table: Table::Meta.name(),
+                key: meta::CLUSTER_ORIGIN.to_vec(),
+            };
+            membership.origin = Some(u64::from_le_bytes(
+                origin.try_into().map_err(|_| damaged())?,
+            ));
         }
         if let Some(format) = disk.get(Table::Meta, meta::FORMAT)? {
-            let damaged = |_| BackendError::Damaged { table: Table::Meta.name(), key: meta::FORMAT.to_vec() };
-            membership.format = check_format(u32::from_le_bytes(format.try_into().map_err(damaged)?))?;
+            let damaged = |_| BackendError::Damaged {
+                table: Table::Meta.name(),
+                key: meta::FORMAT.to_vec(),
+            };
+            membership.format =
+                check_format(u32::from_le_bytes(format.try_into().map_err(damaged)?))?;
         }
         membership.is_etcd_mode = disk.get(Table::Meta, meta::ETCD_MODE)?.is_some();
         Ok(membership)
@@ -96,15 +122,26 @@ impl Membership {
     pub(crate) fn take_over(&mut self, etcd: &Self, out: &Generation) {
         etcd.iter().for_each(|member| self.set(member.clone(), out));
         etcd.removed().for_each(|id| self.remove(id, out));
-        etcd.cluster_version.iter().for_each(|version| self.set_cluster_version(version.clone(), out));
+        etcd.cluster_version
+            .iter()
+            .for_each(|version| self.set_cluster_version(version.clone(), out));
         self.set_downgrade(etcd.downgrade.clone(), out);
         self.set_origin(ORIGIN_IN_ETCD, out);
     }
 
     /// Returns the voters and learners, as consensus has them.
     pub fn configuration(&self) -> Configuration {
-        let ids = |is_learner| self.iter().filter(|member| member.is_learner == is_learner).map(|member| member.id).collect();
-        Configuration { voters: ids(false), learners: ids(true), ..Configuration::default() }
+        let ids = |is_learner| {
+            self.iter()
+                .filter(|member| member.is_learner == is_learner)
+                .map(|member| member.id)
+                .collect()
+        };
+        Configuration {
+            voters: ids(false),
+            learners: ids(true),
+            ..Configuration::default()
+        }
     }
 
     /// Whether the cluster keeps the way back to etcd open. `apply/etcd_mode.rs` lists the rules.
@@ -123,7 +160,9 @@ impl Membership {
 
     /// Whether the cluster version is below one such as `3.6`, or is not decided.
     pub fn is_before(&self, version: &str) -> bool {
-        self.cluster_version().and_then(|own| compare_versions(own, version)).is_none_or(|order| order.is_lt())
+        self.cluster_version()
+            .and_then(|own| compare_versions(own, version))
+            .is_none_or(|order| order.is_lt())
     }
 
     /// Returns the members, ordered by id.
@@ -156,13 +195,22 @@ impl Membership {
     /// Whether a member with this hexadecimal id or this name was removed.
     pub fn was_removed(&self, id_or_name: &str) -> bool {
         let id = u64::from_str_radix(id_or_name, 16).ok();
-        self.removed.iter().any(|(removed, name)| Some(*removed) == id || (!name.is_empty() && name == id_or_name))
+        self.removed
+            .iter()
+            .any(|(removed, name)| Some(*removed) == id || (!name.is_empty() && name == id_or_name))
     }
 
     /// Removes a member. Its id can't be used again. A row with its name and without an id remains.
     pub fn remove(&mut self, id: u64, out: &Generation) {
-        let name = self.members.remove(&id).map(|member| member.name).unwrap_or_default();
-        let row = Member { name: name.clone(), ..Member::default() };
+        let name = self
+            .members
+            .remove(&id)
+            .map(|member| member.name)
+            .unwrap_or_default();
+        let row = Member {
+            name: name.clone(),
+            ..Member::default()
+        };
         out.put_small(Table::Member, &id.to_be_bytes(), &row.encode());
         self.removed.insert(id, name);
     }
@@ -174,9 +222,22 @@ impl Membership {
 
     /// Records the name and client URLs that a member has published. An unknown member is ignored:
     /// it was removed meanwhile.
-    pub fn set_attributes(&mut self, id: u64, name: String, client_urls: Vec<String>, out: &Generation) {
+    pub fn set_attributes(
+        &mut self,
+        id: u64,
+        name: String,
+        client_urls: Vec<String>,
+        out: &Generation,
+    ) {
         if let Some(member) = self.members.get(&id).cloned() {
-            self.set(Member { name, client_urls, ..member }, out);
+            self.set(
+                Member {
+                    name,
+                    client_urls,
+                    ..member
+                },
+                out,
+            );
         }
     }
 
@@ -185,7 +246,8 @@ impl Membership {
         self.downgrade().or(self.cluster_version.as_deref())
     }
 
-    /// Like [`Self::cluster_version`], but a downgrade counts only after the leader has set the version, as in etcd.
+    /// Like [`Self::cluster_version`], but a downgrade counts only after the leader has set the
+    /// version, as in etcd.
     pub fn decided_version(&self) -> Option<&str> {
         self.cluster_version.as_deref()
     }
@@ -211,7 +273,8 @@ impl Membership {
     /// Raises the format, if all members have reported it. Returns whether it has changed, or
     /// [`BackendError::NewerFormat`].
     pub(crate) fn raise_format(&mut self, change: &FormatChange, out: &Generation) -> Result<bool> {
-        let is_raised = change.format > self.format && self.members.keys().all(|id| change.members.contains(id));
+        let is_raised = change.format > self.format
+            && self.members.keys().all(|id| change.members.contains(id));
         if is_raised {
             self.format = check_format(change.format)?;
             out.put_small(Table::Meta, meta::FORMAT, &change.format.to_le_bytes());
@@ -259,14 +322,24 @@ mod tests {
 
     #[test]
     fn member_reads_back() {
-        let member =
-            Member { id: 7, name: "m".into(), peer_urls: vec!["http://a:1".into()], client_urls: vec![], is_learner: true };
+        let member = Member {
+            id: 7,
+            name: "m".into(),
+            peer_urls: vec!["http://a:1".into()],
+            client_urls: vec![],
+            is_learner: true,
+        };
         assert_eq!(Member::decode(&member.encode()), Some(member));
     }
 
     #[test]
     fn mangled_members_never_panic() {
-        let member = Member { id: 7, name: "m".into(), peer_urls: vec!["http://a:1".into()], ..Member::default() };
+        let member = Member {
+            id: 7,
+            name: "m".into(),
+            peer_urls: vec!["http://a:1".into()],
+            ..Member::default()
+        };
         quorate_testing::mangle::never_panics(&[member.encode()], |bytes| {
             if let Some(member) = Member::decode(bytes) {
                 assert_eq!(Member::decode(&member.encode()), Some(member));

@@ -23,4 +23,6 @@ pub use ids::{added_member_id, cluster_id, member_id};
 pub use members::{Member, Membership};
 pub use quorum::quorum;
 pub use urls::{ParsedUrl, UrlAddress, UrlError, check_peer_urls, parse_url};
-pub use version::{CLUSTER_VERSION, UNDECIDED_CLUSTER_VERSION, compare_versions, next_cluster_version};
+pub use version::{
+    CLUSTER_VERSION, UNDECIDED_CLUSTER_VERSION, compare_versions, next_cluster_version,
+};

@@ -65,16 +65,33 @@ mod tests {
     fn members(voters: u64, started: u64) -> Membership {
         let mut members = Membership::default();
         for id in 1..=voters {
-            let name = if id <= started { format!("m{id}") } else { String::new() };
-            members.set(Member { id, name, ..Member::default() }, &Generation::default());
+            let name = if id <= started {
+                format!("m{id}")
+            } else {
+                String::new()
+            };
+            members.set(
+                Member {
+                    id,
+                    name,
+                    ..Member::default()
+                },
+                &Generation::default(),
+            );
         }
         members
     }
 
     #[test]
     fn a_voter_is_added_only_if_started_voters_remain_a_quorum() {
-        assert!(members(1, 1).may_add_voter(), "a single member may get a second one");
-        assert!(!members(2, 1).may_add_voter(), "three need two, and one has started");
+        assert!(
+            members(1, 1).may_add_voter(),
+            "a single member may get a second one"
+        );
+        assert!(
+            !members(2, 1).may_add_voter(),
+            "three need two, and one has started"
+        );
         assert!(members(2, 2).may_add_voter());
         assert!(!members(3, 2).may_add_voter(), "four need three");
         assert!(members(5, 4).may_add_voter());
@@ -86,8 +103,14 @@ mod tests {
         assert!(members(2, 1).may_remove_voter(2));
         assert!(!members(2, 1).may_remove_voter(1));
         assert!(members(3, 2).may_remove_voter(3));
-        assert!(!members(3, 2).may_remove_voter(1), "of the two others one has not started");
-        assert!(members(3, 2).may_remove_voter(99), "whether there is such a member is asked later");
+        assert!(
+            !members(3, 2).may_remove_voter(1),
+            "of the two others one has not started"
+        );
+        assert!(
+            members(3, 2).may_remove_voter(99),
+            "whether there is such a member is asked later"
+        );
     }
 
     #[test]
@@ -96,7 +119,15 @@ mod tests {
         assert!(members(2, 1).may_promote());
         assert!(!members(3, 1).may_promote());
         let mut members = members(3, 2);
-        members.set(Member { id: 9, name: "l".into(), is_learner: true, ..Member::default() }, &Generation::default());
+        members.set(
+            Member {
+                id: 9,
+                name: "l".into(),
+                is_learner: true,
+                ..Member::default()
+            },
+            &Generation::default(),
+        );
         assert!(!members.may_add_voter());
         assert!(members.may_promote());
     }

@@ -45,21 +45,33 @@ pub enum UrlAddress {
 
 /// Parses a URL such as `https://host:2380` or `unix://path`. The scheme may have any case.
 pub fn parse_url(text: &str) -> Result<ParsedUrl, UrlError> {
-    let (scheme, rest) = text.split_once("://").ok_or_else(|| UrlError::Scheme(text.to_owned()))?;
+    let (scheme, rest) = text
+        .split_once("://")
+        .ok_or_else(|| UrlError::Scheme(text.to_owned()))?;
     let scheme = scheme.to_ascii_lowercase();
     let tls = matches!(scheme.as_str(), "https" | "unixs");
     match scheme.as_str() {
         "http" | "https" => {
             let (address, path) = rest.split_at(rest.find(['/', '?', '#']).unwrap_or(rest.len()));
-            let (host, port) = host_and_port(address).ok_or_else(|| UrlError::HostPort(text.to_owned()))?;
+            let (host, port) =
+                host_and_port(address).ok_or_else(|| UrlError::HostPort(text.to_owned()))?;
             let port = port.parse().map_err(|_| UrlError::Port(text.to_owned()))?;
             if !path.is_empty() {
                 return Err(UrlError::Path(text.to_owned()));
             }
-            Ok(ParsedUrl { tls, address: UrlAddress::Tcp { host: host.to_owned(), port } })
+            Ok(ParsedUrl {
+                tls,
+                address: UrlAddress::Tcp {
+                    host: host.to_owned(),
+                    port,
+                },
+            })
         }
         "unix" | "unixs" if rest.is_empty() => Err(UrlError::NoSocketPath(text.to_owned())),
-        "unix" | "unixs" => Ok(ParsedUrl { tls, address: UrlAddress::Unix(PathBuf::from(rest)) }),
+        "unix" | "unixs" => Ok(ParsedUrl {
+            tls,
+            address: UrlAddress::Unix(PathBuf::from(rest)),
+        }),
         _ => Err(UrlError::Scheme(text.to_owned())),
     }
 }
@@ -76,12 +88,18 @@ pub fn check_peer_urls(urls: &[String]) -> Option<Vec<String>> {
 fn host_and_port(text: &str) -> Option<(&str, &str)> {
     let (host, port) = text.rsplit_once(':')?;
     // The `url` crate follows browsers and rejects a host name that ends in a number. etcd accepts
-    // one, such as `etcd.1`. It also accepts letters beyond ASCII, for which the crate has no tables here.
+    // one, such as `etcd.1`. It also accepts letters beyond ASCII, for which the crate has no
+    // tables here.
     let ascii = host.replace(|letter: char| !letter.is_ascii(), "x");
-    if host.is_empty() || (Host::parse(&ascii).is_err() && Host::parse(&format!("{ascii}.name")).is_err()) {
+    if host.is_empty()
+        || (Host::parse(&ascii).is_err() && Host::parse(&format!("{ascii}.name")).is_err())
+    {
         return None;
     }
-    let bare = host.strip_prefix('[').and_then(|host| host.strip_suffix(']')).unwrap_or(host);
+    let bare = host
+        .strip_prefix('[')
+        .and_then(|host| host.strip_suffix(']'))
+        .unwrap_or(host);
     Some((bare, port))
 }
 
@@ -117,17 +135,42 @@ mod tests {
 
     #[test]
     fn parts_are_read() {
-        let tcp = |tls, host: &str, port| Ok(ParsedUrl { tls, address: UrlAddress::Tcp { host: host.into(), port } });
-        assert_eq!(parse_url("http://my_host.example:80"), tcp(false, "my_host.example", 80));
+        let tcp = |tls, host: &str, port| {
+            Ok(ParsedUrl {
+                tls,
+                address: UrlAddress::Tcp {
+                    host: host.into(),
+                    port,
+                },
+            })
+        };
+        assert_eq!(
+            parse_url("http://my_host.example:80"),
+            tcp(false, "my_host.example", 80)
+        );
         assert_eq!(parse_url("https://etcd.1:2380"), tcp(true, "etcd.1", 2380));
         assert_eq!(parse_url("HTTPS://[::1]:2380"), tcp(true, "::1", 2380));
-        assert_eq!(parse_url("unixs://m1:1"), Ok(ParsedUrl { tls: true, address: UrlAddress::Unix("m1:1".into()) }));
-        assert_eq!(parse_url("unix:///run/q"), Ok(ParsedUrl { tls: false, address: UrlAddress::Unix("/run/q".into()) }));
+        assert_eq!(
+            parse_url("unixs://m1:1"),
+            Ok(ParsedUrl {
+                tls: true,
+                address: UrlAddress::Unix("m1:1".into())
+            })
+        );
+        assert_eq!(
+            parse_url("unix:///run/q"),
+            Ok(ParsedUrl {
+                tls: false,
+                address: UrlAddress::Unix("/run/q".into())
+            })
+        );
     }
 
     #[test]
     fn peer_urls_are_sorted_and_all_must_be_valid() {
-        let check = |urls: &[&str]| check_peer_urls(&urls.iter().map(|url| (*url).to_owned()).collect::<Vec<_>>());
+        let check = |urls: &[&str]| {
+            check_peer_urls(&urls.iter().map(|url| (*url).to_owned()).collect::<Vec<_>>())
+        };
         assert_eq!(
             check(&["https://b:2380", " http://a:80", "unix://m1:1"]).unwrap(),
             ["http://a:80", "https://b:2380", "unix://m1:1"]
@@ -138,14 +181,24 @@ mod tests {
 
     #[test]
     fn mangled_urls_are_refused_or_end_with_their_address() {
-        let good =
-            ["http://10.0.0.1:2380", "https://[::1]:2380", "unix:///run/q.sock", "http://\u{fc}ber.example:80", "http://h:"];
+        let good = [
+            "http://10.0.0.1:2380",
+            "https://[::1]:2380",
+            "unix:///run/q.sock",
+            "http://\u{fc}ber.example:80",
+            "http://h:",
+        ];
         quorate_testing::mangle::never_panics_on_text(&good, |text| {
             let is_end = |address| match address {
-                UrlAddress::Tcp { host, port } => !host.is_empty() && text.ends_with(&port.to_string()),
+                UrlAddress::Tcp { host, port } => {
+                    !host.is_empty() && text.ends_with(&port.to_string())
+                }
                 UrlAddress::Unix(path) => text.ends_with(path.to_str().unwrap()),
             };
-            assert!(parse_url(text).map_or(true, |url| is_end(url.address)), "{text}");
+            assert!(
+                parse_url(text).map_or(true, |url| is_end(url.address)),
+                "{text}"
+            );
         });
     }
 }

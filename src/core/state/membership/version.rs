@@ -11,13 +11,24 @@ pub const UNDECIDED_CLUSTER_VERSION: &str = "3.0.0";
 /// change. `members` are the versions of all members, `None` for an unknown one.
 ///
 /// The cluster version never decreases. Source: etcd 3.7, `server/etcdserver/version/monitor.go`.
-pub fn next_cluster_version<'a>(decided: Option<&str>, members: impl IntoIterator<Item = Option<&'a str>>) -> Option<String> {
-    let known: Option<Vec<_>> = members.into_iter().map(|version| version.and_then(major_minor)).collect();
+pub fn next_cluster_version<'a>(
+    decided: Option<&str>,
+    members: impl IntoIterator<Item = Option<&'a str>>,
+) -> Option<String> {
+    let known: Option<Vec<_>> = members
+        .into_iter()
+        .map(|version| version.and_then(major_minor))
+        .collect();
     let lowest = known.and_then(|versions| versions.into_iter().min());
-    let next = lowest.map_or_else(|| UNDECIDED_CLUSTER_VERSION.to_owned(), |(major, minor)| format!("{major}.{minor}.0"));
+    let next = lowest.map_or_else(
+        || UNDECIDED_CLUSTER_VERSION.to_owned(),
+        |(major, minor)| format!("{major}.{minor}.0"),
+    );
     match decided {
         None => Some(next),
-        Some(decided) => (compare_versions(&next, decided) == Some(Ordering::Greater)).then_some(next),
+        Some(decided) => {
+            (compare_versions(&next, decided) == Some(Ordering::Greater)).then_some(next)
+        }
     }
 }
 
@@ -37,11 +48,19 @@ mod tests {
 
     #[test]
     fn the_cluster_version_is_the_lowest_and_never_decreases() {
-        let next = |decided, members: &[Option<&str>]| next_cluster_version(decided, members.iter().copied());
-        assert_eq!(next(None, &[Some("3.7.1"), Some("3.10.0")]).as_deref(), Some("3.7.0"));
+        let next = |decided, members: &[Option<&str>]| {
+            next_cluster_version(decided, members.iter().copied())
+        };
+        assert_eq!(
+            next(None, &[Some("3.7.1"), Some("3.10.0")]).as_deref(),
+            Some("3.7.0")
+        );
         assert_eq!(next(None, &[Some("3.7.1"), None]).as_deref(), Some("3.0.0"));
         assert_eq!(next(Some("3.0.0"), &[Some("3.7.1"), None]), None);
-        assert_eq!(next(Some("3.0.0"), &[Some("3.7.1"), Some("3.7.0")]).as_deref(), Some("3.7.0"));
+        assert_eq!(
+            next(Some("3.0.0"), &[Some("3.7.1"), Some("3.7.0")]).as_deref(),
+            Some("3.7.0")
+        );
         assert_eq!(next(Some("3.7.0"), &[Some("3.7.1"), Some("3.7.0")]), None);
         assert_eq!(next(Some("3.7.0"), &[Some("3.6.0")]), None);
         assert_eq!(next(Some("3.7.0"), &[Some("nonsense")]), None);

@@ -14,8 +14,9 @@ pub enum ResultSize {
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Admission {
     Admitted,
-    /// The records are not copied; the caller reads them in parts with [`super::View::copy_records`]. This
-    /// is possible only after [`ResultSize::Exactly`], and for a result with values.
+    /// The records are not copied; the caller reads them in parts with
+    /// [`super::View::copy_records`]. This is possible only after [`ResultSize::Exactly`], and for
+    /// a result with values.
     InParts,
     /// The read ends without a result.
     Refused,

@@ -1,8 +1,8 @@
 //! Sweeping: deletes history from disk that is unreadable after a compaction.
 //!
 //! Each entry of the index knows from which revision on it is not needed, and the summaries lead to
-//! these entries. So a sweep reads no record, and only the nodes that it changes. A sweep changes no
-//! result, so each member sweeps at its own pace, in slices, as part of ordinary flushes.
+//! these entries. So a sweep reads no record, and only the nodes that it changes. A sweep changes
+//! no result, so each member sweeps at its own pace, in slices, as part of ordinary flushes.
 //!
 //! The disk copies each page that a commit changes. So a large part of history is planned at once,
 //! and its rows are deleted in the order in which they are stored:
@@ -32,7 +32,8 @@ pub struct SweepSlice {
     pub records: Vec<(Revision, bool)>,
     /// The keys and revisions of entries in the index.
     pub(super) entries: Vec<(Vec<u8>, Revision)>,
-    /// The main revision up to which compactions are complete after this slice. `None` if the plan has more.
+    /// The main revision up to which compactions are complete after this slice. `None` if the plan
+    /// has more.
     pub end: Option<i64>,
 }
 
@@ -44,30 +45,59 @@ pub struct SweepPlan {
 }
 
 impl SweepPlan {
-    /// Plans the sweep of a compaction at main revision `to`, or of an earlier revision if that has more
-    /// than `records_max` records. `to` must not be above the newest revision on disk.
+    /// Plans the sweep of a compaction at main revision `to`, or of an earlier revision if that has
+    /// more than `records_max` records. `to` must not be above the newest revision on disk.
     pub fn new(disk: &dyn DurableRead, to: i64, records_max: usize) -> Result<Self> {
-        let mut window = Window::new(Summary::of_tree(disk, Tree::History)?.until.min(to), to, records_max);
+        let mut window = Window::new(
+            Summary::of_tree(disk, Tree::History)?.until.min(to),
+            to,
+            records_max,
+        );
         let mut cursor = Cursor::new(disk, Tree::History, &[], None)?;
         while let Some(entry) = cursor.next_entry(|summary| summary.until <= window.to)? {
-            window.add(entry.until.unwrap_or(i64::MAX), (entry.revision, entry.version.tombstone));
+            window.add(
+                entry.until.unwrap_or(i64::MAX),
+                (entry.revision, entry.version.tombstone),
+            );
         }
         let mut records: Vec<_> = window.items.into_iter().map(|(_, record)| record).collect();
         records.sort_unstable();
-        Ok(Self { to: window.to, records: records.into_iter() })
+        Ok(Self {
+            to: window.to,
+            records: records.into_iter(),
+        })
     }
 
-    /// Returns the next slice, which changes about `pages_max` pages at most. `disk` must lack the slices before.
+    /// Returns the next slice, which changes about `pages_max` pages at most. `disk` must lack the
+    /// slices before.
     pub fn next_slice(&mut self, disk: &dyn DurableRead, pages_max: usize) -> Result<SweepSlice> {
-        let mut slice = SweepSlice { records: self.records.by_ref().take(pages_max).collect(), ..SweepSlice::default() };
-        let (mut cursor, mut steps) = (Cursor::new(disk, Tree::History, &[], None)?, slice.records.len() * STEPS_PER_NODE);
+        let mut slice = SweepSlice {
+            records: self.records.by_ref().take(pages_max).collect(),
+            ..SweepSlice::default()
+        };
+        let (mut cursor, mut steps) = (
+            Cursor::new(disk, Tree::History, &[], None)?,
+            slice.records.len() * STEPS_PER_NODE,
+        );
         let (steps_max, mut key_bytes) = (pages_max.saturating_mul(STEPS_PER_NODE), 0);
-        while self.records.len() == 0 && key_bytes < KEY_BYTES_PER_SLICE && (steps < steps_max || slice.entries.is_empty()) {
+        while self.records.len() == 0
+            && key_bytes < KEY_BYTES_PER_SLICE
+            && (steps < steps_max || slice.entries.is_empty())
+        {
             let entry = cursor.next_entry(|summary| {
-                steps += if summary.until <= self.to { STEPS_PER_NODE } else { 0 };
+                steps += if summary.until <= self.to {
+                    STEPS_PER_NODE
+                } else {
+                    0
+                };
                 summary.until <= self.to
             })?;
-            let Some(entry) = entry else { return Ok(SweepSlice { end: Some(self.to), ..slice }) };
+            let Some(entry) = entry else {
+                return Ok(SweepSlice {
+                    end: Some(self.to),
+                    ..slice
+                });
+            };
             if entry.until.is_some_and(|until| until <= self.to) {
                 slice.entries.push((cursor.key().to_vec(), entry.revision));
                 (steps, key_bytes) = (steps + 1, key_bytes + cursor.key().len());

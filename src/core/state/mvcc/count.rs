@@ -23,11 +23,17 @@ impl View {
         let (disk, main, end) = (self.disk()?, self.upper().main, range.end());
         let flushed = index::newest_revision(disk)?;
         let mut count = 0;
-        for tree in [Tree::Current].into_iter().chain((main < flushed.main).then_some(Tree::History)) {
+        for tree in [Tree::Current]
+            .into_iter()
+            .chain((main < flushed.main).then_some(Tree::History))
+        {
             let mut cursor = Cursor::new(disk, tree, range.start(), end.as_deref())?;
             let mut choose = |subtree: &Subtree<'_>| {
                 let is_settled = subtree.summary.settled <= main;
-                if main < subtree.summary.oldest || is_settled && tree == Tree::History || *steps_left == 0 {
+                if main < subtree.summary.oldest
+                    || is_settled && tree == Tree::History
+                    || *steps_left == 0
+                {
                     return Visit::Skip;
                 }
                 if is_settled && subtree.is_inside {
@@ -50,13 +56,24 @@ impl View {
     }
 
     /// Returns a short end of `range` that has at least its last `keys` keys.
-    pub(super) fn end_of_range(&self, range: &KeyRange, keys: usize, steps_left: &mut usize) -> Result<KeyRange> {
+    pub(super) fn end_of_range(
+        &self,
+        range: &KeyRange,
+        keys: usize,
+        steps_left: &mut usize,
+    ) -> Result<KeyRange> {
         let end = range.end();
-        let on_disk = self.skip_current(range.start(), end.as_deref(), u64::MAX)?.0;
-        // Some of the last keys on disk may be deleted by now, or may not exist at the view's revision.
+        let on_disk = self
+            .skip_current(range.start(), end.as_deref(), u64::MAX)?
+            .0;
+        // Some of the last keys on disk may be deleted by now, or may not exist at the view's
+        // revision.
         let mut taken = keys as u64;
         while taken < on_disk && *steps_left > 0 {
-            let part = range.starting_at(self.skip_current(range.start(), end.as_deref(), on_disk - taken)?.1);
+            let part = range.starting_at(
+                self.skip_current(range.start(), end.as_deref(), on_disk - taken)?
+                    .1,
+            );
             if self.count(&part, steps_left)? >= keys as i64 {
                 return Ok(part);
             }
@@ -65,11 +82,19 @@ impl View {
         Ok(range.clone())
     }
 
-    /// Skips up to `entries` entries of the current tree. Returns their number, and the key after them.
+    /// Skips up to `entries` entries of the current tree. Returns their number, and the key after
+    /// them.
     fn skip_current(&self, start: &[u8], end: Option<&[u8]>, entries: u64) -> Result<(u64, Bytes)> {
         let (mut cursor, mut skipped) = (Cursor::new(self.disk()?, Tree::Current, start, end)?, 0);
-        let fits = |subtree: &Subtree<'_>, left| subtree.is_inside && subtree.summary.entries <= left;
-        while let Some(item) = cursor.next(|subtree| if fits(subtree, entries - skipped) { Visit::Take } else { Visit::Enter })? {
+        let fits =
+            |subtree: &Subtree<'_>, left| subtree.is_inside && subtree.summary.entries <= left;
+        while let Some(item) = cursor.next(|subtree| {
+            if fits(subtree, entries - skipped) {
+                Visit::Take
+            } else {
+                Visit::Enter
+            }
+        })? {
             skipped += match item {
                 Item::Subtree(summary) => summary.entries,
                 Item::Entry(_) if skipped == entries => break,

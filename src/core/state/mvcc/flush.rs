@@ -7,7 +7,9 @@
 use std::sync::Arc;
 
 use super::compact::SweepSlice;
-use quorate_storage::backend::{Backend, Batch, Durable, Generation, Result, State, Table, index, table::meta};
+use quorate_storage::backend::{
+    Backend, Batch, Durable, Generation, Result, State, Table, index, table::meta,
+};
 
 /// A generation that is being written to disk.
 pub struct Flush {
@@ -20,7 +22,11 @@ impl Flush {
     /// Prepares to write `generation`, the closed one of `state`, and to delete the rows of
     /// `sweep`, which was planned for this state.
     pub fn new(state: Arc<State>, generation: Arc<Generation>, sweep: Option<SweepSlice>) -> Self {
-        Self { state, generation, sweep }
+        Self {
+            state,
+            generation,
+            sweep,
+        }
     }
 
     /// Writes everything in one synced commit.
@@ -36,7 +42,9 @@ impl Flush {
     /// Like [`Self::commit`], but adds the rows to a batch that the caller commits.
     pub fn write(&self, batch: &mut dyn Batch) -> Result<()> {
         write_generation(batch, &self.generation)?;
-        self.sweep.as_ref().map_or(Ok(()), |sweep| write_sweep(batch, sweep))
+        self.sweep
+            .as_ref()
+            .map_or(Ok(()), |sweep| write_sweep(batch, sweep))
     }
 
     /// Makes readers use the disk instead of the generation. Returns the slice that was swept, if
@@ -49,7 +57,11 @@ impl Flush {
 
 fn write_generation(batch: &mut dyn Batch, generation: &Generation) -> Result<()> {
     for row in generation.records().iter() {
-        batch.append(Table::Record, row.revision.record_key(row.tombstone).as_ref(), &row.record)?;
+        batch.append(
+            Table::Record,
+            row.revision.record_key(row.tombstone).as_ref(),
+            &row.record,
+        )?;
     }
     index::add_versions(batch, &generation.sorted_versions())?;
     for ((table, key), value) in generation.small().iter() {
@@ -68,5 +80,7 @@ fn write_sweep(batch: &mut dyn Batch, sweep: &SweepSlice) -> Result<()> {
     if !sweep.entries.is_empty() {
         index::remove_history(batch, &sweep.entries)?;
     }
-    sweep.end.map_or(Ok(()), |end| batch.put(Table::Meta, meta::SWEPT_REVISION, &end.to_le_bytes()))
+    sweep.end.map_or(Ok(()), |end| {
+        batch.put(Table::Meta, meta::SWEPT_REVISION, &end.to_le_bytes())
+    })
 }

@@ -24,7 +24,8 @@ const BUCKET: &[u8] = b"key";
 /// Bytes of changes that are hashed with one view. An open view keeps the disk from reusing pages.
 const BYTES_PER_VIEW: usize = 4 << 20;
 
-/// Versions below the compact revision that are looked up in one pass over the index. Each takes 16 bytes.
+/// Versions below the compact revision that are looked up in one pass over the index. Each takes 16
+/// bytes.
 const VERSIONS_PER_PASS: usize = 2_000_000;
 
 /// A hash, and the revisions that it covers.
@@ -43,10 +44,19 @@ pub struct KvHash {
 ///
 /// Refused if the revision is compacted or does not exist yet. Source: etcd 3.7,
 /// `server/storage/mvcc/hash.go`.
-pub fn hash_kv(store: &MvccStore, revision: i64) -> Result<std::result::Result<KvHash, RevisionRefusal>> {
+pub fn hash_kv(
+    store: &MvccStore,
+    revision: i64,
+) -> Result<std::result::Result<KvHash, RevisionRefusal>> {
     if revision < 0 {
-        let (compact_revision, current_revision) = (store.compact_revision(), store.current_revision());
-        return Ok(Ok(KvHash { hash: crc32c::crc32c(BUCKET), compact_revision, revision, current_revision }));
+        let (compact_revision, current_revision) =
+            (store.compact_revision(), store.current_revision());
+        return Ok(Ok(KvHash {
+            hash: crc32c::crc32c(BUCKET),
+            compact_revision,
+            revision,
+            current_revision,
+        }));
     }
     let hashed = store.read_at(revision, |view| {
         // The read transaction is opened first. Then it lacks only records that are unreadable at
@@ -54,9 +64,17 @@ pub fn hash_kv(store: &MvccStore, revision: i64) -> Result<std::result::Result<K
         view.disk()?;
         let compact_revision = store.compact_revision();
         let hash = hash_view(view, compact_revision)?;
-        Ok(KvHash { hash, compact_revision, revision: view.upper().main, current_revision: 0 })
+        Ok(KvHash {
+            hash,
+            compact_revision,
+            revision: view.upper().main,
+            current_revision: 0,
+        })
     })?;
-    Ok(hashed.map(|(hash, current_revision)| KvHash { current_revision, ..hash }))
+    Ok(hashed.map(|(hash, current_revision)| KvHash {
+        current_revision,
+        ..hash
+    }))
 }
 
 /// Hashes the records that a view contains, where history below `compact` is unreadable.
@@ -67,11 +85,19 @@ pub fn hash_kv(store: &MvccStore, revision: i64) -> Result<std::result::Result<K
 /// revision, the records that a finished sweep would leave count instead. A tombstone exactly at
 /// the compact revision does not count.
 pub fn hash_view(view: &View, compact: i64) -> Result<u32> {
-    let has_keys = view.scan(&KeyRange::From(Bytes::new()))?.next_key()?.is_some();
-    hash_records(view, compact, if has_keys { view.upper().main } else { compact })
+    let has_keys = view
+        .scan(&KeyRange::From(Bytes::new()))?
+        .next_key()?
+        .is_some();
+    hash_records(
+        view,
+        compact,
+        if has_keys { view.upper().main } else { compact },
+    )
 }
 
-/// Like [`hash_view`], as etcd hashes for a compaction at the view's revision: it has no rule for a store without keys.
+/// Like [`hash_view`], as etcd hashes for a compaction at the view's revision: it has no rule for a
+/// store without keys.
 pub fn hash_compaction_as_etcd(view: &View, compact: i64) -> Result<u32> {
     hash_records(view, compact, view.upper().main)
 }
@@ -96,10 +122,13 @@ fn hash_records(view: &View, compact: i64, kept_at: i64) -> Result<u32> {
     Ok(hash)
 }
 
-/// Returns the main and sub revisions of the first versions in `[from, to]` that are visible at `main`, in order.
+/// Returns the main and sub revisions of the first versions in `[from, to]` that are visible at
+/// `main`, in order.
 fn versions_between(view: &View, main: i64, from: i64, to: i64) -> Result<Window<u32>> {
-    let (mut scan, mut window) =
-        (view.scan_at(&KeyRange::From(Bytes::new()), main, usize::MAX)?, Window::new(from, to, VERSIONS_PER_PASS));
+    let (mut scan, mut window) = (
+        view.scan_at(&KeyRange::From(Bytes::new()), main, usize::MAX)?,
+        Window::new(from, to, VERSIONS_PER_PASS),
+    );
     while let Some((_, found)) = scan.next_key()? {
         window.add(found.revision.main, found.revision.sub);
     }
@@ -139,12 +168,26 @@ pub fn hash_changes_in(view: &View, after: i64) -> Result<u32> {
 /// Continues a hash with a record, which may be compressed.
 fn add_record(hash: u32, view: &View, at: Revision, tombstone: bool, stored: &[u8]) -> Result<u32> {
     let key = at.record_key(tombstone);
-    append_record_crc(crc32c::crc32c_append(hash, key.as_ref()), view.disk()?, key.as_ref(), stored)
+    append_record_crc(
+        crc32c::crc32c_append(hash, key.as_ref()),
+        view.disk()?,
+        key.as_ref(),
+        stored,
+    )
 }
 
 /// Replicated tables besides the history of keys.
-const REPLICATED_TABLES: [Table; 9] =
-    [Table::Lease, Table::Attach, Table::Member, Table::Alarm, Table::User, Table::Role, Table::Token, Table::Quota, Table::Tree];
+const REPLICATED_TABLES: [Table; 9] = [
+    Table::Lease,
+    Table::Attach,
+    Table::Member,
+    Table::Alarm,
+    Table::User,
+    Table::Role,
+    Table::Token,
+    Table::Quota,
+    Table::Tree,
+];
 
 /// Hashes the readable history and the [`REPLICATED_TABLES`]. The hash does not depend on how much
 /// of them is flushed, or on the progress of the sweep.
@@ -170,7 +213,10 @@ pub fn hash_state(store: &MvccStore) -> Result<std::result::Result<u32, Revision
                 return;
             }
             let start = crc32c::crc32c(&key.len().to_le_bytes());
-            sum = sum.wrapping_add(crc32c::crc32c_append(crc32c::crc32c_append(start, key), value));
+            sum = sum.wrapping_add(crc32c::crc32c_append(
+                crc32c::crc32c_append(start, key),
+                value,
+            ));
         };
         for row in disk.scan(table, &[])? {
             let (key, value) = row?;
@@ -178,7 +224,10 @@ pub fn hash_state(store: &MvccStore) -> Result<std::result::Result<u32, Revision
                 add(key, value);
             }
         }
-        changed.iter().filter_map(|(key, value)| Some((key, value.as_ref()?))).for_each(|(key, value)| add(key, value));
+        changed
+            .iter()
+            .filter_map(|(key, value)| Some((key, value.as_ref()?)))
+            .for_each(|(key, value)| add(key, value));
         // Without records of the tree, the hash is that of builds without their table.
         if table != Table::Tree || sum != 0 {
             hash = crc32c::crc32c_append(hash, &sum.to_le_bytes());

@@ -21,8 +21,8 @@ use quorate_storage::{
     revision::Revision,
 };
 
-/// A search for the changes of a range may step over this many versions, and over four more for each
-/// record that it saves reading. The maximum is a few milliseconds of work.
+/// A search for the changes of a range may step over this many versions, and over four more for
+/// each record that it saves reading. The maximum is a few milliseconds of work.
 const SEARCH_STEPS: RangeInclusive<usize> = 4096..=100_000;
 /// It returns at most this many changes, unless a single revision has more.
 const CHANGES_MAX: usize = 1000;
@@ -34,24 +34,47 @@ impl MvccStore {
     /// Returns whole revisions of `[from, to]` in order, with about `bytes_max` of records at most,
     /// but at least one revision. The caller must check the compact revision before and after.
     pub fn history(&self, from: i64, to: i64, bytes_max: usize) -> Result<Revisions> {
-        let mut found = Collected { revisions: Vec::new(), bytes: 0, bytes_max };
+        let mut found = Collected {
+            revisions: Vec::new(),
+            bytes: 0,
+            bytes_max,
+        };
         let view = View::new(self.backend().state(), to);
         view.records(Revision::new(from, 0), |revision, tombstone, record| {
             let has_space = found.has_space_for(revision);
-            has_space.then(|| found.add(revision, tombstone, Bytes::copy_from_slice(record))).transpose().map(|_| has_space)
+            has_space
+                .then(|| found.add(revision, tombstone, Bytes::copy_from_slice(record)))
+                .transpose()
+                .map(|_| has_space)
         })?;
         Ok(found.finish())
     }
 
     /// Like [`Self::history`], but only with the changes of `range`. Also returns the main revision
     /// up to which they are complete. `None` if the range has too many changes for a quick search.
-    pub fn history_of(&self, range: &KeyRange, from: i64, to: i64, bytes_max: usize) -> Result<Option<(Revisions, i64)>> {
+    pub fn history_of(
+        &self,
+        range: &KeyRange,
+        from: i64,
+        to: i64,
+        bytes_max: usize,
+    ) -> Result<Option<(Revisions, i64)>> {
         let view = View::new(self.backend().state(), to);
         // This assumes that all revisions have as many records as the last one on disk.
-        let records = ((to - from) as usize).saturating_mul(index::newest_revision(view.disk()?)?.sub as usize + 1);
-        let steps_max = records.saturating_mul(4).saturating_add(*SEARCH_STEPS.start()).min(*SEARCH_STEPS.end());
-        let Some((changes, mut to)) = view.changes(range, from, steps_max)? else { return Ok(None) };
-        let mut found = Collected { revisions: Vec::new(), bytes: 0, bytes_max };
+        let records = ((to - from) as usize)
+            .saturating_mul(index::newest_revision(view.disk()?)?.sub as usize + 1);
+        let steps_max = records
+            .saturating_mul(4)
+            .saturating_add(*SEARCH_STEPS.start())
+            .min(*SEARCH_STEPS.end());
+        let Some((changes, mut to)) = view.changes(range, from, steps_max)? else {
+            return Ok(None);
+        };
+        let mut found = Collected {
+            revisions: Vec::new(),
+            bytes: 0,
+            bytes_max,
+        };
         for (revision, tombstone) in changes {
             if !found.has_space_for(revision) {
                 to = revision.main - 1;
@@ -70,7 +93,9 @@ impl MvccStore {
     /// compact revision before and after.
     pub fn previous(&self, key: &[u8], before: i64) -> Result<Option<Bytes>> {
         let view = View::new(self.backend().state(), before - 1);
-        view.get(&Bytes::copy_from_slice(key))?.map(|found| view.record(&found)).transpose()
+        view.get(&Bytes::copy_from_slice(key))?
+            .map(|found| view.record(&found))
+            .transpose()
     }
 }
 
@@ -80,19 +105,37 @@ type Changes = Vec<(Revision, bool)>;
 impl View {
     /// Finds the first changes of `range` from main revision `from` on, and the main revision up to
     /// which they are complete. `None` if that takes more steps than `steps_left`.
-    pub(crate) fn changes(&self, range: &KeyRange, from: i64, mut steps_left: usize) -> Result<Option<(Changes, i64)>> {
-        let (disk, end, mut window) = (self.disk()?, range.end(), Window::new(from, self.upper().main, CHANGES_MAX));
+    pub(crate) fn changes(
+        &self,
+        range: &KeyRange,
+        from: i64,
+        mut steps_left: usize,
+    ) -> Result<Option<(Changes, i64)>> {
+        let (disk, end, mut window) = (
+            self.disk()?,
+            range.end(),
+            Window::new(from, self.upper().main, CHANGES_MAX),
+        );
         let flushed = index::newest_revision(disk)?;
-        for tree in [Tree::History, Tree::Current].into_iter().filter(|_| from <= flushed.main) {
+        for tree in [Tree::History, Tree::Current]
+            .into_iter()
+            .filter(|_| from <= flushed.main)
+        {
             let mut cursor = Cursor::new(disk, tree, range.start(), end.as_deref())?;
             while steps_left > 0
-                && let Some(entry) = cursor.next_entry(|summary| from <= summary.newest && summary.oldest <= window.to)?
+                && let Some(entry) = cursor
+                    .next_entry(|summary| from <= summary.newest && summary.oldest <= window.to)?
             {
-                window.add(entry.revision.main, (entry.revision, entry.version.tombstone));
+                window.add(
+                    entry.revision.main,
+                    (entry.revision, entry.version.tombstone),
+                );
                 steps_left -= 1;
             }
         }
-        self.unflushed_changes(range, flushed, &mut steps_left, |at, tombstone, _| window.add(at.main, (at, tombstone)));
+        self.unflushed_changes(range, flushed, &mut steps_left, |at, tombstone, _| {
+            window.add(at.main, (at, tombstone))
+        });
         let mut changes: Changes = window.items.into_iter().map(|(_, change)| change).collect();
         changes.sort_unstable();
         Ok((steps_left > 0).then_some((changes, window.to)))
@@ -108,20 +151,41 @@ struct Collected {
 
 impl Collected {
     fn has_space_for(&self, revision: Revision) -> bool {
-        self.bytes <= self.bytes_max || self.revisions.last().is_some_and(|last| last.revision == revision.main)
+        self.bytes <= self.bytes_max
+            || self
+                .revisions
+                .last()
+                .is_some_and(|last| last.revision == revision.main)
     }
 
     fn add(&mut self, revision: Revision, tombstone: bool, record: Bytes) -> Result<()> {
         self.bytes += record.len();
         let kv = decode_record(record.clone(), revision)?;
         let change = if tombstone {
-            Change { kind: ChangeKind::Delete, record: delete_event_record(&kv.key, revision.main), key: kv.key, creates: false }
+            Change {
+                kind: ChangeKind::Delete,
+                record: delete_event_record(&kv.key, revision.main),
+                key: kv.key,
+                creates: false,
+            }
         } else {
-            Change { kind: ChangeKind::Put, creates: kv.create_revision == kv.mod_revision, key: kv.key, record }
+            Change {
+                kind: ChangeKind::Put,
+                creates: kv.create_revision == kv.mod_revision,
+                key: kv.key,
+                record,
+            }
         };
-        match self.revisions.last_mut().filter(|last| last.revision == revision.main) {
+        match self
+            .revisions
+            .last_mut()
+            .filter(|last| last.revision == revision.main)
+        {
             Some(last) => last.changes.push(change),
-            None => self.revisions.push(RevisionChanges { revision: revision.main, changes: vec![change] }),
+            None => self.revisions.push(RevisionChanges {
+                revision: revision.main,
+                changes: vec![change],
+            }),
         }
         Ok(())
     }

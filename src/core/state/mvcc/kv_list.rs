@@ -2,7 +2,9 @@
 
 use std::fmt;
 
-use prost::encoding::{WireType, decode_key, decode_varint, encode_key, encode_varint, encoded_len_varint};
+use prost::encoding::{
+    WireType, decode_key, decode_varint, encode_key, encode_varint, encoded_len_varint,
+};
 
 use super::record::{record_len, write_record};
 use quorate_storage::{
@@ -24,12 +26,17 @@ pub struct KvList {
 impl KvList {
     /// Creates a list with capacity for frames of this size.
     pub fn with_capacity(framed_bytes: usize) -> Self {
-        Self { frames: Vec::with_capacity(framed_bytes), len: 0 }
+        Self {
+            frames: Vec::with_capacity(framed_bytes),
+            len: 0,
+        }
     }
 
     /// The size of the frames for records of these lengths.
     pub(crate) fn framed_bytes(lengths: impl Iterator<Item = usize>) -> usize {
-        lengths.map(|length| 1 + encoded_len_varint(length as u64) + length).sum()
+        lengths
+            .map(|length| 1 + encoded_len_varint(length as u64) + length)
+            .sum()
     }
 
     pub fn push(&mut self, record: &[u8]) {
@@ -37,14 +44,37 @@ impl KvList {
     }
 
     /// Appends a record that may be compressed.
-    pub(super) fn push_stored(&mut self, disk: &dyn DurableRead, revision: Revision, stored: &[u8]) -> Result<()> {
-        unpack_record_to(disk, revision.record_key(false).as_ref(), stored, self.begin(unpacked_len(stored)))
+    pub(super) fn push_stored(
+        &mut self,
+        disk: &dyn DurableRead,
+        revision: Revision,
+        stored: &[u8],
+    ) -> Result<()> {
+        unpack_record_to(
+            disk,
+            revision.record_key(false).as_ref(),
+            stored,
+            self.begin(unpacked_len(stored)),
+        )
     }
 
     /// Appends the record for `keys_only`, made from the index alone. It has no value.
     pub(super) fn push_key(&mut self, key: &[u8], found: &Found, with_lease: bool) {
-        let version = if with_lease { found.version } else { Version { lease: 0, ..found.version } };
-        write_record(self.begin(record_len(key, &[], found.revision, &version)), key, &[], found.revision, &version);
+        let version = if with_lease {
+            found.version
+        } else {
+            Version {
+                lease: 0,
+                ..found.version
+            }
+        };
+        write_record(
+            self.begin(record_len(key, &[], found.revision, &version)),
+            key,
+            &[],
+            found.revision,
+            &version,
+        );
     }
 
     /// Begins the frame of a record with this length, which the caller must append.
@@ -90,14 +120,18 @@ impl KvList {
 impl<T: AsRef<[u8]>> FromIterator<T> for KvList {
     fn from_iter<I: IntoIterator<Item = T>>(records: I) -> Self {
         let mut list = Self::default();
-        records.into_iter().for_each(|record| list.push(record.as_ref()));
+        records
+            .into_iter()
+            .for_each(|record| list.push(record.as_ref()));
         list
     }
 }
 
 impl fmt::Debug for KvList {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
-        f.debug_list().entries(self.iter().map(bytes::Bytes::copy_from_slice)).finish()
+        f.debug_list()
+            .entries(self.iter().map(bytes::Bytes::copy_from_slice))
+            .finish()
     }
 }
 
@@ -117,6 +151,9 @@ mod tests {
     fn framed_bytes_are_exact() {
         let records: [&[u8]; 3] = [b"a", &[7; 127], &[7; 128]];
         let list: KvList = records.into_iter().collect();
-        assert_eq!(list.frames().len(), KvList::framed_bytes(records.iter().map(|record| record.len())));
+        assert_eq!(
+            list.frames().len(),
+            KvList::framed_bytes(records.iter().map(|record| record.len()))
+        );
     }
 }

@@ -33,11 +33,16 @@ pub use admission::{Admission, ResultSize};
 pub use compact::{SweepPlan, SweepSlice};
 pub use event::{Change, ChangeKind, RevisionChanges};
 pub use flush::Flush;
-pub use hash::{KvHash, hash_changes, hash_changes_in, hash_compaction_as_etcd, hash_kv, hash_state, hash_view};
+pub use hash::{
+    KvHash, hash_changes, hash_changes_in, hash_compaction_as_etcd, hash_kv, hash_state, hash_view,
+};
 pub use history::Revisions;
 pub use kv_list::{KVS_FIELD, KvList};
 pub(crate) use range::SortBy;
-pub use range::{RangeBudget, RangeOptions, RangeResult, fits_in_budget, run_range, run_range_if, run_range_within};
+pub use range::{
+    RangeBudget, RangeOptions, RangeResult, fits_in_budget, run_range, run_range_if,
+    run_range_within,
+};
 pub(crate) use record::decode_record;
 pub use record::{key_in, value_of};
 pub use scan::Scan;

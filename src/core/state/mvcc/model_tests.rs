@@ -34,13 +34,32 @@ struct World {
 fn keys(shape: u64) -> Vec<Bytes> {
     let scattered = |number: u32| crc32c::crc32c(&number.to_be_bytes());
     let key = |number: u32| match shape % 5 {
-        0 => format!("/pods/{}/{:08x}{:08x}", number % 7, scattered(number), scattered(number + 1)),
-        1 => format!("{number:05}{}", if number.is_multiple_of(700) { "/a/b" } else { "" }),
+        0 => format!(
+            "/pods/{}/{:08x}{:08x}",
+            number % 7,
+            scattered(number),
+            scattered(number + 1)
+        ),
+        1 => format!(
+            "{number:05}{}",
+            if number.is_multiple_of(700) {
+                "/a/b"
+            } else {
+                ""
+            }
+        ),
         2 => format!("/{}/\0{}{number}", number % 9, "long".repeat(190)),
-        3 => format!("/{:x}\0{}{}", scattered(number / 3), "/xy".repeat(number as usize / 3 % 11 * 150), number % 3),
+        3 => format!(
+            "/{:x}\0{}{}",
+            scattered(number / 3),
+            "/xy".repeat(number as usize / 3 % 11 * 150),
+            number % 3
+        ),
         _ => format!("/hot/{}", number % 12),
     };
-    let mut keys: Vec<_> = (0..[6000, 6000, 1500, 600, 12][shape as usize % 5]).map(|number| Bytes::from(key(number))).collect();
+    let mut keys: Vec<_> = (0..[6000, 6000, 1500, 600, 12][shape as usize % 5])
+        .map(|number| Bytes::from(key(number)))
+        .collect();
     keys.sort();
     keys
 }
@@ -48,7 +67,8 @@ fn keys(shape: u64) -> Vec<Bytes> {
 impl World {
     fn new(seed: u64) -> Self {
         let disk = Arc::new(MemoryStore::default());
-        let store = MvccStore::open(Arc::new(Backend::open(Arc::clone(&disk) as _).unwrap())).unwrap();
+        let store =
+            MvccStore::open(Arc::new(Backend::open(Arc::clone(&disk) as _).unwrap())).unwrap();
         Self {
             random: StdRng::seed_from_u64(seed),
             keys: keys(seed),
@@ -62,7 +82,11 @@ impl World {
 
     fn key(&mut self) -> Bytes {
         let key = self.keys.choose(&mut self.random).unwrap();
-        if self.random.random_bool(0.7) { key.clone() } else { key.slice(..self.random.random_range(1..=key.len())) }
+        if self.random.random_bool(0.7) {
+            key.clone()
+        } else {
+            key.slice(..self.random.random_range(1..=key.len()))
+        }
     }
 
     fn range(&mut self) -> KeyRange {
@@ -77,16 +101,26 @@ impl World {
     }
 
     fn visible(&self, range: &KeyRange, main: i64) -> Vec<(Bytes, i64)> {
-        let newest = |changes: &[(Revision, Option<usize>)]| changes.iter().rfind(|(at, _)| at.main <= main).copied();
+        let newest = |changes: &[(Revision, Option<usize>)]| {
+            changes.iter().rfind(|(at, _)| at.main <= main).copied()
+        };
         let in_range = self.model.iter().filter(|(key, _)| range.contains(key));
         in_range
-            .filter_map(|(key, changes)| newest(changes).and_then(|(at, size)| size.map(|_| (key.clone(), at.main))))
+            .filter_map(|(key, changes)| {
+                newest(changes).and_then(|(at, size)| size.map(|_| (key.clone(), at.main)))
+            })
             .collect()
     }
 
     fn write(&mut self) {
-        let (range, count) = (self.range(), *[1, 30, 2000].choose(&mut self.random).unwrap());
-        let (start, stride) = (self.random.random_range(0..self.keys.len()), *[1, 1, 37].choose(&mut self.random).unwrap());
+        let (range, count) = (
+            self.range(),
+            *[1, 30, 2000].choose(&mut self.random).unwrap(),
+        );
+        let (start, stride) = (
+            self.random.random_range(0..self.keys.len()),
+            *[1, 1, 37].choose(&mut self.random).unwrap(),
+        );
         let (kind, mut disk) = (self.random.random_range(0..6), WriterDisk::default());
         let mut txn = WriteTxn::begin(&self.store, &mut disk);
         if kind == 0 {
@@ -98,14 +132,20 @@ impl World {
             txn.delete_range(&range, each).unwrap();
             assert!(found == expected, "{range:?}");
             for (sub, (key, _)) in (0..).zip(found) {
-                self.model.get_mut(&key).unwrap().push((Revision::new(txn.main(), sub), None));
+                self.model
+                    .get_mut(&key)
+                    .unwrap()
+                    .push((Revision::new(txn.main(), sub), None));
             }
         }
         for at in (0..count).filter(|_| kind > 0) {
             let key = &self.keys[(start + at * stride) % self.keys.len()];
             let change = match txn.get(key).unwrap() {
                 Some(_) if kind == 1 => (txn.delete(key), None),
-                previous => (txn.put(key, &[7; 9][..at % 10], 0, previous.as_ref()), Some(at % 10)),
+                previous => (
+                    txn.put(key, &[7; 9][..at % 10], 0, previous.as_ref()),
+                    Some(at % 10),
+                ),
             };
             self.model.entry(key.clone()).or_default().push(change);
             if at % 5 == 4 {
@@ -122,9 +162,16 @@ impl World {
             flush.finish(backend);
         }
         let disk = self.disk.read().unwrap();
-        let to = self.store.compact_revision().min(index::newest_revision(&*disk).unwrap().main);
-        let plan = self.plan.get_or_insert_with(|| SweepPlan::new(&*disk, to, 1500).unwrap());
-        let slice = plan.next_slice(&*disk, *[5, 5000].choose(&mut self.random).unwrap()).unwrap();
+        let to = self
+            .store
+            .compact_revision()
+            .min(index::newest_revision(&*disk).unwrap().main);
+        let plan = self
+            .plan
+            .get_or_insert_with(|| SweepPlan::new(&*disk, to, 1500).unwrap());
+        let slice = plan
+            .next_slice(&*disk, *[5, 5000].choose(&mut self.random).unwrap())
+            .unwrap();
         self.plan.take_if(|_| slice.end.is_some());
         let generation = backend.rotate().unwrap();
         let flush = Flush::new(backend.state(), generation, Some(slice));
@@ -135,9 +182,19 @@ impl World {
     fn check_reads(&mut self) {
         let (current, range) = (self.store.current_revision(), self.range());
         let oldest = self.store.compact_revision().max(1);
-        let main = if self.random.random() { current } else { self.random.random_range(oldest..=current) };
-        let (view, mut expected) = (self.store.view_at(main).unwrap().0, self.visible(&range, main));
-        let (limit, order) = (*[1, 7, 300, 100_000].choose(&mut self.random).unwrap(), self.random.random_range(0..4));
+        let main = if self.random.random() {
+            current
+        } else {
+            self.random.random_range(oldest..=current)
+        };
+        let (view, mut expected) = (
+            self.store.view_at(main).unwrap().0,
+            self.visible(&range, main),
+        );
+        let (limit, order) = (
+            *[1, 7, 300, 100_000].choose(&mut self.random).unwrap(),
+            self.random.random_range(0..4),
+        );
         let options = RangeOptions {
             limit: limit as i64,
             descend: order % 2 == 1,
@@ -147,54 +204,108 @@ impl World {
             ..RangeOptions::all(range.clone())
         };
         let found = run_range(&view, &options).unwrap();
-        assert_eq!((found.count, found.more), (expected.len() as i64, expected.len() > limit), "at {main}: {options:?}");
-        assert_eq!(view.count(&range, &mut { usize::MAX }).unwrap(), found.count);
+        assert_eq!(
+            (found.count, found.more),
+            (expected.len() as i64, expected.len() > limit),
+            "at {main}: {options:?}"
+        );
+        assert_eq!(
+            view.count(&range, &mut { usize::MAX }).unwrap(),
+            found.count
+        );
         match order {
             1 => expected.reverse(),
             2 | 3 => expected.sort_by_key(|(_, main)| if order == 2 { *main } else { -main }),
             _ => {}
         }
         expected.truncate(limit);
-        let records = found.kvs.iter().map(|record| decode_record(Bytes::copy_from_slice(record), view.upper()).unwrap());
-        assert!(records.map(|kv| (kv.key, kv.mod_revision)).eq(expected), "at {main}: {options:?}");
+        let records = found
+            .kvs
+            .iter()
+            .map(|record| decode_record(Bytes::copy_from_slice(record), view.upper()).unwrap());
+        assert!(
+            records.map(|kv| (kv.key, kv.mod_revision)).eq(expected),
+            "at {main}: {options:?}"
+        );
 
         let from = self.random.random_range(oldest..=current) + 1;
-        let (changes, to) = self.store.view_at(0).unwrap().0.changes(&range, from, usize::MAX).unwrap().unwrap();
+        let (changes, to) = self
+            .store
+            .view_at(0)
+            .unwrap()
+            .0
+            .changes(&range, from, usize::MAX)
+            .unwrap()
+            .unwrap();
         // The first revisions with their records, unless that search gives up.
-        let (read, read_to) = self.store.history_of(&range, from, current, 20_000).unwrap().unwrap_or_default();
-        let read = read.iter().flat_map(|one| one.changes.iter().map(|change| (one.revision, &change.key)));
+        let (read, read_to) = self
+            .store
+            .history_of(&range, from, current, 20_000)
+            .unwrap()
+            .unwrap_or_default();
+        let read = read
+            .iter()
+            .flat_map(|one| one.changes.iter().map(|change| (one.revision, &change.key)));
         let found: Vec<_> = changes.into_iter().map(|(at, _)| at).collect();
         let changes = self.model.iter().filter(|(key, _)| range.contains(key));
-        let mut expected: Vec<_> = changes.flat_map(|(key, changes)| changes.iter().map(move |(at, _)| (*at, key))).collect();
+        let mut expected: Vec<_> = changes
+            .flat_map(|(key, changes)| changes.iter().map(move |(at, _)| (*at, key)))
+            .collect();
         expected.retain(|(at, _)| (from..=to).contains(&at.main));
         expected.sort();
-        assert!(to >= from.min(current) && expected.iter().map(|(at, _)| *at).eq(found), "{range:?} from {from}");
-        assert!(read.eq(expected.into_iter().map(|(at, key)| (at.main, key)).filter(|(main, _)| *main <= read_to)));
+        assert!(
+            to >= from.min(current) && expected.iter().map(|(at, _)| *at).eq(found),
+            "{range:?} from {from}"
+        );
+        assert!(
+            read.eq(expected
+                .into_iter()
+                .map(|(at, key)| (at.main, key))
+                .filter(|(main, _)| *main <= read_to))
+        );
     }
 
     /// Compares the usage of prefixes with all entries of the index.
     fn check_usage(&mut self) {
-        let (disk, key, depth) = (self.disk.read().unwrap(), self.key(), self.random.random_range(0..4));
+        let (disk, key, depth) = (
+            self.disk.read().unwrap(),
+            self.key(),
+            self.random.random_range(0..4),
+        );
         let prefix = key.slice(..self.random.random_range(0..key.len().min(9)));
         let mut expected = BTreeMap::<Bytes, PrefixUsage>::new();
-        for (key, entry) in
-            FlatVersions::after(&*disk, &[]).unwrap().map(Result::unwrap).filter(|(key, _)| key.starts_with(&prefix))
+        for (key, entry) in FlatVersions::after(&*disk, &[])
+            .unwrap()
+            .map(Result::unwrap)
+            .filter(|(key, _)| key.starts_with(&prefix))
         {
             let prefix = Bytes::copy_from_slice(parent_path(&key, prefix.len(), depth));
-            let path = expected.entry(prefix.clone()).or_insert(PrefixUsage { prefix, ..PrefixUsage::default() });
-            let (bytes, is_current) = (key.len() as u64 + u64::from(entry.version.value_bytes), u64::from(entry.until.is_none()));
+            let path = expected.entry(prefix.clone()).or_insert(PrefixUsage {
+                prefix,
+                ..PrefixUsage::default()
+            });
+            let (bytes, is_current) = (
+                key.len() as u64 + u64::from(entry.version.value_bytes),
+                u64::from(entry.until.is_none()),
+            );
             (path.keys, path.bytes) = (path.keys + is_current, path.bytes + is_current * bytes);
             (path.versions, path.version_bytes) = (path.versions + 1, path.version_bytes + bytes);
         }
         let mut found = usage_by_prefix(&*disk, &prefix, depth).unwrap().paths;
         found.sort_by(|a, b| a.prefix.cmp(&b.prefix));
-        assert!(found.into_iter().eq(expected.into_values()), "{prefix:?}, {depth}");
+        assert!(
+            found.into_iter().eq(expected.into_values()),
+            "{prefix:?}, {depth}"
+        );
     }
 
     fn check_disk(&self) {
         let disk = self.disk.read().unwrap();
         for tree in [Tree::Current, Tree::History] {
-            assert_eq!(index::check_from(&*disk, tree, &[], usize::MAX).unwrap(), None);
+            assert_eq!(
+                index::check_from(&*disk, tree, &[], usize::MAX).unwrap(),
+                None
+            );
         }
     }
 }
@@ -206,8 +317,13 @@ fn large_index_matches_a_model() {
         for _ in 0..45 {
             world.write();
             if world.random.random_bool(0.1) {
-                let (compact, current) = (world.store.compact_revision(), world.store.current_revision());
-                _ = world.store.compact(world.random.random_range(compact..=current));
+                let (compact, current) = (
+                    world.store.compact_revision(),
+                    world.store.current_revision(),
+                );
+                _ = world
+                    .store
+                    .compact(world.random.random_range(compact..=current));
             }
             if world.random.random_bool(0.5) {
                 let hash = hash_kv(&world.store, 0).unwrap();
@@ -221,7 +337,8 @@ fn large_index_matches_a_model() {
     }
 }
 
-/// Returns a store with the keys `a/00000` to `a/49999`, each written three times, and the revisions after each round.
+/// Returns a store with the keys `a/00000` to `a/49999`, each written three times, and the
+/// revisions after each round.
 fn filled() -> (World, [i64; 3]) {
     let mut world = World::new(4);
     let revisions = [0; 3].map(|_| {
@@ -239,15 +356,28 @@ fn put_all(world: &mut World, folder: &str, numbers: std::ops::Range<u32>) {
         txn.end();
     }
     world.flush();
-    world.committed.take().unwrap().finish(world.store.backend());
+    world
+        .committed
+        .take()
+        .unwrap()
+        .finish(world.store.backend());
 }
 
 /// Returns the count of a range of the prefix `a/`. The range must take at most 500 steps.
 fn count_cheaply(world: &World, main: i64, change: impl Fn(&mut RangeOptions)) -> i64 {
-    let mut options = RangeOptions { limit: 1, ..RangeOptions::all(KeyRange::Between("a/".into(), "a0".into())) };
+    let mut options = RangeOptions {
+        limit: 1,
+        ..RangeOptions::all(KeyRange::Between("a/".into(), "a0".into()))
+    };
     change(&mut options);
-    let mut budget = RangeBudget { keys_max: 500, ..RangeBudget::UNLIMITED };
-    run_range_within(&world.store.view_at(main).unwrap().0, &options, &mut budget).unwrap().expect("it scans").count
+    let mut budget = RangeBudget {
+        keys_max: 500,
+        ..RangeBudget::UNLIMITED
+    };
+    run_range_within(&world.store.view_at(main).unwrap().0, &options, &mut budget)
+        .unwrap()
+        .expect("it scans")
+        .count
 }
 
 #[test]
@@ -255,19 +385,45 @@ fn reads_do_not_step_over_what_they_do_not_return() {
     let (mut world, revisions) = filled();
     put_all(&mut world, "b", 0..20_000);
     for main in revisions.into_iter().chain([0]) {
-        assert_eq!(count_cheaply(&world, main, |options| options.count_only = true), 50_000);
+        assert_eq!(
+            count_cheaply(&world, main, |options| options.count_only = true),
+            50_000
+        );
         assert_eq!(count_cheaply(&world, main, |_| {}), 50_000);
     }
-    assert_eq!(count_cheaply(&world, 0, |options| (options.descend, options.unordered) = (true, false)), 50_000);
+    assert_eq!(
+        count_cheaply(&world, 0, |options| (options.descend, options.unordered) =
+            (true, false)),
+        50_000
+    );
     let view = world.store.view_at(0).unwrap().0;
-    assert_eq!(view.changes(&KeyRange::One("a/25000".into()), 1, 10).unwrap().unwrap().0.len(), 3);
+    assert_eq!(
+        view.changes(&KeyRange::One("a/25000".into()), 1, 10)
+            .unwrap()
+            .unwrap()
+            .0
+            .len(),
+        3
+    );
 
     let mut disk = WriterDisk::default();
     let mut txn = WriteTxn::begin(&world.store, &mut disk);
-    txn.delete_range(&KeyRange::Between("a/".into(), "a/49999".into()), |_, _, _| Ok(())).unwrap();
+    txn.delete_range(
+        &KeyRange::Between("a/".into(), "a/49999".into()),
+        |_, _, _| Ok(()),
+    )
+    .unwrap();
     txn.end();
-    assert_eq!(count_cheaply(&world, 0, |options| options.limit = 0), 1, "the delete is in memory");
+    assert_eq!(
+        count_cheaply(&world, 0, |options| options.limit = 0),
+        1,
+        "the delete is in memory"
+    );
     put_all(&mut world, "c", 0..1);
-    assert_eq!(count_cheaply(&world, 0, |options| options.limit = 0), 1, "the delete is on disk");
+    assert_eq!(
+        count_cheaply(&world, 0, |options| options.limit = 0),
+        1,
+        "the delete is on disk"
+    );
     assert_eq!(world.disk.read().unwrap().last(Table::Index).unwrap(), None);
 }

@@ -39,7 +39,8 @@ pub struct RangeOptions {
     /// `server/etcdserver/txn/range.go`.
     pub unordered: bool,
     pub keys_only: bool,
-    /// With `keys_only`, each key has its lease. etcd 3.7 leaves it out, unless the keys are sorted by value.
+    /// With `keys_only`, each key has its lease. etcd 3.7 leaves it out, unless the keys are sorted
+    /// by value.
     pub keys_have_leases: bool,
     pub count_only: bool,
     /// These four are inclusive bounds for the revisions of the returned keys. 0 means no bound.
@@ -79,8 +80,11 @@ impl RangeOptions {
     }
 
     fn keeps(&self, found: &Found) -> bool {
-        let within = |value: i64, min: i64, max: i64| (min == 0 || value >= min) && (max == 0 || value <= max);
-        within(found.revision.main, self.min_mod, self.max_mod) && within(found.version.create, self.min_create, self.max_create)
+        let within = |value: i64, min: i64, max: i64| {
+            (min == 0 || value >= min) && (max == 0 || value <= max)
+        };
+        within(found.revision.main, self.min_mod, self.max_mod)
+            && within(found.version.create, self.min_create, self.max_create)
     }
 
     /// Whether the result is in key order, so that collecting can stop at the limit.
@@ -89,7 +93,9 @@ impl RangeOptions {
     }
 
     fn is_filtered(&self) -> bool {
-        [self.min_mod, self.max_mod, self.min_create, self.max_create].iter().any(|bound| *bound != 0)
+        [self.min_mod, self.max_mod, self.min_create, self.max_create]
+            .iter()
+            .any(|bound| *bound != 0)
     }
 }
 
@@ -104,7 +110,10 @@ pub struct RangeBudget {
 
 impl RangeBudget {
     /// No limit.
-    pub const UNLIMITED: Self = Self { keys_max: usize::MAX, bytes_max: usize::MAX };
+    pub const UNLIMITED: Self = Self {
+        keys_max: usize::MAX,
+        bytes_max: usize::MAX,
+    };
 
     /// Subtracts bytes of records. Returns `false` if they exceed the limit.
     pub(crate) fn take_bytes(&mut self, bytes: usize) -> bool {
@@ -144,7 +153,11 @@ pub fn run_range(view: &View, options: &RangeOptions) -> Result<RangeResult> {
 
 /// Like [`run_range`], but returns `None` if the work exceeds `budget`. The caller should then run
 /// it on a thread for long reads.
-pub fn run_range_within(view: &View, options: &RangeOptions, budget: &mut RangeBudget) -> Result<Option<RangeResult>> {
+pub fn run_range_within(
+    view: &View,
+    options: &RangeOptions,
+    budget: &mut RangeBudget,
+) -> Result<Option<RangeResult>> {
     run_range_if(view, options, budget, &mut |_| Admission::Admitted)
 }
 
@@ -159,19 +172,31 @@ pub fn run_range_if(
     if let KeyRange::One(key) = &options.range {
         return one(view, key, options, budget);
     }
-    let limit = usize::try_from(options.limit).ok().filter(|limit| *limit > 0).unwrap_or(usize::MAX);
-    let Some(Selection { mut result, keys }) = select(view, options, limit, &mut budget.keys_max, admit)? else {
+    let limit = usize::try_from(options.limit)
+        .ok()
+        .filter(|limit| *limit > 0)
+        .unwrap_or(usize::MAX);
+    let Some(Selection { mut result, keys }) =
+        select(view, options, limit, &mut budget.keys_max, admit)?
+    else {
         return Ok(None);
     };
     if options.sort_by == SortBy::Value && !options.count_only {
         return by_value(view, options, &keys, limit, (result, budget), admit);
     }
     if options.keys_only || options.count_only {
-        keys.iter().for_each(|(key, found)| result.kvs.push_key(key, found, options.keys_have_leases));
+        keys.iter()
+            .for_each(|(key, found)| result.kvs.push_key(key, found, options.keys_have_leases));
         let bytes = result.kvs.frames().len();
-        return Ok((budget.take_bytes(bytes) && admit(ResultSize::Exactly(bytes)) != Admission::Refused).then_some(result));
+        return Ok((budget.take_bytes(bytes)
+            && admit(ResultSize::Exactly(bytes)) != Admission::Refused)
+            .then_some(result));
     }
-    match view.read_records(&keys.into_iter().map(|(_, found)| found).collect::<Vec<_>>(), budget.bytes_max, admit)? {
+    match view.read_records(
+        &keys.into_iter().map(|(_, found)| found).collect::<Vec<_>>(),
+        budget.bytes_max,
+        admit,
+    )? {
         None => return Ok(None),
         Some(Records::Found(found)) => result.found = found,
         Some(Records::Copied(kvs)) => {
@@ -187,8 +212,8 @@ pub fn run_range_if(
 struct Selection {
     /// Has `count` and `more`. For `keys_only` in key order, it is complete.
     result: RangeResult,
-    /// The versions to return, in order. If they are to be sorted by value, all that may be returned.
-    /// Their keys are empty unless the reply is made from them.
+    /// The versions to return, in order. If they are to be sorted by value, all that may be
+    /// returned. Their keys are empty unless the reply is made from them.
     keys: Vec<(Bytes, Found)>,
 }
 
@@ -201,14 +226,24 @@ fn select(
     steps_left: &mut usize,
     admit: &mut Admit<'_>,
 ) -> Result<Option<Selection>> {
-    let Selection { mut result, mut keys } = Selection::default();
-    let is_last_keys = options.sort_by == SortBy::Key && options.descend && !options.is_filtered() && limit < usize::MAX;
+    let Selection {
+        mut result,
+        mut keys,
+    } = Selection::default();
+    let is_last_keys = options.sort_by == SortBy::Key
+        && options.descend
+        && !options.is_filtered()
+        && limit < usize::MAX;
     // The part of the range that is not scanned, and so must be counted.
     let mut rest = Some(options.range.clone());
     if !options.count_only {
-        let scanned =
-            if is_last_keys { view.end_of_range(&options.range, limit + 1, steps_left)? } else { options.range.clone() };
-        rest = (scanned != options.range).then(|| KeyRange::Between(options.range.start().clone(), scanned.start().clone()));
+        let scanned = if is_last_keys {
+            view.end_of_range(&options.range, limit + 1, steps_left)?
+        } else {
+            options.range.clone()
+        };
+        rest = (scanned != options.range)
+            .then(|| KeyRange::Between(options.range.start().clone(), scanned.start().clone()));
         let stops_at_limit = options.natural_order() || options.unordered && !options.is_filtered();
         let (mut scan, mut kept) = (view.scan_within(&scanned, *steps_left)?, 0);
         while let Some((key, found)) = scan.next_key()? {
@@ -221,7 +256,14 @@ fn select(
             }
             kept += 1;
             if !(options.keys_only && options.natural_order()) {
-                keys.push((if options.keys_only { Bytes::copy_from_slice(key) } else { Bytes::new() }, found.clone()));
+                keys.push((
+                    if options.keys_only {
+                        Bytes::copy_from_slice(key)
+                    } else {
+                        Bytes::new()
+                    },
+                    found.clone(),
+                ));
             } else if kept <= limit {
                 result.kvs.push_key(key, found, options.keys_have_leases);
             }
@@ -246,7 +288,9 @@ fn select(
 /// Whether the records of a range fit in `budget`. Nothing is copied.
 pub fn fits_in_budget(view: &View, range: &KeyRange, budget: &mut RangeBudget) -> Result<bool> {
     if let KeyRange::One(key) = range {
-        return view.get(key)?.map_or(Ok(true), |found| Ok(budget.take_bytes(view.record_bytes(&found)?)));
+        return view.get(key)?.map_or(Ok(true), |found| {
+            Ok(budget.take_bytes(view.record_bytes(&found)?))
+        });
     }
     let mut scan = view.scan_within(range, budget.keys_max)?;
     while let Some((_, found)) = scan.next_key()? {
@@ -258,24 +302,45 @@ pub fn fits_in_budget(view: &View, range: &KeyRange, budget: &mut RangeBudget) -
     Ok(budget.keys_max > 0)
 }
 
-fn one(view: &View, key: &Bytes, options: &RangeOptions, budget: &mut RangeBudget) -> Result<Option<RangeResult>> {
-    let Some(found) = view.get(key)? else { return Ok(Some(RangeResult::default())) };
-    let mut result = RangeResult { count: 1, ..RangeResult::default() };
+fn one(
+    view: &View,
+    key: &Bytes,
+    options: &RangeOptions,
+    budget: &mut RangeBudget,
+) -> Result<Option<RangeResult>> {
+    let Some(found) = view.get(key)? else {
+        return Ok(Some(RangeResult::default()));
+    };
+    let mut result = RangeResult {
+        count: 1,
+        ..RangeResult::default()
+    };
     if !options.count_only && options.keeps(&found) {
         // Sorted by value, `keys_only` reads the record and keeps the lease: see `by_value`.
         if options.sort_by == SortBy::Value {
-            return by_value(view, options, &[(key.clone(), found)], usize::MAX, (result, budget), &mut |_| Admission::Admitted);
+            return by_value(
+                view,
+                options,
+                &[(key.clone(), found)],
+                usize::MAX,
+                (result, budget),
+                &mut |_| Admission::Admitted,
+            );
         }
         options.show(view, key, &found, &mut result.kvs)?;
     }
-    Ok(budget.take_bytes(result.kvs.iter().map(<[u8]>::len).sum()).then_some(result))
+    Ok(budget
+        .take_bytes(result.kvs.iter().map(<[u8]>::len).sum())
+        .then_some(result))
 }
 
-/// Keeps the `limit` keys that come first in the reply. They are sorted, unless the order is by key or by
-/// value. Equal ones stay in key order, also when descending.
+/// Keeps the `limit` keys that come first in the reply. They are sorted, unless the order is by key
+/// or by value. Equal ones stay in key order, also when descending.
 fn keep_first(options: &RangeOptions, keys: &mut Vec<(Bytes, Found)>, limit: usize) {
     let rank: fn(&Found) -> i64 = match options.sort_by {
-        SortBy::Key if options.descend => return drop(keys.drain(..keys.len().saturating_sub(limit))),
+        SortBy::Key if options.descend => {
+            return drop(keys.drain(..keys.len().saturating_sub(limit)));
+        }
         SortBy::Key => return keys.truncate(limit),
         SortBy::Value => return,
         SortBy::Version => |found| found.version.version,
@@ -318,8 +383,12 @@ fn by_value(
         sorted.sort_by(|a, b| a.0.cmp(b.0));
     }
     sorted.truncate(limit);
-    let shown_bytes = |(value, record, _): &(&[u8], &[u8], _)| record.len() - if options.keys_only { value.len() } else { 0 };
-    match admit(ResultSize::Exactly(KvList::framed_bytes(sorted.iter().map(shown_bytes)))) {
+    let shown_bytes = |(value, record, _): &(&[u8], &[u8], _)| {
+        record.len() - if options.keys_only { value.len() } else { 0 }
+    };
+    match admit(ResultSize::Exactly(KvList::framed_bytes(
+        sorted.iter().map(shown_bytes),
+    ))) {
         Admission::Admitted => {}
         Admission::InParts => {
             result.found = sorted.iter().map(|(_, _, revision)| *revision).collect();
@@ -330,7 +399,10 @@ fn by_value(
     for (_, record, revision) in sorted {
         if options.keys_only {
             let kv = decode_record(Bytes::copy_from_slice(record), revision)?;
-            result.kvs.push(&prost::Message::encode_to_vec(&KeyValue { value: Bytes::new(), ..kv }));
+            result.kvs.push(&prost::Message::encode_to_vec(&KeyValue {
+                value: Bytes::new(),
+                ..kv
+            }));
         } else {
             result.kvs.push(record);
         }

@@ -7,7 +7,9 @@
 use bytes::{BufMut, Bytes, BytesMut};
 use prost::{
     Message,
-    encoding::{DecodeContext, decode_key, decode_varint, encode_varint, encoded_len_varint, skip_field},
+    encoding::{
+        DecodeContext, decode_key, decode_varint, encode_varint, encoded_len_varint, skip_field,
+    },
 };
 use quorate_proto::mvccpb::KeyValue;
 
@@ -20,7 +22,12 @@ use quorate_storage::{
 const VALUE_FIELD: u32 = 5;
 
 /// Encodes a record in a single allocation. [`key_of`] returns its key without a copy.
-pub(crate) fn encode_record(key: &[u8], value: &[u8], revision: Revision, version: &Version) -> Bytes {
+pub(crate) fn encode_record(
+    key: &[u8],
+    value: &[u8],
+    revision: Revision,
+    version: &Version,
+) -> Bytes {
     let mut out = Vec::with_capacity(record_len(key, value, revision, version));
     write_record(&mut out, key, value, revision, version);
     out.into()
@@ -28,13 +35,28 @@ pub(crate) fn encode_record(key: &[u8], value: &[u8], revision: Revision, versio
 
 /// Returns the length of a record.
 pub(super) fn record_len(key: &[u8], value: &[u8], revision: Revision, version: &Version) -> usize {
-    let int_len = |int: i64| if int == 0 { 0 } else { 1 + encoded_len_varint(int.cast_unsigned()) };
-    let numbers = int_len(version.create) + int_len(revision.main) + int_len(version.version) + int_len(version.lease);
+    let int_len = |int: i64| {
+        if int == 0 {
+            0
+        } else {
+            1 + encoded_len_varint(int.cast_unsigned())
+        }
+    };
+    let numbers = int_len(version.create)
+        + int_len(revision.main)
+        + int_len(version.version)
+        + int_len(version.lease);
     field_len(key) + field_len(value) + numbers
 }
 
 /// Appends a record to `out`.
-pub(super) fn write_record<B: BufMut>(out: &mut B, key: &[u8], value: &[u8], revision: Revision, version: &Version) {
+pub(super) fn write_record<B: BufMut>(
+    out: &mut B,
+    key: &[u8],
+    value: &[u8],
+    revision: Revision,
+    version: &Version,
+) {
     let put_bytes = |out: &mut B, tag: u8, data: &[u8]| {
         if !data.is_empty() {
             out.put_u8(tag << 3 | 2);
@@ -68,13 +90,18 @@ pub(crate) struct DeleteEncoder {
 }
 
 impl DeleteEncoder {
-    /// Returns the key and the record for watchers, which share their buffer. See [`delete_event_record`].
+    /// Returns the key and the record for watchers, which share their buffer. See
+    /// [`delete_event_record`].
     pub(crate) fn encode(&mut self, key: &[u8], main: i64) -> (Bytes, Bytes) {
         let key_field = field_len(key);
         let len = key_field + 1 + encoded_len_varint(main.cast_unsigned());
         if self.buffer.capacity() < len {
             // Small deletes do not keep more memory than they need.
-            let more = if self.count < 16 { 0 } else { DELETES_BUFFER_BYTES };
+            let more = if self.count < 16 {
+                0
+            } else {
+                DELETES_BUFFER_BYTES
+            };
             self.buffer = BytesMut::with_capacity(len.max(more));
         }
         self.count += 1;
@@ -90,26 +117,37 @@ impl DeleteEncoder {
     }
 }
 
-/// Returns the stored record of a delete from its record for watchers. As in etcd it has only the key.
+/// Returns the stored record of a delete from its record for watchers. As in etcd it has only the
+/// key.
 pub(crate) fn tombstone_of(event: &Bytes, key: &[u8]) -> Bytes {
     event.slice(..field_len(key))
 }
 
 /// Returns the length of a field of bytes.
 fn field_len(data: &[u8]) -> usize {
-    if data.is_empty() { 0 } else { 1 + encoded_len_varint(data.len() as u64) + data.len() }
+    if data.is_empty() {
+        0
+    } else {
+        1 + encoded_len_varint(data.len() as u64) + data.len()
+    }
 }
 
 /// Returns the key of a record that this program has written. It shares the record's buffer.
 pub(crate) fn key_of(record: &Bytes, key_len: usize) -> Bytes {
-    let start = if key_len == 0 { 0 } else { 1 + encoded_len_varint(key_len as u64) };
+    let start = if key_len == 0 {
+        0
+    } else {
+        1 + encoded_len_varint(key_len as u64)
+    };
     record.slice(start..start + key_len)
 }
 
 /// Returns the key of any record without decoding the rest. `None` if the record is invalid.
 pub fn key_in(record: &[u8]) -> Option<&[u8]> {
     // The key is the first field. It is absent if it is empty.
-    let Some(mut rest) = record.strip_prefix(&[1 << 3 | 2]) else { return Some(&[]) };
+    let Some(mut rest) = record.strip_prefix(&[1 << 3 | 2]) else {
+        return Some(&[]);
+    };
     let key_len = usize::try_from(decode_varint(&mut rest).ok()?).ok()?;
     rest.get(..key_len)
 }
@@ -142,7 +180,10 @@ pub fn value_of(record: &[u8], revision: Revision) -> Result<&[u8], BackendError
 }
 
 fn damaged(revision: Revision) -> BackendError {
-    BackendError::Damaged { table: Table::Record.name(), key: revision.record_key(false).as_ref().to_vec() }
+    BackendError::Damaged {
+        table: Table::Record.name(),
+        key: revision.record_key(false).as_ref().to_vec(),
+    }
 }
 
 #[cfg(test)]
@@ -153,16 +194,28 @@ mod tests {
     #[test]
     fn records_of_large_deletes_share_buffers() {
         let mut encoder = DeleteEncoder::default();
-        let records: Vec<_> = (0..10_000).map(|at| encoder.encode(format!("{at:08}").as_bytes(), 7)).collect();
-        let is_adjacent = |pair: &&[(Bytes, Bytes)]| pair[0].1.as_ptr_range().end == pair[1].1.as_ptr();
+        let records: Vec<_> = (0..10_000)
+            .map(|at| encoder.encode(format!("{at:08}").as_bytes(), 7))
+            .collect();
+        let is_adjacent =
+            |pair: &&[(Bytes, Bytes)]| pair[0].1.as_ptr_range().end == pair[1].1.as_ptr();
         let buffers = records.len() - records.windows(2).filter(is_adjacent).count();
         assert!(buffers < 100, "{buffers} buffers");
     }
 
     #[test]
     fn the_encoding_equals_that_of_the_protobuf_library() {
-        for (key, value, lease) in [(&b"k"[..], &b"v"[..], 0), (b"", b"", 7), (&[7; 300], &[0; 20_000], -1)] {
-            let version = Version { create: 3, version: 2, lease, ..Version::default() };
+        for (key, value, lease) in [
+            (&b"k"[..], &b"v"[..], 0),
+            (b"", b"", 7),
+            (&[7; 300], &[0; 20_000], -1),
+        ] {
+            let version = Version {
+                create: 3,
+                version: 2,
+                lease,
+                ..Version::default()
+            };
             let ours = encode_record(key, value, Revision::new(300, 4), &version);
             let theirs = KeyValue {
                 key: Bytes::copy_from_slice(key),
@@ -173,7 +226,10 @@ mod tests {
                 lease,
             };
             assert_eq!(ours, theirs.encode_to_vec());
-            assert_eq!(ours.len(), record_len(key, value, Revision::new(300, 4), &version));
+            assert_eq!(
+                ours.len(),
+                record_len(key, value, Revision::new(300, 4), &version)
+            );
             assert_eq!(key_of(&ours, key.len()), key);
             assert_eq!(value_of(&ours, Revision::new(300, 4)).unwrap(), value);
             assert_eq!(key_in(&ours), Some(key));
@@ -183,7 +239,14 @@ mod tests {
                 let tombstone = tombstone_of(&event, key);
                 assert_eq!((&*deleted, key_in(&tombstone)), (key, Some(key)));
                 assert_eq!(event, delete_event_record(key, main));
-                assert_eq!(tombstone, KeyValue { key: Bytes::copy_from_slice(key), ..KeyValue::default() }.encode_to_vec());
+                assert_eq!(
+                    tombstone,
+                    KeyValue {
+                        key: Bytes::copy_from_slice(key),
+                        ..KeyValue::default()
+                    }
+                    .encode_to_vec()
+                );
             }
         }
     }

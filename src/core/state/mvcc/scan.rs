@@ -59,7 +59,10 @@ enum Head {
 
 enum Keys<'a> {
     /// The versions of a layer, and the one at which it is.
-    Memory(&'a SkipMap<IndexKey, OverlayVersion>, Option<Entry<'a, IndexKey, OverlayVersion>>),
+    Memory(
+        &'a SkipMap<IndexKey, OverlayVersion>,
+        Option<Entry<'a, IndexKey, OverlayVersion>>,
+    ),
     Disk(Tree, Option<Cursor<'a>>),
 }
 
@@ -75,8 +78,19 @@ impl View {
     }
 
     /// Like [`Self::scan_within`], at an earlier main revision.
-    pub(super) fn scan_at(&self, range: &KeyRange, main: i64, steps_max: usize) -> Result<Scan<'_>> {
-        let mut bounds = Bounds { disk: self.disk()?, main, end: range.end(), deletes: Vec::new(), steps_left: steps_max };
+    pub(super) fn scan_at(
+        &self,
+        range: &KeyRange,
+        main: i64,
+        steps_max: usize,
+    ) -> Result<Scan<'_>> {
+        let mut bounds = Bounds {
+            disk: self.disk()?,
+            main,
+            end: range.end(),
+            deletes: Vec::new(),
+            steps_left: steps_max,
+        };
         let mut sources = Vec::new();
         for generation in self.generations() {
             for layer in generation.layers().collect::<Vec<_>>().into_iter().rev() {
@@ -87,14 +101,30 @@ impl View {
                         deletes: bounds.deletes.len(),
                     });
                 }
-                bounds.deletes.extend(layer.delete.iter().filter(|delete| range.overlaps(&delete.start, delete.end.as_deref())));
+                bounds.deletes.extend(
+                    layer
+                        .delete
+                        .iter()
+                        .filter(|delete| range.overlaps(&delete.start, delete.end.as_deref())),
+                );
             }
         }
         let is_past = main < index::newest_revision(bounds.disk)?.main;
-        for tree in [Tree::Current].into_iter().chain(is_past.then_some(Tree::History)) {
-            sources.push(Source { keys: Keys::Disk(tree, None), head: Head::Invisible, deletes: bounds.deletes.len() });
+        for tree in [Tree::Current]
+            .into_iter()
+            .chain(is_past.then_some(Tree::History))
+        {
+            sources.push(Source {
+                keys: Keys::Disk(tree, None),
+                head: Head::Invisible,
+                deletes: bounds.deletes.len(),
+            });
         }
-        let mut scan = Scan { bounds, sources, current: None };
+        let mut scan = Scan {
+            bounds,
+            sources,
+            current: None,
+        };
         scan.move_sources(|source, bounds| source.advance(Some(range.start()), bounds))?;
         Ok(scan)
     }
@@ -104,7 +134,13 @@ impl<'a> Scan<'a> {
     /// Skips the keys before `start`, which must be after the last key.
     pub fn skip_to(&mut self, start: &Bytes) -> Result<()> {
         self.current = None;
-        self.move_sources(|source, bounds| if *source.key() < **start { source.advance(Some(start), bounds) } else { Ok(true) })
+        self.move_sources(|source, bounds| {
+            if *source.key() < **start {
+                source.advance(Some(start), bounds)
+            } else {
+                Ok(true)
+            }
+        })
     }
 
     /// How many versions it may still step over, including deleted and invisible ones. At 0 it has
@@ -120,21 +156,32 @@ impl<'a> Scan<'a> {
             if let Some(current) = self.current.take() {
                 self.pass(current)?;
             }
-            let first = (0..self.sources.len()).min_by(|a, b| self.sources[*a].key().cmp(self.sources[*b].key()));
+            let first = (0..self.sources.len())
+                .min_by(|a, b| self.sources[*a].key().cmp(self.sources[*b].key()));
             self.current = first.filter(|_| self.bounds.steps_left > 0);
             match self.current {
                 None => return Ok(None),
-                Some(first) if matches!(self.sources[first].head, Head::Found(_)) => break &self.sources[first],
+                Some(first) if matches!(self.sources[first].head, Head::Found(_)) => {
+                    break &self.sources[first];
+                }
                 Some(_) => {}
             }
         };
-        Ok(if let Head::Found(found) = &current.head { Some((current.key(), found)) } else { None })
+        Ok(if let Head::Found(found) = &current.head {
+            Some((current.key(), found))
+        } else {
+            None
+        })
     }
 
     /// Moves a source on. If its version is visible, the older sources also move past its key.
     #[inline]
     fn pass(&mut self, current: usize) -> Result<()> {
-        let mut older = if matches!(self.sources[current].head, Head::Invisible) { self.sources.len() } else { current + 1 };
+        let mut older = if matches!(self.sources[current].head, Head::Invisible) {
+            self.sources.len()
+        } else {
+            current + 1
+        };
         while older < self.sources.len() {
             if self.sources[older].key() != self.sources[current].key() {
                 older += 1;
@@ -149,7 +196,10 @@ impl<'a> Scan<'a> {
     }
 
     /// Calls `step` with each source, and drops those for which it returns `false`.
-    fn move_sources(&mut self, step: impl Fn(&mut Source<'a>, &mut Bounds<'a>) -> Result<bool>) -> Result<()> {
+    fn move_sources(
+        &mut self,
+        step: impl Fn(&mut Source<'a>, &mut Bounds<'a>) -> Result<bool>,
+    ) -> Result<()> {
         for at in (0..self.sources.len()).rev() {
             if !step(&mut self.sources[at], &mut self.bounds)? {
                 self.sources.remove(at);
@@ -168,14 +218,18 @@ impl<'a> Source<'a> {
         }
     }
 
-    /// Moves to the next key, or to the first one at or after `start`. Returns whether there is one.
+    /// Moves to the next key, or to the first one at or after `start`. Returns whether there is
+    /// one.
     #[inline]
     fn advance<'k>(&mut self, mut start: Option<&'k Bytes>, bounds: &mut Bounds<'a>) -> Result<bool>
     where
         'a: 'k,
     {
         while self.step(start, bounds)? {
-            match bounds.deletes[..self.deletes].iter().find(|delete| delete.hides(self.key(), bounds.main)) {
+            match bounds.deletes[..self.deletes]
+                .iter()
+                .find(|delete| delete.hides(self.key(), bounds.main))
+            {
                 None => return Ok(true),
                 Some(RangeDelete { end: None, .. }) => break,
                 Some(RangeDelete { end, .. }) => start = end.as_ref(),
@@ -187,29 +241,47 @@ impl<'a> Source<'a> {
     /// Like [`Self::advance`], but ignores the deletes of ranges.
     #[inline]
     fn step(&mut self, start: Option<&Bytes>, bounds: &mut Bounds<'a>) -> Result<bool> {
-        let Bounds { disk, main, end, steps_left, .. } = bounds;
+        let Bounds {
+            disk,
+            main,
+            end,
+            steps_left,
+            ..
+        } = bounds;
         *steps_left = steps_left.saturating_sub(1 + self.key().len() / KEY_BYTES_PER_STEP);
         let head = match &mut self.keys {
             _ if *steps_left == 0 => None,
             Keys::Memory(versions, at) => {
                 let upper = Revision::new(*main, u32::MAX);
-                let seek = |key: &Bytes, revision| versions.lower_bound(Bound::Included(&IndexKey::new(key.clone(), revision)));
+                let seek = |key: &Bytes, revision| {
+                    versions.lower_bound(Bound::Included(&IndexKey::new(key.clone(), revision)))
+                };
                 let newest = match (start, &*at) {
                     (Some(start), _) => seek(start, upper),
-                    // The next key is usually a neighbour, and a step to it is much cheaper than a seek.
+                    // The next key is usually a neighbour, and a step to it is much cheaper than a
+                    // seek.
                     (None, Some(last)) => std::iter::successors(last.next(), Entry::next)
                         .take(STEPS_BEFORE_SEEK)
                         .find(|entry| entry.key().key != last.key().key)
                         .or_else(|| seek(&last.key().key, Revision::default())),
                     (None, None) => None,
                 };
-                *at = newest.filter(|entry| end.as_ref().is_none_or(|end| entry.key().key < *end)).map(|newest| {
-                    let older = (newest.key().revision > upper).then(|| seek(&newest.key().key, upper)).flatten();
-                    older.filter(|older| older.key().key == newest.key().key).unwrap_or(newest)
-                });
+                *at = newest
+                    .filter(|entry| end.as_ref().is_none_or(|end| entry.key().key < *end))
+                    .map(|newest| {
+                        let older = (newest.key().revision > upper)
+                            .then(|| seek(&newest.key().key, upper))
+                            .flatten();
+                        older
+                            .filter(|older| older.key().key == newest.key().key)
+                            .unwrap_or(newest)
+                    });
                 at.as_ref().map(|entry| match entry.key().revision {
                     revision if revision > upper => Head::Invisible,
-                    revision => entry.value().found_at(revision).map_or(Head::Deleted, Head::Found),
+                    revision => entry
+                        .value()
+                        .found_at(revision)
+                        .map_or(Head::Deleted, Head::Found),
                 })
             }
             Keys::Disk(tree, cursor) => {
@@ -217,14 +289,24 @@ impl<'a> Source<'a> {
                     *steps_left = steps_left.saturating_sub(STEPS_PER_NODE);
                     *cursor = Some(Cursor::new(*disk, *tree, start, end.as_deref())?);
                 }
-                let entry = cursor.as_mut().map_or(Ok(None), |cursor| cursor.next_at(*main))?;
-                entry.map(|entry @ index::Entry { revision, version, .. }| {
-                    if entry.is_visible_at(*main) {
-                        Head::Found(Found { revision, version, record: None })
-                    } else {
-                        Head::Invisible
-                    }
-                })
+                let entry = cursor
+                    .as_mut()
+                    .map_or(Ok(None), |cursor| cursor.next_at(*main))?;
+                entry.map(
+                    |entry @ index::Entry {
+                         revision, version, ..
+                     }| {
+                        if entry.is_visible_at(*main) {
+                            Head::Found(Found {
+                                revision,
+                                version,
+                                record: None,
+                            })
+                        } else {
+                            Head::Invisible
+                        }
+                    },
+                )
             }
         };
         Ok(head.map(|head| self.head = head).is_some())

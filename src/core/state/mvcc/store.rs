@@ -11,7 +11,9 @@ use parking_lot::Mutex;
 use super::view::View;
 use crate::key_range::KeyRange;
 use quorate_storage::{
-    backend::{Backend, BackendError, Durable, DurableRead, Result, Table, etcd_record_bytes, table::meta},
+    backend::{
+        Backend, BackendError, Durable, DurableRead, Result, Table, etcd_record_bytes, table::meta,
+    },
     revision::Revision,
 };
 
@@ -48,7 +50,9 @@ pub struct MvccStore {
 impl MvccStore {
     /// Opens the store and reads its revisions from the backend.
     pub fn open(backend: Arc<Backend>) -> Result<Self> {
-        let StoredRevisions { current, compact, .. } = StoredRevisions::read(backend.state().durable.read()?.as_ref())?;
+        let StoredRevisions {
+            current, compact, ..
+        } = StoredRevisions::read(backend.state().durable.read()?.as_ref())?;
         let (current, compact) = (AtomicI64::new(current), AtomicI64::new(compact));
         Ok(Self {
             backend,
@@ -61,7 +65,9 @@ impl MvccStore {
 
     /// Replaces contents and revisions by those of a received snapshot. An error changes nothing.
     pub fn replace(&self, durable: Arc<dyn Durable>) -> Result<()> {
-        let StoredRevisions { current, compact, .. } = StoredRevisions::read(durable.read()?.as_ref())?;
+        let StoredRevisions {
+            current, compact, ..
+        } = StoredRevisions::read(durable.read()?.as_ref())?;
         // The compact revision is set first, so that a reader that began below it notices. The
         // current revision is set last, so that a reader at it has the new contents.
         let mut between = None;
@@ -95,7 +101,10 @@ impl MvccStore {
     /// Returns the number of keys. `None` if compactions keep overtaking the count.
     pub fn count_keys(&self) -> Result<Option<i64>> {
         let all = KeyRange::From(Bytes::from_static(&[0]));
-        Ok(self.read_at(0, |view| view.count(&all, &mut { usize::MAX }))?.ok().map(|(keys, _)| keys))
+        Ok(self
+            .read_at(0, |view| view.count(&all, &mut { usize::MAX }))?
+            .ok()
+            .map(|(keys, _)| keys))
     }
 
     /// Returns a view at `revision`, and the current revision. 0 and below mean the current
@@ -171,7 +180,11 @@ impl MvccStore {
         if at > self.current_revision() {
             return Err(RevisionRefusal::Future);
         }
-        self.backend.state().active.put_small(Table::Meta, meta::COMPACT_REVISION, &at.to_le_bytes());
+        self.backend.state().active.put_small(
+            Table::Meta,
+            meta::COMPACT_REVISION,
+            &at.to_le_bytes(),
+        );
         self.compact.store(at, Ordering::SeqCst);
         Ok(())
     }
@@ -183,13 +196,17 @@ impl MvccStore {
         let compact = self.compact_revision();
         if known.0 != compact {
             let mut bytes = KeptDeletes::default();
-            View::new(self.backend.state(), compact).records(Revision::new(compact, 0), |revision, tombstone, record| {
-                if tombstone {
-                    bytes.in_pages += KEPT_DELETE_BYTES + 3 * record.len();
-                    bytes.in_etcd += etcd_record_bytes(revision.record_key(true).as_ref(), record) as usize;
-                }
-                Ok(true)
-            })?;
+            View::new(self.backend.state(), compact).records(
+                Revision::new(compact, 0),
+                |revision, tombstone, record| {
+                    if tombstone {
+                        bytes.in_pages += KEPT_DELETE_BYTES + 3 * record.len();
+                        bytes.in_etcd +=
+                            etcd_record_bytes(revision.record_key(true).as_ref(), record) as usize;
+                    }
+                    Ok(true)
+                },
+            )?;
             *known = (compact, bytes);
         }
         Ok(known.1)
@@ -219,14 +236,23 @@ impl StoredRevisions {
         let read = |name| meta::revision(disk, name);
         let compact = read(meta::COMPACT_REVISION)?.unwrap_or(NEVER_COMPACTED);
         let swept = read(meta::SWEPT_REVISION)?.unwrap_or(NEVER_COMPACTED);
-        let mut current = read(meta::CURRENT_REVISION)?.unwrap_or(REVISION_FIRST).max(compact);
+        let mut current = read(meta::CURRENT_REVISION)?
+            .unwrap_or(REVISION_FIRST)
+            .max(compact);
         if disk.get(Table::Meta, meta::INCOMPLETE)?.is_none()
             && let Some((key, _)) = disk.last(Table::Record)?
         {
-            let (revision, _) = Revision::from_record_key(key)
-                .ok_or_else(|| BackendError::Damaged { table: Table::Record.name(), key: key.to_vec() })?;
+            let (revision, _) =
+                Revision::from_record_key(key).ok_or_else(|| BackendError::Damaged {
+                    table: Table::Record.name(),
+                    key: key.to_vec(),
+                })?;
             current = current.max(revision.main);
         }
-        Ok(Self { current, compact, swept })
+        Ok(Self {
+            current,
+            compact,
+            swept,
+        })
     }
 }

@@ -1,5 +1,5 @@
-//! Counts keys, bytes and versions by path. A subtree of the index whose keys all have the same path
-//! is counted from its summary.
+//! Counts keys, bytes and versions by path. A subtree of the index whose keys all have the same
+//! path is counted from its summary.
 
 use std::{cmp::Reverse, collections::BTreeMap};
 
@@ -16,22 +16,45 @@ use quorate_storage::backend::{
 const PATHS_MAX: usize = 1000;
 
 /// Counts the keys on disk below `prefix`, by their paths up to `depth` levels deeper.
-pub fn usage_by_prefix(disk: &dyn DurableRead, prefix: &Bytes, depth: usize) -> Result<UsageResponse> {
-    let mut parts = [Parts::new(disk, Tree::Current, prefix, depth)?, Parts::new(disk, Tree::History, prefix, depth)?];
-    let mut usage =
-        UsageResponse { total: Some(PrefixUsage { prefix: prefix.clone(), ..Default::default() }), ..Default::default() };
+pub fn usage_by_prefix(
+    disk: &dyn DurableRead,
+    prefix: &Bytes,
+    depth: usize,
+) -> Result<UsageResponse> {
+    let mut parts = [
+        Parts::new(disk, Tree::Current, prefix, depth)?,
+        Parts::new(disk, Tree::History, prefix, depth)?,
+    ];
+    let mut usage = UsageResponse {
+        total: Some(PrefixUsage {
+            prefix: prefix.clone(),
+            ..Default::default()
+        }),
+        ..Default::default()
+    };
     let mut paths = BTreeMap::<Bytes, PrefixUsage>::new();
-    while let Some(next) =
-        parts.iter_mut().filter(|parts| parts.summary.is_some()).min_by(|a, b| a.cursor.key().cmp(b.cursor.key()))
+    while let Some(next) = parts
+        .iter_mut()
+        .filter(|parts| parts.summary.is_some())
+        .min_by(|a, b| a.cursor.key().cmp(b.cursor.key()))
     {
         if paths.len() > 4 * PATHS_MAX {
             // These paths may get more keys. So they stay.
-            let open: Vec<_> = paths.extract_if(.., |path, _| next.cursor.key().starts_with(path)).collect();
-            paths = largest(paths, &mut usage.more).into_iter().map(|path| (path.prefix.clone(), path)).chain(open).collect();
+            let open: Vec<_> = paths
+                .extract_if(.., |path, _| next.cursor.key().starts_with(path))
+                .collect();
+            paths = largest(paths, &mut usage.more)
+                .into_iter()
+                .map(|path| (path.prefix.clone(), path))
+                .chain(open)
+                .collect();
         }
         let part = next.take_path()?;
         add(usage.total.get_or_insert_default(), &part);
-        paths.entry(part.prefix.clone()).and_modify(|sum| add(sum, &part)).or_insert(part);
+        paths
+            .entry(part.prefix.clone())
+            .and_modify(|sum| add(sum, &part))
+            .or_insert(part);
     }
     usage.paths = largest(paths, &mut usage.more);
     Ok(usage)
@@ -53,7 +76,14 @@ impl<'a> Parts<'a> {
     fn new(disk: &'a dyn DurableRead, tree: Tree, prefix: &[u8], depth: usize) -> Result<Self> {
         // Only records that raise the revision have the empty key.
         let cursor = Cursor::new(disk, tree, prefix.max(&[0]), prefix_end(prefix).as_deref())?;
-        let mut parts = Self { cursor, tree, prefix_bytes: prefix.len(), depth, summary: None, path_bytes: 0 };
+        let mut parts = Self {
+            cursor,
+            tree,
+            prefix_bytes: prefix.len(),
+            depth,
+            summary: None,
+            path_bytes: 0,
+        };
         parts.advance()?;
         Ok(parts)
     }
@@ -66,8 +96,18 @@ impl<'a> Parts<'a> {
             self.advance()?;
         }
         let (versions, version_bytes) = (sum.entries, sum.key_bytes + sum.value_bytes);
-        let (keys, bytes) = if self.tree == Tree::Current { (versions, version_bytes) } else { (0, 0) };
-        Ok(PrefixUsage { prefix, keys, bytes, versions, version_bytes })
+        let (keys, bytes) = if self.tree == Tree::Current {
+            (versions, version_bytes)
+        } else {
+            (0, 0)
+        };
+        Ok(PrefixUsage {
+            prefix,
+            keys,
+            bytes,
+            versions,
+            version_bytes,
+        })
     }
 
     fn path(&self) -> &[u8] {
@@ -76,13 +116,15 @@ impl<'a> Parts<'a> {
 
     fn advance(&mut self) -> Result<()> {
         let (known, depth) = (self.prefix_bytes, self.depth);
-        let item = self.cursor.next(|subtree| match common_path(subtree, known, depth) {
-            Some(path_bytes) => {
-                self.path_bytes = path_bytes;
-                Visit::Take
-            }
-            None => Visit::Enter,
-        })?;
+        let item = self
+            .cursor
+            .next(|subtree| match common_path(subtree, known, depth) {
+                Some(path_bytes) => {
+                    self.path_bytes = path_bytes;
+                    Visit::Take
+                }
+                None => Visit::Enter,
+            })?;
         if let Some(Item::Entry(_)) = item {
             self.path_bytes = parent_path(self.cursor.key(), known, depth).len();
         }
@@ -94,14 +136,18 @@ impl<'a> Parts<'a> {
     }
 }
 
-/// Returns the length of the path that all keys of a subtree have, if its bounds and summary show that.
+/// Returns the length of the path that all keys of a subtree have, if its bounds and summary show
+/// that.
 fn common_path(subtree: &Subtree<'_>, known: usize, depth: usize) -> Option<usize> {
-    let mut common = Some(subtree.common_prefix()).filter(|common| subtree.is_inside && common.len() >= known)?;
+    let mut common = Some(subtree.common_prefix())
+        .filter(|common| subtree.is_inside && common.len() >= known)?;
     let path_bytes = parent_path(&common, known, depth).len();
-    let has_all_slashes = memchr::memchr_iter(b'/', &common).count() as u64 >= subtree.summary.slashes;
+    let has_all_slashes =
+        memchr::memchr_iter(b'/', &common).count() as u64 >= subtree.summary.slashes;
     // Otherwise the path is complete if further slashes would not change it.
     common.extend(b"//");
-    (has_all_slashes || parent_path(&common, known, depth).len() == path_bytes).then_some(path_bytes)
+    (has_all_slashes || parent_path(&common, known, depth).len() == path_bytes)
+        .then_some(path_bytes)
 }
 
 /// Returns the largest paths, and sets `more` if it drops any.

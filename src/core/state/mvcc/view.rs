@@ -39,7 +39,11 @@ pub struct View {
 impl View {
     /// Creates a view of all changes up to main revision `main`, inclusive.
     pub fn new(state: Arc<State>, main: i64) -> Self {
-        Self { state, upper: Revision::new(main, u32::MAX), disk: OnceCell::new() }
+        Self {
+            state,
+            upper: Revision::new(main, u32::MAX),
+            disk: OnceCell::new(),
+        }
     }
 
     /// The newest visible revision.
@@ -74,8 +78,9 @@ impl View {
             .map_or_else(|| get_on_disk(self.disk()?, key, main), Ok)
     }
 
-    /// Calls `each` with the changes of `range` after revision `flushed`, in no order: with the revision,
-    /// whether it is a delete, and whether the key existed. It stops when `steps_left` is used up.
+    /// Calls `each` with the changes of `range` after revision `flushed`, in no order: with the
+    /// revision, whether it is a delete, and whether the key existed. It stops when `steps_left` is
+    /// used up.
     pub(super) fn unflushed_changes(
         &self,
         range: &KeyRange,
@@ -83,12 +88,34 @@ impl View {
         steps_left: &mut usize,
         mut each: impl FnMut(Revision, bool, bool),
     ) {
-        let (first, end) = (IndexKey::new(range.start().clone(), self.upper), range.end());
-        for layer in self.generations().flat_map(|generation| generation.layers()) {
-            let deleted = layer.delete.iter().flat_map(|delete| delete.keys_in(&first.key, end.as_deref()));
-            let versions = layer.versions.range(&first..).take_while(|entry| range.ends_after(&entry.key().key));
-            let versions = versions.map(|entry| (entry.key().revision, entry.value().version.tombstone, entry.value().existed));
-            for (revision, tombstone, existed) in deleted.map(|(_, at)| (at, true, true)).chain(versions).take(*steps_left) {
+        let (first, end) = (
+            IndexKey::new(range.start().clone(), self.upper),
+            range.end(),
+        );
+        for layer in self
+            .generations()
+            .flat_map(|generation| generation.layers())
+        {
+            let deleted = layer
+                .delete
+                .iter()
+                .flat_map(|delete| delete.keys_in(&first.key, end.as_deref()));
+            let versions = layer
+                .versions
+                .range(&first..)
+                .take_while(|entry| range.ends_after(&entry.key().key));
+            let versions = versions.map(|entry| {
+                (
+                    entry.key().revision,
+                    entry.value().version.tombstone,
+                    entry.value().existed,
+                )
+            });
+            for (revision, tombstone, existed) in deleted
+                .map(|(_, at)| (at, true, true))
+                .chain(versions)
+                .take(*steps_left)
+            {
                 *steps_left -= 1;
                 if flushed < revision && revision <= self.upper {
                     each(revision, tombstone, existed);
@@ -107,7 +134,10 @@ impl View {
 
     /// Like [`Self::record`], but does not copy a plain record from disk.
     pub(crate) fn record_in_place<'a>(&'a self, found: &'a Found) -> Result<Cow<'a, [u8]>> {
-        found.record.as_deref().map_or_else(|| self.record_at(found.revision, false), |record| Ok(Cow::Borrowed(record)))
+        found.record.as_deref().map_or_else(
+            || self.record_at(found.revision, false),
+            |record| Ok(Cow::Borrowed(record)),
+        )
     }
 
     /// Returns the record of a revision, wherever it is.
@@ -132,11 +162,17 @@ impl View {
 
     /// Returns a record as it is stored, which may be compressed.
     fn stored_record(&self, revision: Revision, tombstone: bool) -> Result<Cow<'_, [u8]>> {
-        if let Some(record) = self.disk()?.get(Table::Record, revision.record_key(tombstone).as_ref())? {
+        if let Some(record) = self
+            .disk()?
+            .get(Table::Record, revision.record_key(tombstone).as_ref())?
+        {
             return Ok(Cow::Borrowed(record));
         }
-        let held = self.generations().find_map(|generation| generation.record(revision));
-        held.map(|record| Cow::Owned(record.to_vec())).ok_or(BackendError::Missing(revision))
+        let held = self
+            .generations()
+            .find_map(|generation| generation.record(revision));
+        held.map(|record| Cow::Owned(record.to_vec()))
+            .ok_or(BackendError::Missing(revision))
     }
 
     /// Returns the records of these versions, in the same order. `None` if they exceed
@@ -144,8 +180,18 @@ impl View {
     ///
     /// The disk stores records by revision, so they are read in that order. For a large listing
     /// this is several times faster than the order of keys.
-    pub(crate) fn read_records(&self, places: &[Found], bytes_max: usize, admit: &mut Admit<'_>) -> Result<Option<Records>> {
-        if places.iter().map(|place| place.version.value_bytes as usize).sum::<usize>() > bytes_max {
+    pub(crate) fn read_records(
+        &self,
+        places: &[Found],
+        bytes_max: usize,
+        admit: &mut Admit<'_>,
+    ) -> Result<Option<Records>> {
+        if places
+            .iter()
+            .map(|place| place.version.value_bytes as usize)
+            .sum::<usize>()
+            > bytes_max
+        {
             return Ok(None);
         }
         let disk = self.disk()?;
@@ -180,7 +226,9 @@ impl View {
         let framed_bytes = KvList::framed_bytes(records.iter().map(|record| unpacked_len(record)));
         match admit(ResultSize::Exactly(framed_bytes)) {
             Admission::Refused => Ok(None),
-            Admission::InParts => Ok(Some(Records::Found(places.iter().map(|place| place.revision).collect()))),
+            Admission::InParts => Ok(Some(Records::Found(
+                places.iter().map(|place| place.revision).collect(),
+            ))),
             Admission::Admitted => {
                 let mut list = KvList::with_capacity(framed_bytes);
                 for (place, record) in places.iter().zip(records) {
@@ -214,8 +262,14 @@ impl View {
 
     /// Calls `each` with every record from `from` on, in the order of revisions, until it returns
     /// `false`.
-    pub fn records(&self, from: Revision, mut each: impl FnMut(Revision, bool, &[u8]) -> Result<bool>) -> Result<()> {
-        self.stored_records(from, |revision, tombstone, stored| each(revision, tombstone, &self.unpack(revision, stored)?))
+    pub fn records(
+        &self,
+        from: Revision,
+        mut each: impl FnMut(Revision, bool, &[u8]) -> Result<bool>,
+    ) -> Result<()> {
+        self.stored_records(from, |revision, tombstone, stored| {
+            each(revision, tombstone, &self.unpack(revision, stored)?)
+        })
     }
 
     /// Like [`Self::records`], but the records may be compressed.
@@ -225,10 +279,16 @@ impl View {
         mut each: impl FnMut(Revision, bool, &[u8]) -> Result<bool>,
     ) -> Result<()> {
         let mut next = from;
-        for row in self.disk()?.scan(Table::Record, from.record_key(false).as_ref())? {
+        for row in self
+            .disk()?
+            .scan(Table::Record, from.record_key(false).as_ref())?
+        {
             let (key, value) = row?;
-            let (revision, tombstone) = Revision::from_record_key(key)
-                .ok_or_else(|| BackendError::Damaged { table: Table::Record.name(), key: key.to_vec() })?;
+            let (revision, tombstone) =
+                Revision::from_record_key(key).ok_or_else(|| BackendError::Damaged {
+                    table: Table::Record.name(),
+                    key: key.to_vec(),
+                })?;
             if revision > self.upper || !each(revision, tombstone, value)? {
                 return Ok(());
             }
@@ -242,7 +302,8 @@ impl View {
                 let Some(last) = rows.last() else { break };
                 next = Revision::new(last.revision.main, last.revision.sub + 1);
                 for row in &rows {
-                    if row.revision > self.upper || !each(row.revision, row.tombstone, &row.record)? {
+                    if row.revision > self.upper || !each(row.revision, row.tombstone, &row.record)?
+                    {
                         return Ok(());
                     }
                 }
@@ -259,5 +320,9 @@ pub(super) fn get_on_disk(disk: &dyn DurableRead, key: &[u8], main: i64) -> Resu
         None if main == i64::MAX || index::newest_revision(disk)?.main <= main => None,
         _ => Cursor::newest_in_history(disk, key, main)?.filter(|entry| entry.is_visible_at(main)),
     };
-    Ok(entry.map(|entry| Found { revision: entry.revision, version: entry.version, record: None }))
+    Ok(entry.map(|entry| Found {
+        revision: entry.revision,
+        version: entry.version,
+        record: None,
+    }))
 }

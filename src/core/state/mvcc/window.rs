@@ -13,7 +13,12 @@ pub(super) struct Window<T> {
 
 impl<T> Window<T> {
     pub(super) fn new(from: i64, to: i64, items_max: usize) -> Self {
-        Self { from, to, items: Vec::new(), items_max }
+        Self {
+            from,
+            to,
+            items: Vec::new(),
+            items_max,
+        }
     }
 
     /// Adds an item if its revision is in the window.

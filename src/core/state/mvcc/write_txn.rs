@@ -12,7 +12,9 @@ use super::{
 };
 use crate::key_range::KeyRange;
 use quorate_storage::{
-    backend::{DurableRead, Found, Generation, OverlayVersion, RangeDelete, Result, State, Version},
+    backend::{
+        DurableRead, Found, Generation, OverlayVersion, RangeDelete, Result, State, Version,
+    },
     revision::Revision,
 };
 
@@ -36,7 +38,11 @@ impl WriterDisk {
     }
 
     fn for_state(&mut self, state: &Arc<State>) -> Result<&dyn DurableRead> {
-        if !self.open.as_ref().is_some_and(|(of, _)| Arc::ptr_eq(of, state)) {
+        if !self
+            .open
+            .as_ref()
+            .is_some_and(|(of, _)| Arc::ptr_eq(of, state))
+        {
             self.open = Some((Arc::clone(state), state.durable.read()?));
         }
         let (_, disk) = self.open.as_ref().expect("opened just above");
@@ -81,7 +87,10 @@ impl<'a> WriteTxn<'a> {
 
     /// Begins a read-only transaction. Any number may be open, on any thread.
     pub(crate) fn begin_reading(store: &'a MvccStore, disk: &'a mut WriterDisk) -> Self {
-        Self { reads_only: true, ..Self::begin(store, disk) }
+        Self {
+            reads_only: true,
+            ..Self::begin(store, disk)
+        }
     }
 
     /// The main revision before this transaction.
@@ -102,7 +111,11 @@ impl<'a> WriteTxn<'a> {
     /// The main revision that an operation reports at this point: the next one, if anything was
     /// changed.
     pub fn revision(&self) -> i64 {
-        if self.changed() { self.main() } else { self.before }
+        if self.changed() {
+            self.main()
+        } else {
+            self.before
+        }
     }
 
     /// Returns a view that includes the changes so far.
@@ -128,15 +141,33 @@ impl<'a> WriteTxn<'a> {
         let mut generations = std::iter::once(&self.state.active).chain(self.state.closed.as_ref());
         match generations.find_map(|generation| generation.get(key, i64::MAX)) {
             Some(latest) => Ok(latest),
-            None => get_on_disk(self.disk.borrow_mut().for_state(&self.state)?, key, i64::MAX),
+            None => get_on_disk(
+                self.disk.borrow_mut().for_state(&self.state)?,
+                key,
+                i64::MAX,
+            ),
         }
     }
 
     /// Puts `key`, whose version at this point is `previous`. Returns the revision of the change.
-    pub fn put(&mut self, key: &Bytes, value: &[u8], lease: i64, previous: Option<&Found>) -> Revision {
+    pub fn put(
+        &mut self,
+        key: &Bytes,
+        value: &[u8],
+        lease: i64,
+        previous: Option<&Found>,
+    ) -> Revision {
         let revision = self.next();
-        let (create, version) = previous.map_or((revision.main, 1), |found| (found.version.create, found.version.version + 1));
-        let version = Version { create, version, lease, tombstone: false, value_bytes: value.len() as u32 };
+        let (create, version) = previous.map_or((revision.main, 1), |found| {
+            (found.version.create, found.version.version + 1)
+        });
+        let version = Version {
+            create,
+            version,
+            lease,
+            tombstone: false,
+            value_bytes: value.len() as u32,
+        };
         let record = encode_record(key, value, revision, &version);
         let key = key_of(&record, key.len());
         self.changes.push(Change {
@@ -147,7 +178,15 @@ impl<'a> WriteTxn<'a> {
             // transaction has no previous value either time.
             creates: version.create == revision.main,
         });
-        self.state.active.insert(key, revision, OverlayVersion { version, record, existed: previous.is_some() });
+        self.state.active.insert(
+            key,
+            revision,
+            OverlayVersion {
+                version,
+                record,
+                existed: previous.is_some(),
+            },
+        );
         revision
     }
 
@@ -161,15 +200,28 @@ impl<'a> WriteTxn<'a> {
     /// Gives a delete its revision and its event.
     fn add_delete(&mut self, key: &[u8]) -> Revision {
         let (key, record) = self.deletes.encode(key, self.main());
-        self.changes.push(Change { kind: ChangeKind::Delete, key, record, creates: false });
+        self.changes.push(Change {
+            kind: ChangeKind::Delete,
+            key,
+            record,
+            creates: false,
+        });
         self.next()
     }
 
     /// Adds the deletes from revision `first` on to the generation, one by one.
     fn insert_tombstones(&self, first: Revision) {
-        for (sub, Change { key, record, .. }) in (first.sub..).zip(&self.changes[first.sub as usize..]) {
-            let tombstone = OverlayVersion { version: Version::TOMBSTONE, record: tombstone_of(record, key), existed: true };
-            self.state.active.insert(key.clone(), Revision::new(first.main, sub), tombstone);
+        for (sub, Change { key, record, .. }) in
+            (first.sub..).zip(&self.changes[first.sub as usize..])
+        {
+            let tombstone = OverlayVersion {
+                version: Version::TOMBSTONE,
+                record: tombstone_of(record, key),
+                existed: true,
+            };
+            self.state
+                .active
+                .insert(key.clone(), Revision::new(first.main, sub), tombstone);
         }
     }
 
@@ -193,8 +245,8 @@ impl<'a> WriteTxn<'a> {
         &self.changes
     }
 
-    /// Deletes the keys of `range` in order, and returns their number. `each` is called with each key and
-    /// its last version.
+    /// Deletes the keys of `range` in order, and returns their number. `each` is called with each
+    /// key and its last version.
     pub(crate) fn delete_range(
         &mut self,
         range: &KeyRange,
@@ -202,7 +254,9 @@ impl<'a> WriteTxn<'a> {
     ) -> Result<usize> {
         let view = self.view();
         if let KeyRange::One(key) = range {
-            let Some(found) = self.get(key)? else { return Ok(0) };
+            let Some(found) = self.get(key)? else {
+                return Ok(0);
+            };
             self.delete(key);
             return each(&view, key, &found).map(|()| 1);
         }
@@ -211,8 +265,10 @@ impl<'a> WriteTxn<'a> {
             let sub = self.add_delete(key).sub;
             each(&view, &self.changes[sub as usize].key, found)?;
             if (sub - first.sub) as usize == LAYER_STEPS_MIN {
-                // Growing in steps would touch twice the memory. A count that gives up is only a worse guess.
-                self.changes.reserve(view.count(range, &mut { LAYER_STEPS_MIN })?.max(0) as usize);
+                // Growing in steps would touch twice the memory. A count that gives up is only a
+                // worse guess.
+                self.changes
+                    .reserve(view.count(range, &mut { LAYER_STEPS_MIN })?.max(0) as usize);
             }
         }
         let deleted = &self.changes[first.sub as usize..];
@@ -220,8 +276,19 @@ impl<'a> WriteTxn<'a> {
             self.insert_tombstones(first);
         } else {
             let keys = deleted.iter().map(|change| change.key.clone()).collect();
-            let delete = RangeDelete { start: range.start().clone(), end: range.end(), main: self.revision(), keys, first };
-            self.state.active.delete_range(delete, deleted.iter().map(|change| tombstone_of(&change.record, &change.key)));
+            let delete = RangeDelete {
+                start: range.start().clone(),
+                end: range.end(),
+                main: self.revision(),
+                keys,
+                first,
+            };
+            self.state.active.delete_range(
+                delete,
+                deleted
+                    .iter()
+                    .map(|change| tombstone_of(&change.record, &change.key)),
+            );
         }
         Ok(deleted.len())
     }
@@ -232,16 +299,30 @@ impl<'a> WriteTxn<'a> {
             return None;
         }
         let revision = self.main();
-        assert_eq!(self.store.current_revision(), self.before, "one write transaction at a time");
-        assert_eq!(self.changes.len(), self.sub as usize, "each change has one watch event");
+        assert_eq!(
+            self.store.current_revision(),
+            self.before,
+            "one write transaction at a time"
+        );
+        assert_eq!(
+            self.changes.len(),
+            self.sub as usize,
+            "each change has one watch event"
+        );
         self.store.publish(revision);
-        Some(RevisionChanges { revision, changes: self.changes })
+        Some(RevisionChanges {
+            revision,
+            changes: self.changes,
+        })
     }
 
     fn next(&mut self) -> Revision {
         assert!(!self.reads_only, "a reading transaction changes nothing");
         let revision = Revision::new(self.main(), self.sub);
-        self.sub = self.sub.checked_add(1).expect("a request limited in bytes cannot make 2^32 changes");
+        self.sub = self
+            .sub
+            .checked_add(1)
+            .expect("a request limited in bytes cannot make 2^32 changes");
         revision
     }
 }

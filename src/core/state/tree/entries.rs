@@ -8,7 +8,8 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use prost::Message;
 use quorate_proto::storage::{
-    ReadTreeRequest, ReadTreeResponse, TreeChangesRequest, TreeChangesResponse, TreeEntry, TreeRevision, tree_entry::Action,
+    ReadTreeRequest, ReadTreeResponse, TreeChangesRequest, TreeChangesResponse, TreeEntry,
+    TreeRevision, tree_entry::Action,
 };
 
 use super::{
@@ -36,16 +37,37 @@ pub fn is_entry_key(key: &[u8]) -> bool {
 impl Records {
     /// Returns a page of entries at `request.revision`, which the store must have.
     pub fn read(&self, request: &ReadTreeRequest) -> Result<ReadTreeResponse, RevisionRefusal> {
-        let ReadTreeRequest { prefix, keys, revision, page } = request;
-        let mut response = ReadTreeResponse { revision: *revision, ..ReadTreeResponse::default() };
-        let selected = if keys.is_empty() { std::slice::from_ref(prefix) } else { &keys[..] };
+        let ReadTreeRequest {
+            prefix,
+            keys,
+            revision,
+            page,
+        } = request;
+        let mut response = ReadTreeResponse {
+            revision: *revision,
+            ..ReadTreeResponse::default()
+        };
+        let selected = if keys.is_empty() {
+            std::slice::from_ref(prefix)
+        } else {
+            &keys[..]
+        };
         if *revision < self.oldest() && selected.iter().any(|key| may_have_entries(key)) {
             return Err(RevisionRefusal::Compacted);
         }
         if page.is_empty() {
             let mut found = BTreeMap::new();
-            found.extend(selected.iter().flat_map(|key| self.directories_of(key, *revision)).map(|it| (it.key.clone(), it)));
-            found.extend(keys.iter().filter_map(|key| self.file(key, *revision)).map(|it| (it.key.clone(), it)));
+            found.extend(
+                selected
+                    .iter()
+                    .flat_map(|key| self.directories_of(key, *revision))
+                    .map(|it| (it.key.clone(), it)),
+            );
+            found.extend(
+                keys.iter()
+                    .filter_map(|key| self.file(key, *revision))
+                    .map(|it| (it.key.clone(), it)),
+            );
             response.entries.extend(found.into_values());
         }
         if keys.is_empty() {
@@ -55,30 +77,61 @@ impl Records {
     }
 
     /// Returns a page of the changes up to revision `last`, which must be applied completely.
-    pub fn read_changes(&self, request: &TreeChangesRequest, last: i64) -> Result<TreeChangesResponse, RevisionRefusal> {
-        let mut response = TreeChangesResponse { revisions: Vec::new(), revision: last, has_table: self.has_table() };
-        let has_changes = if request.as_stored { self.has_table() } else { may_have_entries(&request.prefix) };
+    pub fn read_changes(
+        &self,
+        request: &TreeChangesRequest,
+        last: i64,
+    ) -> Result<TreeChangesResponse, RevisionRefusal> {
+        let mut response = TreeChangesResponse {
+            revisions: Vec::new(),
+            revision: last,
+            has_table: self.has_table(),
+        };
+        let has_changes = if request.as_stored {
+            self.has_table()
+        } else {
+            may_have_entries(&request.prefix)
+        };
         if !has_changes {
             return Ok(response);
         }
         if request.after < self.oldest() - 1 {
             return Err(RevisionRefusal::Compacted);
         }
-        let mut changes = self.changes_after(request.after).take_while(|(main, _)| *main <= last).peekable();
+        let mut changes = self
+            .changes_after(request.after)
+            .take_while(|(main, _)| *main <= last)
+            .peekable();
         let mut bytes = 0;
         while let Some(&(main, _)) = changes.peek() {
             if bytes >= PAGE_BYTES {
                 response.revision = main - 1;
                 break;
             }
-            let records: Vec<_> = std::iter::from_fn(|| Some(changes.next_if(|(at, _)| *at == main)?.1)).collect();
-            bytes += records.iter().map(|record| RECORD_BYTES + record.name.len()).sum::<usize>();
-            let mut changed = TreeRevision { revision: main, ..TreeRevision::default() };
+            let records: Vec<_> =
+                std::iter::from_fn(|| Some(changes.next_if(|(at, _)| *at == main)?.1)).collect();
+            bytes += records
+                .iter()
+                .map(|record| RECORD_BYTES + record.name.len())
+                .sum::<usize>();
+            let mut changed = TreeRevision {
+                revision: main,
+                ..TreeRevision::default()
+            };
             if request.as_stored {
-                changed.records = records.iter().map(|record| record.encode_to_vec().into()).collect();
+                changed.records = records
+                    .iter()
+                    .map(|record| record.encode_to_vec().into())
+                    .collect();
             } else {
-                let paths: BTreeSet<_> = records.iter().filter_map(|record| path_in(&record.name)).collect();
-                changed.entries = paths.iter().flat_map(|path| self.changed_entries(path, main, &request.prefix)).collect();
+                let paths: BTreeSet<_> = records
+                    .iter()
+                    .filter_map(|record| path_in(&record.name))
+                    .collect();
+                changed.entries = paths
+                    .iter()
+                    .flat_map(|path| self.changed_entries(path, main, &request.prefix))
+                    .collect();
             }
             if !(changed.records.is_empty() && changed.entries.is_empty()) {
                 response.revisions.push(changed);
@@ -100,42 +153,82 @@ impl Records {
                 }
                 bytes += RECORD_BYTES + record.name.len();
                 let path = record.name.slice(kind.len()..);
-                response.entries.extend(if kind == DIRECTORY { self.directory(&path, main) } else { self.file(&path, main) });
+                response.entries.extend(if kind == DIRECTORY {
+                    self.directory(&path, main)
+                } else {
+                    self.file(&path, main)
+                });
             }
         }
     }
 
     /// Returns the directory that `key` names, and those above it that have a TTL.
     fn directories_of(&self, key: &Bytes, main: i64) -> impl Iterator<Item = TreeEntry> {
-        let directories = path::parents(key).take(path::DEPTH_MAX).filter_map(move |path| self.directory(&path, main));
+        let directories = path::parents(key)
+            .take(path::DEPTH_MAX)
+            .filter_map(move |path| self.directory(&path, main));
         directories.filter(|directory| directory.key == *key || directory.expires_millis.is_some())
     }
 
-    /// Returns what revision `main` has changed at a path, as far as it concerns the keys with `prefix`.
-    fn changed_entries(&self, path: &Bytes, main: i64, prefix: &[u8]) -> impl Iterator<Item = TreeEntry> + use<> {
-        let file = self.file(path, main).filter(|file| file.revision == main && file.key.starts_with(prefix));
+    /// Returns what revision `main` has changed at a path, as far as it concerns the keys with
+    /// `prefix`.
+    fn changed_entries(
+        &self,
+        path: &Bytes,
+        main: i64,
+        prefix: &[u8],
+    ) -> impl Iterator<Item = TreeEntry> + use<> {
+        let file = self
+            .file(path, main)
+            .filter(|file| file.revision == main && file.key.starts_with(prefix));
         let before = self.directory(path, main - 1);
         let replaced_millis = before.as_ref().and_then(|before| before.expires_millis);
         let directory = match self.directory(path, main) {
             now if now == before => None,
-            Some(now) => Some(TreeEntry { replaced_millis, ..now }),
-            None => before.map(|before| TreeEntry { key: before.key, action: Action::Remove.into(), ..TreeEntry::default() }),
+            Some(now) => Some(TreeEntry {
+                replaced_millis,
+                ..now
+            }),
+            None => before.map(|before| TreeEntry {
+                key: before.key,
+                action: Action::Remove.into(),
+                ..TreeEntry::default()
+            }),
         };
-        let is_selected =
-            |it: &TreeEntry| it.key.starts_with(prefix) || prefix.starts_with(&it.key) && it.expires_millis.is_some();
+        let is_selected = |it: &TreeEntry| {
+            it.key.starts_with(prefix) || prefix.starts_with(&it.key) && it.expires_millis.is_some()
+        };
         directory.filter(is_selected).into_iter().chain(file)
     }
 
     fn directory(&self, path: &[u8], main: i64) -> Option<TreeEntry> {
         let created = self.get(&path::concat(DIRECTORY, path), main)?.1.created;
-        let expires_millis = self.expiry(path, main).filter(|expiry| expiry.modified == created).map(|expiry| expiry.at_millis);
-        Some(TreeEntry { key: path::concat(path, b"/"), expires_millis, revision: created, ..TreeEntry::default() })
+        let expires_millis = self
+            .expiry(path, main)
+            .filter(|expiry| expiry.modified == created)
+            .map(|expiry| expiry.at_millis);
+        Some(TreeEntry {
+            key: path::concat(path, b"/"),
+            expires_millis,
+            revision: created,
+            ..TreeEntry::default()
+        })
     }
 
     fn file(&self, path: &Bytes, main: i64) -> Option<TreeEntry> {
-        let Expiry { at_millis, modified } = self.expiry(path, main)?;
-        let is_of_directory = self.directory(path, main).is_some_and(|directory| directory.expires_millis.is_some());
-        let entry = TreeEntry { key: path.clone(), expires_millis: Some(at_millis), revision: modified, ..TreeEntry::default() };
+        let Expiry {
+            at_millis,
+            modified,
+        } = self.expiry(path, main)?;
+        let is_of_directory = self
+            .directory(path, main)
+            .is_some_and(|directory| directory.expires_millis.is_some());
+        let entry = TreeEntry {
+            key: path.clone(),
+            expires_millis: Some(at_millis),
+            revision: modified,
+            ..TreeEntry::default()
+        };
         (!is_of_directory).then_some(entry)
     }
 
@@ -147,8 +240,8 @@ impl Records {
 /// Plans the changes of records for entries, at the revision after that of `tree`. `writes` has the
 /// keys that this revision puts (`Some`) or deletes (`None`).
 ///
-/// A path has one TTL, which names its node by a revision. So [`Refusal::SharedTtl`] is returned if a file
-/// and a directory with the same path would both have a TTL, or would get the same revision.
+/// A path has one TTL, which names its node by a revision. So [`Refusal::SharedTtl`] is returned if
+/// a file and a directory with the same path would both have a TTL, or would get the same revision.
 pub(crate) fn plan<'a>(
     tree: Reader<'_>,
     entries: impl Iterator<Item = &'a TreeEntry>,
@@ -158,8 +251,13 @@ pub(crate) fn plan<'a>(
     let records = tree.tree.records.read();
     let is_put = |path: &Bytes| writes.get(path).is_some_and(Option::is_some);
     let ttl_of_file = |path: &Bytes| -> Result<Option<u64>, BackendError> {
-        let Some(file) = records.file(path, main) else { return Ok(None) };
-        Ok(tree.key(path)?.filter(|found| found.revision.main == file.revision).and(file.expires_millis))
+        let Some(file) = records.file(path, main) else {
+            return Ok(None);
+        };
+        Ok(tree
+            .key(path)?
+            .filter(|found| found.revision.main == file.revision)
+            .and(file.expires_millis))
     };
     let mut changes = Vec::new();
     let mut ttls = BTreeMap::new();
@@ -190,20 +288,43 @@ pub(crate) fn plan<'a>(
             if !writes.contains_key(&path) && ttl_of_file(&path)?.is_some() {
                 return Ok(Err(Refusal::SharedTtl));
             }
-            (path, Expiry { at_millis, modified: before.map_or(main + 1, |before| before.revision) })
+            (
+                path,
+                Expiry {
+                    at_millis,
+                    modified: before.map_or(main + 1, |before| before.revision),
+                },
+            )
         } else {
-            let ttl = if entry.action() == Action::Keep { ttl_of_file(&entry.key)? } else { entry.expires_millis };
-            let Some(at_millis) = ttl.filter(|_| is_put(&entry.key)) else { continue };
-            if records.directory(&entry.key, main).is_some_and(|directory| directory.expires_millis.is_some()) {
+            let ttl = if entry.action() == Action::Keep {
+                ttl_of_file(&entry.key)?
+            } else {
+                entry.expires_millis
+            };
+            let Some(at_millis) = ttl.filter(|_| is_put(&entry.key)) else {
+                continue;
+            };
+            if records
+                .directory(&entry.key, main)
+                .is_some_and(|directory| directory.expires_millis.is_some())
+            {
                 return Ok(Err(Refusal::SharedTtl));
             }
-            (entry.key.clone(), Expiry { at_millis, modified: main + 1 })
+            (
+                entry.key.clone(),
+                Expiry {
+                    at_millis,
+                    modified: main + 1,
+                },
+            )
         };
         if ttls.insert(path, expiry).is_some() {
             return Ok(Err(Refusal::SharedTtl));
         }
     }
-    changes.extend(ttls.iter().map(|(path, expiry)| KeyChange::Put(path::concat(EXPIRY, path), expiry.encode_to_vec().into())));
+    changes.extend(ttls.iter().map(|(path, expiry)| {
+        KeyChange::Put(path::concat(EXPIRY, path), expiry.encode_to_vec().into())
+    }));
     Ok(Ok(changes))
 }
 
@@ -213,5 +334,7 @@ fn may_have_entries(prefix: &[u8]) -> bool {
 
 /// Returns the path in the name of a directory's record or of a TTL.
 fn path_in(name: &Bytes) -> Option<Bytes> {
-    name.strip_prefix(DIRECTORY).or_else(|| name.strip_prefix(EXPIRY)).map(|path| name.slice_ref(path))
+    name.strip_prefix(DIRECTORY)
+        .or_else(|| name.strip_prefix(EXPIRY))
+        .map(|path| name.slice_ref(path))
 }

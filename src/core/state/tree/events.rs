@@ -1,4 +1,5 @@
-//! Derives events from the history of the store, so they are equal on all members and after restarts.
+//! Derives events from the history of the store, so they are equal on all members and after
+//! restarts.
 //!
 //! A revision has at most one event for a wait, because clients continue with the next index.
 //!
@@ -17,7 +18,8 @@ use crate::key_range::KeyRange;
 use crate::mvcc::{View, key_in};
 use quorate_storage::{backend::Result, revision::Revision};
 
-/// Limits for the children of an event. Above them it has none, and the client must read the directory.
+/// Limits for the children of an event. Above them it has none, and the client must read the
+/// directory.
 const CHILDREN_MAX: usize = 1000;
 const CHILDREN_BYTES_MAX: usize = 4 * 1024 * 1024;
 
@@ -61,7 +63,11 @@ impl EventFilter {
         }
         // The user may not see the deleted parent, so the event names the watched node.
         match read_before(now, |tree| tree.node(&self.path))? {
-            Some(node) => Ok(Some(Event { action, node: node.deleted(revision), previous: Some(node) })),
+            Some(node) => Ok(Some(Event {
+                action,
+                node: node.deleted(revision),
+                previous: Some(node),
+            })),
             None => self.of_v3_write(now),
         }
     }
@@ -69,15 +75,25 @@ impl EventFilter {
     fn of_v3_write(&self, now: Reader<'_>) -> Result<Option<Event>> {
         let revision = now.view.upper().main;
         let paths = self.changed_files(now.view)?;
-        let Some(first) = paths.first() else { return Ok(None) };
+        let Some(first) = paths.first() else {
+            return Ok(None);
+        };
         if paths.len() == 1 {
-            let action = if now.key(first)?.is_some() { Action::Set } else { Action::Delete };
+            let action = if now.key(first)?.is_some() {
+                Action::Set
+            } else {
+                Action::Delete
+            };
             return describe(now, action, first, false).map(Some);
         }
         let (mut node, mut bytes) = (Node::directory(self.path.clone(), revision), 0);
         for path in paths {
             let file = now.file(&path)?;
-            let child = file.unwrap_or(Node { path, modified: revision, ..Node::default() });
+            let child = file.unwrap_or(Node {
+                path,
+                modified: revision,
+                ..Node::default()
+            });
             bytes += child.json_bytes();
             if bytes > CHILDREN_BYTES_MAX || node.children.len() == CHILDREN_MAX {
                 node.children.clear();
@@ -85,17 +101,27 @@ impl EventFilter {
             }
             node.children.push(child);
         }
-        Ok(Some(Event { action: Action::Update, node, previous: None }))
+        Ok(Some(Event {
+            action: Action::Update,
+            node,
+            previous: None,
+        }))
     }
 
     /// Returns the matching files that the view's revision changed. Stops above [`CHILDREN_MAX`].
     fn changed_files(&self, view: &View) -> Result<BTreeSet<Bytes>> {
         let revision = view.upper().main;
-        let matches = |key: &[u8]| self.matches(key, revision) && path::is_valid(key) && self.scope.has_file(key);
+        let matches = |key: &[u8]| {
+            self.matches(key, revision) && path::is_valid(key) && self.scope.has_file(key)
+        };
         let mut paths = BTreeSet::new();
         if self.recursive {
             view.records(Revision::new(revision, 0), |_, _, record| {
-                paths.extend(key_in(record).filter(|key| matches(key)).map(Bytes::copy_from_slice));
+                paths.extend(
+                    key_in(record)
+                        .filter(|key| matches(key))
+                        .map(Bytes::copy_from_slice),
+                );
                 Ok(paths.len() <= CHILDREN_MAX)
             })?;
         } else if matches(&self.path)
@@ -110,20 +136,52 @@ impl EventFilter {
 
     fn matches(&self, changed: &[u8], revision: i64) -> bool {
         let is_shown = || revision <= self.hidden_until || !path::is_hidden(changed, &self.path);
-        self.path == changed || (self.recursive && path::is_below(changed, &self.path) && is_shown())
+        self.path == changed
+            || (self.recursive && path::is_below(changed, &self.path) && is_shown())
     }
 }
 
 fn describe(now: Reader<'_>, action: Action, path: &Bytes, is_directory: bool) -> Result<Event> {
-    let find = |tree: Reader<'_>| if is_directory { tree.directory(path) } else { tree.file(path) };
-    let previous = read_before(now, |tree| if action == Action::Set { tree.file(path) } else { find(tree) })?;
+    let find = |tree: Reader<'_>| {
+        if is_directory {
+            tree.directory(path)
+        } else {
+            tree.file(path)
+        }
+    };
+    let previous = read_before(now, |tree| {
+        if action == Action::Set {
+            tree.file(path)
+        } else {
+            find(tree)
+        }
+    })?;
     let current = if action.deletes() { None } else { find(now)? };
     let created = previous.as_ref().map_or(0, |previous| previous.created);
-    let node = current.unwrap_or_else(|| Node { path: path.clone(), is_directory, created, ..Node::default() });
-    Ok(Event { action, node: Node { modified: now.view.upper().main, ..node }, previous })
+    let node = current.unwrap_or_else(|| Node {
+        path: path.clone(),
+        is_directory,
+        created,
+        ..Node::default()
+    });
+    Ok(Event {
+        action,
+        node: Node {
+            modified: now.view.upper().main,
+            ..node
+        },
+        previous,
+    })
 }
 
 /// Reads a node as it was one revision earlier. `None` also if that is compacted.
-fn read_before(now: Reader<'_>, read: impl Fn(Reader<'_>) -> Result<Option<Node>>) -> Result<Option<Node>> {
-    Ok(now.tree.read_at(now.view.upper().main - 1, now.scope, read)?.ok().and_then(|(node, _)| node))
+fn read_before(
+    now: Reader<'_>,
+    read: impl Fn(Reader<'_>) -> Result<Option<Node>>,
+) -> Result<Option<Node>> {
+    Ok(now
+        .tree
+        .read_at(now.view.upper().main - 1, now.scope, read)?
+        .ok()
+        .and_then(|(node, _)| node))
 }

@@ -13,7 +13,8 @@
 //!
 //! - [`path`] and [`records`] define names and formats.
 //! - [`Records`] holds the records with their history. `old_format` reads those of earlier builds.
-//! - [`Tree::read_at`] gives a [`Reader`], which finds and lists nodes within the [`Scope`] of a user.
+//! - [`Tree::read_at`] gives a [`Reader`], which finds and lists nodes within the [`Scope`] of a
+//!   user.
 //! - [`plan`] turns a [`TreeWrite`] into changes of keys and records. Apply carries them out.
 //! - [`entries`] reads and writes directories and TTLs for commands that copy keys.
 //! - [`EventFilter`] derives events from the history of both.

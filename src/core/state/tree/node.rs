@@ -22,12 +22,23 @@ pub struct Node {
 impl Node {
     /// Creates a directory that was made at `index`.
     pub fn directory(path: Bytes, index: i64) -> Self {
-        Self { path, is_directory: true, modified: index, created: index, ..Self::default() }
+        Self {
+            path,
+            is_directory: true,
+            modified: index,
+            created: index,
+            ..Self::default()
+        }
     }
 
     /// Returns what an event shows of this node when it is deleted at `index`.
     pub fn deleted(&self, index: i64) -> Self {
-        Self { value: None, expires_millis: None, modified: index, ..self.clone() }
+        Self {
+            value: None,
+            expires_millis: None,
+            modified: index,
+            ..self.clone()
+        }
     }
 
     /// Returns an upper bound for its bytes as JSON, without children.
@@ -38,7 +49,13 @@ impl Node {
             0x80.. => 3,
             _ => 1,
         };
-        NODE_BYTES + self.path.iter().chain(self.value.iter().flatten()).map(escaped).sum::<usize>()
+        NODE_BYTES
+            + self
+                .path
+                .iter()
+                .chain(self.value.iter().flatten())
+                .map(escaped)
+                .sum::<usize>()
     }
 }
 
@@ -76,7 +93,10 @@ impl Action {
 
     /// Whether it stores a node.
     pub fn stores(self) -> bool {
-        matches!(self, Self::Set | Self::Create | Self::Update | Self::CompareAndSwap)
+        matches!(
+            self,
+            Self::Set | Self::Create | Self::Update | Self::CompareAndSwap
+        )
     }
 
     /// Whether it deletes a node.
@@ -125,6 +145,9 @@ pub enum Problem {
 impl Problem {
     /// Creates a refusal with its cause.
     pub fn at(self, cause: &[u8]) -> TreeRefusal {
-        TreeRefusal { problem: self, cause: Bytes::copy_from_slice(cause) }
+        TreeRefusal {
+            problem: self,
+            cause: Bytes::copy_from_slice(cause),
+        }
     }
 }

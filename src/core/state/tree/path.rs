@@ -30,12 +30,15 @@ pub fn clean(path: &[u8]) -> Vec<u8> {
 
 /// Returns the directories above a path, from the top and without the root.
 pub fn parents(path: &Bytes) -> impl Iterator<Item = Bytes> {
-    (1..path.len()).filter(|at| path[*at] == b'/').map(|at| path.slice(..at))
+    (1..path.len())
+        .filter(|at| path[*at] == b'/')
+        .map(|at| path.slice(..at))
 }
 
 /// Whether `path` lies in `directory`, at any depth.
 pub fn is_below(path: &[u8], directory: &[u8]) -> bool {
-    path.strip_prefix(directory).is_some_and(|rest| rest.starts_with(b"/"))
+    path.strip_prefix(directory)
+        .is_some_and(|rest| rest.starts_with(b"/"))
 }
 
 /// Whether a name of `path` below `directory` begins with `_`.

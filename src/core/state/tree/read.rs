@@ -38,7 +38,9 @@ impl Reader<'_> {
         if path.is_empty() || !self.scope.has_file(path) {
             return Ok(None);
         }
-        self.key(path)?.map(|found| self.file_of(path.clone(), &found)).transpose()
+        self.key(path)?
+            .map(|found| self.file_of(path.clone(), &found))
+            .transpose()
     }
 
     /// Returns the directory at a path, without its children.
@@ -60,7 +62,11 @@ impl Reader<'_> {
     pub fn why_missing(self, path: &Bytes) -> Result<TreeRefusal> {
         for parent in path::parents(path).filter(|parent| self.scope.has_directory(parent)) {
             if self.directory(&parent)?.is_none() {
-                let problem = if self.file(&parent)?.is_some() { Problem::NotDirectory } else { Problem::NotFound };
+                let problem = if self.file(&parent)?.is_some() {
+                    Problem::NotDirectory
+                } else {
+                    Problem::NotFound
+                };
                 return Ok(problem.at(&parent));
             }
         }
@@ -94,14 +100,21 @@ impl Reader<'_> {
         Ok(())
     }
 
-    /// Calls `each` with the path of every child that keys make, and the version of a file, until it
-    /// returns false. The contents of subdirectories are skipped.
-    fn scan_keys(self, directory: &[u8], mut each: impl FnMut(Bytes, Option<&Found>) -> Result<bool>) -> Result<()> {
+    /// Calls `each` with the path of every child that keys make, and the version of a file, until
+    /// it returns false. The contents of subdirectories are skipped.
+    fn scan_keys(
+        self,
+        directory: &[u8],
+        mut each: impl FnMut(Bytes, Option<&Found>) -> Result<bool>,
+    ) -> Result<()> {
         let (start, end) = path::range_below(directory);
         let mut scan = self.view.scan(&KeyRange::Between(start.clone(), end))?;
         while let Some((key, found)) = scan.next_key()? {
             let slash = (start.len()..key.len()).find(|at| key[*at] == b'/');
-            if !each(Bytes::copy_from_slice(&key[..slash.unwrap_or(key.len())]), slash.is_none().then_some(found))? {
+            if !each(
+                Bytes::copy_from_slice(&key[..slash.unwrap_or(key.len())]),
+                slash.is_none().then_some(found),
+            )? {
                 break;
             }
             if let Some(slash) = slash {
@@ -113,7 +126,11 @@ impl Reader<'_> {
     }
 
     /// Like [`Self::scan_keys`], for the children that records of directories make.
-    fn scan_directories(self, directory: &[u8], mut each: impl FnMut(Bytes) -> Result<bool>) -> Result<()> {
+    fn scan_directories(
+        self,
+        directory: &[u8],
+        mut each: impl FnMut(Bytes) -> Result<bool>,
+    ) -> Result<()> {
         let (start, end) = path::range_below(&path::concat(DIRECTORY, directory));
         let mut next = start.clone();
         while let Some((name, _)) = self.first_record(&next, &end) {
@@ -121,12 +138,16 @@ impl Reader<'_> {
             if !each(name.slice(DIRECTORY.len()..slash.unwrap_or(name.len())))? {
                 break;
             }
-            next = slash.map_or_else(|| path::concat(&name, &[0]), |slash| path::range_below(&name[..slash]).1);
+            next = slash.map_or_else(
+                || path::concat(&name, &[0]),
+                |slash| path::range_below(&name[..slash]).1,
+            );
         }
         Ok(())
     }
 
-    /// Returns the index that created the first node in a directory. `None` if the directory is empty.
+    /// Returns the index that created the first node in a directory. `None` if the directory is
+    /// empty.
     pub(super) fn first_below(self, path: &[u8]) -> Result<Option<i64>> {
         let (start, end) = path::range_below(path);
         if let Some((_, found)) = self.view.scan(&KeyRange::Between(start, end))?.next_key()? {
@@ -139,18 +160,33 @@ impl Reader<'_> {
     /// Returns the write of the tree that created this revision, if there is one.
     pub fn write_at(self, main: i64) -> Option<LastWrite> {
         let records = self.tree.records.read();
-        let (_, record) = records.get(LAST_WRITE, main).filter(|(changed, _)| *changed == main)?;
+        let (_, record) = records
+            .get(LAST_WRITE, main)
+            .filter(|(changed, _)| *changed == main)?;
         LastWrite::decode(record.value.clone()).ok()
     }
 
     /// Returns the index that created the record of a directory.
     pub(super) fn directory_created(self, path: &[u8]) -> Option<i64> {
-        Some(self.tree.records.read().get(&path::concat(DIRECTORY, path), self.view.upper().main)?.1.created)
+        Some(
+            self.tree
+                .records
+                .read()
+                .get(&path::concat(DIRECTORY, path), self.view.upper().main)?
+                .1
+                .created,
+        )
     }
 
     pub(super) fn expiry(self, path: &[u8]) -> Option<Expiry> {
         let records = self.tree.records.read();
-        Expiry::decode(&records.get(&path::concat(EXPIRY, path), self.view.upper().main)?.1.value[..]).ok()
+        Expiry::decode(
+            &records
+                .get(&path::concat(EXPIRY, path), self.view.upper().main)?
+                .1
+                .value[..],
+        )
+        .ok()
     }
 
     /// Returns the version of a key, if the key exists.
@@ -161,7 +197,10 @@ impl Reader<'_> {
     /// Returns the name of the first record in `[start, end)`, and the index that created it.
     fn first_record(self, start: &[u8], end: &[u8]) -> Option<(Bytes, i64)> {
         let records = self.tree.records.read();
-        records.scan(start, self.view.upper().main, |name| name < end).next().map(|record| (record.name.clone(), record.created))
+        records
+            .scan(start, self.view.upper().main, |name| name < end)
+            .next()
+            .map(|record| (record.name.clone(), record.created))
     }
 
     fn file_of(self, path: Bytes, found: &Found) -> Result<Node> {
@@ -176,11 +215,16 @@ impl Reader<'_> {
     }
 
     fn with_expiry(self, node: Node) -> Node {
-        Node { expires_millis: self.expires(&node.path, node.modified), ..node }
+        Node {
+            expires_millis: self.expires(&node.path, node.modified),
+            ..node
+        }
     }
 
     /// Returns when the node with this path and index expires.
     fn expires(self, path: &[u8], modified: i64) -> Option<u64> {
-        self.expiry(path).filter(|expiry| expiry.modified == modified).map(|expiry| expiry.at_millis)
+        self.expiry(path)
+            .filter(|expiry| expiry.modified == modified)
+            .map(|expiry| expiry.at_millis)
     }
 }

@@ -61,5 +61,9 @@ pub struct LastWrite {
 
 /// Whether a key has the name of a record.
 pub fn is_record(key: &[u8]) -> bool {
-    key.starts_with(PREFIX) && (key == LAST_WRITE || [DIRECTORY, EXPIRY].iter().any(|kind| super::path::is_below(key, kind)))
+    key.starts_with(PREFIX)
+        && (key == LAST_WRITE
+            || [DIRECTORY, EXPIRY]
+                .iter()
+                .any(|kind| super::path::is_below(key, kind)))
 }

@@ -23,30 +23,67 @@ pub struct Scope {
 
 impl Scope {
     /// Permits everything.
-    pub const ALL: Self = Self { top: Some(0), file: None };
+    pub const ALL: Self = Self {
+        top: Some(0),
+        file: None,
+    };
 
     /// Returns what the author may read. Refused if that is nothing at `path`.
-    pub fn for_reading(auth: &AuthStore, author: &Author, path: &Bytes) -> Result<Self, AuthRefusal> {
-        Self::new(path, |(key, range_end)| auth.check_range(author, &key, &range_end))
+    pub fn for_reading(
+        auth: &AuthStore,
+        author: &Author,
+        path: &Bytes,
+    ) -> Result<Self, AuthRefusal> {
+        Self::new(path, |(key, range_end)| {
+            auth.check_range(author, &key, &range_end)
+        })
     }
 
     /// Returns what the author may write. Refused if that is nothing at `path`.
-    pub(crate) fn for_writing(auth: &AuthStore, author: &Author, path: &Bytes) -> Result<Self, AuthRefusal> {
-        Self::new(path, |(key, range_end)| auth.check_delete(author, &DeleteRangeRequest { key, range_end, prev_kv: false }))
+    pub(crate) fn for_writing(
+        auth: &AuthStore,
+        author: &Author,
+        path: &Bytes,
+    ) -> Result<Self, AuthRefusal> {
+        Self::new(path, |(key, range_end)| {
+            auth.check_delete(
+                author,
+                &DeleteRangeRequest {
+                    key,
+                    range_end,
+                    prev_kv: false,
+                },
+            )
+        })
     }
 
-    fn new(path: &Bytes, check: impl Fn((Bytes, Bytes)) -> Result<(), AuthRefusal>) -> Result<Self, AuthRefusal> {
-        let mut directories = [Bytes::new()].into_iter().chain(path::parents(path)).chain([path.clone()]);
-        let top = directories.find(|directory| check(path::range_below(directory)).is_ok()).map(|top| top.len());
+    fn new(
+        path: &Bytes,
+        check: impl Fn((Bytes, Bytes)) -> Result<(), AuthRefusal>,
+    ) -> Result<Self, AuthRefusal> {
+        let mut directories = [Bytes::new()]
+            .into_iter()
+            .chain(path::parents(path))
+            .chain([path.clone()]);
+        let top = directories
+            .find(|directory| check(path::range_below(directory)).is_ok())
+            .map(|top| top.len());
         match check((path.clone(), Bytes::new())) {
             Err(refusal) if top.is_none() => Err(refusal),
-            file => Ok(Self { top, file: file.ok().map(|()| path.len()) }),
+            file => Ok(Self {
+                top,
+                file: file.ok().map(|()| path.len()),
+            }),
         }
     }
 
     /// Whether a directory or a file at `path` is permitted.
     pub fn permits(self, path: &[u8], is_directory: bool) -> bool {
-        if is_directory { self.has_directory(path) } else { self.has_file(path) }
+        if is_directory {
+            self.has_directory(path)
+        } else {
+            self.has_file(path)
+        }
     }
 
     /// Whether a directory at `path` is permitted, with all its contents.

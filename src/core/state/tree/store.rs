@@ -23,7 +23,10 @@ impl Tree {
     pub fn load(store: Arc<MvccStore>) -> Result<Self> {
         let view = View::new(store.backend().state(), store.current_revision());
         let stored = Records::from_rows(view.disk()?.scan(Table::Tree, &[])?, view.upper().main)?;
-        Ok(Self { records: RwLock::new(stored.map_or_else(|| old_format::load(&view), Ok)?), store })
+        Ok(Self {
+            records: RwLock::new(stored.map_or_else(|| old_format::load(&view), Ok)?),
+            store,
+        })
     }
 
     /// Like [`MvccStore::read_at`]. A revision whose records are forgotten counts as compacted.
@@ -35,7 +38,11 @@ impl Tree {
     ) -> Result<std::result::Result<(T, i64), RevisionRefusal>> {
         for _ in 0..if revision > 0 { 1 } else { READ_ATTEMPTS } {
             let checked = |view: &View| {
-                let given = read(Reader { tree: self, view, scope })?;
+                let given = read(Reader {
+                    tree: self,
+                    view,
+                    scope,
+                })?;
                 Ok((view.upper().main >= self.records.read().oldest()).then_some(given))
             };
             match self.store.read_at(revision, checked)? {

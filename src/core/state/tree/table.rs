@@ -48,26 +48,52 @@ pub struct Records {
 impl Records {
     /// Creates records that are copies of keys, and can be read from `oldest` on.
     pub(super) fn without_table(oldest: i64) -> Self {
-        Self { oldest, ..Self::default() }
+        Self {
+            oldest,
+            ..Self::default()
+        }
     }
 
     /// Begins to use the table, without any records.
     pub(crate) fn with_table(oldest: i64, out: &Generation) -> Self {
         out.put_small(Table::Tree, &TREE_OLDEST_ROW, &oldest.to_le_bytes());
-        Self { oldest, has_table: true, ..Self::default() }
+        Self {
+            oldest,
+            has_table: true,
+            ..Self::default()
+        }
     }
 
     /// Reads the rows of the table, which belong to a store at revision `current`. `None` if the
     /// table is not in use.
-    pub(crate) fn from_rows<'a>(mut rows: impl Iterator<Item = Result<Row<'a>>>, current: i64) -> Result<Option<Self>> {
-        let damaged = |key: &[u8]| BackendError::Damaged { table: Table::Tree.name(), key: key.to_vec() };
-        let Some((key, oldest)) = rows.next().transpose()? else { return Ok(None) };
-        let oldest = oldest.try_into().ok().map(i64::from_le_bytes).filter(|oldest| key == TREE_OLDEST_ROW && *oldest <= current);
-        let mut records = Self { oldest: oldest.ok_or_else(|| damaged(key))?, has_table: true, ..Self::default() };
+    pub(crate) fn from_rows<'a>(
+        mut rows: impl Iterator<Item = Result<Row<'a>>>,
+        current: i64,
+    ) -> Result<Option<Self>> {
+        let damaged = |key: &[u8]| BackendError::Damaged {
+            table: Table::Tree.name(),
+            key: key.to_vec(),
+        };
+        let Some((key, oldest)) = rows.next().transpose()? else {
+            return Ok(None);
+        };
+        let oldest = oldest
+            .try_into()
+            .ok()
+            .map(i64::from_le_bytes)
+            .filter(|oldest| key == TREE_OLDEST_ROW && *oldest <= current);
+        let mut records = Self {
+            oldest: oldest.ok_or_else(|| damaged(key))?,
+            has_table: true,
+            ..Self::default()
+        };
         for row in rows {
             let (key, value) = row?;
-            let revision = from_revision_key(key).filter(|revision| (1..=current).contains(&revision.main));
-            let (revision, record) = revision.zip(Record::decode(value).ok()).ok_or_else(|| damaged(key))?;
+            let revision =
+                from_revision_key(key).filter(|revision| (1..=current).contains(&revision.main));
+            let (revision, record) = revision
+                .zip(Record::decode(value).ok())
+                .ok_or_else(|| damaged(key))?;
             records.remember(revision, record);
         }
         Ok(Some(records))
@@ -83,35 +109,53 @@ impl Records {
         self.oldest
     }
 
-    /// Returns a record as it was at main revision `main`, and the main revision of its last change.
+    /// Returns a record as it was at main revision `main`, and the main revision of its last
+    /// change.
     pub(crate) fn get(&self, name: &[u8], main: i64) -> Option<(i64, &Record)> {
         version_at(self.versions.get(name)?, main)
     }
 
     /// Returns the records from `start` on, as they were at `main`, while `continues` holds for
     /// their names.
-    pub(crate) fn scan(&self, start: &[u8], main: i64, continues: impl Fn(&[u8]) -> bool) -> impl Iterator<Item = &Record> {
-        let names = self.versions.range::<[u8], _>((Bound::Included(start), Bound::Unbounded));
-        names.take_while(move |(name, _)| continues(name)).filter_map(move |(_, versions)| Some(version_at(versions, main)?.1))
+    pub(crate) fn scan(
+        &self,
+        start: &[u8],
+        main: i64,
+        continues: impl Fn(&[u8]) -> bool,
+    ) -> impl Iterator<Item = &Record> {
+        let names = self
+            .versions
+            .range::<[u8], _>((Bound::Included(start), Bound::Unbounded));
+        names
+            .take_while(move |(name, _)| continues(name))
+            .filter_map(move |(_, versions)| Some(version_at(versions, main)?.1))
     }
 
     /// Returns the paths with this prefix of the directories that prefix quotas count.
     pub(crate) fn counted_directories(&self, prefix: &[u8]) -> Vec<Bytes> {
         let start = path::concat(DIRECTORY, prefix);
-        let records = self.scan(&start, i64::MAX, |name| self.has_table && name.starts_with(&start));
-        records.map(|record| record.name.slice(DIRECTORY.len()..)).collect()
+        let records = self.scan(&start, i64::MAX, |name| {
+            self.has_table && name.starts_with(&start)
+        });
+        records
+            .map(|record| record.name.slice(DIRECTORY.len()..))
+            .collect()
     }
 
     /// Returns the nodes that expire, as times and paths, the earliest first.
     pub fn deadlines(&self) -> impl Iterator<Item = (u64, Bytes)> {
-        self.deadlines.iter().map(|(at_millis, name)| (*at_millis, name.slice(EXPIRY.len()..)))
+        self.deadlines
+            .iter()
+            .map(|(at_millis, name)| (*at_millis, name.slice(EXPIRY.len()..)))
     }
 
     /// Whether the TTL at this path exists and is that of a directory (`true`) or of a file.
     pub(crate) fn ttl_is_of_directory(&self, path: &[u8]) -> Option<bool> {
-        let expiry = Expiry::decode(&self.get(&path::concat(EXPIRY, path), i64::MAX)?.1.value[..]).ok()?;
+        let expiry =
+            Expiry::decode(&self.get(&path::concat(EXPIRY, path), i64::MAX)?.1.value[..]).ok()?;
         Some(
-            self.get(&path::concat(DIRECTORY, path), i64::MAX).is_some_and(|(_, directory)| directory.created == expiry.modified),
+            self.get(&path::concat(DIRECTORY, path), i64::MAX)
+                .is_some_and(|(_, directory)| directory.created == expiry.modified),
         )
     }
 
@@ -120,24 +164,38 @@ impl Records {
     pub(crate) fn remove_ttls(&mut self, main: i64, changes: &[Change], out: &Generation) {
         for change in changes {
             if self.ttl_is_of_directory(&change.key) == Some(false) {
-                self.add(main, &Record { name: path::concat(EXPIRY, &change.key), ..Record::default() }, out);
+                self.add(
+                    main,
+                    &Record {
+                        name: path::concat(EXPIRY, &change.key),
+                        ..Record::default()
+                    },
+                    out,
+                );
             }
         }
     }
 
-    /// Returns the versions that were added after main revision `after`, in order. `after + 1` must be readable.
+    /// Returns the versions that were added after main revision `after`, in order. `after + 1` must
+    /// be readable.
     pub(super) fn changes_after(&self, after: i64) -> impl Iterator<Item = (i64, &Record)> {
-        let first = self.changes.partition_point(|(revision, _)| revision.main <= after);
+        let first = self
+            .changes
+            .partition_point(|(revision, _)| revision.main <= after);
         self.changes.range(first..).map(|(changed, name)| {
             let versions = &self.versions[name];
-            (changed.main, &versions[versions.partition_point(|(revision, _)| revision < changed)].1)
+            (
+                changed.main,
+                &versions[versions.partition_point(|(revision, _)| revision < changed)].1,
+            )
         })
     }
 
     /// Returns the rows of the table, in no order.
     pub(crate) fn rows(&self) -> impl Iterator<Item = (Vec<u8>, Vec<u8>)> {
         let versions = self.versions.values().flatten();
-        let rows = versions.map(|(revision, record)| (revision_key(*revision).to_vec(), record.encode_to_vec()));
+        let rows = versions
+            .map(|(revision, record)| (revision_key(*revision).to_vec(), record.encode_to_vec()));
         rows.chain([(TREE_OLDEST_ROW.to_vec(), self.oldest.to_le_bytes().to_vec())])
     }
 
@@ -149,7 +207,10 @@ impl Records {
             out.put_small(Table::Tree, &revision_key(revision), &row);
         }
         // It is copied, so that it does not keep a whole log entry in memory.
-        self.remember(revision, Record::decode(&row[..]).expect("it was encoded just above"));
+        self.remember(
+            revision,
+            Record::decode(&row[..]).expect("it was encoded just above"),
+        );
         while let Some(excess) = self.excess(main) {
             self.forget_before(excess + 1, out);
         }
@@ -164,7 +225,11 @@ impl Records {
     }
 
     fn next_revision(&self, main: i64) -> Revision {
-        let last = self.changes.back().map(|(last, _)| *last).filter(|last| last.main == main);
+        let last = self
+            .changes
+            .back()
+            .map(|(last, _)| *last)
+            .filter(|last| last.main == main);
         Revision::new(main, last.map_or(0, |last| last.sub + 1))
     }
 
@@ -175,7 +240,10 @@ impl Records {
     }
 
     pub(super) fn remember(&mut self, revision: Revision, record: Record) {
-        let versions = self.versions.entry(record.name.clone()).or_insert_with(|| VecDeque::with_capacity(1));
+        let versions = self
+            .versions
+            .entry(record.name.clone())
+            .or_insert_with(|| VecDeque::with_capacity(1));
         if let Some(replaced) = versions.back().and_then(|(_, replaced)| deadline(replaced)) {
             self.deadlines.remove(&replaced);
         }
@@ -199,10 +267,17 @@ impl Records {
     /// Returns the keys of the rows that are no longer needed.
     fn forget_in_memory(&mut self, main: i64) -> Vec<[u8; 12]> {
         let mut forgotten = Vec::new();
-        while let Some((changed, name)) = self.changes.pop_front_if(|(changed, _)| changed.main < main) {
-            let versions = self.versions.get_mut(&name).expect("a change that is not forgotten has its version");
+        while let Some((changed, name)) = self
+            .changes
+            .pop_front_if(|(changed, _)| changed.main < main)
+        {
+            let versions = self
+                .versions
+                .get_mut(&name)
+                .expect("a change that is not forgotten has its version");
             let is_needless = |(revision, record): &mut (Revision, Record)| {
-                *revision < changed || *revision == changed && (!record.exists() || name == LAST_WRITE)
+                *revision < changed
+                    || *revision == changed && (!record.exists() || name == LAST_WRITE)
             };
             while let Some((revision, _)) = versions.pop_front_if(is_needless) {
                 forgotten.push(revision_key(revision));
@@ -217,11 +292,19 @@ impl Records {
 }
 
 fn version_at(versions: &VecDeque<(Revision, Record)>, main: i64) -> Option<(i64, &Record)> {
-    let (revision, record) = &versions[versions.partition_point(|(revision, _)| revision.main <= main).checked_sub(1)?];
+    let (revision, record) = &versions[versions
+        .partition_point(|(revision, _)| revision.main <= main)
+        .checked_sub(1)?];
     record.exists().then_some((revision.main, record))
 }
 
 fn deadline(record: &Record) -> Option<(u64, Bytes)> {
-    record.name.strip_prefix(EXPIRY).filter(|path| record.exists() && path::is_valid(path))?;
-    Some((Expiry::decode(&record.value[..]).ok()?.at_millis, record.name.clone()))
+    record
+        .name
+        .strip_prefix(EXPIRY)
+        .filter(|path| record.exists() && path::is_valid(path))?;
+    Some((
+        Expiry::decode(&record.value[..]).ok()?.at_millis,
+        record.name.clone(),
+    ))
 }

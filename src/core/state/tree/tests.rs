@@ -10,7 +10,8 @@ use quorate_proto::{
 };
 
 use super::{
-    Action, Event, EventFilter, HISTORY_REVISIONS, Node, Scope, TreeWrite, old_format, records::Expiry, table::CHANGES_MAX,
+    Action, Event, EventFilter, HISTORY_REVISIONS, Node, Scope, TreeWrite, old_format,
+    records::Expiry, table::CHANGES_MAX,
 };
 use crate::{
     apply::{Applier, ClosedGeneration, Command, Fault, Proposal, Reads, Reply, SharedState},
@@ -37,12 +38,26 @@ impl World {
 
     fn open(disk: Arc<dyn Durable>) -> Self {
         let state = SharedState::load(Arc::new(Backend::open(Arc::clone(&disk)).unwrap())).unwrap();
-        Self { disk, applier: Applier::open(state.clone()).unwrap(), state }
+        Self {
+            disk,
+            applier: Applier::open(state.clone()).unwrap(),
+            state,
+        }
     }
 
     fn try_apply(&mut self, command: Command) -> Result<Result<Reply, Refusal>, Fault> {
-        let data = Proposal { id: 1, author: Author::default(), command }.encode();
-        let entry = Committed { index: self.applier.applied().index + 1, term: 1, kind: EntryKind::Proposal, data };
+        let data = Proposal {
+            id: 1,
+            author: Author::default(),
+            command,
+        }
+        .encode();
+        let entry = Committed {
+            index: self.applier.applied().index + 1,
+            term: 1,
+            kind: EntryKind::Proposal,
+            data,
+        };
         Ok(self.applier.apply(&entry, |_| Reads::ALL)?.outcome)
     }
 
@@ -51,11 +66,17 @@ impl World {
     }
 
     fn raise_format(&mut self) {
-        self.apply(Command::Format(FormatChange { format: FORMAT, members: Vec::new() })).unwrap();
+        self.apply(Command::Format(FormatChange {
+            format: FORMAT,
+            members: Vec::new(),
+        }))
+        .unwrap();
     }
 
     fn flush(&mut self) {
-        let ClosedGeneration { generation, state, .. } = self.applier.close_generation().unwrap();
+        let ClosedGeneration {
+            generation, state, ..
+        } = self.applier.close_generation().unwrap();
         let flush = Flush::new(state, generation, None);
         flush.commit().unwrap();
         flush.finish(self.state.store.backend());
@@ -64,7 +85,10 @@ impl World {
     /// Replaces it by a member that has received its snapshot.
     fn reinstall(&mut self) {
         self.flush();
-        let mut received = Self { disk: Arc::clone(&self.disk), ..Self::new() };
+        let mut received = Self {
+            disk: Arc::clone(&self.disk),
+            ..Self::new()
+        };
         received.applier.install(Arc::clone(&self.disk)).unwrap();
         *self = received;
     }
@@ -80,50 +104,108 @@ impl World {
     fn listing(&self) -> Node {
         let list = |tree: super::Reader<'_>| {
             let mut root = Node::directory(Bytes::new(), 0);
-            tree.list(&mut root, true, &mut { usize::MAX }).map(|()| root)
+            tree.list(&mut root, true, &mut { usize::MAX })
+                .map(|()| root)
         };
-        self.state.tree.read_at(0, Scope::ALL, list).unwrap().unwrap().0
+        self.state
+            .tree
+            .read_at(0, Scope::ALL, list)
+            .unwrap()
+            .unwrap()
+            .0
     }
 
     /// Returns the event of a revision, or an error if it is forgotten.
     fn event(&self, revision: i64) -> Result<Option<Event>, ()> {
-        let filter = EventFilter { path: Bytes::new(), recursive: true, hidden_until: i64::MAX, scope: Scope::ALL };
-        self.state.tree.read_at(revision, Scope::ALL, |tree| filter.event(tree)).unwrap().map(|(event, _)| event).map_err(drop)
+        let filter = EventFilter {
+            path: Bytes::new(),
+            recursive: true,
+            hidden_until: i64::MAX,
+            scope: Scope::ALL,
+        };
+        self.state
+            .tree
+            .read_at(revision, Scope::ALL, |tree| filter.event(tree))
+            .unwrap()
+            .map(|(event, _)| event)
+            .map_err(drop)
     }
 
     fn set_quota(&mut self, prefix: &'static str, keys_max: i64) {
-        let change = PrefixQuotaChange::count(Quota { prefix: prefix.into(), keys_max, ..Quota::default() }, &self.view());
+        let change = PrefixQuotaChange::count(
+            Quota {
+                prefix: prefix.into(),
+                keys_max,
+                ..Quota::default()
+            },
+            &self.view(),
+        );
         self.apply(Command::Quota(change.unwrap())).unwrap();
     }
 
     fn rows(&mut self) -> usize {
         self.flush();
-        self.disk.read().unwrap().scan(Table::Tree, &[]).unwrap().count()
+        self.disk
+            .read()
+            .unwrap()
+            .scan(Table::Tree, &[])
+            .unwrap()
+            .count()
     }
 }
 
 fn write(action: Action, path: &str, directory: bool, expires_millis: Option<u64>) -> Command {
     let (action, path) = (action.into(), Bytes::copy_from_slice(path.as_bytes()));
-    Command::Tree(Box::new(TreeWrite { action, path, directory, recursive: directory, expires_millis, ..TreeWrite::default() }))
+    Command::Tree(Box::new(TreeWrite {
+        action,
+        path,
+        directory,
+        recursive: directory,
+        expires_millis,
+        ..TreeWrite::default()
+    }))
 }
 
 fn put(key: &str, value: impl Into<Bytes>) -> Command {
-    Command::Put(PutRequest { key: Bytes::copy_from_slice(key.as_bytes()), value: value.into(), ..PutRequest::default() })
+    Command::Put(PutRequest {
+        key: Bytes::copy_from_slice(key.as_bytes()),
+        value: value.into(),
+        ..PutRequest::default()
+    })
 }
 
 fn compact(revision: i64) -> Command {
-    Command::Compact(CompactionRequest { revision, physical: false })
+    Command::Compact(CompactionRequest {
+        revision,
+        physical: false,
+    })
 }
 
 fn random_command(mut draw: impl FnMut(usize) -> usize, revision: i64) -> Command {
-    let path: String = (0..=draw(3)).map(|_| ["/a", "/a-", "/b"][draw(3)]).collect();
-    let actions = [Action::Set, Action::Set, Action::Create, Action::Update, Action::Delete];
+    let path: String = (0..=draw(3))
+        .map(|_| ["/a", "/a-", "/b"][draw(3)])
+        .collect();
+    let actions = [
+        Action::Set,
+        Action::Set,
+        Action::Create,
+        Action::Update,
+        Action::Delete,
+    ];
     match draw(12) {
         0 => put(&path, "v3"),
-        1 => Command::DeleteRange(DeleteRangeRequest { key: path.into(), ..DeleteRangeRequest::default() }),
+        1 => Command::DeleteRange(DeleteRangeRequest {
+            key: path.into(),
+            ..DeleteRangeRequest::default()
+        }),
         2 if draw(4) == 0 => compact(revision - draw(4) as i64),
         3 => write(Action::Expire, &path, false, Some(5)),
-        _ => write(actions[draw(actions.len())], &path, draw(3) == 0, [None, Some(5)][draw(2)]),
+        _ => write(
+            actions[draw(actions.len())],
+            &path,
+            draw(3) == 0,
+            [None, Some(5)][draw(2)],
+        ),
     }
 }
 
@@ -141,7 +223,9 @@ fn both_formats_give_the_same_replies_listings_and_events() {
         };
         let (mut old, mut new, raised_at) = (World::new(), World::new(), draw(60));
         for world in [&mut old, &mut new] {
-            world.apply(write(Action::Set, "/a/first", false, None)).unwrap();
+            world
+                .apply(write(Action::Set, "/a/first", false, None))
+                .unwrap();
             world.set_quota("/a", 1000);
         }
         for step in 0..150 {
@@ -151,8 +235,11 @@ fn both_formats_give_the_same_replies_listings_and_events() {
             }
             let command = random_command(&mut draw, old.revision());
             let (before, reply) = (new.revision(), new.apply(command.clone()));
-            // Only the old format keeps the TTLs of replaced files, and uses up a revision for their expiry.
-            if new.revision() > before || !matches!(&command, Command::Tree(write) if write.action() == Action::Expire) {
+            // Only the old format keeps the TTLs of replaced files, and uses up a revision for
+            // their expiry.
+            if new.revision() > before
+                || !matches!(&command, Command::Tree(write) if write.action() == Action::Expire)
+            {
                 assert_eq!(old.apply(command), reply, "seed {seed}, step {step}");
             }
             match draw(20) {
@@ -161,14 +248,31 @@ fn both_formats_give_the_same_replies_listings_and_events() {
                 _ => {}
             }
             assert_eq!(old.listing(), new.listing(), "seed {seed}, step {step}");
-            let oldest = new.state.tree.records.read().oldest().max(new.state.store.compact_revision());
-            assert!(step < raised_at || oldest <= new.state.store.compact_revision().max(raised_at as i64 + 3));
+            let oldest = new
+                .state
+                .tree
+                .records
+                .read()
+                .oldest()
+                .max(new.state.store.compact_revision());
+            assert!(
+                step < raised_at
+                    || oldest <= new.state.store.compact_revision().max(raised_at as i64 + 3)
+            );
             for revision in (oldest + 1).max(old.revision() - 4)..=old.revision() {
-                assert_eq!(old.event(revision), new.event(revision), "seed {seed}, step {step}");
+                assert_eq!(
+                    old.event(revision),
+                    new.event(revision),
+                    "seed {seed}, step {step}"
+                );
             }
         }
         let deadlines = new.state.tree.records.read().deadlines().count();
-        assert_eq!(deadlines, count_ttls(&new.listing()), "seed {seed}: no TTL outlives its node");
+        assert_eq!(
+            deadlines,
+            count_ttls(&new.listing()),
+            "seed {seed}: no TTL outlives its node"
+        );
         assert!(old_format::keys(&new.view()).unwrap().is_empty());
         let quota = new.state.quotas.read().iter().next().unwrap().clone();
         let mut counted = PrefixQuotaChange::count(quota.clone(), &new.view()).unwrap();
@@ -180,19 +284,33 @@ fn both_formats_give_the_same_replies_listings_and_events() {
 #[test]
 fn keys_with_the_names_of_records_are_no_records() {
     let mut world = World::new();
-    let expiry = |modified| Expiry { at_millis: 1, modified }.encode_to_vec();
+    let expiry = |modified| {
+        Expiry {
+            at_millis: 1,
+            modified,
+        }
+        .encode_to_vec()
+    };
     world.apply(put("/secret", "kept")).unwrap();
     let forged = put("!v2/ttl/secret", expiry(world.revision()));
     assert!(world.state.forges_record(&forged));
     world.apply(forged.clone()).unwrap();
     world.apply(put("!v2/other", "kept")).unwrap();
-    assert_eq!(world.state.tree.records.read().deadlines().count(), 1, "members of earlier builds see it too");
-    world.apply(put("!v2/ttl/future", expiry(world.revision() + 5))).unwrap();
+    assert_eq!(
+        world.state.tree.records.read().deadlines().count(),
+        1,
+        "members of earlier builds see it too"
+    );
+    world
+        .apply(put("!v2/ttl/future", expiry(world.revision() + 5)))
+        .unwrap();
 
     world.raise_format();
     assert!(!world.state.forges_record(&forged));
     world.apply(forged).unwrap();
-    world.apply(write(Action::Expire, "/secret", false, Some(1))).unwrap();
+    world
+        .apply(write(Action::Expire, "/secret", false, Some(1)))
+        .unwrap();
     assert_eq!(world.state.tree.records.read().deadlines().count(), 0);
     assert_eq!(world.listing().children.len(), 1);
     assert_eq!(world.state.store.count_keys().unwrap(), Some(3));
@@ -204,32 +322,70 @@ fn format_is_raised_only_for_all_members_and_keeps_the_hash() {
     world.apply(put("/a", "v")).unwrap();
     let generation = Arc::clone(&world.state.store.backend().state().active);
     for id in [1, 2] {
-        world.state.members.write().set(Member { id, ..Member::default() }, &generation);
+        world.state.members.write().set(
+            Member {
+                id,
+                ..Member::default()
+            },
+            &generation,
+        );
     }
     let before = hash_state(&world.state.store).unwrap();
-    let raise = |format, members: &[u64]| Command::Format(FormatChange { format, members: members.to_vec() });
+    let raise = |format, members: &[u64]| {
+        Command::Format(FormatChange {
+            format,
+            members: members.to_vec(),
+        })
+    };
 
     world.apply(raise(FORMAT, &[1])).unwrap();
-    assert!(!world.state.tree.records.read().has_table(), "member 2 was added after the proposal");
+    assert!(
+        !world.state.tree.records.read().has_table(),
+        "member 2 was added after the proposal"
+    );
     world.apply(raise(FORMAT, &[1, 2])).unwrap();
     world.reinstall();
-    assert_eq!((world.state.members.read().format(), world.state.tree.records.read().has_table()), (FORMAT, true));
-    assert_eq!((world.revision(), hash_state(&world.state.store).unwrap()), (2, before));
-    assert!(world.try_apply(raise(FORMAT + 1, &[1, 2])).unwrap_err().to_string().contains("use a newer quorate"));
+    assert_eq!(
+        (
+            world.state.members.read().format(),
+            world.state.tree.records.read().has_table()
+        ),
+        (FORMAT, true)
+    );
+    assert_eq!(
+        (world.revision(), hash_state(&world.state.store).unwrap()),
+        (2, before)
+    );
+    assert!(
+        world
+            .try_apply(raise(FORMAT + 1, &[1, 2]))
+            .unwrap_err()
+            .to_string()
+            .contains("use a newer quorate")
+    );
 }
 
 #[test]
 fn directories_count_for_prefix_quotas() {
     let mut world = World::new();
     world.raise_format();
-    world.apply(write(Action::Set, "/q/a/file", false, None)).unwrap();
+    world
+        .apply(write(Action::Set, "/q/a/file", false, None))
+        .unwrap();
     world.set_quota("/q/", 3);
     world.apply(write(Action::Set, "/q/b", true, None)).unwrap();
     let revision = world.revision();
-    assert!(matches!(world.apply(write(Action::Set, "/q/c", true, None)), Err(Refusal::Quota(_))));
+    assert!(matches!(
+        world.apply(write(Action::Set, "/q/c", true, None)),
+        Err(Refusal::Quota(_))
+    ));
     assert_eq!(world.revision(), revision);
-    world.apply(write(Action::Delete, "/q/a", true, None)).unwrap();
-    world.apply(write(Action::Set, "/q/c/d", true, None)).unwrap();
+    world
+        .apply(write(Action::Delete, "/q/a", true, None))
+        .unwrap();
+    world
+        .apply(write(Action::Set, "/q/c/d", true, None))
+        .unwrap();
 }
 
 #[test]
@@ -239,12 +395,23 @@ fn history_of_records_is_limited_and_ends_with_a_compaction() {
     // Each write changes about 60 records.
     let deep = "/d".repeat(60);
     for _ in 0..HISTORY_REVISIONS {
-        world.apply(write(Action::Set, &deep, true, Some(5))).unwrap();
-        world.apply(write(Action::Delete, "/d", true, None)).unwrap();
+        world
+            .apply(write(Action::Set, &deep, true, Some(5)))
+            .unwrap();
+        world
+            .apply(write(Action::Delete, "/d", true, None))
+            .unwrap();
     }
     assert!((CHANGES_MAX..64 * HISTORY_REVISIONS as usize).contains(&world.rows()));
     assert_eq!(world.event(2), Err(()));
-    assert!(world.event(world.revision() - HISTORY_REVISIONS + 2).unwrap().unwrap().previous.is_some());
+    assert!(
+        world
+            .event(world.revision() - HISTORY_REVISIONS + 2)
+            .unwrap()
+            .unwrap()
+            .previous
+            .is_some()
+    );
 
     world.apply(put("k", "v")).unwrap();
     world.apply(compact(world.revision())).unwrap();

@@ -33,7 +33,8 @@ pub struct TreeWrite {
     /// Keeps the value, and causes no event.
     #[prost(bool, tag = "7")]
     pub refresh: bool,
-    /// Milliseconds since 1970. [`Action::Expire`] has an effect only if the node still has this time.
+    /// Milliseconds since 1970. [`Action::Expire`] has an effect only if the node still has this
+    /// time.
     #[prost(uint64, optional, tag = "8")]
     pub expires_millis: Option<u64>,
     /// Empty for no condition.
@@ -54,7 +55,8 @@ impl TreeWrite {
             Action::Advance => auth.check_root(author).map(|()| Scope::ALL),
             action => {
                 let scope = Scope::for_writing(auth, author, &self.path)?;
-                let reveals = self.refresh || matches!(action, Action::CompareAndSwap | Action::CompareAndDelete);
+                let reveals = self.refresh
+                    || matches!(action, Action::CompareAndSwap | Action::CompareAndDelete);
                 if reveals && scope.has_file(&self.path) {
                     auth.check_range(author, &self.path, &Bytes::new())?;
                 }
@@ -88,10 +90,25 @@ pub struct Plan {
 }
 
 /// Plans a write at the revision after that of `tree`.
-pub fn plan(tree: Reader<'_>, write: &TreeWrite) -> Result<Result<Plan, TreeRefusal>, BackendError> {
+pub fn plan(
+    tree: Reader<'_>,
+    write: &TreeWrite,
+) -> Result<Result<Plan, TreeRefusal>, BackendError> {
     let index = tree.view.upper().main + 1;
-    let path = if write.in_order { path::in_order(&write.path, index) } else { write.path.clone() };
-    match (Planner { tree, write, path, index, changes: Vec::new() }).run() {
+    let path = if write.in_order {
+        path::in_order(&write.path, index)
+    } else {
+        write.path.clone()
+    };
+    match (Planner {
+        tree,
+        write,
+        path,
+        index,
+        changes: Vec::new(),
+    })
+    .run()
+    {
         Ok(plan) => Ok(Ok(plan)),
         Err(Failure::Refused(refusal)) => Ok(Err(refusal)),
         Err(Failure::Fault(fault)) => Err(fault),
@@ -131,14 +148,32 @@ impl Planner<'_> {
             Action::Get | Action::Advance => no_event(),
         };
         let is_event = event.action.deletes() || (event.action.stores() && !self.write.refresh);
-        let last = LastWrite { action: event.action.into(), path: self.path, is_directory: event.node.is_directory, is_event };
-        self.changes.push(KeyChange::Put(LAST_WRITE.into(), last.encode_to_vec().into()));
-        Ok(Plan { event, changes: self.changes })
+        let last = LastWrite {
+            action: event.action.into(),
+            path: self.path,
+            is_directory: event.node.is_directory,
+            is_event,
+        };
+        self.changes.push(KeyChange::Put(
+            LAST_WRITE.into(),
+            last.encode_to_vec().into(),
+        ));
+        Ok(Plan {
+            event,
+            changes: self.changes,
+        })
     }
 
     fn set(&mut self) -> Result<Event, Failure> {
-        self.refuse_if(!self.tree.scope.permits(&self.path, self.write.directory), Problem::Denied)?;
-        let previous = if self.write.refresh { Some(self.existing()?) } else { self.tree.node(&self.path)? };
+        self.refuse_if(
+            !self.tree.scope.permits(&self.path, self.write.directory),
+            Problem::Denied,
+        )?;
+        let previous = if self.write.refresh {
+            Some(self.existing()?)
+        } else {
+            self.tree.node(&self.path)?
+        };
         match &previous {
             Some(previous) => {
                 self.refuse_if(self.write.action() == Action::Create, Problem::Exists)?;
@@ -157,7 +192,10 @@ impl Planner<'_> {
         if self.write.action() == Action::CompareAndSwap {
             self.compare(&previous)?;
         }
-        self.refuse_if(previous.is_directory && !self.write.value.is_empty(), Problem::NotFile)?;
+        self.refuse_if(
+            previous.is_directory && !self.write.value.is_empty(),
+            Problem::NotFile,
+        )?;
         self.store(previous.is_directory, Some(previous))
     }
 
@@ -168,20 +206,34 @@ impl Planner<'_> {
         }
         if previous.is_directory && !self.write.recursive {
             self.refuse_if(!self.write.directory, Problem::NotFile)?;
-            self.refuse_if(self.tree.first_below(&self.path)?.is_some(), Problem::NotEmpty)?;
+            self.refuse_if(
+                self.tree.first_below(&self.path)?.is_some(),
+                Problem::NotEmpty,
+            )?;
         }
         Ok(self.remove(previous))
     }
 
     fn expire(&mut self) -> Result<Event, Failure> {
         let recorded = self.tree.expiry(&self.path).map(|expiry| expiry.at_millis);
-        self.refuse_if(recorded != self.write.expires_millis, Problem::CompareFailed)?;
-        let nodes = [self.tree.file(&self.path)?, self.tree.directory(&self.path)?];
-        if let Some(expired) = nodes.into_iter().flatten().find(|node| node.expires_millis.is_some()) {
+        self.refuse_if(
+            recorded != self.write.expires_millis,
+            Problem::CompareFailed,
+        )?;
+        let nodes = [
+            self.tree.file(&self.path)?,
+            self.tree.directory(&self.path)?,
+        ];
+        if let Some(expired) = nodes
+            .into_iter()
+            .flatten()
+            .find(|node| node.expires_millis.is_some())
+        {
             return Ok(self.remove(expired));
         }
         // A v3 client has replaced or deleted the file.
-        self.changes.push(KeyChange::Delete(path::concat(EXPIRY, &self.path)));
+        self.changes
+            .push(KeyChange::Delete(path::concat(EXPIRY, &self.path)));
         Ok(no_event())
     }
 
@@ -194,7 +246,11 @@ impl Planner<'_> {
 
     fn compare(&self, node: &Node) -> Result<(), Failure> {
         self.refuse_if(node.is_directory, Problem::NotFile)?;
-        let TreeWrite { previous_value, previous_index, .. } = self.write;
+        let TreeWrite {
+            previous_value,
+            previous_index,
+            ..
+        } = self.write;
         let value = node.value.as_deref().unwrap_or_default();
         let mut failed = Vec::new();
         if !previous_value.is_empty() && previous_value != value {
@@ -203,17 +259,28 @@ impl Planner<'_> {
         if *previous_index != 0 && *previous_index != node.modified.cast_unsigned() {
             failed.push(format!("[{previous_index} != {}]", node.modified).into_bytes());
         }
-        if failed.is_empty() { Ok(()) } else { Err(Failure::Refused(Problem::CompareFailed.at(&failed.join(&b' ')))) }
+        if failed.is_empty() {
+            Ok(())
+        } else {
+            Err(Failure::Refused(
+                Problem::CompareFailed.at(&failed.join(&b' ')),
+            ))
+        }
     }
 
     /// Adds the missing records of parents. Parents that the user may not write are only implied.
     fn make_parents(&mut self) -> Result<(), Failure> {
         for parent in path::parents(&self.path) {
-            if self.tree.scope.has_directory(&parent) && self.tree.directory_created(&parent).is_none() {
+            if self.tree.scope.has_directory(&parent)
+                && self.tree.directory_created(&parent).is_none()
+            {
                 if self.tree.file(&parent)?.is_some() {
                     return Err(Failure::Refused(Problem::NotDirectory.at(&parent)));
                 }
-                self.changes.push(KeyChange::Put(path::concat(DIRECTORY, &parent), Bytes::new()));
+                self.changes.push(KeyChange::Put(
+                    path::concat(DIRECTORY, &parent),
+                    Bytes::new(),
+                ));
             }
         }
         Ok(())
@@ -222,55 +289,112 @@ impl Planner<'_> {
     fn store(&mut self, is_directory: bool, previous: Option<Node>) -> Result<Event, Failure> {
         let expires_millis = self.write.expires_millis;
         if !self.tree.scope.permits(&self.path, !is_directory) {
-            // A node of the other kind may have this path. The user must not hide it or replace its TTL.
-            let all = Reader { scope: Scope::ALL, ..self.tree };
-            let other = if is_directory { all.file(&self.path)? } else { all.directory(&self.path)? };
-            self.refuse_if(other.is_some() && (previous.is_none() || expires_millis.is_some()), Problem::Denied)?;
+            // A node of the other kind may have this path. The user must not hide it or replace its
+            // TTL.
+            let all = Reader {
+                scope: Scope::ALL,
+                ..self.tree
+            };
+            let other = if is_directory {
+                all.file(&self.path)?
+            } else {
+                all.directory(&self.path)?
+            };
+            self.refuse_if(
+                other.is_some() && (previous.is_none() || expires_millis.is_some()),
+                Problem::Denied,
+            )?;
         }
-        let mut node = Node { is_directory, expires_millis, ..Node::directory(self.path.clone(), self.index) };
+        let mut node = Node {
+            is_directory,
+            expires_millis,
+            ..Node::directory(self.path.clone(), self.index)
+        };
         if !is_directory {
-            let kept = previous.as_ref().filter(|_| self.write.refresh).and_then(|previous| previous.value.clone());
-            let value = node.value.insert(kept.unwrap_or_else(|| self.write.value.clone()));
-            self.changes.push(KeyChange::Put(self.path.clone(), value.clone()));
-            node.created = previous.as_ref().map_or(self.index, |previous| previous.created);
+            let kept = previous
+                .as_ref()
+                .filter(|_| self.write.refresh)
+                .and_then(|previous| previous.value.clone());
+            let value = node
+                .value
+                .insert(kept.unwrap_or_else(|| self.write.value.clone()));
+            self.changes
+                .push(KeyChange::Put(self.path.clone(), value.clone()));
+            node.created = previous
+                .as_ref()
+                .map_or(self.index, |previous| previous.created);
         } else if let Some(created) = self.tree.directory_created(&self.path) {
             node.created = created;
         } else {
-            self.changes.push(KeyChange::Put(path::concat(DIRECTORY, &self.path), Bytes::new()));
+            self.changes.push(KeyChange::Put(
+                path::concat(DIRECTORY, &self.path),
+                Bytes::new(),
+            ));
         }
         // A directory keeps its index. Only the event shows the new one.
-        let modified = if is_directory { node.created } else { node.modified };
+        let modified = if is_directory {
+            node.created
+        } else {
+            node.modified
+        };
         let key = path::concat(EXPIRY, &self.path);
         match expires_millis {
-            Some(at_millis) => self.changes.push(KeyChange::Put(key, Expiry { at_millis, modified }.encode_to_vec().into())),
+            Some(at_millis) => self.changes.push(KeyChange::Put(
+                key,
+                Expiry {
+                    at_millis,
+                    modified,
+                }
+                .encode_to_vec()
+                .into(),
+            )),
             None => self.remove_expiry(previous.as_ref()),
         }
-        Ok(Event { action: self.write.action(), node, previous })
+        Ok(Event {
+            action: self.write.action(),
+            node,
+            previous,
+        })
     }
 
     fn remove(&mut self, previous: Node) -> Event {
         if previous.is_directory {
-            let contents = [b"", DIRECTORY, EXPIRY].map(|prefix| KeyChange::DeleteBelow(path::concat(prefix, &self.path)));
+            let contents = [b"", DIRECTORY, EXPIRY]
+                .map(|prefix| KeyChange::DeleteBelow(path::concat(prefix, &self.path)));
             self.changes.extend(contents);
-            self.changes.push(KeyChange::Delete(path::concat(DIRECTORY, &self.path)));
+            self.changes
+                .push(KeyChange::Delete(path::concat(DIRECTORY, &self.path)));
         } else {
             self.changes.push(KeyChange::Delete(self.path.clone()));
         }
         self.remove_expiry(Some(&previous));
-        Event { action: self.write.action(), node: previous.deleted(self.index), previous: Some(previous) }
+        Event {
+            action: self.write.action(),
+            node: previous.deleted(self.index),
+            previous: Some(previous),
+        }
     }
 
     fn remove_expiry(&mut self, node: Option<&Node>) {
         if node.is_some_and(|node| node.expires_millis.is_some()) {
-            self.changes.push(KeyChange::Delete(path::concat(EXPIRY, &self.path)));
+            self.changes
+                .push(KeyChange::Delete(path::concat(EXPIRY, &self.path)));
         }
     }
 
     fn refuse_if(&self, condition: bool, problem: Problem) -> Result<(), Failure> {
-        if condition { Err(Failure::Refused(problem.at(&self.path))) } else { Ok(()) }
+        if condition {
+            Err(Failure::Refused(problem.at(&self.path)))
+        } else {
+            Ok(())
+        }
     }
 }
 
 fn no_event() -> Event {
-    Event { action: Action::Advance, node: Node::default(), previous: None }
+    Event {
+        action: Action::Advance,
+        node: Node::default(),
+        previous: None,
+    }
 }

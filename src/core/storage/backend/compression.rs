@@ -29,9 +29,11 @@ use super::{BackendError, Batch, DurableRead, Result, Table};
 
 const HEADER_BYTES: usize = 6;
 const TRAILER_BYTES: usize = 5;
-/// This level leaves literal bytes as they are. Decoding them would take a third of the time of a read.
+/// This level leaves literal bytes as they are. Decoding them would take a third of the time of a
+/// read.
 const LEVEL: i32 = -1;
-/// Shorter records stay plain. Compressing them would take a tenth of the CPU time of a put, and save few bytes.
+/// Shorter records stay plain. Compressing them would take a tenth of the CPU time of a put, and
+/// save few bytes.
 const RECORD_BYTES_MIN: usize = 512;
 /// A compressed record is padded to at least its plain length divided by this number. So the space
 /// quota also limits the size of backups, and the work of reading everything.
@@ -57,7 +59,11 @@ pub fn unpacked_len(stored: &[u8]) -> usize {
 ///
 /// # Errors
 /// [`BackendError::Damaged`] if the record or its dictionary is damaged.
-pub fn unpack_record<'a>(disk: &dyn DurableRead, key: &[u8], stored: &'a [u8]) -> Result<Cow<'a, [u8]>> {
+pub fn unpack_record<'a>(
+    disk: &dyn DurableRead,
+    key: &[u8],
+    stored: &'a [u8],
+) -> Result<Cow<'a, [u8]>> {
     if split_header(stored).is_none() {
         return Ok(Cow::Borrowed(stored));
     }
@@ -66,7 +72,12 @@ pub fn unpack_record<'a>(disk: &dyn DurableRead, key: &[u8], stored: &'a [u8]) -
 }
 
 /// Like [`unpack_record`], but appends the plain form to `out`.
-pub fn unpack_record_to(disk: &dyn DurableRead, key: &[u8], stored: &[u8], out: &mut Vec<u8>) -> Result<()> {
+pub fn unpack_record_to(
+    disk: &dyn DurableRead,
+    key: &[u8],
+    stored: &[u8],
+    out: &mut Vec<u8>,
+) -> Result<()> {
     thread_local!(static CONTEXT: RefCell<DCtx<'static>> = RefCell::new(DCtx::create()));
     let Some((number, length, padded)) = split_header(stored) else {
         out.extend_from_slice(stored);
@@ -77,58 +88,103 @@ pub fn unpack_record_to(disk: &dyn DurableRead, key: &[u8], stored: &[u8], out: 
     let (position, mut end) = (out.len() as u64, io::Cursor::new(out));
     end.set_position(position);
     let unpacked = find_frame_compressed_size(padded).and_then(|frame| {
-        CONTEXT.with_borrow_mut(|context| context.decompress_using_ddict(&mut end, &padded[..frame], dictionary))
+        CONTEXT.with_borrow_mut(|context| {
+            context.decompress_using_ddict(&mut end, &padded[..frame], dictionary)
+        })
     });
-    if unpacked == Ok(length) { Ok(()) } else { Err(BackendError::Damaged { table: Table::Record.name(), key: key.to_vec() }) }
+    if unpacked == Ok(length) {
+        Ok(())
+    } else {
+        Err(BackendError::Damaged {
+            table: Table::Record.name(),
+            key: key.to_vec(),
+        })
+    }
 }
 
 /// Continues a CRC-32C with the plain form of a stored record. Fails like [`unpack_record`].
-pub fn append_record_crc(crc: u32, disk: &dyn DurableRead, key: &[u8], stored: &[u8]) -> Result<u32> {
+pub fn append_record_crc(
+    crc: u32,
+    disk: &dyn DurableRead,
+    key: &[u8],
+    stored: &[u8],
+) -> Result<u32> {
     if let Some((_, length, padded)) = split_header(stored)
-        && let Some(&[ref own @ .., 1]) =
-            find_frame_compressed_size(padded).ok().and_then(|frame| padded[frame..].last_chunk::<TRAILER_BYTES>())
+        && let Some(&[ref own @ .., 1]) = find_frame_compressed_size(padded)
+            .ok()
+            .and_then(|frame| padded[frame..].last_chunk::<TRAILER_BYTES>())
     {
         return Ok(shift_crc(crc, length as u32) ^ u32::from_le_bytes(*own));
     }
-    Ok(crc32c::crc32c_append(crc, &unpack_record(disk, key, stored)?))
+    Ok(crc32c::crc32c_append(
+        crc,
+        &unpack_record(disk, key, stored)?,
+    ))
 }
 
 /// Returns what the CRC of some data contributes to the CRC of that data with `bytes` more bytes.
 ///
-/// That is its product with x^(8 * bytes). `crc32c::crc32c_combine` would compute that power anew for each call.
+/// That is its product with x^(8 * bytes). `crc32c::crc32c_combine` would compute that power anew
+/// for each call.
 fn shift_crc(crc: u32, bytes: u32) -> u32 {
     const POLYNOMIAL: u32 = 0x82f6_3b78;
     /// Multiplies two polynomials. Their highest bit stands for x^0.
     fn multiply(a: u32, b: u32) -> u32 {
-        (0..32).fold(0, |product, bit| ((product >> 1) ^ ((product & 1) * POLYNOMIAL)) ^ ((a >> bit & 1) * b))
+        (0..32).fold(0, |product, bit| {
+            ((product >> 1) ^ ((product & 1) * POLYNOMIAL)) ^ ((a >> bit & 1) * b)
+        })
     }
     /// The powers for each value of each byte of `bytes`.
     static POWERS: LazyLock<Vec<Vec<u32>>> = LazyLock::new(|| {
-        let powers = |step: u32| std::iter::successors(Some(1 << 31), |power| Some(multiply(*power, step))).take(257).collect();
-        std::iter::successors(Some(powers(1 << 23)), |lower: &Vec<u32>| Some(powers(lower[256]))).take(4).collect()
+        let powers = |step: u32| {
+            std::iter::successors(Some(1 << 31), |power| Some(multiply(*power, step)))
+                .take(257)
+                .collect()
+        };
+        std::iter::successors(Some(powers(1 << 23)), |lower: &Vec<u32>| {
+            Some(powers(lower[256]))
+        })
+        .take(4)
+        .collect()
     });
-    let digits = bytes.to_le_bytes().into_iter().zip(&*POWERS).filter(|(digit, _)| *digit > 0);
-    digits.fold(crc, |crc, (digit, powers)| multiply(crc, powers[usize::from(digit)]))
+    let digits = bytes
+        .to_le_bytes()
+        .into_iter()
+        .zip(&*POWERS)
+        .filter(|(digit, _)| *digit > 0);
+    digits.fold(crc, |crc, (digit, powers)| {
+        multiply(crc, powers[usize::from(digit)])
+    })
 }
 
 fn split_header(stored: &[u8]) -> Option<(u8, usize, &[u8])> {
-    let (&[0, number, ref length @ ..], rest) = stored.split_first_chunk::<HEADER_BYTES>()? else { return None };
+    let (&[0, number, ref length @ ..], rest) = stored.split_first_chunk::<HEADER_BYTES>()? else {
+        return None;
+    };
     Some((number, u32::from_le_bytes(*length) as usize, rest))
 }
 
 fn dictionary(disk: &dyn DurableRead, number: u8) -> Result<&DDict<'static>> {
-    let slots = disk.dictionaries().0.get_or_init(|| (0..=u8::MAX).map(|_| OnceLock::new()).collect());
+    let slots = disk
+        .dictionaries()
+        .0
+        .get_or_init(|| (0..=u8::MAX).map(|_| OnceLock::new()).collect());
     let slot = &slots[usize::from(number)];
     if let Some(prepared) = slot.get() {
         return Ok(prepared);
     }
-    let prepared =
-        disk.get(Table::Dictionary, &[number])?.and_then(DDict::try_create).ok_or_else(|| damaged_dictionary(&[number]))?;
+    let prepared = disk
+        .get(Table::Dictionary, &[number])?
+        .and_then(DDict::try_create)
+        .ok_or_else(|| damaged_dictionary(&[number]))?;
     Ok(slot.get_or_init(|| prepared))
 }
 
 fn damaged_dictionary(key: &[u8]) -> BackendError {
-    BackendError::Damaged { table: Table::Dictionary.name(), key: key.to_vec() }
+    BackendError::Damaged {
+        table: Table::Dictionary.name(),
+        key: key.to_vec(),
+    }
 }
 
 /// Compresses the records for one store, and trains a new dictionary when the data changes.
@@ -158,7 +214,8 @@ struct Drift {
 }
 
 impl Drift {
-    /// Adds a record, and returns whether the last [`TRAINING_BYTES`] needed a quarter more space than earlier ones.
+    /// Adds a record, and returns whether the last [`TRAINING_BYTES`] needed a quarter more space
+    /// than earlier ones.
     fn has_worsened(&mut self, plain_bytes: usize, stored_bytes: usize) -> bool {
         self.plain_bytes += plain_bytes;
         self.stored_bytes += stored_bytes;
@@ -168,7 +225,10 @@ impl Drift {
         let ratio = self.stored_bytes as f64 / self.plain_bytes as f64;
         let best = self.best_ratio.unwrap_or(ratio);
         let has_worsened = ratio > best * 1.25;
-        *self = Self { best_ratio: Some(if has_worsened { ratio } else { best.min(ratio) }), ..Self::default() };
+        *self = Self {
+            best_ratio: Some(if has_worsened { ratio } else { best.min(ratio) }),
+            ..Self::default()
+        };
         has_worsened
     }
 }
@@ -176,9 +236,13 @@ impl Drift {
 impl Compressor {
     /// Returns a compressor that samples each record again as soon as the data changes.
     ///
-    /// A server does so at each start. An import has the records of many starts, and must fit the same quota.
+    /// A server does so at each start. An import has the records of many starts, and must fit the
+    /// same quota.
     pub fn for_import() -> Self {
-        Self { drift: Some(Drift::default()), ..Self::default() }
+        Self {
+            drift: Some(Drift::default()),
+            ..Self::default()
+        }
     }
 
     /// Loads the newest dictionary of `disk`. Call it before a commit, unless this compressor has
@@ -187,9 +251,13 @@ impl Compressor {
         match disk.last(Table::Dictionary)? {
             None => self.newest = None,
             Some((key, stored))
-                if self.newest.as_ref().is_some_and(|newest| key == [newest.number] && newest.dictionary == stored) => {}
+                if self.newest.as_ref().is_some_and(|newest| {
+                    key == [newest.number] && newest.dictionary == stored
+                }) => {}
             Some((key, stored)) => {
-                self.newest = Some(Encoder::new(key[0], stored.to_vec()).map_err(|_| damaged_dictionary(key))?);
+                self.newest = Some(
+                    Encoder::new(key[0], stored.to_vec()).map_err(|_| damaged_dictionary(key))?,
+                );
             }
         }
         Ok(())
@@ -197,13 +265,25 @@ impl Compressor {
 
     /// Returns a batch that compresses appended records.
     pub fn wrap<'a>(&'a mut self, batch: &'a mut dyn Batch) -> impl Batch + 'a {
-        CompressingBatch { compressor: self, batch }
+        CompressingBatch {
+            compressor: self,
+            batch,
+        }
     }
 
-    /// Notes how well a record was compressed. Half of the numbers of dictionaries are left to the server.
+    /// Notes how well a record was compressed. Half of the numbers of dictionaries are left to the
+    /// server.
     fn observe(&mut self, plain_bytes: usize, stored_bytes: usize) {
-        let has_numbers = self.newest.as_ref().is_none_or(|newest| newest.number < u8::MAX / 2);
-        if has_numbers && self.drift.as_mut().is_some_and(|drift| drift.has_worsened(plain_bytes, stored_bytes)) {
+        let has_numbers = self
+            .newest
+            .as_ref()
+            .is_none_or(|newest| newest.number < u8::MAX / 2);
+        if has_numbers
+            && self
+                .drift
+                .as_mut()
+                .is_some_and(|drift| drift.has_worsened(plain_bytes, stored_bytes))
+        {
             self.samples.clear();
             self.sample_bytes = 0;
             self.sample_interval = 0;
@@ -213,7 +293,8 @@ impl Compressor {
     /// Collects samples. Returns the new encoder if they lead to a better dictionary.
     fn learn(&mut self, record: &[u8]) -> Option<&Encoder> {
         if self.newest.is_none() && record.len() > SAMPLE_BYTES {
-            // A large record needs no training, and must not wait for the samples of its neighbours.
+            // A large record needs no training, and must not wait for the samples of its
+            // neighbours.
             let mut blank = Encoder::new(0, BLANK_DICTIONARY.to_vec()).ok()?;
             if blank.pack(record).is_some() {
                 return Some(self.newest.insert(blank));
@@ -236,23 +317,34 @@ impl Compressor {
 
     /// Trains a dictionary. Returns it if it beats the newest one by a tenth, on unseen samples.
     fn train(&mut self, samples: &[Vec<u8>]) -> Option<Encoder> {
-        let number = self.newest.as_ref().map_or(Some(0), |newest| newest.number.checked_add(1))?;
+        let number = self
+            .newest
+            .as_ref()
+            .map_or(Some(0), |newest| newest.number.checked_add(1))?;
         let (training, test) = samples.split_at(samples.len() / 8 * 7);
         // This quick test avoids an expensive training on random or encrypted values. They do not
         // make sampling rarer, so the records after them get a dictionary as soon as without them.
         let joined = test.concat();
-        bulk::compress(&joined, LEVEL).ok().filter(|packed| packed.len() < joined.len() / 10 * 9)?;
+        bulk::compress(&joined, LEVEL)
+            .ok()
+            .filter(|packed| packed.len() < joined.len() / 10 * 9)?;
         self.sample_interval = (4 * self.sample_interval + 1).min(SAMPLE_INTERVAL_MAX);
-        let ratio_of = |encoder: &mut Encoder| encoder.stored_bytes(test) as f64 / joined.len() as f64;
+        let ratio_of =
+            |encoder: &mut Encoder| encoder.stored_bytes(test) as f64 / joined.len() as f64;
         let before = self.newest.as_mut().map_or(1.0, ratio_of);
-        // A training takes 100 ms. While samples are frequent, it is skipped if the dictionary still helps as much.
+        // A training takes 100 ms. While samples are frequent, it is skipped if the dictionary
+        // still helps as much.
         let without = ratio_of(&mut Encoder::new(0, BLANK_DICTIONARY.to_vec()).ok()?);
         let is_as_good = before < without * 0.75 && (before - self.ratio).abs() < self.ratio / 5.0;
         if is_as_good && self.sample_interval < SAMPLE_INTERVAL_MAX {
             return None;
         }
         // Training fails on samples from which nothing can be learned.
-        let mut trained = Encoder::new(number, zstd::dict::from_samples(training, DICTIONARY_BYTES).ok()?).ok()?;
+        let mut trained = Encoder::new(
+            number,
+            zstd::dict::from_samples(training, DICTIONARY_BYTES).ok()?,
+        )
+        .ok()?;
         self.ratio = ratio_of(&mut trained);
         (self.ratio < before * 0.9).then_some(trained)
     }
@@ -280,7 +372,11 @@ pub(super) struct Retraining {
 
 impl Retraining {
     /// Reads about `bytes_max` bytes of records. Returns the dictionaries after the last record.
-    pub(super) fn step(&mut self, source: &dyn DurableRead, bytes_max: usize) -> Result<Option<Recompressor>> {
+    pub(super) fn step(
+        &mut self,
+        source: &dyn DurableRead,
+        bytes_max: usize,
+    ) -> Result<Option<Recompressor>> {
         let mut bytes = 0;
         for row in source.scan(Table::Record, &self.next)? {
             let (key, stored) = row?;
@@ -289,18 +385,25 @@ impl Retraining {
                 return Ok(None);
             }
             bytes += stored.len();
-            let Some((number, ..)) = split_header(stored) else { continue };
+            let Some((number, ..)) = split_header(stored) else {
+                continue;
+            };
             if let Some(complete) = self.samples.take_if(|samples| samples.number != number) {
                 bytes += complete.bytes;
                 self.trained.encoders.push(complete.train()?);
             }
-            let samples = self.samples.get_or_insert_with(|| SpreadSamples { number, ..SpreadSamples::default() });
+            let samples = self.samples.get_or_insert_with(|| SpreadSamples {
+                number,
+                ..SpreadSamples::default()
+            });
             let zero_bits = crc32c::crc32c(key).trailing_zeros();
             if zero_bits >= samples.zero_bits {
                 samples.add(zero_bits, sample_of(&unpack_record(source, key, stored)?));
             }
         }
-        self.trained.encoders.extend(self.samples.take().map(SpreadSamples::train).transpose()?);
+        self.trained
+            .encoders
+            .extend(self.samples.take().map(SpreadSamples::train).transpose()?);
         Ok(Some(std::mem::take(&mut self.trained)))
     }
 }
@@ -322,22 +425,29 @@ impl SpreadSamples {
         self.samples.push((zero_bits, sample));
         while self.bytes > 2 * TRAINING_BYTES {
             self.zero_bits += 1;
-            self.samples.retain(|(zero_bits, _)| *zero_bits >= self.zero_bits);
+            self.samples
+                .retain(|(zero_bits, _)| *zero_bits >= self.zero_bits);
             self.bytes = self.samples.iter().map(|(_, sample)| sample.len()).sum();
         }
     }
 
     fn train(self) -> Result<Encoder> {
         let samples: Vec<_> = self.samples.into_iter().map(|(_, sample)| sample).collect();
-        let trained = (samples.len() >= SAMPLES_MIN).then(|| zstd::dict::from_samples(&samples, DICTIONARY_BYTES).ok()).flatten();
+        let trained = (samples.len() >= SAMPLES_MIN)
+            .then(|| zstd::dict::from_samples(&samples, DICTIONARY_BYTES).ok())
+            .flatten();
         // If nothing can be learned, large records must still be compressed, or the copy would be
         // many times as large as its source.
-        Encoder::new(self.number, trained.unwrap_or_else(|| BLANK_DICTIONARY.to_vec()))
-            .map_err(|_| damaged_dictionary(&[self.number]))
+        Encoder::new(
+            self.number,
+            trained.unwrap_or_else(|| BLANK_DICTIONARY.to_vec()),
+        )
+        .map_err(|_| damaged_dictionary(&[self.number]))
     }
 }
 
-/// Compresses the records of a copy, which must come in their order, with the retrained dictionaries.
+/// Compresses the records of a copy, which must come in their order, with the retrained
+/// dictionaries.
 #[derive(Default)]
 pub(super) struct Recompressor {
     encoders: Vec<Encoder>,
@@ -348,14 +458,22 @@ pub(super) struct Recompressor {
 impl Recompressor {
     pub(super) fn write_dictionaries(&self, batch: &mut dyn Batch) -> Result<()> {
         // If a number occurs twice, its first dictionary is the one that `pack` finds.
-        self.encoders.iter().rev().try_for_each(|encoder| encoder.write_dictionary(batch))
+        self.encoders
+            .iter()
+            .rev()
+            .try_for_each(|encoder| encoder.write_dictionary(batch))
     }
 
-    /// Compresses a plain `record` with the successor of the dictionary that its `stored` form uses.
-    /// Without one, it takes the dictionary of the record before. `None` if it is to stay plain.
+    /// Compresses a plain `record` with the successor of the dictionary that its `stored` form
+    /// uses. Without one, it takes the dictionary of the record before. `None` if it is to stay
+    /// plain.
     pub(super) fn pack(&mut self, stored: &[u8], record: &[u8]) -> Option<Vec<u8>> {
         if let Some((number, ..)) = split_header(stored) {
-            self.current = self.encoders.iter().position(|encoder| encoder.number == number).unwrap_or(self.current);
+            self.current = self
+                .encoders
+                .iter()
+                .position(|encoder| encoder.number == number)
+                .unwrap_or(self.current);
         }
         self.encoders.get_mut(self.current)?.pack(record)
     }
@@ -372,7 +490,11 @@ impl Encoder {
     fn new(number: u8, dictionary: Vec<u8>) -> io::Result<Self> {
         let mut context = bulk::Compressor::with_dictionary(LEVEL, &dictionary)?;
         context.set_parameter(CParameter::DictIdFlag(false))?;
-        Ok(Self { number, dictionary, context })
+        Ok(Self {
+            number,
+            dictionary,
+            context,
+        })
     }
 
     /// Writes the dictionary, which must be committed with its first record or before it.
@@ -385,16 +507,36 @@ impl Encoder {
         if record.len() < RECORD_BYTES_MIN {
             return None;
         }
-        let frame = self.context.compress(record).ok().filter(|frame| is_worth_it(HEADER_BYTES + frame.len(), record.len()))?;
-        let mut packed = [&[0, self.number][..], &u32::try_from(record.len()).ok()?.to_le_bytes(), &frame].concat();
-        packed.resize(packed.len().max(record.len().div_ceil(RATIO_MAX) - TRAILER_BYTES), 0);
+        let frame = self
+            .context
+            .compress(record)
+            .ok()
+            .filter(|frame| is_worth_it(HEADER_BYTES + frame.len(), record.len()))?;
+        let mut packed = [
+            &[0, self.number][..],
+            &u32::try_from(record.len()).ok()?.to_le_bytes(),
+            &frame,
+        ]
+        .concat();
+        packed.resize(
+            packed
+                .len()
+                .max(record.len().div_ceil(RATIO_MAX) - TRAILER_BYTES),
+            0,
+        );
         packed.extend(crc32c::crc32c(record).to_le_bytes());
         packed.push(1);
         Some(packed)
     }
 
     fn stored_bytes(&mut self, records: &[Vec<u8>]) -> usize {
-        records.iter().map(|record| self.pack(record).map_or(record.len(), |packed| packed.len())).sum()
+        records
+            .iter()
+            .map(|record| {
+                self.pack(record)
+                    .map_or(record.len(), |packed| packed.len())
+            })
+            .sum()
     }
 }
 
@@ -419,7 +561,11 @@ impl Batch for CompressingBatch<'_> {
         if let Some(new) = self.compressor.learn(value) {
             new.write_dictionary(self.batch)?;
         }
-        let packed = self.compressor.newest.as_mut().and_then(|encoder| encoder.pack(value));
+        let packed = self
+            .compressor
+            .newest
+            .as_mut()
+            .and_then(|encoder| encoder.pack(value));
         let stored = packed.as_deref().unwrap_or(value);
         self.compressor.observe(value.len(), stored.len());
         self.batch.append(table, key, stored)
@@ -459,21 +605,47 @@ mod tests {
     fn large_record_is_compressed_among_many_random_ones() {
         let mut records = records(1, 1);
         records.push(vec![10; 100_000]);
-        assert!(write(&mut Compressor::default(), &MemoryStore::default(), 0, &records) < 10_000);
+        assert!(
+            write(
+                &mut Compressor::default(),
+                &MemoryStore::default(),
+                0,
+                &records
+            ) < 10_000
+        );
     }
 
-    /// Appends the records, checks that they read back, and returns the stored size of the last one.
-    fn write(compressor: &mut Compressor, store: &MemoryStore, first: u32, records: &[Vec<u8>]) -> usize {
+    /// Appends the records, checks that they read back, and returns the stored size of the last
+    /// one.
+    fn write(
+        compressor: &mut Compressor,
+        store: &MemoryStore,
+        first: u32,
+        records: &[Vec<u8>],
+    ) -> usize {
         compressor.prepare(&*store.read().unwrap()).unwrap();
         let rows = || (first..).map(u32::to_be_bytes).zip(records);
         store
-            .commit(&mut |batch| rows().try_for_each(|(key, record)| compressor.wrap(batch).append(Table::Record, &key, record)))
+            .commit(&mut |batch| {
+                rows().try_for_each(|(key, record)| {
+                    compressor.wrap(batch).append(Table::Record, &key, record)
+                })
+            })
             .unwrap();
         let disk = store.read().unwrap();
         for (key, record) in rows() {
             let stored = disk.get(Table::Record, &key).unwrap().unwrap();
-            assert_eq!(append_record_crc(7, &*disk, &key, stored).unwrap(), crc32c::crc32c_append(7, record));
-            assert_eq!((unpacked_len(stored), &*unpack_record(&*disk, &key, stored).unwrap()), (record.len(), &record[..]));
+            assert_eq!(
+                append_record_crc(7, &*disk, &key, stored).unwrap(),
+                crc32c::crc32c_append(7, record)
+            );
+            assert_eq!(
+                (
+                    unpacked_len(stored),
+                    &*unpack_record(&*disk, &key, stored).unwrap()
+                ),
+                (record.len(), &record[..])
+            );
         }
         disk.last(Table::Record).unwrap().unwrap().1.len()
     }
@@ -484,9 +656,15 @@ mod tests {
         assert!(write(&mut compressor, &store, 0, &records(1, 900)) < 150);
         let earlier = store.clone();
         assert!(write(&mut compressor, &store, 2000, &records(2, 900)) < 150);
-        assert_eq!(write(&mut compressor, &store, 4000, &[vec![10; 16_000]]), 16_000 / RATIO_MAX);
+        assert_eq!(
+            write(&mut compressor, &store, 4000, &[vec![10; 16_000]]),
+            16_000 / RATIO_MAX
+        );
         // As after a received snapshot, which lacks the second dictionary.
-        assert_eq!(write(&mut compressor, &earlier, 2000, &records(2, 900)[..1]), 1000);
+        assert_eq!(
+            write(&mut compressor, &earlier, 2000, &records(2, 900)[..1]),
+            1000
+        );
     }
 
     #[test]
@@ -495,13 +673,20 @@ mod tests {
         let mut compressor = Compressor::for_import();
         for kind in 0..4 {
             let of_kind = [records(kind, 900), records(kind, 900), records(kind, 900)].concat();
-            assert!(write(&mut compressor, &store, 5000 * kind as u32, &of_kind) < 150, "kind {kind}");
+            assert!(
+                write(&mut compressor, &store, 5000 * kind as u32, &of_kind) < 150,
+                "kind {kind}"
+            );
         }
     }
 
     #[test]
     fn unchanged_data_is_trained_on_only_at_the_longest_interval() {
-        let (store, mut compressor, samples) = (MemoryStore::default(), Compressor::default(), records(1, 900));
+        let (store, mut compressor, samples) = (
+            MemoryStore::default(),
+            Compressor::default(),
+            records(1, 900),
+        );
         write(&mut compressor, &store, 0, &samples);
         for (interval, is_trained) in [(1, false), (SAMPLE_INTERVAL_MAX, true)] {
             // Only a training would replace this value.
@@ -515,21 +700,33 @@ mod tests {
     #[test]
     fn useless_dictionary_is_replaced_although_the_ratio_is_the_same() {
         let (mut compressor, mut padded) = (Compressor::default(), records(2, 900));
-        write(&mut compressor, &MemoryStore::default(), 0, &records(1, 750));
-        padded.iter_mut().for_each(|record| record[250..].fill(b' '));
+        write(
+            &mut compressor,
+            &MemoryStore::default(),
+            0,
+            &records(1, 750),
+        );
+        padded
+            .iter_mut()
+            .for_each(|record| record[250..].fill(b' '));
         assert!(compressor.train(&padded).is_some());
     }
 
     /// Returns the bytes of all records and dictionaries.
     fn stored(store: &dyn Durable) -> Vec<u8> {
         let disk = store.read().unwrap();
-        let rows = [Table::Record, Table::Dictionary].into_iter().flat_map(|table| disk.scan(table, &[]).unwrap());
+        let rows = [Table::Record, Table::Dictionary]
+            .into_iter()
+            .flat_map(|table| disk.scan(table, &[]).unwrap());
         rows.flat_map(|row| row.unwrap().1).copied().collect()
     }
 
     /// Returns records that share nothing.
     fn random_records(count: usize) -> Vec<Vec<u8>> {
-        (100..).flat_map(|seed| records(seed, 1)).take(count).collect()
+        (100..)
+            .flat_map(|seed| records(seed, 1))
+            .take(count)
+            .collect()
     }
 
     #[test]
@@ -538,9 +735,16 @@ mod tests {
         let random = random_records(6000);
         let mixed = |alike_run, random_run| -> Vec<_> {
             let runs = alike.chunks(alike_run).zip(random.chunks(random_run));
-            runs.flat_map(|(alike, random)| [alike, random].concat()).collect()
+            runs.flat_map(|(alike, random)| [alike, random].concat())
+                .collect()
         };
-        let sizes = [[&alike[..], &random].concat(), [&random[..], &alike].concat(), mixed(3, 6), mixed(1, 2)].map(|records| {
+        let sizes = [
+            [&alike[..], &random].concat(),
+            [&random[..], &alike].concat(),
+            mixed(3, 6),
+            mixed(1, 2),
+        ]
+        .map(|records| {
             let store = MemoryStore::default();
             write(&mut Compressor::default(), &store, 0, &records);
             stored(&store).len()
@@ -551,27 +755,46 @@ mod tests {
 
     /// Deletes the first records, and returns a copy whose other records were checked.
     fn copy_without(store: &MemoryStore, deleted: u32, kept: &[Vec<u8>]) -> Arc<dyn Durable> {
-        store.commit(&mut |batch| (0..deleted).try_for_each(|key| batch.delete(Table::Record, &key.to_be_bytes()))).unwrap();
+        store
+            .commit(&mut |batch| {
+                (0..deleted).try_for_each(|key| batch.delete(Table::Record, &key.to_be_bytes()))
+            })
+            .unwrap();
         let mut copy = StoreCopy::new(Arc::new(MemoryStore::default()));
         while !copy.step(&*store.read().unwrap(), 100_000).unwrap() {}
         let target = copy.into_target();
         let disk = target.read().unwrap();
         let rows = disk.scan(Table::Record, &[]).unwrap().map(Result::unwrap);
-        assert!(rows.map(|(key, stored)| unpack_record(&*disk, key, stored).unwrap()).eq(kept.iter().map(Vec::as_slice)));
+        assert!(
+            rows.map(|(key, stored)| unpack_record(&*disk, key, stored).unwrap())
+                .eq(kept.iter().map(Vec::as_slice))
+        );
         target
     }
 
     #[test]
     fn copy_has_nothing_of_deleted_records_and_is_as_small_as_its_source() {
         let (store, mut compressor) = (MemoryStore::default(), Compressor::default());
-        let (deleted, kept) = (records(1, 900), [records(2, 900), records(3, 900), records(3, 900)].concat());
+        let (deleted, kept) = (
+            records(1, 900),
+            [records(2, 900), records(3, 900), records(3, 900)].concat(),
+        );
         write(&mut compressor, &store, 0, &deleted);
         write(&mut compressor, &store, 1500, &kept);
         let copy = copy_without(&store, 1500, &kept);
-        let has_secret = |bytes: &[u8]| bytes.windows(16).any(|window| window == &deleted[0][400..416]);
+        let has_secret = |bytes: &[u8]| {
+            bytes
+                .windows(16)
+                .any(|window| window == &deleted[0][400..416])
+        };
         let (before, after) = (stored(&store), stored(&*copy));
         assert!(has_secret(&before) && !has_secret(&after));
-        assert!(after.len() <= before.len(), "{} after {}", after.len(), before.len());
+        assert!(
+            after.len() <= before.len(),
+            "{} after {}",
+            after.len(),
+            before.len()
+        );
     }
 
     /// Regression test: one dictionary for all kinds of records made the copy four times as large.
@@ -580,20 +803,38 @@ mod tests {
         let (store, mut all) = (MemoryStore::default(), Vec::new());
         for kind in 0..3 {
             // Each kind has about as many common bytes as a dictionary holds.
-            let shapes: Vec<_> = (0..30).map(|shape| records(100 * kind + shape, 950)).collect();
-            let of_kind: Vec<_> = (0..100).flat_map(|at| shapes.iter().map(move |shape| shape[at].clone())).collect();
-            write(&mut Compressor::default(), &store, all.len() as u32, &of_kind);
+            let shapes: Vec<_> = (0..30)
+                .map(|shape| records(100 * kind + shape, 950))
+                .collect();
+            let of_kind: Vec<_> = (0..100)
+                .flat_map(|at| shapes.iter().map(move |shape| shape[at].clone()))
+                .collect();
+            write(
+                &mut Compressor::default(),
+                &store,
+                all.len() as u32,
+                &of_kind,
+            );
             all.extend(of_kind);
         }
         let after = stored(&*copy_without(&store, 1500, &all[1500..])).len();
-        assert!(after <= stored(&store).len() / 10 * 11, "{after} after {}", stored(&store).len());
+        assert!(
+            after <= stored(&store).len() / 10 * 11,
+            "{after} after {}",
+            stored(&store).len()
+        );
     }
 
     #[test]
     fn copy_compresses_records_that_are_too_few_for_a_training() {
         for kept in [vec![], vec![vec![10; 160_000]; 2]] {
             let store = MemoryStore::default();
-            write(&mut Compressor::default(), &store, 0, &[records(1, 900), kept.clone()].concat());
+            write(
+                &mut Compressor::default(),
+                &store,
+                0,
+                &[records(1, 900), kept.clone()].concat(),
+            );
             assert!(stored(&*copy_without(&store, 1500, &kept)).len() < 21_000);
         }
     }
@@ -601,7 +842,10 @@ mod tests {
     #[test]
     fn random_records_stay_plain() {
         let store = MemoryStore::default();
-        assert_eq!(write(&mut Compressor::default(), &store, 0, &records(1, 20)), 1000);
+        assert_eq!(
+            write(&mut Compressor::default(), &store, 0, &records(1, 20)),
+            1000
+        );
         assert_eq!(store.read().unwrap().last(Table::Dictionary).unwrap(), None);
     }
 }

@@ -1,8 +1,8 @@
 //! Defragmentation: copies a store in small steps while it changes. The copy's pages are full.
 //!
 //! Each step copies the next rows of the newest commit. Changes of rows that were copied before
-//! are recorded, and repeated in the next step. So no read transaction stays open, and the two stores
-//! are equal after the last step.
+//! are recorded, and repeated in the next step. So no read transaction stays open, and the two
+//! stores are equal after the last step.
 //!
 //! Dictionaries are not copied, because they contain pieces of deleted records. If the source has
 //! any, the first steps train new ones, and all records are compressed again.
@@ -36,7 +36,12 @@ enum Compression {
 impl StoreCopy {
     /// Begins a copy into an empty store.
     pub fn new(target: Arc<dyn Durable>) -> Self {
-        Self { target, compression: Compression::None, position: (Table::ALL[0], Vec::new()), changes: Vec::new() }
+        Self {
+            target,
+            compression: Compression::None,
+            position: (Table::ALL[0], Vec::new()),
+            changes: Vec::new(),
+        }
     }
 
     pub fn into_target(self) -> Arc<dyn Durable> {
@@ -52,19 +57,26 @@ impl StoreCopy {
     /// Copies about `bytes_max` bytes. Returns whether the copy is complete. After an error of
     /// either store, the copy must be discarded.
     pub fn step(&mut self, source: &dyn DurableRead, bytes_max: usize) -> Result<bool> {
-        if matches!(self.compression, Compression::None) && source.last(Table::Dictionary)?.is_some() {
+        if matches!(self.compression, Compression::None)
+            && source.last(Table::Dictionary)?.is_some()
+        {
             self.compression = Compression::Training(Retraining::default());
         }
         if let Compression::Training(training) = &mut self.compression {
-            let Some(trained) = training.step(source, bytes_max)? else { return Ok(false) };
-            self.target.commit(&mut |batch| trained.write_dictionaries(batch))?;
+            let Some(trained) = training.step(source, bytes_max)? else {
+                return Ok(false);
+            };
+            self.target
+                .commit(&mut |batch| trained.write_dictionaries(batch))?;
             self.compression = Compression::With(trained);
         }
         let mut is_complete = false;
         Arc::clone(&self.target).commit(&mut |batch| {
             for (table, key, value) in std::mem::take(&mut self.changes) {
                 match value {
-                    Some(value) if table == Table::Record => self.append_record(batch, &key, &value, &value)?,
+                    Some(value) if table == Table::Record => {
+                        self.append_record(batch, &key, &value, &value)?
+                    }
                     Some(value) => batch.put(table, &key, &value)?,
                     None => batch.delete(table, &key)?,
                 }
@@ -75,13 +87,19 @@ impl StoreCopy {
         if is_complete {
             let copy = self.target.read()?;
             for table in tables_from(Table::ALL[0]) {
-                copy.row_count(table)?.map_or(Ok(()), |copied| source.check_row_count(table, copied))?;
+                copy.row_count(table)?
+                    .map_or(Ok(()), |copied| source.check_row_count(table, copied))?;
             }
         }
         Ok(is_complete)
     }
 
-    fn copy_rows(&mut self, source: &dyn DurableRead, batch: &mut dyn Batch, bytes_max: usize) -> Result<bool> {
+    fn copy_rows(
+        &mut self,
+        source: &dyn DurableRead,
+        batch: &mut dyn Batch,
+        bytes_max: usize,
+    ) -> Result<bool> {
         let mut bytes = 0;
         for table in tables_from(self.position.0) {
             let after = std::mem::take(&mut self.position.1);
@@ -107,21 +125,34 @@ impl StoreCopy {
         Ok(true)
     }
 
-    fn append_record(&mut self, batch: &mut dyn Batch, key: &[u8], stored: &[u8], record: &[u8]) -> Result<()> {
-        let packed = if let Compression::With(trained) = &mut self.compression { trained.pack(stored, record) } else { None };
+    fn append_record(
+        &mut self,
+        batch: &mut dyn Batch,
+        key: &[u8],
+        stored: &[u8],
+        record: &[u8],
+    ) -> Result<()> {
+        let packed = if let Compression::With(trained) = &mut self.compression {
+            trained.pack(stored, record)
+        } else {
+            None
+        };
         batch.append(Table::Record, key, packed.as_deref().unwrap_or(record))
     }
 
     fn record(&mut self, table: Table, key: &[u8], value: Option<&[u8]>) {
         if (table, key) <= (self.position.0, &self.position.1[..]) {
-            self.changes.push((table, key.to_vec(), value.map(<[u8]>::to_vec)));
+            self.changes
+                .push((table, key.to_vec(), value.map(<[u8]>::to_vec)));
         }
     }
 }
 
 /// Returns the tables that are copied, beginning with `first`.
 fn tables_from(first: Table) -> impl Iterator<Item = Table> {
-    Table::ALL.into_iter().filter(move |table| *table >= first && *table != Table::Dictionary)
+    Table::ALL
+        .into_iter()
+        .filter(move |table| *table >= first && *table != Table::Dictionary)
 }
 
 struct RecordingBatch<'a> {
@@ -160,8 +191,15 @@ mod tests {
     fn change(random: &mut StdRng, batch: &mut dyn Batch) -> Result<()> {
         let tables: Vec<_> = tables_from(Table::ALL[0]).collect();
         (0..30).try_for_each(|_| {
-            let (table, key) = (tables[random.random_range(0..tables.len())], [random.random_range(0..8)]);
-            if random.random_bool(0.3) { batch.delete(table, &key) } else { batch.put(table, &key, &[random.random()]) }
+            let (table, key) = (
+                tables[random.random_range(0..tables.len())],
+                [random.random_range(0..8)],
+            );
+            if random.random_bool(0.3) {
+                batch.delete(table, &key)
+            } else {
+                batch.put(table, &key, &[random.random()])
+            }
         })
     }
 
@@ -171,15 +209,21 @@ mod tests {
             let (mut random, source) = (StdRng::seed_from_u64(seed), MemoryStore::default());
             let mut copy = StoreCopy::new(Arc::new(MemoryStore::default()));
             loop {
-                source.commit(&mut |batch| change(&mut random, &mut copy.wrap(batch))).unwrap();
+                source
+                    .commit(&mut |batch| change(&mut random, &mut copy.wrap(batch)))
+                    .unwrap();
                 if copy.step(&*source.read().unwrap(), 7).unwrap() {
                     break;
                 }
             }
             let stores = [source.read().unwrap(), copy.into_target().read().unwrap()];
             for table in Table::ALL {
-                let [source, copy] =
-                    stores.each_ref().map(|disk| disk.scan(table, &[]).unwrap().collect::<Result<Vec<_>>>().unwrap());
+                let [source, copy] = stores.each_ref().map(|disk| {
+                    disk.scan(table, &[])
+                        .unwrap()
+                        .collect::<Result<Vec<_>>>()
+                        .unwrap()
+                });
                 assert_eq!(source, copy, "seed {seed}, {table:?}");
             }
         }

@@ -26,8 +26,8 @@ pub trait Durable: Send + Sync + 'static {
         u64::MAX
     }
     /// Continues to fill the gaps that deleted records have left in pages. Handles about this many
-    /// bytes, and changes no row. In etcd mode it first counts the remaining records for [`Sizes::charged`].
-    /// Returns whether there may be more to do.
+    /// bytes, and changes no row. In etcd mode it first counts the remaining records for
+    /// [`Sizes::charged`]. Returns whether there may be more to do.
     fn pack(&self, _bytes: usize) -> Result<bool> {
         Ok(false)
     }
@@ -71,11 +71,15 @@ pub trait DurableRead: Send {
         Ok(None)
     }
 
-    /// Checks that a copy has got all rows. A damaged link between pages may hide some, and no later
-    /// check of the copy would show that.
+    /// Checks that a copy has got all rows. A damaged link between pages may hide some, and no
+    /// later check of the copy would show that.
     fn check_row_count(&self, table: Table, found: u64) -> Result<()> {
         match self.row_count(table)? {
-            Some(counted) if counted != found => Err(BackendError::RowCount { table: table.name(), counted, found }),
+            Some(counted) if counted != found => Err(BackendError::RowCount {
+                table: table.name(),
+                counted,
+                found,
+            }),
             _ => Ok(()),
         }
     }

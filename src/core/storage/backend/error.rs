@@ -10,25 +10,42 @@ pub const DAMAGE_REMEDY: &str = "replace this member (`quorate member replace`);
 pub enum BackendError {
     /// LMDB returned an error: disk full, I/O error, map full, damaged page.
     #[error("backend {operation} {path}: {source}{}", remedy(source))]
-    Lmdb { operation: &'static str, path: String, source: heed::Error },
+    Lmdb {
+        operation: &'static str,
+        path: String,
+        source: heed::Error,
+    },
     /// The pages of the file are inconsistent.
     #[error("state file {path} is damaged: {detail}; {DAMAGE_REMEDY}")]
     DamagedFile { path: String, detail: String },
     /// A write failed because the disk is full.
-    #[error("the disk is full: {path} could not be written ({reason}); free space and start this member again")]
+    #[error(
+        "the disk is full: {path} could not be written ({reason}); free space and start this member again"
+    )]
     DiskFull { path: String, reason: String },
     /// The operating system returned an error.
     #[error("backend {path}: {source}")]
-    Io { path: String, source: std::io::Error },
+    Io {
+        path: String,
+        source: std::io::Error,
+    },
     /// A row does not have the layout of its table, or its checksum is wrong.
     #[error("damaged row in table {table} at key {key:02x?}; {DAMAGE_REMEDY}")]
     Damaged { table: &'static str, key: Vec<u8> },
     #[error("table {table} should have {counted} rows, but {found} were found; {DAMAGE_REMEDY}")]
-    RowCount { table: &'static str, counted: u64, found: u64 },
+    RowCount {
+        table: &'static str,
+        counted: u64,
+        found: u64,
+    },
     /// The state or a log entry belongs to a newer build.
-    #[error("the cluster has format {found}, this program knows formats up to {known}; use a newer quorate")]
+    #[error(
+        "the cluster has format {found}, this program knows formats up to {known}; use a newer quorate"
+    )]
     NewerFormat { found: u32, known: u32 },
-    #[error("`quorate migrate live` has not finished in this cluster; finish it with the earlier build that began it")]
+    #[error(
+        "`quorate migrate live` has not finished in this cluster; finish it with the earlier build that began it"
+    )]
     UnfinishedCopy,
     /// The index refers to a record that does not exist.
     #[error("record of revision {0} is missing; {DAMAGE_REMEDY}")]
@@ -39,9 +56,15 @@ impl BackendError {
     /// Returns whether data on disk is damaged, rather than temporarily unreadable.
     pub fn is_damage(&self) -> bool {
         match self {
-            Self::Damaged { .. } | Self::DamagedFile { .. } | Self::RowCount { .. } | Self::Missing(_) => true,
+            Self::Damaged { .. }
+            | Self::DamagedFile { .. }
+            | Self::RowCount { .. }
+            | Self::Missing(_) => true,
             Self::Lmdb { source, .. } => is_damage(source),
-            Self::Io { .. } | Self::DiskFull { .. } | Self::NewerFormat { .. } | Self::UnfinishedCopy => false,
+            Self::Io { .. }
+            | Self::DiskFull { .. }
+            | Self::NewerFormat { .. }
+            | Self::UnfinishedCopy => false,
         }
     }
 }
@@ -51,14 +74,30 @@ pub type Result<T> = std::result::Result<T, BackendError>;
 
 /// Returns whether LMDB found damage in its file.
 fn is_damage(error: &heed::Error) -> bool {
-    use heed::MdbError::{BadDbi, BadTxn, Corrupted, Incompatible, Invalid, MapResized, PageFull, PageNotFound, Panic};
+    use heed::MdbError::{
+        BadDbi, BadTxn, Corrupted, Incompatible, Invalid, MapResized, PageFull, PageNotFound, Panic,
+    };
     matches!(
         error,
-        heed::Error::Mdb(BadDbi | BadTxn | Corrupted | Incompatible | Invalid | MapResized | PageFull | PageNotFound | Panic)
+        heed::Error::Mdb(
+            BadDbi
+                | BadTxn
+                | Corrupted
+                | Incompatible
+                | Invalid
+                | MapResized
+                | PageFull
+                | PageNotFound
+                | Panic
+        )
     )
 }
 
 /// The part of an error message that says what an operator can do.
 fn remedy(error: &heed::Error) -> String {
-    if is_damage(error) { format!("; {DAMAGE_REMEDY}") } else { String::new() }
+    if is_damage(error) {
+        format!("; {DAMAGE_REMEDY}")
+    } else {
+        String::new()
+    }
 }

@@ -49,8 +49,8 @@ use super::{
 const MAP_BYTES: usize = 1 << 40;
 /// If the system refuses a reservation, smaller ones are tried down to this size.
 const MAP_BYTES_MIN: usize = 1 << 28;
-/// Under a limit of the address space (`ulimit -v`), a file gets this part of it. The rest is for the
-/// heap, and for a defragmented copy or a received snapshot.
+/// Under a limit of the address space (`ulimit -v`), a file gets this part of it. The rest is for
+/// the heap, and for a defragmented copy or a received snapshot.
 const ADDRESS_SPACE_PART: u64 = 3;
 /// Maximum number of concurrent read transactions.
 const READERS_MAX: u32 = 4096;
@@ -59,8 +59,15 @@ const READERS_MAX: u32 = 4096;
 const READER_BYTES: u64 = 64;
 
 /// Tables that files of earlier versions lack. A file that lacks any other table is damaged.
-const ADDED_LATER: [Table; 7] =
-    [Table::User, Table::Role, Table::Token, Table::Dictionary, Table::Quota, Table::Tree, Table::Node];
+const ADDED_LATER: [Table; 7] = [
+    Table::User,
+    Table::Role,
+    Table::Token,
+    Table::Dictionary,
+    Table::Quota,
+    Table::Tree,
+    Table::Node,
+];
 
 /// An open LMDB file.
 pub struct Lmdb {
@@ -81,8 +88,8 @@ impl Lmdb {
         Self::open_for_writing(path, EnvFlags::empty())
     }
 
-    /// Like [`Self::open`], but commits are not synced. For a new file that is discarded after a crash.
-    /// The caller must sync it before it is put in use.
+    /// Like [`Self::open`], but commits are not synced. For a new file that is discarded after a
+    /// crash. The caller must sync it before it is put in use.
     pub fn open_unsynced(path: &Path) -> Result<Self> {
         let mut lmdb = Self::open_for_writing(path, EnvFlags::NO_SYNC)?;
         lmdb.environment.writeback = Some(Mutex::default());
@@ -90,18 +97,38 @@ impl Lmdb {
     }
 
     fn open_for_writing(path: &Path, flags: EnvFlags) -> Result<Self> {
-        // A new state file stays open when it is renamed. Errors use the name that it has from then on.
-        let is_renamed = path.parent().is_some_and(|folder| folder.ends_with("member/snap"));
-        let place = if is_renamed { path.with_file_name("db") } else { path.to_owned() }.display().to_string();
+        // A new state file stays open when it is renamed. Errors use the name that it has from then
+        // on.
+        let is_renamed = path
+            .parent()
+            .is_some_and(|folder| folder.ends_with("member/snap"));
+        let place = if is_renamed {
+            path.with_file_name("db")
+        } else {
+            path.to_owned()
+        }
+        .display()
+        .to_string();
         pages::check(path).map_err(|error| page_error(error, &place))?;
         allocate_lock_file(path)?;
         // These flags do not affect safety: NO_SUB_DIR says that the path is a file, and
         // NO_READ_AHEAD is a hint to the system.
-        let env = open_env(path, &place, flags | EnvFlags::NO_SUB_DIR | EnvFlags::NO_READ_AHEAD)?;
+        let env = open_env(
+            path,
+            &place,
+            flags | EnvFlags::NO_SUB_DIR | EnvFlags::NO_READ_AHEAD,
+        )?;
         extend_file(&env, path)?;
         let mut txn = env.write_txn().map_err(fault(&place, "open"))?;
-        let mut open = |name| env.create_database(&mut txn, Some(name)).map(Some).map_err(fault(&place, "open"));
-        let trees = Table::ALL.into_iter().map(|table| open(table.name())).collect::<Result<_>>()?;
+        let mut open = |name| {
+            env.create_database(&mut txn, Some(name))
+                .map(Some)
+                .map_err(fault(&place, "open"))
+        };
+        let trees = Table::ALL
+            .into_iter()
+            .map(|table| open(table.name()))
+            .collect::<Result<_>>()?;
         let others = [open(SECOND_RECORD_TREE)?, open(ETCD_SIZE_TREE)?];
         let lmdb = Self::new(env.clone(), trees, others, place.clone())?;
         // The file of an earlier build is counted now. It stays unchanged if a record is damaged.
@@ -118,10 +145,27 @@ impl Lmdb {
     ) -> Result<Self> {
         let handle = GradualRemoval(env.try_clone_inner_file().map_err(fault(&place, "open"))?);
         let page_bytes = env.stat().page_size as usize;
-        let file =
-            OpenFile { trees, second_records, etcd_size, page_bytes, dictionaries: Dictionaries::default(), place, handle };
-        let environment = Environment { readers: Arc::new(Readers::new(&env)), file: Arc::new(file), writeback: None, env };
-        Ok(Self { environment, packing: Mutex::default(), mapped: Mutex::default(), etcd_pages: Mutex::default() })
+        let file = OpenFile {
+            trees,
+            second_records,
+            etcd_size,
+            page_bytes,
+            dictionaries: Dictionaries::default(),
+            place,
+            handle,
+        };
+        let environment = Environment {
+            readers: Arc::new(Readers::new(&env)),
+            file: Arc::new(file),
+            writeback: None,
+            env,
+        };
+        Ok(Self {
+            environment,
+            packing: Mutex::default(),
+            mapped: Mutex::default(),
+            etcd_pages: Mutex::default(),
+        })
     }
 
     /// Opens the file at `path` for reading only. No file is changed or created. The caller must
@@ -137,19 +181,30 @@ impl Lmdb {
         pages::check_all(path).map_err(|error| page_error(error, &place))?;
         // The data directory is locked, so no other process has the file open, and LMDB's lock file
         // is not needed.
-        let flags = EnvFlags::NO_SUB_DIR | EnvFlags::NO_READ_AHEAD | EnvFlags::READ_ONLY | EnvFlags::NO_LOCK;
+        let flags = EnvFlags::NO_SUB_DIR
+            | EnvFlags::NO_READ_AHEAD
+            | EnvFlags::READ_ONLY
+            | EnvFlags::NO_LOCK;
         let env = open_env(path, &place, flags)?;
         let txn = env.read_txn().map_err(fault(&place, "open"))?;
         let mut tables = Vec::with_capacity(Table::ALL.len());
         for table in Table::ALL {
-            let opened = env.open_database(&txn, Some(table.name())).map_err(fault(&place, "open"))?;
+            let opened = env
+                .open_database(&txn, Some(table.name()))
+                .map_err(fault(&place, "open"))?;
             if opened.is_none() && !ADDED_LATER.contains(&table) {
                 let detail = format!("it has no table {}", table.name());
-                return Err(BackendError::DamagedFile { path: place, detail });
+                return Err(BackendError::DamagedFile {
+                    path: place,
+                    detail,
+                });
             }
             tables.push(opened);
         }
-        let open = |name| env.open_database(&txn, Some(name)).map_err(fault(&place, "open"));
+        let open = |name| {
+            env.open_database(&txn, Some(name))
+                .map_err(fault(&place, "open"))
+        };
         let others = [open(SECOND_RECORD_TREE)?, open(ETCD_SIZE_TREE)?];
         // The tables stay open only if the transaction is committed.
         txn.commit().map_err(fault(&place, "open"))?;
@@ -159,10 +214,14 @@ impl Lmdb {
 
 /// Returns the address space to reserve for a file, which cannot grow beyond it.
 fn map_bytes(path: &Path) -> usize {
-    let Some(limit) = getrlimit(Resource::As).current else { return MAP_BYTES };
+    let Some(limit) = getrlimit(Resource::As).current else {
+        return MAP_BYTES;
+    };
     // A file that does not exist yet is empty.
     let twice_the_file = path.metadata().map_or(0, |file| 2 * file.len());
-    ((limit / ADDRESS_SPACE_PART).max(twice_the_file) as usize).min(MAP_BYTES).next_multiple_of(MAP_BYTES_MIN)
+    ((limit / ADDRESS_SPACE_PART).max(twice_the_file) as usize)
+        .min(MAP_BYTES)
+        .next_multiple_of(MAP_BYTES_MIN)
 }
 
 /// Opens the file with as much address space as the system permits.
@@ -170,19 +229,30 @@ fn open_env(path: &Path, place: &str, flags: EnvFlags) -> Result<Env<WithoutTls>
     let mut map_bytes = map_bytes(path);
     loop {
         let mut options = EnvOpenOptions::new().read_txn_without_tls();
-        options.map_size(map_bytes).max_dbs(Table::ALL.len() as u32 + 2).max_readers(READERS_MAX);
+        options
+            .map_size(map_bytes)
+            .max_dbs(Table::ALL.len() as u32 + 2)
+            .max_readers(READERS_MAX);
         // SAFETY: NO_SYNC is used only for files that are never opened after a crash. NO_LOCK is
         // used only together with READ_ONLY.
-        #[expect(unsafe_code, reason = "some of LMDB's flags give up safety; these do not")]
+        #[expect(
+            unsafe_code,
+            reason = "some of LMDB's flags give up safety; these do not"
+        )]
         unsafe {
             options.flags(flags)
         };
         // SAFETY: this process locks the data directory before it opens any file in it. So no other
         // process changes the file while it is mapped.
-        #[expect(unsafe_code, reason = "a memory map is only as sound as the file is left alone")]
+        #[expect(
+            unsafe_code,
+            reason = "a memory map is only as sound as the file is left alone"
+        )]
         let opened = unsafe { options.open(path) };
         match opened {
-            Err(heed::Error::Io(error)) if error.kind() == std::io::ErrorKind::OutOfMemory && map_bytes > MAP_BYTES_MIN => {
+            Err(heed::Error::Io(error))
+                if error.kind() == std::io::ErrorKind::OutOfMemory && map_bytes > MAP_BYTES_MIN =>
+            {
                 map_bytes = (map_bytes / 4 * 3 / MAP_BYTES_MIN).max(1) * MAP_BYTES_MIN;
             }
             opened => return opened.map_err(fault(place, "open")),
@@ -210,14 +280,30 @@ fn allocate_lock_file(path: &Path) -> Result<()> {
     let mut lock = path.as_os_str().to_owned();
     lock.push("-lock");
     let io = |source: std::io::Error| match source.kind() {
-        std::io::ErrorKind::StorageFull => {
-            BackendError::DiskFull { path: Path::new(&lock).display().to_string(), reason: source.to_string() }
-        }
-        _ => BackendError::Io { path: Path::new(&lock).display().to_string(), source },
+        std::io::ErrorKind::StorageFull => BackendError::DiskFull {
+            path: Path::new(&lock).display().to_string(),
+            reason: source.to_string(),
+        },
+        _ => BackendError::Io {
+            path: Path::new(&lock).display().to_string(),
+            source,
+        },
     };
     let mut options = File::options();
-    let file = options.read(true).write(true).create(true).truncate(false).mode(0o600).open(&lock).map_err(io)?;
-    match rustix::fs::fallocate(&file, rustix::fs::FallocateFlags::empty(), 0, (u64::from(READERS_MAX) + 4) * READER_BYTES) {
+    let file = options
+        .read(true)
+        .write(true)
+        .create(true)
+        .truncate(false)
+        .mode(0o600)
+        .open(&lock)
+        .map_err(io)?;
+    match rustix::fs::fallocate(
+        &file,
+        rustix::fs::FallocateFlags::empty(),
+        0,
+        (u64::from(READERS_MAX) + 4) * READER_BYTES,
+    ) {
         // Some file systems cannot allocate space in advance.
         Ok(()) | Err(rustix::io::Errno::OPNOTSUPP) => Ok(()),
         Err(errno) => Err(io(errno.into())),
@@ -231,18 +317,28 @@ fn allocate_lock_file(path: &Path) -> Result<()> {
 /// behind the end of the file would kill the process. Zeros are safe: LMDB refuses a page of zeros,
 /// and a row of zeros has a wrong checksum.
 fn extend_file(env: &Env<WithoutTls>, path: &Path) -> Result<()> {
-    let io = |source| BackendError::Io { path: path.display().to_string(), source };
+    let io = |source| BackendError::Io {
+        path: path.display().to_string(),
+        source,
+    };
     let found = std::fs::metadata(path).map_err(io)?.len();
     let counted = allocated(env);
     if found < counted {
         tracing::info!(path = %path.display(), found, counted, "padded the state file with unused pages");
-        File::options().write(true).open(path).and_then(|file| file.set_len(counted)).map_err(io)?;
+        File::options()
+            .write(true)
+            .open(path)
+            .and_then(|file| file.set_len(counted))
+            .map_err(io)?;
     }
     Ok(())
 }
 
 fn sync(file: &File, path: &Path) -> Result<()> {
-    file.sync_all().map_err(|source| BackendError::Io { path: path.display().to_string(), source })
+    file.sync_all().map_err(|source| BackendError::Io {
+        path: path.display().to_string(),
+        source,
+    })
 }
 
 impl Durable for Lmdb {
@@ -259,7 +355,9 @@ impl Durable for Lmdb {
             Ok(deleted)
         })?;
         self.packing.lock().deleted += deleted;
-        self.mapped.lock().release_after_growth(&self.environment.env, allocated(&self.environment.env));
+        self.mapped
+            .lock()
+            .release_after_growth(&self.environment.env, allocated(&self.environment.env));
         Ok(())
     }
 
@@ -269,7 +367,11 @@ impl Durable for Lmdb {
     }
 
     fn sizes(&self) -> Result<Sizes> {
-        let in_use = self.environment.env.non_free_pages_size().map_err(fault(&self.environment.file.place, "size"))?;
+        let in_use = self
+            .environment
+            .env
+            .non_free_pages_size()
+            .map_err(fault(&self.environment.file.place, "size"))?;
         let file = &self.environment.file;
         // The lock comes first, so that no count goes back to an older commit.
         let mut etcd_pages = self.etcd_pages.lock();
@@ -278,9 +380,14 @@ impl Durable for Lmdb {
             file.size_in_etcd(disk.txn(), etcd_pages.bytes(&disk)?)?
         } else {
             *etcd_pages = EtcdPages::default();
-            file.least_size_in_etcd(disk.txn())?.map_or(in_use, |in_etcd| in_etcd.min(in_use))
+            file.least_size_in_etcd(disk.txn())?
+                .map_or(in_use, |in_etcd| in_etcd.min(in_use))
         };
-        Ok(Sizes { allocated: allocated(&self.environment.env), in_use, charged })
+        Ok(Sizes {
+            allocated: allocated(&self.environment.env),
+            in_use,
+            charged,
+        })
     }
 
     fn bytes_max(&self) -> u64 {
@@ -288,14 +395,20 @@ impl Durable for Lmdb {
     }
 
     fn grown_under_reader(&self) -> u64 {
-        self.environment.readers.oldest().map_or(0, |before| allocated(&self.environment.env).saturating_sub(before))
+        self.environment.readers.oldest().map_or(0, |before| {
+            allocated(&self.environment.env).saturating_sub(before)
+        })
     }
 
     fn check_pages(&self) -> Result<()> {
         // The read transaction keeps pages from being reused during the check. The write
         // transaction prevents commits while the meta pages are read.
         let _reader = self.read()?;
-        let no_commits = self.environment.env.write_txn().map_err(fault(&self.environment.file.place, "check"))?;
+        let no_commits = self
+            .environment
+            .env
+            .write_txn()
+            .map_err(fault(&self.environment.file.place, "check"))?;
         pages::check_in_use(&self.environment.file.handle.0, no_commits)
             .map_err(|error| page_error(error, &self.environment.file.place))
     }
@@ -309,8 +422,8 @@ impl Durable for Lmdb {
 mod tests {
     use super::*;
 
-    /// Regression test: LMDB's lock file was sparse. When a member opened a received snapshot on a full
-    /// disk, SIGBUS killed it.
+    /// Regression test: LMDB's lock file was sparse. When a member opened a received snapshot on a
+    /// full disk, SIGBUS killed it.
     #[test]
     fn lock_file_is_allocated_before_it_is_mapped() {
         use std::os::unix::fs::MetadataExt;
@@ -321,6 +434,10 @@ mod tests {
         let before = std::fs::metadata(&lock).unwrap();
         assert!(before.blocks() * 512 >= before.len(), "{before:?}");
         drop(Lmdb::open(&path).unwrap());
-        assert_eq!(std::fs::metadata(&lock).unwrap().len(), before.len(), "LMDB asks for no more");
+        assert_eq!(
+            std::fs::metadata(&lock).unwrap().len(),
+            before.len(),
+            "LMDB asks for no more"
+        );
     }
 }

@@ -31,7 +31,9 @@ mod pages;
 mod state;
 pub mod table;
 
-pub use compression::{Compressor, append_record_crc, unpack_record, unpack_record_to, unpacked_len};
+pub use compression::{
+    Compressor, append_record_crc, unpack_record, unpack_record_to, unpacked_len,
+};
 pub use copy::StoreCopy;
 pub use dictionaries::Dictionaries;
 pub use durable::{Batch, Durable, DurableRead, Row, Rows, Sizes};

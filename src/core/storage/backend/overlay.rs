@@ -1,8 +1,8 @@
 //! A generation: changes that are applied but not on disk yet. It can be read while it is written.
 //!
-//! Its versions are in a list of [`Layer`]s, which usually has only one. A delete of many keys begins
-//! a new layer. Its keys are already sorted, so they need not be inserted one by one. And reads
-//! skip its range in all older layers and on disk, instead of stepping over each deleted key.
+//! Its versions are in a list of [`Layer`]s, which usually has only one. A delete of many keys
+//! begins a new layer. Its keys are already sorted, so they need not be inserted one by one. And
+//! reads skip its range in all older layers and on disk, instead of stepping over each deleted key.
 
 use std::{
     cmp::Ordering,
@@ -40,14 +40,21 @@ impl IndexKey {
         let (mut head, length) = ([0; 16], key.len().min(16));
         head[..length].copy_from_slice(&key[..length]);
         let head = u128::from_be_bytes(head);
-        Self { head: ((head >> 64) as u64, head as u64), key, revision }
+        Self {
+            head: ((head >> 64) as u64, head as u64),
+            key,
+            revision,
+        }
     }
 }
 
 impl Ord for IndexKey {
     #[inline]
     fn cmp(&self, other: &Self) -> Ordering {
-        self.head.cmp(&other.head).then_with(|| self.key.cmp(&other.key)).then_with(|| other.revision.cmp(&self.revision))
+        self.head
+            .cmp(&other.head)
+            .then_with(|| self.key.cmp(&other.key))
+            .then_with(|| other.revision.cmp(&self.revision))
     }
 }
 
@@ -104,10 +111,19 @@ impl RangeDelete {
     }
 
     /// Returns the deleted keys in `[start, end)`, with the revisions of their tombstones.
-    pub fn keys_in(&self, start: &[u8], end: Option<&[u8]>) -> impl ExactSizeIterator<Item = (&Bytes, Revision)> {
+    pub fn keys_in(
+        &self,
+        start: &[u8],
+        end: Option<&[u8]>,
+    ) -> impl ExactSizeIterator<Item = (&Bytes, Revision)> {
         let place = |bound: &[u8]| self.keys.partition_point(|key| **key < *bound);
         let places = place(start)..end.map_or(self.keys.len(), place);
-        places.map(|at| (&self.keys[at], Revision::new(self.first.main, self.first.sub + at as u32)))
+        places.map(|at| {
+            (
+                &self.keys[at],
+                Revision::new(self.first.main, self.first.sub + at as u32),
+            )
+        })
     }
 }
 
@@ -124,7 +140,8 @@ pub struct Layer {
 /// `None` is a removed row.
 pub(crate) type SmallRows = BTreeMap<(Table, Box<[u8]>), Option<Box<[u8]>>>;
 
-/// A Bloom filter of the keys that have a version in a generation. Most other keys need no search there.
+/// A Bloom filter of the keys that have a version in a generation. Most other keys need no search
+/// there.
 #[derive(Default)]
 struct KeyFilter(OnceLock<Box<[AtomicU64]>>);
 
@@ -132,13 +149,18 @@ impl KeyFilter {
     /// Returns the word of a key, and its bits in that word.
     fn place(key: &[u8]) -> (usize, u64) {
         let hash = crc32c::crc32c(key);
-        (hash as usize % FILTER_WORDS, 1 << (hash >> 26) | 1 << (hash >> 20 & 63) | 1 << (hash >> 14 & 63))
+        (
+            hash as usize % FILTER_WORDS,
+            1 << (hash >> 26) | 1 << (hash >> 20 & 63) | 1 << (hash >> 14 & 63),
+        )
     }
 
     /// Adds a key. Readers see it as soon as they see the revision of its change.
     fn add(&self, key: &[u8]) {
         let (word, bits) = Self::place(key);
-        self.0.get_or_init(|| (0..FILTER_WORDS).map(|_| AtomicU64::new(0)).collect())[word].fetch_or(bits, Atomic::Relaxed);
+        self.0
+            .get_or_init(|| (0..FILTER_WORDS).map(|_| AtomicU64::new(0)).collect())[word]
+            .fetch_or(bits, Atomic::Relaxed);
     }
 
     fn may_contain(&self, key: &[u8]) -> bool {
@@ -172,25 +194,57 @@ impl Drop for Generation {
 impl Generation {
     /// Adds a version. Each revision must be greater than the one before.
     pub fn insert(&self, key: Bytes, revision: Revision, new: OverlayVersion) {
-        let row = RecordRow { revision, tombstone: new.version.tombstone, record: new.record.clone() };
-        self.bytes.fetch_add(row.record.len() + VERSION_BYTES, Atomic::Relaxed);
+        let row = RecordRow {
+            revision,
+            tombstone: new.version.tombstone,
+            record: new.record.clone(),
+        };
+        self.bytes
+            .fetch_add(row.record.len() + VERSION_BYTES, Atomic::Relaxed);
         self.keys.add(&key);
-        self.last_layer().versions.insert(IndexKey::new(key, revision), new);
+        self.last_layer()
+            .versions
+            .insert(IndexKey::new(key, revision), new);
         let mut records = self.records.write();
-        debug_assert!(records.last().is_none_or(|last| last.revision < revision), "revisions ascend");
+        debug_assert!(
+            records.last().is_none_or(|last| last.revision < revision),
+            "revisions ascend"
+        );
         records.push(row);
     }
 
     /// Adds the delete of a range, with the record of each key's tombstone.
-    pub fn delete_range(&self, delete: RangeDelete, tombstones: impl ExactSizeIterator<Item = Bytes>) {
-        assert_eq!(delete.keys.len(), tombstones.len(), "each deleted key has a tombstone");
+    pub fn delete_range(
+        &self,
+        delete: RangeDelete,
+        tombstones: impl ExactSizeIterator<Item = Bytes>,
+    ) {
+        assert_eq!(
+            delete.keys.len(),
+            tombstones.len(),
+            "each deleted key has a tombstone"
+        );
         let mut bytes = 0;
-        self.records.write().extend(delete.keys_in(&[], None).zip(tombstones).map(|((_, revision), record)| {
-            bytes += record.len() + VERSION_BYTES;
-            RecordRow { revision, tombstone: true, record }
-        }));
+        self.records
+            .write()
+            .extend(
+                delete
+                    .keys_in(&[], None)
+                    .zip(tombstones)
+                    .map(|((_, revision), record)| {
+                        bytes += record.len() + VERSION_BYTES;
+                        RecordRow {
+                            revision,
+                            tombstone: true,
+                            record,
+                        }
+                    }),
+            );
         self.bytes.fetch_add(bytes, Atomic::Relaxed);
-        let added = self.last_layer().next.set(Box::new(Layer { delete: Some(delete), ..Layer::default() }));
+        let added = self.last_layer().next.set(Box::new(Layer {
+            delete: Some(delete),
+            ..Layer::default()
+        }));
         assert!(added.is_ok(), "only one thread writes");
     }
 
@@ -202,7 +256,9 @@ impl Generation {
 
     /// Sets a row of a small table.
     pub fn put_small(&self, table: Table, key: &[u8], value: &[u8]) {
-        self.small.lock().insert((table, key.into()), Some(value.into()));
+        self.small
+            .lock()
+            .insert((table, key.into()), Some(value.into()));
     }
 
     /// Removes a row of a small table.
@@ -223,11 +279,22 @@ impl Generation {
     pub fn sorted_versions(&self) -> Vec<KeyVersion<Bytes>> {
         let mut all = Vec::with_capacity(self.len());
         for layer in self.layers() {
-            let deleted = layer.delete.iter().flat_map(|delete| delete.keys_in(&[], None));
+            let deleted = layer
+                .delete
+                .iter()
+                .flat_map(|delete| delete.keys_in(&[], None));
             all.extend(deleted.map(|(key, revision)| (key.clone(), revision, Version::TOMBSTONE)));
             let first = all.len();
-            all.extend(layer.versions.iter().map(|entry| (entry.key().key.clone(), entry.key().revision, entry.value().version)));
-            all[first..].chunk_by_mut(|a, b| a.0 == b.0).for_each(<[_]>::reverse);
+            all.extend(layer.versions.iter().map(|entry| {
+                (
+                    entry.key().key.clone(),
+                    entry.key().revision,
+                    entry.value().version,
+                )
+            }));
+            all[first..]
+                .chunk_by_mut(|a, b| a.0 == b.0)
+                .for_each(<[_]>::reverse);
         }
         if self.first.next.get().is_some() {
             all.sort_by(|a, b| a.0.cmp(&b.0));
@@ -235,14 +302,27 @@ impl Generation {
         all
     }
 
-    /// Returns the version that `key` has at a main revision. `Some(None)` if it is deleted, and `None`
-    /// if this generation has not changed it up to there.
+    /// Returns the version that `key` has at a main revision. `Some(None)` if it is deleted, and
+    /// `None` if this generation has not changed it up to there.
     pub fn get(&self, key: &Bytes, main: i64) -> Option<Option<Found>> {
-        let wanted = self.keys.may_contain(key).then(|| IndexKey::new(key.clone(), Revision::new(main, u32::MAX)));
+        let wanted = self
+            .keys
+            .may_contain(key)
+            .then(|| IndexKey::new(key.clone(), Revision::new(main, u32::MAX)));
         let in_layer = |layer: &Layer| {
-            let entry = wanted.as_ref().and_then(|wanted| layer.versions.lower_bound(Bound::Included(wanted)));
-            let changed = entry.filter(|entry| entry.key().key == *key).map(|entry| entry.value().found_at(entry.key().revision));
-            changed.or_else(|| layer.delete.as_ref().is_some_and(|delete| delete.hides(key, main)).then_some(None))
+            let entry = wanted
+                .as_ref()
+                .and_then(|wanted| layer.versions.lower_bound(Bound::Included(wanted)));
+            let changed = entry
+                .filter(|entry| entry.key().key == *key)
+                .map(|entry| entry.value().found_at(entry.key().revision));
+            changed.or_else(|| {
+                layer
+                    .delete
+                    .as_ref()
+                    .is_some_and(|delete| delete.hides(key, main))
+                    .then_some(None)
+            })
         };
         self.layers().filter_map(in_layer).last()
     }
@@ -262,7 +342,9 @@ impl Generation {
     /// Returns the record of exactly this revision.
     pub fn record(&self, revision: Revision) -> Option<Bytes> {
         let records = self.records.read();
-        let at = records.binary_search_by_key(&revision, |row| row.revision).ok()?;
+        let at = records
+            .binary_search_by_key(&revision, |row| row.revision)
+            .ok()?;
         Some(records[at].record.clone())
     }
 
@@ -291,7 +373,11 @@ impl Generation {
 impl OverlayVersion {
     /// Returns this version with its revision, or `None` if it is a tombstone.
     pub fn found_at(&self, revision: Revision) -> Option<Found> {
-        (!self.version.tombstone).then(|| Found { revision, version: self.version, record: Some(self.record.clone()) })
+        (!self.version.tombstone).then(|| Found {
+            revision,
+            version: self.version,
+            record: Some(self.record.clone()),
+        })
     }
 }
 
@@ -300,23 +386,40 @@ mod tests {
     use super::*;
 
     fn put(generation: &Generation, main: i64) {
-        let version = Version { create: 2, version: main, ..Version::default() };
-        generation.insert("k".into(), Revision::new(main, 0), OverlayVersion { version, record: Bytes::new(), existed: true });
+        let version = Version {
+            create: 2,
+            version: main,
+            ..Version::default()
+        };
+        generation.insert(
+            "k".into(),
+            Revision::new(main, 0),
+            OverlayVersion {
+                version,
+                record: Bytes::new(),
+                existed: true,
+            },
+        );
     }
 
     #[test]
     fn filter_knows_all_its_keys_and_few_others() {
         let (filter, key) = (KeyFilter::default(), |n: u32| format!("/registry/pods/{n}"));
         (0..50_000).for_each(|n| filter.add(key(n).as_bytes()));
-        let found = |numbers: std::ops::Range<u32>| numbers.filter(|n| filter.may_contain(key(*n).as_bytes())).count();
+        let found = |numbers: std::ops::Range<u32>| {
+            numbers
+                .filter(|n| filter.may_contain(key(*n).as_bytes()))
+                .count()
+        };
         assert_eq!(found(0..50_000), 50_000);
         assert!(found(50_000..100_000) < 2000);
     }
 
     #[test]
     fn index_keys_have_the_order_of_their_bytes() {
-        let keys: Vec<_> =
-            (0..19).flat_map(|zeros| [&[][..], &[1], &[255, 0]].map(|end| [&vec![0; zeros], end].concat())).collect();
+        let keys: Vec<_> = (0..19)
+            .flat_map(|zeros| [&[][..], &[1], &[255, 0]].map(|end| [&vec![0; zeros], end].concat()))
+            .collect();
         let index_key = |key: &Vec<u8>| IndexKey::new(key.clone().into(), Revision::default());
         for (a, b) in keys.iter().flat_map(|a| keys.iter().map(move |b| (a, b))) {
             assert_eq!(index_key(a).cmp(&index_key(b)), a.cmp(b), "{a:?} {b:?}");
@@ -328,11 +431,30 @@ mod tests {
         let generation = Generation::default();
         put(&generation, 2);
         put(&generation, 5);
-        let delete = RangeDelete { start: "k".into(), end: None, main: 7, keys: vec!["k".into()], first: Revision::new(7, 0) };
+        let delete = RangeDelete {
+            start: "k".into(),
+            end: None,
+            main: 7,
+            keys: vec!["k".into()],
+            first: Revision::new(7, 0),
+        };
         generation.delete_range(delete, [Bytes::new()].into_iter());
         put(&generation, 9);
-        let at = |main| generation.get(&"k".into(), main).map(|found| found.map(|found| found.revision.main));
-        assert_eq!([1, 2, 6, 7, 100].map(at), [None, Some(Some(2)), Some(Some(5)), Some(None), Some(Some(9))]);
+        let at = |main| {
+            generation
+                .get(&"k".into(), main)
+                .map(|found| found.map(|found| found.revision.main))
+        };
+        assert_eq!(
+            [1, 2, 6, 7, 100].map(at),
+            [
+                None,
+                Some(Some(2)),
+                Some(Some(5)),
+                Some(None),
+                Some(Some(9))
+            ]
+        );
         assert!(generation.get(&"j".into(), 9).is_none());
     }
 }

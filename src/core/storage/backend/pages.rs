@@ -91,7 +91,8 @@ pub(super) fn check(path: &Path) -> Result<()> {
     check_path(path, LEAVES_BYTES_MAX, BRANCHES_AT_START_BYTES_MAX)
 }
 
-/// Like [`check`], with the branches of files of any size. Drops `guard` when it has read the meta pages.
+/// Like [`check`], with the branches of files of any size. Drops `guard` when it has read the meta
+/// pages.
 pub(super) fn check_in_use<G>(file: &File, guard: G) -> Result<()> {
     check_file(file, LEAVES_BYTES_MAX, u64::MAX, guard)
 }
@@ -111,18 +112,31 @@ pub(super) fn check_leaf(bytes: &[u8]) -> Result<()> {
     for row in 0..page.rows {
         let at = page.row(row)?;
         let head = &bytes[at..at + ROW_HEAD];
-        let value_bytes = if short(head, 4) as u16 & BIG_VALUE == 0 { short(head, 0) | short(head, 2) << 16 } else { 8 };
+        let value_bytes = if short(head, 4) as u16 & BIG_VALUE == 0 {
+            short(head, 0) | short(head, 2) << 16
+        } else {
+            8
+        };
         borders ^= at ^ (at + even(ROW_HEAD + short(head, 6) + value_bytes));
     }
-    if borders == 0 { Ok(()) } else { damage(format!("the rows of page {} do not fill it", page.number)) }
+    if borders == 0 {
+        Ok(())
+    } else {
+        damage(format!("the rows of page {} do not fill it", page.number))
+    }
 }
 
 /// Checks that `page` is the first of enough overflow pages to hold a value of `length` bytes.
 pub(super) fn check_large_value(page: &[u8], page_bytes: usize, length: usize) -> Result<()> {
     /// The flag of a page that the open write transaction has changed.
     const DIRTY: u16 = 0x10;
-    if short(page, 10) as u16 & !DIRTY != OVERFLOW || number(&page[12..16]) < (PAGE_HEAD + length).div_ceil(page_bytes) as u64 {
-        return damage(format!("page {} does not begin a value of {length} bytes", number(&page[..8])));
+    if short(page, 10) as u16 & !DIRTY != OVERFLOW
+        || number(&page[12..16]) < (PAGE_HEAD + length).div_ceil(page_bytes) as u64
+    {
+        return damage(format!(
+            "page {} does not begin a value of {length} bytes",
+            number(&page[..8])
+        ));
     }
     Ok(())
 }
@@ -130,10 +144,22 @@ pub(super) fn check_large_value(page: &[u8], page_bytes: usize, length: usize) -
 /// Returns the row before `key`, which is a part of a checked leaf. `None` unless all of that row
 /// is in this leaf.
 pub(super) fn row_before<'a>(leaf: &'a [u8], key: &[u8]) -> Option<Row<'a>> {
-    let node = u16::try_from(key.as_ptr().addr().checked_sub(leaf.as_ptr().addr() + ROW_HEAD)?).ok()?;
-    let (nodes, _) = leaf.get(PAGE_HEAD..short(leaf.get(..PAGE_HEAD)?, 12))?.as_chunks::<2>();
-    let row = nodes.iter().position(|at| *at == node.to_le_bytes())?.checked_sub(1)?;
-    let (head, rest) = leaf.get(short(&nodes[row], 0)..)?.split_at_checked(ROW_HEAD)?;
+    let node = u16::try_from(
+        key.as_ptr()
+            .addr()
+            .checked_sub(leaf.as_ptr().addr() + ROW_HEAD)?,
+    )
+    .ok()?;
+    let (nodes, _) = leaf
+        .get(PAGE_HEAD..short(leaf.get(..PAGE_HEAD)?, 12))?
+        .as_chunks::<2>();
+    let row = nodes
+        .iter()
+        .position(|at| *at == node.to_le_bytes())?
+        .checked_sub(1)?;
+    let (head, rest) = leaf
+        .get(short(&nodes[row], 0)..)?
+        .split_at_checked(ROW_HEAD)?;
     let (key, rest) = rest.split_at_checked(short(head, 6))?;
     (short(head, 4) == 0).then_some((key, rest.get(..short(head, 0))?))
 }
@@ -142,14 +168,22 @@ pub(super) fn row_before<'a>(leaf: &'a [u8], key: &[u8]) -> Option<Row<'a>> {
 /// value is on overflow pages, and the leaf holds only a page number.
 pub(super) fn bytes_in_leaf(key_bytes: usize, value_bytes: usize, page_bytes: usize) -> usize {
     let with = |value_bytes| 2 + even(ROW_HEAD + key_bytes + value_bytes);
-    if with(value_bytes) <= (page_bytes - PAGE_HEAD) / 2 { with(value_bytes) } else { with(8) }
+    if with(value_bytes) <= (page_bytes - PAGE_HEAD) / 2 {
+        with(value_bytes)
+    } else {
+        with(8)
+    }
 }
 
 /// Whether a file begins as an LMDB file.
 pub fn is_state_file(file: &File) -> io::Result<bool> {
     let mut head = [0; PAGE_HEAD + 4];
     let is_long_enough = file.metadata()?.len() >= head.len() as u64;
-    Ok(is_long_enough && file.read_exact_at(&mut head, 0).map(|()| number(&head[PAGE_HEAD..]))? == u64::from(MAGIC))
+    Ok(is_long_enough
+        && file
+            .read_exact_at(&mut head, 0)
+            .map(|()| number(&head[PAGE_HEAD..]))?
+            == u64::from(MAGIC))
 }
 
 fn check_path(path: &Path, leaves_bytes_max: u64, branches_bytes_max: u64) -> Result<()> {
@@ -159,7 +193,12 @@ fn check_path(path: &Path, leaves_bytes_max: u64, branches_bytes_max: u64) -> Re
     }
 }
 
-fn check_file<G>(file: &File, leaves_bytes_max: u64, branches_bytes_max: u64, guard: G) -> Result<()> {
+fn check_file<G>(
+    file: &File,
+    leaves_bytes_max: u64,
+    branches_bytes_max: u64,
+    guard: G,
+) -> Result<()> {
     let length = file.metadata()?.len();
     if length == 0 {
         return Ok(());
@@ -172,29 +211,50 @@ fn check_file<G>(file: &File, leaves_bytes_max: u64, branches_bytes_max: u64, gu
     let metas = [MetaPage::read(&first, 0)?, MetaPage::read(&second, 1)?];
     drop(guard);
     let head = newest(&metas)?;
-    let pages = usize::try_from(head.last_page).ok().and_then(|last| last.checked_add(1)).filter(|pages| *pages < 1 << 40);
-    let Some(pages) = pages else { return damage(format!("its meta page counts {} pages", head.last_page)) };
+    let pages = usize::try_from(head.last_page)
+        .ok()
+        .and_then(|last| last.checked_add(1))
+        .filter(|pages| *pages < 1 << 40);
+    let Some(pages) = pages else {
+        return damage(format!("its meta page counts {} pages", head.last_page));
+    };
     // Pages behind the end of the file were never written. If they are in use, they are missing.
-    let held = usize::try_from(length).unwrap_or(usize::MAX).div_ceil(page_bytes);
-    let mut walk = Walk { file, page_bytes, pages, used: vec![false; pages.min(held)], leaves: true };
+    let held = usize::try_from(length)
+        .unwrap_or(usize::MAX)
+        .div_ceil(page_bytes);
+    let mut walk = Walk {
+        file,
+        page_bytes,
+        pages,
+        used: vec![false; pages.min(held)],
+        leaves: true,
+    };
     walk.take(0)?;
     walk.take(1)?;
     let trees = walk.tables(&head.trees)?;
     walk.leaves = length <= leaves_bytes_max;
     for (name, tree) in trees.iter().filter(|_| length <= branches_bytes_max) {
         if tree.kind != 0 {
-            return damage(format!("table {name} is of an unknown kind, {:#x}", tree.kind));
+            return damage(format!(
+                "table {name} is of an unknown kind, {:#x}",
+                tree.kind
+            ));
         }
         walk.tree(tree, &format!("table {name}"), &mut |row| {
             if row.kind & !BIG_VALUE != 0 {
-                return damage(format!("table {name} has a row of an unknown kind, {:#x}", row.kind));
+                return damage(format!(
+                    "table {name} has a row of an unknown kind, {:#x}",
+                    row.kind
+                ));
             }
             Ok(())
         })?;
     }
     let mut free = Vec::new();
     walk.leaves = true;
-    walk.tree(&head.free, "tree of free pages", &mut |row| free_pages(row, &mut free))?;
+    walk.tree(&head.free, "tree of free pages", &mut |row| {
+        free_pages(row, &mut free)
+    })?;
     free.into_iter().try_for_each(|page| walk.take(page))
 }
 
@@ -204,7 +264,9 @@ fn newest(metas: &[MetaPage; 2]) -> Result<&MetaPage> {
     // A compacted copy has transactions 0 and 1 from the start.
     let neighbours = even.abs_diff(odd) == 1 && even % 2 == 0;
     if !neighbours && (even, odd) != (0, 0) {
-        return damage(format!("its meta pages belong to the transactions {even} and {odd}, which do not follow each other"));
+        return damage(format!(
+            "its meta pages belong to the transactions {even} and {odd}, which do not follow each other"
+        ));
     }
     if metas[0].page_bytes != metas[1].page_bytes {
         return damage("its meta pages have different page sizes".into());
@@ -215,9 +277,17 @@ fn newest(metas: &[MetaPage; 2]) -> Result<&MetaPage> {
 /// Collects the pages that a row in the tree of free pages lists.
 fn free_pages(row: &RowAt<'_>, free: &mut Vec<u64>) -> Result<()> {
     let (words, rest) = row.value.as_chunks::<8>();
-    let listed = words.split_first().filter(|(count, _)| rest.is_empty() && number(*count) < words.len() as u64);
-    let Some((count, pages)) = listed else { return damage("its tree of free pages has a row that is not a list".into()) };
-    free.extend(pages[..number(count) as usize].iter().map(|page| number(page)));
+    let listed = words
+        .split_first()
+        .filter(|(count, _)| rest.is_empty() && number(*count) < words.len() as u64);
+    let Some((count, pages)) = listed else {
+        return damage("its tree of free pages has a row that is not a list".into());
+    };
+    free.extend(
+        pages[..number(count) as usize]
+            .iter()
+            .map(|page| number(page)),
+    );
     Ok(())
 }
 
@@ -237,7 +307,10 @@ fn read_at(file: &File, buffer: &mut [u8], place: u64) -> io::Result<()> {
 }
 
 fn number(bytes: &[u8]) -> u64 {
-    bytes.iter().rev().fold(0, |number, &byte| number << 8 | u64::from(byte))
+    bytes
+        .iter()
+        .rev()
+        .fold(0, |number, &byte| number << 8 | u64::from(byte))
 }
 
 fn short(bytes: &[u8], at: usize) -> usize {
@@ -255,19 +328,34 @@ struct MetaPage {
 impl MetaPage {
     fn read(page: &[u8], number_of: u64) -> Result<Self> {
         let body = &page[PAGE_HEAD..];
-        if number(&page[..8]) != number_of || short(page, 10) != usize::from(META) || number(&body[..4]) != u64::from(MAGIC) {
+        if number(&page[..8]) != number_of
+            || short(page, 10) != usize::from(META)
+            || number(&body[..4]) != u64::from(MAGIC)
+        {
             return damage(format!("page {number_of} is not an LMDB meta page"));
         }
         if number(&body[4..8]) != u64::from(VERSION) {
-            return damage(format!("its meta page {number_of} has version {}", number(&body[4..8])));
+            return damage(format!(
+                "its meta page {number_of} has version {}",
+                number(&body[4..8])
+            ));
         }
-        let (free, trees) = (Tree::read(&body[24..24 + TREE_BYTES]), Tree::read(&body[72..72 + TREE_BYTES]));
+        let (free, trees) = (
+            Tree::read(&body[24..24 + TREE_BYTES]),
+            Tree::read(&body[72..72 + TREE_BYTES]),
+        );
         let page_bytes = number(&body[24..28]) as usize;
         let sizes = page_bytes.is_power_of_two() && (512..=65_536).contains(&page_bytes);
         if !sizes || free.kind & !NO_SUB_DIR != INTEGER_KEYS || trees.kind != 0 {
             return damage(format!("its meta page {number_of} is invalid"));
         }
-        Ok(Self { page_bytes, free, trees, last_page: number(&body[120..128]), transaction: number(&body[128..136]) })
+        Ok(Self {
+            page_bytes,
+            free,
+            trees,
+            last_page: number(&body[120..128]),
+            transaction: number(&body[128..136]),
+        })
     }
 }
 
@@ -345,7 +433,9 @@ impl Walk<'_> {
         }
         // A page that is not in the file reads as zeros. No page in use does, so it is reported as
         // damaged when it is visited.
-        let Some(used) = self.used.get_mut(at) else { return Ok(()) };
+        let Some(used) = self.used.get_mut(at) else {
+            return Ok(());
+        };
         if *used {
             return damage(format!("page {page} is used twice"));
         }
@@ -362,7 +452,9 @@ impl Walk<'_> {
             }
             let name = String::from_utf8_lossy(row.key).into_owned();
             // A table with a damaged name would be created again, empty.
-            if Table::from_name(&name).is_none() && ![SECOND_RECORD_TREE, ETCD_SIZE_TREE].contains(&name.as_str()) {
+            if Table::from_name(&name).is_none()
+                && ![SECOND_RECORD_TREE, ETCD_SIZE_TREE].contains(&name.as_str())
+            {
                 return damage(format!("it has an unknown table, {name:?}"));
             }
             trees.push((name, Tree::read(row.value)));
@@ -371,7 +463,12 @@ impl Walk<'_> {
         Ok(trees)
     }
 
-    fn tree(&mut self, tree: &Tree, name: &str, each: &mut dyn FnMut(&RowAt<'_>) -> Result<()>) -> Result<()> {
+    fn tree(
+        &mut self,
+        tree: &Tree,
+        name: &str,
+        each: &mut dyn FnMut(&RowAt<'_>) -> Result<()>,
+    ) -> Result<()> {
         let in_tree = |error| match error {
             PageError::Damage(text) => PageError::Damage(format!("{name}: {text}")),
             other @ PageError::Io(_) => other,
@@ -379,21 +476,36 @@ impl Walk<'_> {
         self.levels(tree, each).map_err(in_tree)
     }
 
-    fn levels(&mut self, tree: &Tree, each: &mut dyn FnMut(&RowAt<'_>) -> Result<()>) -> Result<()> {
+    fn levels(
+        &mut self,
+        tree: &Tree,
+        each: &mut dyn FnMut(&RowAt<'_>) -> Result<()>,
+    ) -> Result<()> {
         if tree.root == NO_PAGE {
-            return if (tree.rows, tree.depth) == (0, 0) { Ok(()) } else { damage("it has no root, and is not empty".into()) };
+            return if (tree.rows, tree.depth) == (0, 0) {
+                Ok(())
+            } else {
+                damage("it has no root, and is not empty".into())
+            };
         }
         if tree.depth == 0 || tree.depth > DEPTH_MAX {
             return damage(format!("its depth is {}", tree.depth));
         }
         let numbers = tree.kind & INTEGER_KEYS != 0;
         let mut level = Level::default();
-        level.visits.push(Visit { page: tree.root, low: (0, 0), high: None });
+        level.visits.push(Visit {
+            page: tree.root,
+            low: (0, 0),
+            high: None,
+        });
         for _ in 1..tree.depth {
             level = self.branch_level(level, numbers)?;
         }
         if !self.leaves {
-            return level.visits.iter().try_for_each(|visit| self.take(visit.page));
+            return level
+                .visits
+                .iter()
+                .try_for_each(|visit| self.take(visit.page));
         }
         let rows = self.leaf_level(level, numbers, each)?;
         if rows != tree.rows {
@@ -406,7 +518,10 @@ impl Walk<'_> {
         let mut below = Level::default();
         self.each_page(&level, BRANCH, |_, visit, page| {
             if page.rows < 2 {
-                return damage(format!("the branch at page {} has {} rows", page.number, page.rows));
+                return damage(format!(
+                    "the branch at page {} has {} rows",
+                    page.number, page.rows
+                ));
             }
             let high = visit.high.map(|high| below.keep(level.key(high)));
             let mut low = below.keep(level.key(visit.low));
@@ -427,7 +542,11 @@ impl Walk<'_> {
                     low = next;
                 }
                 let child = number(&head[..6]);
-                below.visits.push(Visit { page: child, low, high: None });
+                below.visits.push(Visit {
+                    page: child,
+                    low,
+                    high: None,
+                });
             }
             let last = below.visits.last_mut().expect("two rows at least");
             last.high = high;
@@ -442,7 +561,12 @@ impl Walk<'_> {
     }
 
     /// Checks the leaves and their large values, and returns the number of rows.
-    fn leaf_level(&mut self, level: Level, numbers: bool, each: &mut dyn FnMut(&RowAt<'_>) -> Result<()>) -> Result<u64> {
+    fn leaf_level(
+        &mut self,
+        level: Level,
+        numbers: bool,
+        each: &mut dyn FnMut(&RowAt<'_>) -> Result<()>,
+    ) -> Result<u64> {
         let (mut overflow, mut rows) = (Vec::new(), 0);
         let (page_bytes, pages_in_file) = (self.page_bytes, self.used.len());
         self.each_page(&level, LEAF, |file, visit, page| {
@@ -459,7 +583,10 @@ impl Walk<'_> {
                 let here = if is_big { 8 } else { length };
                 let from = at + ROW_HEAD + key.len();
                 let Some(value) = page.bytes.get(from..from.saturating_add(here)) else {
-                    return damage(format!("a row of page {} extends beyond the page", page.number));
+                    return damage(format!(
+                        "a row of page {} extends beyond the page",
+                        page.number
+                    ));
                 };
                 packed += even(ROW_HEAD + key.len() + here);
                 let low = before.unwrap_or(level.key(visit.low));
@@ -472,13 +599,25 @@ impl Walk<'_> {
                 if is_big {
                     let (first, pages) = (number(value), (PAGE_HEAD + length).div_ceil(page_bytes));
                     if pages > pages_in_file {
-                        return damage(format!("a value of page {} is larger than the file", page.number));
+                        return damage(format!(
+                            "a value of page {} is larger than the file",
+                            page.number
+                        ));
                     }
                     overflow.push((first, pages as u64));
                     if numbers {
                         let mut value = vec![0; length];
-                        read_at(file, &mut value, (first.saturating_mul(page_bytes as u64)).saturating_add(PAGE_HEAD as u64))?;
-                        each(&RowAt { kind, key, value: &value })?;
+                        read_at(
+                            file,
+                            &mut value,
+                            (first.saturating_mul(page_bytes as u64))
+                                .saturating_add(PAGE_HEAD as u64),
+                        )?;
+                        each(&RowAt {
+                            kind,
+                            key,
+                            value: &value,
+                        })?;
                         continue;
                     }
                 }
@@ -494,10 +633,19 @@ impl Walk<'_> {
         overflow.sort_unstable();
         for (first, needed) in overflow {
             let mut head = [0; PAGE_HEAD];
-            read_at(self.file, &mut head, first.saturating_mul(page_bytes as u64))?;
+            read_at(
+                self.file,
+                &mut head,
+                first.saturating_mul(page_bytes as u64),
+            )?;
             let pages = number(&head[12..16]);
-            if number(&head[..8]) != first || short(&head, 10) != usize::from(OVERFLOW) || pages < needed {
-                return damage(format!("page {first} is not the first of {needed} of a large value"));
+            if number(&head[..8]) != first
+                || short(&head, 10) != usize::from(OVERFLOW)
+                || pages < needed
+            {
+                return damage(format!(
+                    "page {first} is not the first of {needed} of a large value"
+                ));
             }
             (first..first + pages).try_for_each(|page| self.take(page))?;
         }
@@ -505,7 +653,12 @@ impl Walk<'_> {
     }
 
     /// Reads all pages of a level: branches in key order, leaves in file order.
-    fn each_page(&mut self, level: &Level, kind: u16, mut each: impl FnMut(&File, &Visit, Page<'_>) -> Result<()>) -> Result<()> {
+    fn each_page(
+        &mut self,
+        level: &Level,
+        kind: u16,
+        mut each: impl FnMut(&File, &Visit, Page<'_>) -> Result<()>,
+    ) -> Result<()> {
         let mut order: Vec<&Visit> = level.visits.iter().collect();
         if kind == LEAF {
             order.sort_unstable_by_key(|visit| visit.page);
@@ -513,9 +666,14 @@ impl Walk<'_> {
         let mut buffer = vec![0; self.page_bytes * RUN_PAGES];
         let mut rest = order.as_slice();
         while let Some(first) = rest.first().map(|visit| visit.page) {
-            let together = rest.iter().zip(0..RUN_PAGES as u64).take_while(|(visit, at)| visit.page == first.wrapping_add(*at));
+            let together = rest
+                .iter()
+                .zip(0..RUN_PAGES as u64)
+                .take_while(|(visit, at)| visit.page == first.wrapping_add(*at));
             let run = together.count();
-            rest[..run].iter().try_for_each(|visit| self.take(visit.page))?;
+            rest[..run]
+                .iter()
+                .try_for_each(|visit| self.take(visit.page))?;
             let bytes = &mut buffer[..self.page_bytes * run];
             read_at(self.file, bytes, first * self.page_bytes as u64)?;
             for (visit, bytes) in rest[..run].iter().zip(bytes.chunks(self.page_bytes)) {
@@ -536,7 +694,11 @@ impl<'a> Page<'a> {
         if lower < PAGE_HEAD || lower % 2 != 0 || upper < lower || upper > bytes.len() {
             return damage(format!("the header of page {page} is invalid"));
         }
-        Ok(Self { number: page, bytes, rows: (lower - PAGE_HEAD) / 2 })
+        Ok(Self {
+            number: page,
+            bytes,
+            rows: (lower - PAGE_HEAD) / 2,
+        })
     }
 
     /// Returns where a node begins. Its header is inside the page.
@@ -544,14 +706,27 @@ impl<'a> Page<'a> {
     fn row(&self, row: usize) -> Result<usize> {
         let at = short(self.bytes, PAGE_HEAD + 2 * row);
         if at < short(self.bytes, 14) || !at.is_multiple_of(2) || at + ROW_HEAD > self.bytes.len() {
-            return damage(format!("row {row} of page {} lies outside of it", self.number));
+            return damage(format!(
+                "row {row} of page {} lies outside of it",
+                self.number
+            ));
         }
         Ok(at)
     }
 
     fn key(&self, at: usize) -> Result<&'a [u8]> {
-        let key = self.bytes.get(at + ROW_HEAD..at + ROW_HEAD + short(self.bytes, at + 6));
-        key.map_or_else(|| damage(format!("a key of page {} extends beyond the page", self.number)), Ok)
+        let key = self
+            .bytes
+            .get(at + ROW_HEAD..at + ROW_HEAD + short(self.bytes, at + 6));
+        key.map_or_else(
+            || {
+                damage(format!(
+                    "a key of page {} extends beyond the page",
+                    self.number
+                ))
+            },
+            Ok,
+        )
     }
 
     /// Checks that the nodes fill the page up to its end.
@@ -569,5 +744,9 @@ fn even(bytes: usize) -> usize {
 
 fn compare(left: &[u8], right: &[u8], numbers: bool) -> Ordering {
     // The empty key sorts before all others.
-    if numbers { (left.len(), number(left)).cmp(&(right.len(), number(right))) } else { left.cmp(right) }
+    if numbers {
+        (left.len(), number(left)).cmp(&(right.len(), number(right)))
+    } else {
+        left.cmp(right)
+    }
 }

@@ -30,8 +30,16 @@ impl Backend {
     /// Creates a backend on top of `durable`. The index of an earlier build is converted first.
     pub fn open(durable: Arc<dyn Durable>) -> Result<Self> {
         index::convert(&*durable)?;
-        let state = State { active: Arc::default(), closed: None, durable };
-        Ok(Self { state: ArcSwap::from_pointee(state), change: Mutex::new(()), flushed: Condvar::new() })
+        let state = State {
+            active: Arc::default(),
+            closed: None,
+            durable,
+        };
+        Ok(Self {
+            state: ArcSwap::from_pointee(state),
+            change: Mutex::new(()),
+            flushed: Condvar::new(),
+        })
     }
 
     /// Returns the current state for a reader.
@@ -56,7 +64,11 @@ impl Backend {
             return None;
         }
         let closed = Arc::clone(&state.active);
-        self.state.store(Arc::new(State { active: Arc::default(), closed: Some(Arc::clone(&closed)), ..(*state).clone() }));
+        self.state.store(Arc::new(State {
+            active: Arc::default(),
+            closed: Some(Arc::clone(&closed)),
+            ..(*state).clone()
+        }));
         Some(closed)
     }
 
@@ -65,8 +77,15 @@ impl Backend {
     pub fn discard(&self, closed: &Arc<Generation>) {
         let _change = self.change.lock();
         let state = self.state.load_full();
-        if state.closed.as_ref().is_some_and(|now| Arc::ptr_eq(now, closed)) {
-            self.state.store(Arc::new(State { closed: None, ..(*state).clone() }));
+        if state
+            .closed
+            .as_ref()
+            .is_some_and(|now| Arc::ptr_eq(now, closed))
+        {
+            self.state.store(Arc::new(State {
+                closed: None,
+                ..(*state).clone()
+            }));
         }
         self.flushed.notify_all();
     }
@@ -75,7 +94,8 @@ impl Backend {
     pub fn wait_flushed(&self, should_stop: impl Fn() -> bool) {
         let mut change = self.change.lock();
         while self.state.load().closed.is_some() && !should_stop() {
-            self.flushed.wait_for(&mut change, std::time::Duration::from_millis(200));
+            self.flushed
+                .wait_for(&mut change, std::time::Duration::from_millis(200));
         }
     }
 
@@ -86,7 +106,11 @@ impl Backend {
     pub fn replace(&self, durable: Arc<dyn Durable>, before: impl FnOnce()) {
         let _change = self.change.lock();
         before();
-        self.state.store(Arc::new(State { active: Arc::default(), closed: None, durable }));
+        self.state.store(Arc::new(State {
+            active: Arc::default(),
+            closed: None,
+            durable,
+        }));
         self.flushed.notify_all();
     }
 
@@ -94,6 +118,9 @@ impl Backend {
     pub fn exchange(&self, durable: Arc<dyn Durable>) {
         let _change = self.change.lock();
         let state = self.state.load_full();
-        self.state.store(Arc::new(State { durable, ..(*state).clone() }));
+        self.state.store(Arc::new(State {
+            durable,
+            ..(*state).clone()
+        }));
     }
 }

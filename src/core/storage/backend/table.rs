@@ -137,8 +137,13 @@ pub mod meta {
 
     /// Reads a row whose value is a revision.
     pub fn revision(disk: &dyn DurableRead, name: &[u8]) -> Result<Option<i64>> {
-        let damaged = |_| BackendError::Damaged { table: Table::Meta.name(), key: name.to_vec() };
-        disk.get(Table::Meta, name)?.map(|value| value.try_into().map(i64::from_le_bytes).map_err(damaged)).transpose()
+        let damaged = |_| BackendError::Damaged {
+            table: Table::Meta.name(),
+            key: name.to_vec(),
+        };
+        disk.get(Table::Meta, name)?
+            .map(|value| value.try_into().map(i64::from_le_bytes).map_err(damaged))
+            .transpose()
     }
 
     /// Applied index, term and configuration, as an encoded `Snapshot` message of `peer.proto`.

@@ -28,12 +28,20 @@ pub struct DigestWriter<W> {
 
 impl<W: Write> DigestWriter<W> {
     pub fn new(out: W) -> Self {
-        Self { out, context: Context::new(&SHA256) }
+        Self {
+            out,
+            context: Context::new(&SHA256),
+        }
     }
 
     /// Returns the digest of all bytes so far.
     pub fn digest(&self) -> [u8; DIGEST_BYTES] {
-        self.context.clone().finish().as_ref().try_into().expect("SHA-256 has 32 bytes")
+        self.context
+            .clone()
+            .finish()
+            .as_ref()
+            .try_into()
+            .expect("SHA-256 has 32 bytes")
     }
 
     /// Returns the other writer. The digest does not cover what is written to it directly.
@@ -75,5 +83,9 @@ pub fn verify(file: &impl ReadAt) -> Result<()> {
     }
     let mut expected = [0; DIGEST_BYTES];
     file.read_at(end, &mut expected)?;
-    if context.finish().as_ref() == expected { Ok(()) } else { Err(BboltError::Digest) }
+    if context.finish().as_ref() == expected {
+        Ok(())
+    } else {
+        Err(BboltError::Digest)
+    }
 }

@@ -13,7 +13,9 @@ pub enum BboltError {
     CutOff { found: u64, expected: u64 },
     #[error("it is damaged at page {page} (byte {at}): {detail}")]
     Damaged { page: u64, at: u64, detail: String },
-    #[error("it has no SHA-256 at its end: it is not a complete snapshot, or it is a database file")]
+    #[error(
+        "it has no SHA-256 at its end: it is not a complete snapshot, or it is a database file"
+    )]
     NoDigest,
     #[error("its contents do not match the SHA-256 at its end: it was changed after it was saved")]
     Digest,

@@ -69,7 +69,12 @@ impl PageHeader {
 
     /// Decodes the first 16 bytes.
     pub(crate) fn decode(bytes: &[u8]) -> Self {
-        Self { id: u64_at(bytes, 0), flags: u16_at(bytes, 8), count: u16_at(bytes, 10), overflow: u32_at(bytes, 12) }
+        Self {
+            id: u64_at(bytes, 0),
+            flags: u16_at(bytes, 8),
+            count: u16_at(bytes, 10),
+            overflow: u32_at(bytes, 12),
+        }
     }
 }
 
@@ -96,7 +101,12 @@ pub(crate) enum MetaFault {
 impl Meta {
     /// Encodes a whole meta page, including its header. Its id is the transaction id modulo 2.
     pub(crate) fn encode_page(&self) -> Vec<u8> {
-        let header = PageHeader { id: self.txid % 2, flags: META, count: 0, overflow: 0 };
+        let header = PageHeader {
+            id: self.txid % 2,
+            flags: META,
+            count: 0,
+            overflow: 0,
+        };
         let mut page = header.encode().to_vec();
         for int in [MAGIC, VERSION, self.page_bytes, 0] {
             page.extend_from_slice(&int.to_le_bytes());
@@ -112,14 +122,21 @@ impl Meta {
 
     /// Decodes the meta page that begins with these bytes.
     pub(crate) fn decode_page(page: &[u8]) -> Result<Self, MetaFault> {
-        let body = page.get(HEADER_BYTES..HEADER_BYTES + META_BYTES).ok_or(MetaFault::Invalid)?;
+        let body = page
+            .get(HEADER_BYTES..HEADER_BYTES + META_BYTES)
+            .ok_or(MetaFault::Invalid)?;
         if u32_at(body, 0) != MAGIC {
             return Err(MetaFault::Invalid);
         }
         if u32_at(body, 4) != VERSION {
             return Err(MetaFault::Version(u32_at(body, 4)));
         }
-        let meta = Self { page_bytes: u32_at(body, 8), root: u64_at(body, 16), pages: u64_at(body, 40), txid: u64_at(body, 48) };
+        let meta = Self {
+            page_bytes: u32_at(body, 8),
+            root: u64_at(body, 16),
+            pages: u64_at(body, 40),
+            txid: u64_at(body, 48),
+        };
         let is_valid = u64_at(body, 56) == fnv1a(&body[..56])
             && meta.page_bytes.is_power_of_two()
             && (PAGE_BYTES_MIN..=PAGE_BYTES_MAX).contains(&meta.page_bytes);
@@ -129,5 +146,7 @@ impl Meta {
 
 /// The 64-bit FNV-1a hash.
 fn fnv1a(bytes: &[u8]) -> u64 {
-    bytes.iter().fold(0xcbf2_9ce4_8422_2325, |hash, byte| (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3))
+    bytes.iter().fold(0xcbf2_9ce4_8422_2325, |hash, byte| {
+        (hash ^ u64::from(*byte)).wrapping_mul(0x0100_0000_01b3)
+    })
 }

@@ -10,15 +10,15 @@ use std::{fs::File, io, os::unix::fs::FileExt};
 use super::{
     BboltError, Result,
     layout::{
-        BRANCH, BUCKET_BYTES, ELEMENT_BYTES, HEADER_BYTES, IS_BUCKET, LEAF, MAGIC, META, Meta, MetaFault, PAGE_BYTES_MAX,
-        PAGE_BYTES_MIN, PageHeader, VERSION, u32_at, u64_at,
+        BRANCH, BUCKET_BYTES, ELEMENT_BYTES, HEADER_BYTES, IS_BUCKET, LEAF, MAGIC, META, Meta,
+        MetaFault, PAGE_BYTES_MAX, PAGE_BYTES_MIN, PageHeader, VERSION, u32_at, u64_at,
     },
 };
 
 /// Bytes of a meta page that are read.
 const META_READ_BYTES: usize = 128;
-/// Longest path from the root of a bucket to a leaf. With two children on each page this is far more
-/// than a file can have.
+/// Longest path from the root of a bucket to a leaf. With two children on each page this is far
+/// more than a file can have.
 const DEPTH_MAX: usize = 48;
 /// Largest page with its overflow pages. It holds one value, and a request to etcd is much smaller.
 const PAGE_WITH_OVERFLOW_BYTES_MAX: u64 = 1 << 30;
@@ -49,7 +49,9 @@ impl ReadAt for &[u8] {
 
     fn read_at(&self, at: u64, buffer: &mut [u8]) -> io::Result<()> {
         let from = usize::try_from(at).unwrap_or(usize::MAX).min(self.len());
-        let found = self[from..].get(..buffer.len()).ok_or(io::ErrorKind::UnexpectedEof)?;
+        let found = self[from..]
+            .get(..buffer.len())
+            .ok_or(io::ErrorKind::UnexpectedEof)?;
         buffer.copy_from_slice(found);
         Ok(())
     }
@@ -72,7 +74,10 @@ impl<F: ReadAt> Database<F> {
         let meta = newest_meta(&file, length)?;
         let expected = meta.pages.saturating_mul(u64::from(meta.page_bytes));
         if length < expected {
-            return Err(BboltError::CutOff { found: length, expected });
+            return Err(BboltError::CutOff {
+                found: length,
+                expected,
+            });
         }
         Ok(Self { file, meta })
     }
@@ -110,7 +115,12 @@ impl<F: ReadAt> Database<F> {
                 continue;
             }
             let value = value.to_vec();
-            let damaged = |detail: &str| root.page.damaged(format!("bucket {}: {detail}", String::from_utf8_lossy(name)));
+            let damaged = |detail: &str| {
+                root.page.damaged(format!(
+                    "bucket {}: {detail}",
+                    String::from_utf8_lossy(name)
+                ))
+            };
             if value.len() < BUCKET_BYTES {
                 return Err(damaged("its header is too short"));
             }
@@ -118,7 +128,10 @@ impl<F: ReadAt> Database<F> {
             if page != 0 {
                 return Ok(Some(Cursor::at(self, page, 0)));
             }
-            let inline = Page { bytes: value[BUCKET_BYTES..].to_vec(), ..root.page.clone() };
+            let inline = Page {
+                bytes: value[BUCKET_BYTES..].to_vec(),
+                ..root.page.clone()
+            };
             if inline.bytes.len() < HEADER_BYTES {
                 return Err(damaged("its page is too short"));
             }
@@ -130,11 +143,16 @@ impl<F: ReadAt> Database<F> {
     fn page(&self, id: u64) -> Result<Page> {
         let size = u64::from(self.meta.page_bytes);
         let at = id.saturating_mul(size);
-        let mut page = Page { id, at, bytes: Vec::new() };
+        let mut page = Page {
+            id,
+            at,
+            bytes: Vec::new(),
+        };
         if id < 2 || id >= self.meta.pages {
-            return Err(
-                page.damaged(format!("a page refers to it, and the file has pages 2 to {}", self.meta.pages.saturating_sub(1)))
-            );
+            return Err(page.damaged(format!(
+                "a page refers to it, and the file has pages 2 to {}",
+                self.meta.pages.saturating_sub(1)
+            )));
         }
         page.bytes.resize(size as usize, 0);
         self.file.read_at(at, &mut page.bytes)?;
@@ -144,11 +162,15 @@ impl<F: ReadAt> Database<F> {
         }
         let pages = u64::from(header.overflow) + 1;
         if id + pages > self.meta.pages || pages * size > PAGE_WITH_OVERFLOW_BYTES_MAX {
-            return Err(page.damaged(format!("its header counts {} overflow pages", header.overflow)));
+            return Err(page.damaged(format!(
+                "its header counts {} overflow pages",
+                header.overflow
+            )));
         }
         if pages > 1 {
             page.bytes.resize((pages * size) as usize, 0);
-            self.file.read_at(at + size, &mut page.bytes[size as usize..])?;
+            self.file
+                .read_at(at + size, &mut page.bytes[size as usize..])?;
         }
         page.check_count()?;
         Ok(page)
@@ -178,8 +200,8 @@ fn newest_meta(file: &impl ReadAt, length: u64) -> Result<Meta> {
         Some(meta) => meta_at(u64::from(meta.page_bytes))?,
         // The page size is unknown: the second meta page is at one of these positions.
         None => {
-            let sizes =
-                std::iter::successors(Some(PAGE_BYTES_MIN), |size| Some(size * 2)).take_while(|size| *size <= PAGE_BYTES_MAX);
+            let sizes = std::iter::successors(Some(PAGE_BYTES_MIN), |size| Some(size * 2))
+                .take_while(|size| *size <= PAGE_BYTES_MAX);
             let mut found = None;
             for size in sizes {
                 found = found.or(meta_at(u64::from(size))?.filter(|meta| meta.page_bytes == size));
@@ -189,7 +211,10 @@ fn newest_meta(file: &impl ReadAt, length: u64) -> Result<Meta> {
     };
     let newest = first.into_iter().chain(second).max_by_key(|meta| meta.txid);
     newest.ok_or(match version {
-        Some(found) => BboltError::Version { found, known: VERSION },
+        Some(found) => BboltError::Version {
+            found,
+            known: VERSION,
+        },
         None => BboltError::Foreign,
     })
 }
@@ -204,7 +229,11 @@ struct Page {
 
 impl Page {
     fn damaged(&self, detail: String) -> BboltError {
-        BboltError::Damaged { page: self.id, at: self.at, detail }
+        BboltError::Damaged {
+            page: self.id,
+            at: self.at,
+            detail,
+        }
     }
 
     fn header(&self) -> PageHeader {
@@ -223,8 +252,15 @@ impl Page {
     fn slice(&self, element: usize, position: u64, length: u32) -> Result<&[u8]> {
         let from = element as u64 + position;
         let to = from + u64::from(length);
-        let inside = || self.bytes.get(usize::try_from(from).ok()?..usize::try_from(to).ok()?);
-        inside().ok_or_else(|| self.damaged(format!("a key or value lies outside, at bytes {from} to {to} of the page")))
+        let inside = || {
+            self.bytes
+                .get(usize::try_from(from).ok()?..usize::try_from(to).ok()?)
+        };
+        inside().ok_or_else(|| {
+            self.damaged(format!(
+                "a key or value lies outside, at bytes {from} to {to} of the page"
+            ))
+        })
     }
 }
 
@@ -259,7 +295,16 @@ pub struct Cursor<'a, F> {
 impl<'a, F: ReadAt> Cursor<'a, F> {
     fn at(database: &'a Database<F>, root: u64, flags: u32) -> Self {
         let (above, page, last) = Default::default();
-        Self { database, flags, root: Some(root), above, page, next: 0, count: 0, last }
+        Self {
+            database,
+            flags,
+            root: Some(root),
+            above,
+            page,
+            next: 0,
+            count: 0,
+            last,
+        }
     }
 
     fn inline(database: &'a Database<F>, page: Page) -> Result<Self> {
@@ -268,11 +313,19 @@ impl<'a, F: ReadAt> Cursor<'a, F> {
             return Err(page.damaged(format!("a bucket inside it has type {}", header.flags)));
         }
         page.check_count()?;
-        Ok(Self { root: None, count: header.count.into(), page, ..Self::at(database, 0, 0) })
+        Ok(Self {
+            root: None,
+            count: header.count.into(),
+            page,
+            ..Self::at(database, 0, 0)
+        })
     }
 
     /// Returns the next key and its value. `None` after the last one.
-    #[expect(clippy::should_implement_trait, reason = "an iterator cannot lend its buffer")]
+    #[expect(
+        clippy::should_implement_trait,
+        reason = "an iterator cannot lend its buffer"
+    )]
     pub fn next(&mut self) -> Result<Option<(&[u8], &[u8])>> {
         while self.next == self.count {
             if !self.next_leaf()? {
@@ -282,15 +335,22 @@ impl<'a, F: ReadAt> Cursor<'a, F> {
         let element = element_at(self.next);
         self.next += 1;
         let int = |at: usize| u32_at(&self.page.bytes, element + at);
-        let (flags, position, key_length, value_length) = (int(0), u64::from(int(4)), int(8), int(12));
+        let (flags, position, key_length, value_length) =
+            (int(0), u64::from(int(4)), int(8), int(12));
         if flags != self.flags {
-            return Err(self.page.damaged(format!("a row has flags {flags}, not {}", self.flags)));
+            return Err(self
+                .page
+                .damaged(format!("a row has flags {flags}, not {}", self.flags)));
         }
         let key = self.page.slice(element, position, key_length)?;
         if key <= self.last.as_slice() {
-            return Err(self.page.damaged(format!("key {key:02x?} comes after {:02x?}", self.last)));
+            return Err(self
+                .page
+                .damaged(format!("key {key:02x?} comes after {:02x?}", self.last)));
         }
-        let value = self.page.slice(element, position + u64::from(key_length), value_length)?;
+        let value = self
+            .page
+            .slice(element, position + u64::from(key_length), value_length)?;
         key.clone_into(&mut self.last);
         Ok(Some((key, value)))
     }
@@ -309,16 +369,28 @@ impl<'a, F: ReadAt> Cursor<'a, F> {
             let header = page.header();
             let is_root = self.above.is_empty();
             match header.flags {
-                LEAF if header.count == 0 && !is_root => return Err(page.damaged("it has no rows".into())),
+                LEAF if header.count == 0 && !is_root => {
+                    return Err(page.damaged("it has no rows".into()));
+                }
                 LEAF => {
                     (self.page, self.next, self.count) = (page, 0, header.count.into());
                     return Ok(true);
                 }
-                BRANCH if header.count == 0 => return Err(page.damaged("it has no children".into())),
-                BRANCH if self.above.len() == DEPTH_MAX => return Err(page.damaged("the tree above it is too deep".into())),
+                BRANCH if header.count == 0 => {
+                    return Err(page.damaged("it has no children".into()));
+                }
+                BRANCH if self.above.len() == DEPTH_MAX => {
+                    return Err(page.damaged("the tree above it is too deep".into()));
+                }
                 BRANCH => self.above.push(Branch { page, next: 0 }),
-                META => return Err(page.damaged("it is a meta page, and a page refers to it".into())),
-                other => return Err(page.damaged(format!("it has type {other}, and a page refers to it"))),
+                META => {
+                    return Err(page.damaged("it is a meta page, and a page refers to it".into()));
+                }
+                other => {
+                    return Err(
+                        page.damaged(format!("it has type {other}, and a page refers to it"))
+                    );
+                }
             }
             id = self.next_child()?.expect("a branch page with children");
         }
@@ -332,11 +404,17 @@ impl<'a, F: ReadAt> Cursor<'a, F> {
                 continue;
             }
             let element = element_at(*next);
-            let (position, length) = (u32_at(&page.bytes, element), u32_at(&page.bytes, element + 4));
+            let (position, length) = (
+                u32_at(&page.bytes, element),
+                u32_at(&page.bytes, element + 4),
+            );
             let key = page.slice(element, position.into(), length)?;
             // All keys of the child are at or above this one.
             if key <= self.last.as_slice() && !self.last.is_empty() {
-                return Err(page.damaged(format!("the child with key {key:02x?} comes after {:02x?}", self.last)));
+                return Err(page.damaged(format!(
+                    "the child with key {key:02x?} comes after {:02x?}",
+                    self.last
+                )));
             }
             *next += 1;
             return Ok(Some(u64_at(&page.bytes, element + 8)));

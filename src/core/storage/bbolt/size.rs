@@ -1,15 +1,16 @@
 //! How etcd divides rows into leaves, and the size that a bucket has then.
 //!
-//! A leaf takes whole pages. So the size depends on the order of the rows: two rows of 2,100 bytes need
-//! two pages, and one of them with a row of 1,900 bytes needs one. The writer uses the same rule. Its files
-//! therefore keep their size when etcd defragments them.
+//! A leaf takes whole pages. So the size depends on the order of the rows: two rows of 2,100 bytes
+//! need two pages, and one of them with a row of 1,900 bytes needs one. The writer uses the same
+//! rule. Its files therefore keep their size when etcd defragments them.
 //!
-//! Source: bbolt 1.5, `splitIndex` in `node.go`; etcd 3.7, `defragdb` in `server/storage/backend/backend.go`.
+//! Source: bbolt 1.5, `splitIndex` in `node.go`; etcd 3.7, `defragdb` in
+//! `server/storage/backend/backend.go`.
 
 use super::layout::{ELEMENT_BYTES, HEADER_BYTES, PAGE_BYTES};
 
-/// The number of children of a branch page that we write. The last page of a level takes the rest, up to
-/// twice as many, so that no page is underfilled. With revisions as keys they fit in 4 KiB.
+/// The number of children of a branch page that we write. The last page of a level takes the rest,
+/// up to twice as many, so that no page is underfilled. With revisions as keys they fit in 4 KiB.
 pub(super) const CHILDREN: usize = 50;
 /// A leaf has at least this many rows, however large they are.
 const LEAF_ROWS_MIN: usize = 2;
@@ -55,12 +56,15 @@ impl BucketSize {
     pub(crate) fn add(&mut self, row_bytes: usize) {
         if self.last_leaf.is_full_for(row_bytes) {
             self.full_leaves += 1;
-            self.pages += std::mem::take(&mut self.last_leaf).bytes().div_ceil(PAGE_BYTES);
+            self.pages += std::mem::take(&mut self.last_leaf)
+                .bytes()
+                .div_ceil(PAGE_BYTES);
         }
         self.last_leaf.add(row_bytes);
     }
 
-    /// Returns the size of the leaves and branches in bytes. It is never below what the writer needs.
+    /// Returns the size of the leaves and branches in bytes. It is never below what the writer
+    /// needs.
     pub(crate) fn bytes(&self) -> u64 {
         // This is the sum over all levels: leaves / 50 + leaves / 50² + …
         let branches = self.full_leaves.div_ceil(CHILDREN - 1);

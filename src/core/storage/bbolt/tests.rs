@@ -17,7 +17,8 @@ fn written(contents: &Contents) -> Vec<u8> {
     let fill = |file: &mut dyn super::Buckets| -> io::Result<()> {
         for (name, rows) in contents {
             file.bucket(name)?;
-            rows.iter().try_for_each(|(key, value)| file.row(key, value))?;
+            rows.iter()
+                .try_for_each(|(key, value)| file.row(key, value))?;
         }
         Ok(())
     };
@@ -46,17 +47,26 @@ fn read(file: &[u8]) -> Result<Contents> {
 /// Returns a bucket with `count` rows.
 fn rows(count: u32, key_length: usize, value_length: usize) -> Rows {
     let key = |number: u32| [&number.to_be_bytes()[..], &vec![b'k'; key_length - 4]].concat();
-    (0..count).map(|number| (key(number), vec![number as u8; value_length])).collect()
+    (0..count)
+        .map(|number| (key(number), vec![number as u8; value_length]))
+        .collect()
 }
 
 fn of(buckets: &[(&str, Rows)]) -> Contents {
-    buckets.iter().map(|(name, rows)| (name.as_bytes().to_vec(), rows.clone())).collect()
+    buckets
+        .iter()
+        .map(|(name, rows)| (name.as_bytes().to_vec(), rows.clone()))
+        .collect()
 }
 
 #[test]
 fn written_files_read_back() {
     for count in [0, 1, 2, 100, 300, 5000, 60_000] {
-        let contents = of(&[("alarm", rows(0, 4, 0)), ("key", rows(count, 17, 40)), ("meta", rows(3, 8, 8))]);
+        let contents = of(&[
+            ("alarm", rows(0, 4, 0)),
+            ("key", rows(count, 17, 40)),
+            ("meta", rows(3, 8, 8)),
+        ]);
         let file = written(&contents);
         verify(&file.as_slice()).unwrap();
         assert!(read(&file).unwrap() == contents, "{count} rows");
@@ -66,13 +76,18 @@ fn written_files_read_back() {
 /// Each leaf has two rows here, so that few rows give a tree of several levels.
 #[test]
 fn branch_pages_have_several_children() {
-    for count in [1, 2, 49, 50, 51, 99, 100, 101, 149, 150, 151, 2500, 4999, 5000, 5001] {
+    for count in [
+        1, 2, 49, 50, 51, 99, 100, 101, 149, 150, 151, 2500, 4999, 5000, 5001,
+    ] {
         let contents = of(&[("key", rows(2 * count, 1200, 100))]);
         let file = written(&contents);
         assert!(read(&file).unwrap() == contents, "{count} leaves");
         for (id, page) in file.chunks_exact(PAGE_BYTES).enumerate() {
             let header = PageHeader::decode(page);
-            assert!((header.id, header.flags) != (id as u64, BRANCH) || header.count > 1, "page {id} of {count} leaves");
+            assert!(
+                (header.id, header.flags) != (id as u64, BRANCH) || header.count > 1,
+                "page {id} of {count} leaves"
+            );
         }
     }
 }
@@ -94,7 +109,10 @@ fn size_of_a_bucket_is_known_for_rows_of_any_length() {
             };
             // The file also has two meta pages and the root.
             let written = measure::<io::Error>(fill).unwrap() - 3 * PAGE_BYTES as u64;
-            assert!((written..=written + 2 * PAGE_BYTES as u64).contains(&size.bytes()), "{count} rows of {length} bytes");
+            assert!(
+                (written..=written + 2 * PAGE_BYTES as u64).contains(&size.bytes()),
+                "{count} rows of {length} bytes"
+            );
         }
     }
 }
@@ -102,7 +120,10 @@ fn size_of_a_bucket_is_known_for_rows_of_any_length() {
 #[test]
 fn large_values_continue_on_further_pages() {
     let mut contents = of(&[("key", rows(5, 17, 3_000_000))]);
-    contents.get_mut(&b"key"[..]).unwrap().insert(b"small".to_vec(), b"value".to_vec());
+    contents
+        .get_mut(&b"key"[..])
+        .unwrap()
+        .insert(b"small".to_vec(), b"value".to_vec());
     assert!(read(&written(&contents)).unwrap() == contents);
 }
 
@@ -128,14 +149,35 @@ fn damage_is_reported_with_its_place() {
         read(&file).unwrap_err().to_string()
     };
     let page = 5 * PAGE_BYTES;
-    begins(&error(&|file| file.truncate(100_000)), "it is cut off: it has 100000 bytes, and its header says");
-    begins(&error(&|file| file.truncate(50)), "it is not an etcd database");
+    begins(
+        &error(&|file| file.truncate(100_000)),
+        "it is cut off: it has 100000 bytes, and its header says",
+    );
+    begins(
+        &error(&|file| file.truncate(50)),
+        "it is not an etcd database",
+    );
     begins(&error(&|file| file.fill(7)), "it is not an etcd database");
-    begins(&error(&|file| file[page] ^= 1), "it is damaged at page 5 (byte 20480): its header has page number 4");
-    begins(&error(&|file| file[page + 8] = 16), "it is damaged at page 5 (byte 20480): it has type 16");
-    begins(&error(&|file| file[page + 12] = 200), "it is damaged at page 5 (byte 20480): its header counts 200 overflow");
-    begins(&error(&|file| file[page + 11] = 200), "it is damaged at page 5 (byte 20480): its header counts");
-    begins(&error(&|file| file[page + 23] = 1), "it is damaged at page 5 (byte 20480): a key or value lies outside");
+    begins(
+        &error(&|file| file[page] ^= 1),
+        "it is damaged at page 5 (byte 20480): its header has page number 4",
+    );
+    begins(
+        &error(&|file| file[page + 8] = 16),
+        "it is damaged at page 5 (byte 20480): it has type 16",
+    );
+    begins(
+        &error(&|file| file[page + 12] = 200),
+        "it is damaged at page 5 (byte 20480): its header counts 200 overflow",
+    );
+    begins(
+        &error(&|file| file[page + 11] = 200),
+        "it is damaged at page 5 (byte 20480): its header counts",
+    );
+    begins(
+        &error(&|file| file[page + 23] = 1),
+        "it is damaged at page 5 (byte 20480): a key or value lies outside",
+    );
 }
 
 fn begins(found: &str, expected: &str) {
@@ -154,8 +196,17 @@ fn one_damaged_meta_page_does_no_harm() {
 
 #[test]
 fn header_without_pages_is_damage() {
-    let file = Meta { page_bytes: PAGE_BYTES as u32, root: 2, pages: 0, txid: 0 }.encode_page();
-    assert!(matches!(read(&file), Err(BboltError::Damaged { page: 2, .. })));
+    let file = Meta {
+        page_bytes: PAGE_BYTES as u32,
+        root: 2,
+        pages: 0,
+        txid: 0,
+    }
+    .encode_page();
+    assert!(matches!(
+        read(&file),
+        Err(BboltError::Damaged { page: 2, .. })
+    ));
 }
 
 #[test]
@@ -164,7 +215,10 @@ fn newer_format_is_refused() {
     for page in [0, PAGE_BYTES] {
         file[page + 20] = 3;
     }
-    assert!(matches!(read(&file), Err(BboltError::Version { found: 3, known: 2 })));
+    assert!(matches!(
+        read(&file),
+        Err(BboltError::Version { found: 3, known: 2 })
+    ));
 }
 
 #[test]
@@ -174,12 +228,19 @@ fn changed_backup_has_a_wrong_digest() {
     file[middle] ^= 1;
     assert!(matches!(verify(&file.as_slice()), Err(BboltError::Digest)));
     file.truncate(middle / 512 * 512);
-    assert!(matches!(verify(&file.as_slice()), Err(BboltError::NoDigest)));
+    assert!(matches!(
+        verify(&file.as_slice()),
+        Err(BboltError::NoDigest)
+    ));
 }
 
 #[test]
 fn mangled_files_never_panic() {
-    let small = written(&of(&[("alarm", rows(0, 4, 0)), ("key", rows(300, 17, 40)), ("meta", rows(3, 8, 8))]));
+    let small = written(&of(&[
+        ("alarm", rows(0, 4, 0)),
+        ("key", rows(300, 17, 40)),
+        ("meta", rows(3, 8, 8)),
+    ]));
     quorate_testing::mangle::never_panics(&[small], |bytes| {
         // Contents may differ, since only backups have a checksum.
         _ = read(bytes);

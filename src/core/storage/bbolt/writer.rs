@@ -12,7 +12,10 @@
 use std::io::{self, Write};
 
 use super::{
-    layout::{BRANCH, BUCKET_BYTES, ELEMENT_BYTES, HEADER_BYTES, IS_BUCKET, LEAF, Meta, PAGE_BYTES, PageHeader},
+    layout::{
+        BRANCH, BUCKET_BYTES, ELEMENT_BYTES, HEADER_BYTES, IS_BUCKET, LEAF, Meta, PAGE_BYTES,
+        PageHeader,
+    },
     size::{CHILDREN, LeafSize},
 };
 
@@ -33,14 +36,16 @@ pub trait Buckets {
 ///
 /// # Errors
 /// Those of `fill`, and rows that are not in order.
-pub fn measure<E: From<io::Error>>(fill: impl FnOnce(&mut dyn Buckets) -> Result<(), E>) -> Result<u64, E> {
+pub fn measure<E: From<io::Error>>(
+    fill: impl FnOnce(&mut dyn Buckets) -> Result<(), E>,
+) -> Result<u64, E> {
     let mut file = FileWriter::new(None);
     fill(&mut file)?;
     Ok(file.finish()? * PAGE_BYTES as u64)
 }
 
-/// Writes the file with the rows that `fill` adds. `bytes` is the result of [`measure`] for the same
-/// rows.
+/// Writes the file with the rows that `fill` adds. `bytes` is the result of [`measure`] for the
+/// same rows.
 ///
 /// # Errors
 /// Those of `fill` and `out`, and rows that are not in order.
@@ -54,7 +59,12 @@ pub fn write<E: From<io::Error>>(
 ) -> Result<(), E> {
     let pages = bytes / PAGE_BYTES as u64;
     for txid in [2, 1] {
-        let meta = Meta { page_bytes: PAGE_BYTES as u32, root: pages - 1, pages, txid };
+        let meta = Meta {
+            page_bytes: PAGE_BYTES as u32,
+            root: pages - 1,
+            pages,
+            txid,
+        };
         out.write_all(&meta.encode_page())?;
     }
     let mut file = FileWriter::new(Some(out));
@@ -73,7 +83,14 @@ struct FileWriter<'a> {
 
 impl<'a> FileWriter<'a> {
     fn new(out: Option<&'a mut dyn Write>) -> Self {
-        Self { pages: Pages { out, next: META_PAGES }, root: Leaf::new(IS_BUCKET), open: None }
+        Self {
+            pages: Pages {
+                out,
+                next: META_PAGES,
+            },
+            root: Leaf::new(IS_BUCKET),
+            open: None,
+        }
     }
 
     fn close_bucket(&mut self) -> io::Result<()> {
@@ -89,7 +106,10 @@ impl<'a> FileWriter<'a> {
     fn finish(mut self) -> io::Result<u64> {
         self.close_bucket()?;
         if self.root.size.bytes() > PAGE_BYTES {
-            return Err(io::Error::new(io::ErrorKind::InvalidInput, "the names of the buckets do not fit one page"));
+            return Err(io::Error::new(
+                io::ErrorKind::InvalidInput,
+                "the names of the buckets do not fit one page",
+            ));
         }
         self.root.write(&mut self.pages)?;
         Ok(self.pages.next)
@@ -123,9 +143,19 @@ impl Pages<'_> {
         let id = self.next;
         let pages = bytes.div_ceil(PAGE_BYTES);
         self.next += pages as u64;
-        let Some(out) = &mut self.out else { return Ok(id) };
+        let Some(out) = &mut self.out else {
+            return Ok(id);
+        };
         let overflow = u32::try_from(pages - 1).expect("values are shorter than 4 GiB");
-        out.write_all(&PageHeader { id, flags, count: count as u16, overflow }.encode())?;
+        out.write_all(
+            &PageHeader {
+                id,
+                flags,
+                count: count as u16,
+                overflow,
+            }
+            .encode(),
+        )?;
         for part in body {
             out.write_all(part)?;
         }
@@ -143,7 +173,10 @@ struct Tree {
 
 impl Tree {
     fn new() -> Self {
-        Self { leaf: Leaf::new(0), levels: Vec::new() }
+        Self {
+            leaf: Leaf::new(0),
+            levels: Vec::new(),
+        }
     }
 
     fn row(&mut self, key: &[u8], value: &[u8], pages: &mut Pages<'_>) -> io::Result<()> {
@@ -155,7 +188,10 @@ impl Tree {
 
     fn close_leaf(&mut self, pages: &mut Pages<'_>) -> io::Result<()> {
         let page = self.leaf.write(pages)?;
-        let child = Child { key: self.leaf.first_key.clone(), page };
+        let child = Child {
+            key: self.leaf.first_key.clone(),
+            page,
+        };
         self.leaf.clear();
         self.add_child(0, child, pages)
     }
@@ -211,7 +247,14 @@ struct Leaf {
 impl Leaf {
     fn new(flags: u32) -> Self {
         let (sizes, data, first_key, last_key) = Default::default();
-        Self { flags, size: LeafSize::default(), sizes, data, first_key, last_key }
+        Self {
+            flags,
+            size: LeafSize::default(),
+            sizes,
+            data,
+            first_key,
+            last_key,
+        }
     }
 
     fn push(&mut self, key: &[u8], value: &[u8], keep: bool) -> io::Result<()> {
@@ -241,7 +284,12 @@ impl Leaf {
             }
             position += (key + value) as usize;
         }
-        pages.write(LEAF, self.size.rows, self.size.bytes(), &[&elements, &self.data])
+        pages.write(
+            LEAF,
+            self.size.rows,
+            self.size.bytes(),
+            &[&elements, &self.data],
+        )
     }
 
     /// Begins the next page. Its keys must be above those of this page.
@@ -268,7 +316,16 @@ fn write_branch(children: Vec<Child>, pages: &mut Pages<'_>) -> io::Result<Child
         elements.extend_from_slice(&child.page.to_le_bytes());
         keys.extend_from_slice(&child.key);
     }
-    let page = pages.write(BRANCH, children.len(), HEADER_BYTES + elements.len() + keys.len(), &[&elements, &keys])?;
-    let key = children.into_iter().next().expect("a branch page has children").key;
+    let page = pages.write(
+        BRANCH,
+        children.len(),
+        HEADER_BYTES + elements.len() + keys.len(),
+        &[&elements, &keys],
+    )?;
+    let key = children
+        .into_iter()
+        .next()
+        .expect("a branch page has children")
+        .key;
     Ok(Child { key, page })
 }

@@ -20,9 +20,12 @@ struct DirectoriesFile {
 }
 
 fn checksum(directories: &BTreeMap<u64, u64>) -> u32 {
-    directories
-        .iter()
-        .fold(0, |sum, (member, id)| crc32c::crc32c_append(crc32c::crc32c_append(sum, &member.to_le_bytes()), &id.to_le_bytes()))
+    directories.iter().fold(0, |sum, (member, id)| {
+        crc32c::crc32c_append(
+            crc32c::crc32c_append(sum, &member.to_le_bytes()),
+            &id.to_le_bytes(),
+        )
+    })
 }
 
 fn parse(bytes: &[u8]) -> Result<BTreeMap<u64, u64>, String> {
@@ -38,15 +41,27 @@ impl DataDir {
     /// written, and [`DataDirError::Identity`] if the file is damaged.
     pub fn directories(&self) -> Result<Option<BTreeMap<u64, u64>>, DataDirError> {
         let path = member_dir(&self.root).join(DIRECTORIES);
-        let Some(bytes) = read_file(&path)? else { return Ok(None) };
-        let damaged = |reason| DataDirError::Identity { path: path.display().to_string(), reason };
+        let Some(bytes) = read_file(&path)? else {
+            return Ok(None);
+        };
+        let damaged = |reason| DataDirError::Identity {
+            path: path.display().to_string(),
+            reason,
+        };
         parse(&bytes).map(Some).map_err(damaged)
     }
 
     /// Replaces the saved ids atomically.
     pub fn set_directories(&self, directories: &BTreeMap<u64, u64>) -> Result<(), DataDirError> {
-        let file = DirectoriesFile { directories: directories.clone(), checksum: checksum(directories) };
-        replace_file(&member_dir(&self.root), DIRECTORIES, &serde_json::to_vec_pretty(&file).expect("numbers are JSON"))
+        let file = DirectoriesFile {
+            directories: directories.clone(),
+            checksum: checksum(directories),
+        };
+        replace_file(
+            &member_dir(&self.root),
+            DIRECTORIES,
+            &serde_json::to_vec_pretty(&file).expect("numbers are JSON"),
+        )
     }
 }
 
@@ -65,17 +80,26 @@ mod tests {
         let path = member_dir(root.path()).join(DIRECTORIES);
         let changed = std::fs::read_to_string(&path).unwrap().replace("77", "78");
         std::fs::write(&path, changed).unwrap();
-        assert!(matches!(dir.directories(), Err(DataDirError::Identity { .. })));
+        assert!(matches!(
+            dir.directories(),
+            Err(DataDirError::Identity { .. })
+        ));
     }
 
     #[test]
     fn mangled_directories_file_is_refused() {
         let written: BTreeMap<u64, u64> = [(1, 77), (5, u64::MAX)].into();
-        let file = DirectoriesFile { directories: written.clone(), checksum: checksum(&written) };
-        quorate_testing::mangle::never_panics(&[serde_json::to_vec_pretty(&file).unwrap()], |bytes| {
-            if let Ok(read) = parse(bytes) {
-                assert_eq!(read, written);
-            }
-        });
+        let file = DirectoriesFile {
+            directories: written.clone(),
+            checksum: checksum(&written),
+        };
+        quorate_testing::mangle::never_panics(
+            &[serde_json::to_vec_pretty(&file).unwrap()],
+            |bytes| {
+                if let Ok(read) = parse(bytes) {
+                    assert_eq!(read, written);
+                }
+            },
+        );
     }
 }

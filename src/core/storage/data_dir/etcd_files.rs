@@ -20,7 +20,9 @@ use super::{
     DataDir, DataDirError, Result,
     files::{files_with_extension, io_error, make_dir, sync_dir},
     moves::{Mark, link_or_copy, move_files, remove_files},
-    paths::{DAMAGED, IDENTITY, LAST_RUN, LOCK, log_dir, log_files, member_dir, state_dir, state_file},
+    paths::{
+        DAMAGED, IDENTITY, LAST_RUN, LOCK, log_dir, log_files, member_dir, state_dir, state_file,
+    },
     unused_states,
 };
 use crate::{backend::is_state_file, bbolt::Database};
@@ -41,21 +43,34 @@ pub fn remove_kept_etcd_files(root: &Path) -> Result<()> {
 
 /// Whether the directory has etcd's database, or other files of etcd without a member of ours.
 pub fn has_etcd_files(root: &Path, wal_dir: Option<&Path>) -> Result<bool> {
-    Ok(has_etcd_database(root)? || (!member_dir(root).join(IDENTITY).exists() && has_etcd_log_or_snapshot(root, wal_dir)))
+    Ok(has_etcd_database(root)?
+        || (!member_dir(root).join(IDENTITY).exists() && has_etcd_log_or_snapshot(root, wal_dir)))
 }
 
 /// Whether the directory has files that etcd writes only after its member has begun.
 pub fn has_etcd_log_or_snapshot(root: &Path, wal_dir: Option<&Path>) -> bool {
-    etcd_log_dir(root, wal_dir).is_some() || etcd_snapshots(root).is_ok_and(|files| !files.is_empty())
+    etcd_log_dir(root, wal_dir).is_some()
+        || etcd_snapshots(root).is_ok_and(|files| !files.is_empty())
 }
 
 /// Returns the bytes of etcd's files that a conversion must copy, because they are on another file
 /// system than the folder that keeps them.
 pub fn bytes_to_copy(root: &Path, wal_dir: Option<&Path>) -> Result<u64> {
-    let device = member_dir(root).metadata().map_err(io_error(&member_dir(root)))?.dev();
-    let logs = etcd_log_dir(root, wal_dir).map(|dir| etcd_log_files(&dir)).transpose()?.unwrap_or_default();
+    let device = member_dir(root)
+        .metadata()
+        .map_err(io_error(&member_dir(root)))?
+        .dev();
+    let logs = etcd_log_dir(root, wal_dir)
+        .map(|dir| etcd_log_files(&dir))
+        .transpose()?
+        .unwrap_or_default();
     let files = [logs, etcd_snapshots(root)?, vec![state_file(root)]].concat();
-    Ok(files.iter().filter_map(|file| file.metadata().ok()).filter(|file| file.dev() != device).map(|file| file.len()).sum())
+    Ok(files
+        .iter()
+        .filter_map(|file| file.metadata().ok())
+        .filter(|file| file.dev() != device)
+        .map(|file| file.len())
+        .sum())
 }
 
 fn has_own_database(root: &Path) -> Result<bool> {
@@ -70,7 +85,14 @@ fn has_etcd_database(root: &Path) -> Result<bool> {
 fn has_database(root: &Path, has_format: fn(&File) -> io::Result<bool>) -> Result<bool> {
     let path = state_file(root);
     match File::open(&path).and_then(|file| has_format(&file)) {
-        Err(error) if matches!(error.kind(), io::ErrorKind::NotFound | io::ErrorKind::NotADirectory) => Ok(false),
+        Err(error)
+            if matches!(
+                error.kind(),
+                io::ErrorKind::NotFound | io::ErrorKind::NotADirectory
+            ) =>
+        {
+            Ok(false)
+        }
         found => found.map_err(io_error(&path)),
     }
 }
@@ -78,7 +100,9 @@ fn has_database(root: &Path, has_format: fn(&File) -> io::Result<bool>) -> Resul
 /// Returns the directory with etcd's log. That is `member/wal` if `wal_dir` has none, as after a
 /// restore without that flag.
 pub fn etcd_log_dir(root: &Path, wal_dir: Option<&Path>) -> Option<PathBuf> {
-    [log_dir(root, wal_dir), log_dir(root, None)].into_iter().find(|dir| etcd_log_files(dir).is_ok_and(|files| !files.is_empty()))
+    [log_dir(root, wal_dir), log_dir(root, None)]
+        .into_iter()
+        .find(|dir| etcd_log_files(dir).is_ok_and(|files| !files.is_empty()))
 }
 
 /// Returns the files of etcd's log in a directory.
@@ -89,17 +113,31 @@ fn etcd_log_files(dir: &Path) -> Result<Vec<PathBuf>> {
 /// Returns etcd's Raft snapshots, and the databases that it has received.
 fn etcd_snapshots(root: &Path) -> Result<Vec<PathBuf>> {
     let mut files = files_with_extension(&state_dir(root), &["snap", "db"])?;
-    files.retain(|file| [&b".snap"[..], b".snap.db"].iter().any(|end| file.as_os_str().as_encoded_bytes().ends_with(end)));
+    files.retain(|file| {
+        [&b".snap"[..], b".snap.db"]
+            .iter()
+            .any(|end| file.as_os_str().as_encoded_bytes().ends_with(end))
+    });
     Ok(files)
 }
 
-/// Refuses etcd's files beside files of ours, unless an interrupted conversion or export has left them.
+/// Refuses etcd's files beside files of ours, unless an interrupted conversion or export has left
+/// them.
 pub fn check_no_own_files(root: &Path, wal_dir: Option<&Path>) -> Result<()> {
     let mut own = vec![member_dir(root).join(IDENTITY), root.join(IDENTITY)];
-    own.extend([log_files(&log_dir(root, wal_dir))?, log_files(&log_dir(root, None))?].concat());
+    own.extend(
+        [
+            log_files(&log_dir(root, wal_dir))?,
+            log_files(&log_dir(root, None))?,
+        ]
+        .concat(),
+    );
     match own.iter().find(|path| path.exists()) {
         Some(own) if !Mark::FromEtcd.is_set(root) && !Mark::ToEtcd.is_set(root) => {
-            Err(DataDirError::Mixed { path: root.display().to_string(), own: own.display().to_string() })
+            Err(DataDirError::Mixed {
+                path: root.display().to_string(),
+                own: own.display().to_string(),
+            })
         }
         _ => Ok(()),
     }
@@ -110,7 +148,10 @@ pub fn check_no_own_files(root: &Path, wal_dir: Option<&Path>) -> Result<()> {
 /// The file `directories` stays. Members that were not exported recognize this one by it.
 fn remove_own_files(root: &Path, log: &Path) -> Result<()> {
     remove_files(&[unused_states(root)?, vec![state_dir(root).join("db-lock")]].concat())?;
-    for log in [log, &log_dir(root, None)].into_iter().filter(|log| log.is_dir()) {
+    for log in [log, &log_dir(root, None)]
+        .into_iter()
+        .filter(|log| log.is_dir())
+    {
         remove_files(&[log_files(log)?, vec![log.join(LOCK)]].concat())?;
     }
     remove_kept_etcd_files(root)?;
@@ -137,7 +178,9 @@ impl DataDir {
     pub fn cancel_conversion(&self) -> Result<()> {
         // Another process may have finished a conversion just before this one got the lock.
         if has_own_database(&self.root)? {
-            return Err(DataDirError::Locked { path: self.root.display().to_string() });
+            return Err(DataDirError::Locked {
+                path: self.root.display().to_string(),
+            });
         }
         remove_own_files(&self.root, &self.log)
     }
@@ -157,12 +200,18 @@ impl DataDir {
         let root = &self.root;
         if (Mark::FromEtcd.is_set(root) || Mark::ToEtcd.is_set(root)) && !has_own_database(root)? {
             // etcd may have used its files since.
-            return Err(DataDirError::StateLost { path: state_file(root).display().to_string() });
+            return Err(DataDirError::StateLost {
+                path: state_file(root).display().to_string(),
+            });
         }
         if Mark::FromEtcd.is_set(root) {
             let keep = |files: Vec<PathBuf>, folder: &str| {
                 let to = kept_etcd_files(root).join(folder);
-                if files.is_empty() { Ok(()) } else { make_dir(&to).and_then(|()| move_files(&files, &to)) }
+                if files.is_empty() {
+                    Ok(())
+                } else {
+                    make_dir(&to).and_then(|()| move_files(&files, &to))
+                }
             };
             keep(etcd_snapshots(root)?, "snap")?;
             for (log, folder) in [(&log_dir(root, None), "wal"), (&self.log, "wal-dir")] {
@@ -172,18 +221,27 @@ impl DataDir {
             }
             Mark::FromEtcd.remove(root)?;
         }
-        if Mark::ToEtcd.is_set(root) { undo_export(root, &self.log) } else { Ok(()) }
+        if Mark::ToEtcd.is_set(root) {
+            undo_export(root, &self.log)
+        } else {
+            Ok(())
+        }
     }
 }
 
-/// Completes or undoes an interrupted conversion or export. Returns whether the directory is etcd's.
+/// Completes or undoes an interrupted conversion or export. Returns whether the directory is
+/// etcd's.
 pub fn settle(root: &Path, wal_dir: Option<&Path>) -> Result<bool> {
     let is_etcds = has_etcd_database(root)?;
     if is_etcds {
         check_no_own_files(root, wal_dir)?;
     }
     if Mark::FromEtcd.is_set(root) || Mark::ToEtcd.is_set(root) {
-        if is_etcds { DataDir::lock(root, wal_dir)?.cancel_conversion()? } else { drop(DataDir::open(root, wal_dir)?) }
+        if is_etcds {
+            DataDir::lock(root, wal_dir)?.cancel_conversion()?
+        } else {
+            drop(DataDir::open(root, wal_dir)?)
+        }
     }
     Ok(is_etcds)
 }
@@ -197,8 +255,14 @@ pub fn export<E: From<DataDirError>>(
     log: &Path,
     write: impl FnOnce(&Path) -> std::result::Result<(), E>,
 ) -> std::result::Result<(), E> {
-    if let Some(other) = [etcd_log_files(log)?, etcd_snapshots(root)?].concat().first() {
-        return Err(DataDirError::StrayEtcdFile { path: other.display().to_string() }.into());
+    if let Some(other) = [etcd_log_files(log)?, etcd_snapshots(root)?]
+        .concat()
+        .first()
+    {
+        return Err(DataDirError::StrayEtcdFile {
+            path: other.display().to_string(),
+        }
+        .into());
     }
     Mark::ToEtcd.set(root)?;
     let (states, database) = (state_dir(root), state_dir(root).join("export.mdb"));
@@ -206,7 +270,13 @@ pub fn export<E: From<DataDirError>>(
     write(&database).inspect_err(|_| drop(undo_export(root, log)))?;
     // The member may have run as root in the directory of etcd's user.
     let owner = states.metadata().map_err(io_error(&states))?;
-    for file in [etcd_log_files(log)?, etcd_snapshots(root)?, vec![database.clone()]].concat() {
+    for file in [
+        etcd_log_files(log)?,
+        etcd_snapshots(root)?,
+        vec![database.clone()],
+    ]
+    .concat()
+    {
         if rustix::process::geteuid().is_root()
             && let Err(error) = chown(&file, Some(owner.uid()), Some(owner.gid()))
         {

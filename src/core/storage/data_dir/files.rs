@@ -10,7 +10,10 @@ use std::{
 use super::{DataDirError, Result};
 
 pub(super) fn io_error(path: &Path) -> impl Fn(io::Error) -> DataDirError {
-    move |source| DataDirError::Io { path: path.display().to_string(), source }
+    move |source| DataDirError::Io {
+        path: path.display().to_string(),
+        source,
+    }
 }
 
 /// Returns the entries of a folder, except `lost+found`. A folder that does not exist has none.
@@ -19,12 +22,21 @@ pub(super) fn files_in(folder: &Path) -> Result<Vec<PathBuf>> {
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(Vec::new()),
         entries => entries.map_err(io_error(folder))?,
     };
-    let files = entries.map(|entry| Ok(entry?.path())).collect::<io::Result<Vec<_>>>().map_err(io_error(folder))?;
-    Ok(files.into_iter().filter(|path| !path.ends_with("lost+found")).collect())
+    let files = entries
+        .map(|entry| Ok(entry?.path()))
+        .collect::<io::Result<Vec<_>>>()
+        .map_err(io_error(folder))?;
+    Ok(files
+        .into_iter()
+        .filter(|path| !path.ends_with("lost+found"))
+        .collect())
 }
 
 pub(super) fn files_with_extension(folder: &Path, extensions: &[&str]) -> Result<Vec<PathBuf>> {
-    let is_wanted = |path: &PathBuf| path.extension().is_some_and(|found| extensions.iter().any(|wanted| found == *wanted));
+    let is_wanted = |path: &PathBuf| {
+        path.extension()
+            .is_some_and(|found| extensions.iter().any(|wanted| found == *wanted))
+    };
     Ok(files_in(folder)?.into_iter().filter(is_wanted).collect())
 }
 
@@ -74,11 +86,17 @@ pub(super) fn make_dir(dir: &Path) -> Result<()> {
     }
     // The user may lack permission to read the parent directory. Then another user has created it.
     match sync_dir(above.unwrap_or(Path::new("."))) {
-        Err(DataDirError::Io { source, .. }) if source.kind() == io::ErrorKind::PermissionDenied => Ok(()),
+        Err(DataDirError::Io { source, .. })
+            if source.kind() == io::ErrorKind::PermissionDenied =>
+        {
+            Ok(())
+        }
         synced => synced,
     }
 }
 
 pub(super) fn sync_dir(dir: &Path) -> Result<()> {
-    File::open(dir).and_then(|dir| dir.sync_all()).map_err(io_error(dir))
+    File::open(dir)
+        .and_then(|dir| dir.sync_all())
+        .map_err(io_error(dir))
 }

@@ -19,23 +19,38 @@ impl DataDir {
     /// [`DataDirError::NotEmpty`] if the directory or the log's directory contains other files.
     pub fn begin_filling(root: &Path, wal_dir: Option<&Path>) -> Result<Self> {
         let check = || {
-            let not_empty = |path: &Path| Err(DataDirError::NotEmpty { path: path.display().to_string() });
+            let not_empty = |path: &Path| {
+                Err(DataDirError::NotEmpty {
+                    path: path.display().to_string(),
+                })
+            };
             if !is_unfinished(root) && !is_vacant(root)? {
                 return not_empty(root);
             }
-            // The log may be in any directory. Its files are removed only if the earlier attempt has
-            // recorded the same one.
+            // The log may be in any directory. Its files are removed only if the earlier attempt
+            // has recorded the same one.
             let log = stored_log_dir(root, wal_dir);
-            let ours = fs::read(home(root).join(UNFINISHED)).is_ok_and(|recorded| recorded == log.as_os_str().as_bytes());
-            if wal_dir.is_none() || ours || is_vacant(&log)? { Ok(()) } else { not_empty(&log) }
+            let ours = fs::read(home(root).join(UNFINISHED))
+                .is_ok_and(|recorded| recorded == log.as_os_str().as_bytes());
+            if wal_dir.is_none() || ours || is_vacant(&log)? {
+                Ok(())
+            } else {
+                not_empty(&log)
+            }
         };
         check()?;
         let dir = Self::lock(root, wal_dir)?;
         // Another process may have used the directory before this one got the lock.
         check()?;
         dir.move_old_layout()?;
-        replace_file(&member_dir(root), UNFINISHED, dir.log.as_os_str().as_bytes())?;
-        [&dir.log, &log_dir(root, None)].into_iter().try_for_each(|log| remove_files(&log_files(log)?))?;
+        replace_file(
+            &member_dir(root),
+            UNFINISHED,
+            dir.log.as_os_str().as_bytes(),
+        )?;
+        [&dir.log, &log_dir(root, None)]
+            .into_iter()
+            .try_for_each(|log| remove_files(&log_files(log)?))?;
         dir.remove_unused_states()?;
         // etcd stops at this file, and would otherwise start as an empty member.
         dir.create_state()?;

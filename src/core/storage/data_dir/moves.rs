@@ -13,8 +13,8 @@ use super::{
     DataDir, DataDirError, Result,
     files::{files_in, io_error, remove_file, replace_file, sync_dir},
     paths::{
-        DAMAGED, DIRECTORIES, IDENTITY, LAST_RUN, LOCK, UNFINISHED, has_old_layout, log_dir, log_files, member_dir,
-        old_state_file, state_file,
+        DAMAGED, DIRECTORIES, IDENTITY, LAST_RUN, LOCK, UNFINISHED, has_old_layout, log_dir,
+        log_files, member_dir, old_state_file, state_file,
     },
 };
 
@@ -64,8 +64,13 @@ impl DataDir {
     pub(super) fn move_old_layout(&self) -> Result<()> {
         let (root, member) = (&self.root, member_dir(&self.root));
         let (old_dir, new_dir) = (root.join("log"), log_dir(root, None));
-        let is_old_log_used = !is_same_dir(&old_dir, &self.log) && (self.log == new_dir || !self.has_log()?);
-        let old_log = if is_old_log_used && old_dir.is_dir() { log_files(&old_dir)? } else { Vec::new() };
+        let is_old_log_used =
+            !is_same_dir(&old_dir, &self.log) && (self.log == new_dir || !self.has_log()?);
+        let old_log = if is_old_log_used && old_dir.is_dir() {
+            log_files(&old_dir)?
+        } else {
+            Vec::new()
+        };
         let is_only_log = !old_log.is_empty() && !member.join(IDENTITY).exists();
         if !needs_new_layout(root) && !is_only_log {
             return Ok(());
@@ -84,8 +89,15 @@ impl DataDir {
             sync_dir(&self.states())?;
         }
         move_files(&old_log, &new_dir)?;
-        let notes = [DIRECTORIES, LAST_RUN, DAMAGED, UNFINISHED, IDENTITY].map(|name| root.join(name));
-        move_files(&notes.into_iter().filter(|path| path.exists()).collect::<Vec<_>>(), &member)?;
+        let notes =
+            [DIRECTORIES, LAST_RUN, DAMAGED, UNFINISHED, IDENTITY].map(|name| root.join(name));
+        move_files(
+            &notes
+                .into_iter()
+                .filter(|path| path.exists())
+                .collect::<Vec<_>>(),
+            &member,
+        )?;
         remove_files(&files_in(&root.join("state"))?)?;
         remove_files(&[root.join(LOCK)])?;
         // A folder stays if it is a mount point or has other files.
@@ -96,19 +108,29 @@ impl DataDir {
         Mark::Layout.remove(root)
     }
 
-    /// Moves a log in `member/wal` to `--wal-dir`. A restore that was not given that flag has put it there.
+    /// Moves a log in `member/wal` to `--wal-dir`. A restore that was not given that flag has put
+    /// it there.
     pub(super) fn move_log(&self) -> Result<()> {
         let default = log_dir(&self.root, None);
         let (files, is_begun) = (log_files(&default)?, Mark::Log.is_set(&self.root));
         if is_same_dir(&default, &self.log) {
-            return if is_begun { Err(DataDirError::LogMoving { path: default.display().to_string() }) } else { Ok(()) };
+            return if is_begun {
+                Err(DataDirError::LogMoving {
+                    path: default.display().to_string(),
+                })
+            } else {
+                Ok(())
+            };
         }
         if !is_begun {
             if files.is_empty() {
                 return Ok(());
             }
             if self.has_log()? {
-                return Err(DataDirError::TwoLogs { own: default.display().to_string(), other: self.log.display().to_string() });
+                return Err(DataDirError::TwoLogs {
+                    own: default.display().to_string(),
+                    other: self.log.display().to_string(),
+                });
             }
             tracing::info!(to = %self.log.display(), "moving the raft log to --wal-dir");
             Mark::Log.set(&self.root)?;
@@ -125,11 +147,18 @@ pub(super) fn is_same_dir(left: &Path, right: &Path) -> bool {
 
 /// Moves files of one folder to another folder, which may be on another file system.
 pub(super) fn move_files(files: &[PathBuf], to: &Path) -> Result<()> {
-    if files.first().and_then(|file| file.parent()).is_none_or(|from| is_same_dir(from, to)) {
+    if files
+        .first()
+        .and_then(|file| file.parent())
+        .is_none_or(|from| is_same_dir(from, to))
+    {
         return Ok(());
     }
     for file in files {
-        link_or_copy(file, &to.join(file.file_name().expect("the path is that of a file")))?;
+        link_or_copy(
+            file,
+            &to.join(file.file_name().expect("the path is that of a file")),
+        )?;
     }
     sync_dir(to)?;
     remove_files(files)
@@ -139,11 +168,16 @@ pub(super) fn move_files(files: &[PathBuf], to: &Path) -> Result<()> {
 pub(super) fn link_or_copy(from: &Path, to: &Path) -> Result<()> {
     remove_file(to)?;
     let linked = fs::hard_link(from, to).or_else(|_| fs::copy(from, to).map(drop));
-    linked.and_then(|()| File::open(to)?.sync_all()).map_err(io_error(to))
+    linked
+        .and_then(|()| File::open(to)?.sync_all())
+        .map_err(io_error(to))
 }
 
 /// Removes files of one folder durably. They need not exist.
 pub(super) fn remove_files(files: &[PathBuf]) -> Result<()> {
     files.iter().try_for_each(|file| remove_file(file))?;
-    files.first().and_then(|file| file.parent()).map_or(Ok(()), sync_dir)
+    files
+        .first()
+        .and_then(|file| file.parent())
+        .map_or(Ok(()), sync_dir)
 }

@@ -26,17 +26,25 @@ pub struct LastRun {
 impl LastRun {
     /// Reads the file. A missing or damaged one counts as empty: each run writes it again.
     pub fn read(root: &Path) -> Self {
-        fs::read(home(root).join(LAST_RUN)).ok().and_then(|bytes| serde_json::from_slice(&bytes).ok()).unwrap_or_default()
+        fs::read(home(root).join(LAST_RUN))
+            .ok()
+            .and_then(|bytes| serde_json::from_slice(&bytes).ok())
+            .unwrap_or_default()
     }
 
     pub fn write(&self, root: &Path) -> Result<(), DataDirError> {
-        replace_file(&home(root), LAST_RUN, &serde_json::to_vec(self).expect("numbers and strings are JSON"))
+        replace_file(
+            &home(root),
+            LAST_RUN,
+            &serde_json::to_vec(self).expect("numbers and strings are JSON"),
+        )
     }
 }
 
 /// Returns the reason if the directory is marked as damaged.
 pub fn damage(root: &Path) -> Result<Option<String>, DataDirError> {
-    Ok(read_file(&home(root).join(DAMAGED))?.map(|reason| String::from_utf8_lossy(&reason).into_owned()))
+    Ok(read_file(&home(root).join(DAMAGED))?
+        .map(|reason| String::from_utf8_lossy(&reason).into_owned()))
 }
 
 /// Marks the directory as damaged. No member uses its data until [`mark_repaired`].

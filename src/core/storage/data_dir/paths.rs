@@ -42,22 +42,37 @@ pub fn log_dir(root: &Path, wal_dir: Option<&Path>) -> PathBuf {
 }
 
 pub(super) fn has_old_layout(root: &Path) -> bool {
-    [IDENTITY, UNFINISHED, "state/CURRENT"].iter().any(|name| root.join(name).exists())
+    [IDENTITY, UNFINISHED, "state/CURRENT"]
+        .iter()
+        .any(|name| root.join(name).exists())
 }
 
 /// The folder of the identity and the other small files, in any layout.
 pub(super) fn home(root: &Path) -> PathBuf {
-    if has_old_layout(root) { root.to_path_buf() } else { member_dir(root) }
+    if has_old_layout(root) {
+        root.to_path_buf()
+    } else {
+        member_dir(root)
+    }
 }
 
 /// Like [`log_dir`], in any layout.
 pub fn stored_log_dir(root: &Path, wal_dir: Option<&Path>) -> PathBuf {
-    if wal_dir.is_none() && has_old_layout(root) { root.join("log") } else { log_dir(root, wal_dir) }
+    if wal_dir.is_none() && has_old_layout(root) {
+        root.join("log")
+    } else {
+        log_dir(root, wal_dir)
+    }
 }
 
-/// Returns the state file in any layout. Fails with [`DataDirError::StateLost`] if it is missing or empty.
+/// Returns the state file in any layout. Fails with [`DataDirError::StateLost`] if it is missing or
+/// empty.
 pub(super) fn stored_state_file(root: &Path) -> Result<PathBuf> {
-    if has_old_layout(root) { old_state_file(root) } else { with_data(state_file(root)) }
+    if has_old_layout(root) {
+        old_state_file(root)
+    } else {
+        with_data(state_file(root))
+    }
 }
 
 pub(super) fn old_state_file(root: &Path) -> Result<PathBuf> {
@@ -71,8 +86,16 @@ pub(super) fn old_state_file(root: &Path) -> Result<PathBuf> {
 
 /// Refuses a missing or empty file, in which LMDB would create a new state.
 fn with_data(path: PathBuf) -> Result<PathBuf> {
-    let has_data = path.metadata().is_ok_and(|file| file.is_file() && file.len() > 0);
-    if has_data { Ok(path) } else { Err(DataDirError::StateLost { path: path.display().to_string() }) }
+    let has_data = path
+        .metadata()
+        .is_ok_and(|file| file.is_file() && file.len() > 0);
+    if has_data {
+        Ok(path)
+    } else {
+        Err(DataDirError::StateLost {
+            path: path.display().to_string(),
+        })
+    }
 }
 
 /// Returns the files of our log in a directory, with the end mark last.

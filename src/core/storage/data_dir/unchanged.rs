@@ -38,9 +38,15 @@ impl ReadOnlyDir {
     /// [`DataDirError::StateLost`] if the directory was never used.
     pub fn open(root: &Path) -> Result<Self, DataDirError> {
         let held = lock_unchanged(root)?;
-        let unused = || DataDirError::StateLost { path: home(root).join(IDENTITY).display().to_string() };
+        let unused = || DataDirError::StateLost {
+            path: home(root).join(IDENTITY).display().to_string(),
+        };
         let identity = read_identity(root)?.ok_or_else(unused)?;
-        Ok(Self { root: root.to_path_buf(), identity, _lock: held })
+        Ok(Self {
+            root: root.to_path_buf(),
+            identity,
+            _lock: held,
+        })
     }
 
     /// The identity of the member that has used the directory.
@@ -50,7 +56,9 @@ impl ReadOnlyDir {
 
     /// Opens the state. Fails with [`DataDirError::StateLost`] if its file is missing or empty.
     pub fn open_state(&self) -> Result<Arc<Lmdb>, DataDirError> {
-        Ok(Arc::new(Lmdb::open_read_only(&stored_state_file(&self.root)?)?))
+        Ok(Arc::new(Lmdb::open_read_only(&stored_state_file(
+            &self.root,
+        )?)?))
     }
 }
 
@@ -70,18 +78,32 @@ impl DamagedDir {
             return Err(newer);
         }
         if let Ok(state) = stored_state_file(root) {
-            return Ok(Self { state, is_guessed: false, _lock: held });
+            return Ok(Self {
+                state,
+                is_guessed: false,
+                _lock: held,
+            });
         }
-        let folder = if has_old_layout(root) { root.join("state") } else { state_dir(root) };
+        let folder = if has_old_layout(root) {
+            root.join("state")
+        } else {
+            state_dir(root)
+        };
         let states = files_with_extension(&folder, &["mdb"])?.into_iter();
         let largest = states.max_by_key(|path| path.metadata().map_or(0, |file| file.len()));
-        let state = largest.ok_or_else(|| io_error(&folder)(io::Error::other("it has no state file; restore a snapshot")))?;
-        Ok(Self { state, is_guessed: true, _lock: held })
+        let state = largest.ok_or_else(|| {
+            io_error(&folder)(io::Error::other("it has no state file; restore a snapshot"))
+        })?;
+        Ok(Self {
+            state,
+            is_guessed: true,
+            _lock: held,
+        })
     }
 }
 
-/// Locks a complete directory of ours. A copy of a directory may lack the lock file; a server creates
-/// it before any other file.
+/// Locks a complete directory of ours. A copy of a directory may lack the lock file; a server
+/// creates it before any other file.
 pub fn lock_unchanged(root: &Path) -> Result<Option<File>, DataDirError> {
     fs::read_dir(root).map_err(io_error(root))?;
     let path = root.display().to_string();
@@ -93,14 +115,21 @@ pub fn lock_unchanged(root: &Path) -> Result<Option<File>, DataDirError> {
     if Mark::Layout.is_set(root) || Mark::Log.is_set(root) {
         return Err(DataDirError::Moving { path });
     }
-    if is_unfinished(root) { Err(DataDirError::Unfinished { path }) } else { Ok(held) }
+    if is_unfinished(root) {
+        Err(DataDirError::Unfinished { path })
+    } else {
+        Ok(held)
+    }
 }
 
 /// Returns whether a new member may use `folder`: it has no files at any depth, except those that
 /// are created before the first write.
 pub fn is_vacant(folder: &Path) -> Result<bool, DataDirError> {
     for path in files_in(folder)? {
-        if !(path.ends_with(LOCK) || path.ends_with("unfinished.tmp") || path.is_dir() && is_vacant(&path)?) {
+        if !(path.ends_with(LOCK)
+            || path.ends_with("unfinished.tmp")
+            || path.is_dir() && is_vacant(&path)?)
+        {
             return Ok(false);
         }
     }

@@ -59,9 +59,19 @@ fn slots(file: &File) -> Result<(u64, Mark)> {
 fn decode(slot: &[u8; SLOT_BYTES]) -> Option<(u64, Mark)> {
     let (content, sum) = slot.split_last_chunk::<4>()?;
     let (words, _) = content.as_chunks::<8>();
-    let [count, file, bytes] = *words else { return None };
+    let [count, file, bytes] = *words else {
+        return None;
+    };
     let word = u64::from_le_bytes;
-    (crc32fast::hash(content).to_le_bytes() == *sum).then(|| (word(count), Mark { file: word(file), bytes: word(bytes) }))
+    (crc32fast::hash(content).to_le_bytes() == *sum).then(|| {
+        (
+            word(count),
+            Mark {
+                file: word(file),
+                bytes: word(bytes),
+            },
+        )
+    })
 }
 
 /// Writes the durable mark.
@@ -74,7 +84,12 @@ pub(super) struct Marker {
 impl Marker {
     /// Opens the mark of the log in `directory`, or creates one.
     pub(crate) fn open(directory: &Path) -> Result<Self> {
-        let file = File::options().create(true).truncate(false).read(true).write(true).open(directory.join(DURABLE_MARK))?;
+        let file = File::options()
+            .create(true)
+            .truncate(false)
+            .read(true)
+            .write(true)
+            .open(directory.join(DURABLE_MARK))?;
         let (count, mark) = slots(&file)?;
         Ok(Self { file, count, mark })
     }
@@ -96,7 +111,8 @@ impl Marker {
         slot[..WORDS_BYTES].copy_from_slice(words.as_flattened());
         let sum = crc32fast::hash(&slot[..WORDS_BYTES]).to_le_bytes();
         slot[WORDS_BYTES..].copy_from_slice(&sum);
-        self.file.write_all_at(&slot, SLOT_PLACES[(self.count % 2) as usize])
+        self.file
+            .write_all_at(&slot, SLOT_PLACES[(self.count % 2) as usize])
     }
 
     /// Syncs the mark itself.
@@ -140,7 +156,10 @@ mod tests {
         quorate_testing::mangle::never_panics_with_cases(500, &[good], |bytes| {
             std::fs::write(&path, bytes).unwrap();
             let mark = read(dir.path()).unwrap();
-            assert!(mark == Mark::default() || (mark.file == 3 && mark.bytes <= 2), "{mark:?}");
+            assert!(
+                mark == Mark::default() || (mark.file == 3 && mark.bytes <= 2),
+                "{mark:?}"
+            );
         });
     }
 }

@@ -20,7 +20,9 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use raft_engine::{Command, Config, Engine, Error, LogBatch, ReadableSize, RecoveryMode, internals::FilePipeLog};
+use raft_engine::{
+    Command, Config, Engine, Error, LogBatch, ReadableSize, RecoveryMode, internals::FilePipeLog,
+};
 
 use super::{
     durable::{self, Marker},
@@ -52,7 +54,10 @@ pub struct FileSizes {
 
 impl Default for FileSizes {
     fn default() -> Self {
-        Self { file_bytes: 64 << 20, purge_above_bytes: 128 << 20 }
+        Self {
+            file_bytes: 64 << 20,
+            purge_above_bytes: 128 << 20,
+        }
     }
 }
 
@@ -60,7 +65,10 @@ impl FileSizes {
     /// Returns file sizes that fit the log into the reserve of a disk ([`DiskSpace::usable`]).
     pub fn for_disk(disk: DiskSpace) -> Self {
         let file_bytes = (disk.total / 64).clamp(1 << 20, Self::default().file_bytes);
-        Self { file_bytes, purge_above_bytes: 2 * file_bytes }
+        Self {
+            file_bytes,
+            purge_above_bytes: 2 * file_bytes,
+        }
     }
 }
 
@@ -91,7 +99,10 @@ impl SharedEngine {
     /// dropped.
     fn poison(self: &Arc<Self>) {
         if !self.failed.swap(true, Ordering::AcqRel) {
-            #[expect(clippy::mem_forget, reason = "that the engine is never dropped is the point")]
+            #[expect(
+                clippy::mem_forget,
+                reason = "that the engine is never dropped is the point"
+            )]
             std::mem::forget(Arc::clone(self));
         }
     }
@@ -107,12 +118,21 @@ impl EngineLog {
         Self::open_sized(directory, FileSizes::default())
     }
 
-    /// Removes the log in `directory`, which may be damaged, and creates an empty one. Other files stay.
+    /// Removes the log in `directory`, which may be damaged, and creates an empty one. Other files
+    /// stay.
     pub fn recreate(directory: &Path) -> Result<Self, LogFault> {
-        let io = |detail: String| LogFault::Io { place: directory.display().to_string(), detail };
+        let io = |detail: String| LogFault::Io {
+            place: directory.display().to_string(),
+            detail,
+        };
         // The end mark goes first. If it were left after a crash, the log would count as damaged.
-        for path in log_files(directory).map_err(|error| io(error.to_string()))?.iter().rev() {
-            let removed = std::fs::remove_file(path).and_then(|()| std::fs::File::open(directory)?.sync_all());
+        for path in log_files(directory)
+            .map_err(|error| io(error.to_string()))?
+            .iter()
+            .rev()
+        {
+            let removed = std::fs::remove_file(path)
+                .and_then(|()| std::fs::File::open(directory)?.sync_all());
             removed.map_err(|error| io(error.to_string()))?;
         }
         Self::open(directory)
@@ -120,8 +140,10 @@ impl EngineLog {
 
     /// Like [`Self::open`], with other file sizes.
     pub fn open_sized(directory: &Path, sizes: FileSizes) -> Result<Self, LogFault> {
-        std::fs::create_dir_all(directory)
-            .map_err(|error| LogFault::Io { place: directory.display().to_string(), detail: error.to_string() })?;
+        std::fs::create_dir_all(directory).map_err(|error| LogFault::Io {
+            place: directory.display().to_string(),
+            detail: error.to_string(),
+        })?;
         Self::open_at(directory, directory, sizes, false)
     }
 
@@ -133,17 +155,30 @@ impl EngineLog {
     /// # Errors
     /// Like [`Self::open`]. [`LogFault::Io`] if `directory` does not exist.
     pub fn open_read_only(directory: &Path, scratch: &Path) -> Result<Self, LogFault> {
-        link_files(directory, scratch)
-            .map_err(|error| LogFault::Io { place: directory.display().to_string(), detail: error.to_string() })?;
+        link_files(directory, scratch).map_err(|error| LogFault::Io {
+            place: directory.display().to_string(),
+            detail: error.to_string(),
+        })?;
         Self::open_at(directory, scratch, FileSizes::default(), true)
     }
 
     /// Opens the log in `directory`. `seen` is the directory that the engine uses: the same one, or
     /// one with links to its files.
-    fn open_at(directory: &Path, seen: &Path, sizes: FileSizes, read_only: bool) -> Result<Self, LogFault> {
+    fn open_at(
+        directory: &Path,
+        seen: &Path,
+        sizes: FileSizes,
+        read_only: bool,
+    ) -> Result<Self, LogFault> {
         let place = directory.display().to_string();
-        let io = |error: &dyn std::fmt::Display| LogFault::Io { place: place.clone(), detail: error.to_string() };
-        let corrupt = |detail: String| LogFault::Corrupt { place: place.clone(), detail };
+        let io = |error: &dyn std::fmt::Display| LogFault::Io {
+            place: place.clone(),
+            detail: error.to_string(),
+        };
+        let corrupt = |detail: String| LogFault::Corrupt {
+            place: place.clone(),
+            detail,
+        };
         let end = durable::read(directory).and_then(|mark| tail::check(directory, mark));
         match end.map_err(|error| io(&error))? {
             End::Whole => {}
@@ -157,7 +192,10 @@ impl EngineLog {
         }
         let marker = Arc::new(Mutex::new(Marker::open(seen).map_err(|error| io(&error))?));
         let config = Config {
-            dir: seen.to_str().ok_or_else(|| io(&"the path is not UTF-8"))?.to_owned(),
+            dir: seen
+                .to_str()
+                .ok_or_else(|| io(&"the path is not UTF-8"))?
+                .to_owned(),
             recovery_mode: RecoveryMode::TolerateTailCorruption,
             recovery_threads: 2,
             batch_compression_threshold: ReadableSize(0),
@@ -170,21 +208,40 @@ impl EngineLog {
         };
         // A panic of the engine while it opens the log counts as damage.
         let failure = FirstFailure::default();
-        let files = if read_only { LogFiles::read_only } else { LogFiles::new };
+        let files = if read_only {
+            LogFiles::read_only
+        } else {
+            LogFiles::new
+        };
         let files = Arc::new(files(failure.clone(), Arc::clone(&marker)));
-        let engine = catch_unwind(AssertUnwindSafe(|| LogEngine::open_with_file_system(config, files)))
-            .map_err(|panic| corrupt(panic_text(&*panic)))?
-            .map_err(|error| match error {
-                Error::Io(error) if error.kind() == std::io::ErrorKind::InvalidData => corrupt(error.to_string()),
-                Error::Io(error) => io(&error),
-                Error::Other(error) => io(&error),
-                other => corrupt(other.to_string()),
-            })?;
+        let engine = catch_unwind(AssertUnwindSafe(|| {
+            LogEngine::open_with_file_system(config, files)
+        }))
+        .map_err(|panic| corrupt(panic_text(&*panic)))?
+        .map_err(|error| match error {
+            Error::Io(error) if error.kind() == std::io::ErrorKind::InvalidData => {
+                corrupt(error.to_string())
+            }
+            Error::Io(error) => io(&error),
+            Error::Other(error) => io(&error),
+            other => corrupt(other.to_string()),
+        })?;
         // The engine syncs the directory only when it creates later files.
-        for parent in [Some(seen), seen.parent()].into_iter().flatten().filter(|path| !path.as_os_str().is_empty()) {
-            std::fs::File::open(parent).and_then(|file| file.sync_all()).map_err(|error| io(&error))?;
+        for parent in [Some(seen), seen.parent()]
+            .into_iter()
+            .flatten()
+            .filter(|path| !path.as_os_str().is_empty())
+        {
+            std::fs::File::open(parent)
+                .and_then(|file| file.sync_all())
+                .map_err(|error| io(&error))?;
         }
-        let engine = Arc::new(SharedEngine { engine, failure, marker, failed: AtomicBool::new(false) });
+        let engine = Arc::new(SharedEngine {
+            engine,
+            failure,
+            marker,
+            failed: AtomicBool::new(false),
+        });
         if let Some(failure) = engine.failure.get() {
             return Err(io(&failure));
         }
@@ -195,7 +252,14 @@ impl EngineLog {
             .spawn(move || purge(&purging, &woken))
             .map_err(|error| io(&error))?;
         let (directory, state) = (directory.to_owned(), Mutex::new(LogState::default()));
-        let log = Self { directory, engine, state, batch: Mutex::default(), purge: Some((wake, purge)), read_only };
+        let log = Self {
+            directory,
+            engine,
+            state,
+            batch: Mutex::default(),
+            purge: Some((wake, purge)),
+            read_only,
+        };
         let state = log.read_state()?;
         *log.state.lock() = state;
         Ok(log)
@@ -214,30 +278,43 @@ impl EngineLog {
             None => LogPoint::default(),
         };
         let (first, last) = (engine.first_index(REGION), engine.last_index(REGION));
-        let Some((first, last_index)) = first.zip(last).filter(|&(_, last)| last > start.index) else {
-            return Ok(LogState { start, last: start, hard_state });
+        let Some((first, last_index)) = first.zip(last).filter(|&(_, last)| last > start.index)
+        else {
+            return Ok(LogState {
+                start,
+                last: start,
+                hard_state,
+            });
         };
         if first > start.index + 1 {
             return Err(self.missing(start.index + 1, first, start.index, last_index));
         }
-        let mut last = LogPoint { index: last_index, term: 0 };
+        let mut last = LogPoint {
+            index: last_index,
+            term: 0,
+        };
         last.term = self.read(last_index, last_index + 1, u64::MAX)?[0].term;
-        Ok(LogState { start, last, hard_state })
+        Ok(LogState {
+            start,
+            last,
+            hard_state,
+        })
     }
 
     fn read(&self, low: u64, high: u64, bytes_max: u64) -> Result<Vec<LogEntry>, LogFault> {
         let mut raw = Vec::new();
         let bytes_max = usize::try_from(bytes_max).unwrap_or(usize::MAX);
-        self.engine.engine.fetch_entries_to::<Entries>(REGION, low, high, Some(bytes_max), &mut raw).map_err(
-            |error| match error {
+        self.engine
+            .engine
+            .fetch_entries_to::<Entries>(REGION, low, high, Some(bytes_max), &mut raw)
+            .map_err(|error| match error {
                 Error::Io(error) => self.io(error.to_string()),
                 other => self.corrupt(format!("entries [{low}, {high}): {other}")),
-            },
-        )?;
+            })?;
         let mut entries = Vec::with_capacity(raw.len());
         for (index, entry) in (low..high).zip(raw) {
-            let entry: LogEntry =
-                RawEntry::into_entry(entry).map_err(|detail| self.corrupt(format!("entry {index}: {detail}")))?;
+            let entry: LogEntry = RawEntry::into_entry(entry)
+                .map_err(|detail| self.corrupt(format!("entry {index}: {detail}")))?;
             if entry.index != index {
                 return Err(self.corrupt(format!("entry {} in the place of {index}", entry.index)));
             }
@@ -259,17 +336,30 @@ impl EngineLog {
             (state.start, state.last) = (point, point);
         }
         if let (Some(first), Some(last)) = (write.entries.first(), write.entries.last()) {
-            assert!(first.index > state.start.index && first.index <= state.last.index + 1, "entries follow what the log has");
+            assert!(
+                first.index > state.start.index && first.index <= state.last.index + 1,
+                "entries follow what the log has"
+            );
             let raw: Vec<_> = write.entries.iter().map(RawEntry::new).collect();
             batch.add_entries::<Entries>(REGION, &raw)?;
-            state.last = LogPoint { index: last.index, term: last.term };
+            state.last = LogPoint {
+                index: last.index,
+                term: last.term,
+            };
         }
         if let Some(hard_state) = write.hard_state {
-            batch.put(REGION, HARD_STATE_KEY.to_vec(), encode_hard_state(&hard_state))?;
+            batch.put(
+                REGION,
+                HARD_STATE_KEY.to_vec(),
+                encode_hard_state(&hard_state),
+            )?;
             state.hard_state = hard_state;
         }
         if let Some(point) = write.cut.filter(|point| point.index > state.start.index) {
-            assert!(point.index <= state.last.index, "only what is there can be cut");
+            assert!(
+                point.index <= state.last.index,
+                "only what is there can be cut"
+            );
             forget(batch, point.index + 1, point)?;
             state.start = point;
         }
@@ -277,15 +367,27 @@ impl EngineLog {
     }
 
     fn io(&self, detail: String) -> LogFault {
-        LogFault::Io { place: self.place(), detail }
+        LogFault::Io {
+            place: self.place(),
+            detail,
+        }
     }
 
     fn corrupt(&self, detail: String) -> LogFault {
-        LogFault::Corrupt { place: self.place(), detail }
+        LogFault::Corrupt {
+            place: self.place(),
+            detail,
+        }
     }
 
     fn missing(&self, low: u64, high: u64, start: u64, last: u64) -> LogFault {
-        LogFault::Missing { place: self.place(), low, high, start, last }
+        LogFault::Missing {
+            place: self.place(),
+            low,
+            high,
+            start,
+            last,
+        }
     }
 
     fn fail(&self, fault: LogFault) -> LogFault {
@@ -316,14 +418,20 @@ impl LogStore for EngineLog {
             return Err(self.io("it was opened read-only".into()));
         }
         if self.engine.failed.load(Ordering::Acquire) {
-            return Err(LogFault::Failed { place: self.place(), detail: "no further writes are accepted".into() });
+            return Err(LogFault::Failed {
+                place: self.place(),
+                detail: "no further writes are accepted".into(),
+            });
         }
         let mut state = *self.state.lock();
         let mut batch = self.batch.lock();
         for write in writes {
-            Self::fill(&mut batch, &mut state, write).map_err(|error| self.fail(self.io(error.to_string())))?;
+            Self::fill(&mut batch, &mut state, write)
+                .map_err(|error| self.fail(self.io(error.to_string())))?;
         }
-        let written = catch_unwind(AssertUnwindSafe(|| self.engine.engine.write(&mut batch, true)));
+        let written = catch_unwind(AssertUnwindSafe(|| {
+            self.engine.engine.write(&mut batch, true)
+        }));
         match written {
             Ok(Ok(..=KEPT_BUFFER_BYTES_MAX)) => {}
             Ok(Ok(_)) => *batch = LogBatch::default(),
@@ -334,7 +442,9 @@ impl LogStore for EngineLog {
             return Err(self.fail(self.io(failure.to_owned())));
         }
         *self.state.lock() = state;
-        if writes.iter().any(|write| write.cut.is_some() || write.reset.is_some())
+        if writes
+            .iter()
+            .any(|write| write.cut.is_some() || write.reset.is_some())
             && let Some((wake, _)) = &self.purge
             && let Err(TrySendError::Disconnected(())) = wake.try_send(())
         {
@@ -391,7 +501,10 @@ fn purge(shared: &Arc<SharedEngine>, woken: &Receiver<()>) {
 
 /// Returns the message of a caught panic.
 pub fn panic_text(panic: &(dyn std::any::Any + Send)) -> String {
-    let text = panic.downcast_ref::<String>().map(String::as_str).or_else(|| panic.downcast_ref::<&str>().copied());
+    let text = panic
+        .downcast_ref::<String>()
+        .map(String::as_str)
+        .or_else(|| panic.downcast_ref::<&str>().copied());
     text.unwrap_or("panicked").to_owned()
 }
 

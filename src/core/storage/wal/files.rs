@@ -45,7 +45,11 @@ impl FirstFailure {
 
     /// Fails if there was a failure. Called before each change of a file.
     fn check(&self) -> Result<()> {
-        self.get().map_or(Ok(()), |first| Err(Error::other(format!("writes are refused after an earlier failure: {first}"))))
+        self.get().map_or(Ok(()), |first| {
+            Err(Error::other(format!(
+                "writes are refused after an earlier failure: {first}"
+            )))
+        })
     }
 
     /// Records a failure, with the operation and the path.
@@ -56,7 +60,11 @@ impl FirstFailure {
             }
             // The engine's file system returns only the kind of the error. The operating system
             // still has the details.
-            let text = format!("{operation} {} failed: {}", path.display(), Error::last_os_error());
+            let text = format!(
+                "{operation} {} failed: {}",
+                path.display(),
+                Error::last_os_error()
+            );
             // Only the first failure is kept.
             let _ = self.0.set(text.clone());
             Error::new(error.kind(), text)
@@ -76,24 +84,49 @@ pub(super) struct LogFiles {
 impl LogFiles {
     /// Failures are recorded in `failure`. Each sync advances the durable mark.
     pub(crate) fn new(failure: FirstFailure, marker: Arc<Mutex<Marker>>) -> Self {
-        Self { system: DefaultFileSystem, failure, marker, read_only: false }
+        Self {
+            system: DefaultFileSystem,
+            failure,
+            marker,
+            read_only: false,
+        }
     }
 
     /// Like [`Self::new`], but changes no file. The engine truncates files when it opens or closes
     /// a log, to remove an incomplete record and preallocated space. Here this is only simulated.
     pub(crate) fn read_only(failure: FirstFailure, marker: Arc<Mutex<Marker>>) -> Self {
-        Self { read_only: true, ..Self::new(failure, marker) }
+        Self {
+            read_only: true,
+            ..Self::new(failure, marker)
+        }
     }
 
     fn opened(&self, path: &Path, file: Result<SystemHandle>) -> Result<OpenFile> {
         let file = self.failure.record("opening", path, file)?;
         // Read-only files are opened through links.
         let real = self.read_only.then(|| path.read_link().ok()).flatten();
-        let context = FileContext { path: Arc::new(real.unwrap_or_else(|| path.to_owned())), failure: self.failure.clone() };
-        let marker = path.file_name().and_then(tail::file_number).map(|number| (number, Arc::clone(&self.marker)));
-        let reported_size =
-            if self.read_only { Some(Arc::new(AtomicUsize::new(context.record("measuring", file.file_size())?))) } else { None };
-        Ok(OpenFile { file: Arc::new(file), context, end: Arc::default(), marker, reported_size })
+        let context = FileContext {
+            path: Arc::new(real.unwrap_or_else(|| path.to_owned())),
+            failure: self.failure.clone(),
+        };
+        let marker = path
+            .file_name()
+            .and_then(tail::file_number)
+            .map(|number| (number, Arc::clone(&self.marker)));
+        let reported_size = if self.read_only {
+            Some(Arc::new(AtomicUsize::new(
+                context.record("measuring", file.file_size())?,
+            )))
+        } else {
+            None
+        };
+        Ok(OpenFile {
+            file: Arc::new(file),
+            context,
+            end: Arc::default(),
+            marker,
+            reported_size,
+        })
     }
 }
 
@@ -126,8 +159,16 @@ impl OpenFile {
     fn sync_and_mark(&self) -> Result<()> {
         let end = self.end.load(Ordering::Acquire);
         self.context.record("syncing", self.file.sync())?;
-        let Some((file, marker)) = self.marker.as_ref().filter(|_| end > 0) else { return Ok(()) };
-        self.context.record("marking as durable", marker.lock().advance(Mark { file: *file, bytes: end }))
+        let Some((file, marker)) = self.marker.as_ref().filter(|_| end > 0) else {
+            return Ok(());
+        };
+        self.context.record(
+            "marking as durable",
+            marker.lock().advance(Mark {
+                file: *file,
+                bytes: end,
+            }),
+        )
     }
 }
 
@@ -155,7 +196,11 @@ impl FileSystem for LogFiles {
     }
 
     fn open<P: AsRef<Path>>(&self, path: P, permission: Permission) -> Result<OpenFile> {
-        let permission = if self.read_only { Permission::ReadOnly } else { permission };
+        let permission = if self.read_only {
+            Permission::ReadOnly
+        } else {
+            permission
+        };
         self.opened(path.as_ref(), self.system.open(path.as_ref(), permission))
     }
 
@@ -179,13 +224,22 @@ impl FileSystem for LogFiles {
 
     fn new_reader(&self, handle: Arc<OpenFile>) -> Result<Reader> {
         let reader = self.system.new_reader(Arc::clone(&handle.file))?;
-        Ok(Reader { reader, context: handle.context.clone() })
+        Ok(Reader {
+            reader,
+            context: handle.context.clone(),
+        })
     }
 
     fn new_writer(&self, handle: Arc<OpenFile>) -> Result<Writer> {
         let writer = self.system.new_writer(Arc::clone(&handle.file))?;
         let (end, reported_size) = (Arc::clone(&handle.end), handle.reported_size.clone());
-        Ok(Writer { writer, context: handle.context.clone(), at: 0, end, reported_size })
+        Ok(Writer {
+            writer,
+            context: handle.context.clone(),
+            at: 0,
+            end,
+            reported_size,
+        })
     }
 }
 
@@ -193,16 +247,24 @@ impl Handle for OpenFile {
     fn truncate(&self, length: usize) -> Result<()> {
         self.context.failure.check()?;
         if let Some((file, marker)) = &self.marker
-            && marker.lock().mark() > (Mark { file: *file, bytes: length as u64 })
+            && marker.lock().mark()
+                > (Mark {
+                    file: *file,
+                    bytes: length as u64,
+                })
         {
             let path = self.context.path.display();
-            return Err(Error::new(ErrorKind::InvalidData, format!("{path} is broken at byte {length}, where it was durable")));
+            return Err(Error::new(
+                ErrorKind::InvalidData,
+                format!("{path} is broken at byte {length}, where it was durable"),
+            ));
         }
         if let Some(reported_size) = &self.reported_size {
             reported_size.store(length, Ordering::Release);
             return Ok(());
         }
-        self.context.record("cutting off the end of", self.file.truncate(length))
+        self.context
+            .record("cutting off the end of", self.file.truncate(length))
     }
 
     fn file_size(&self) -> Result<usize> {
@@ -269,7 +331,8 @@ impl WriteExt for Writer {
             reported_size.store(length, Ordering::Release);
             return Ok(());
         }
-        self.context.record("cutting off the end of", self.writer.truncate(length))?;
+        self.context
+            .record("cutting off the end of", self.writer.truncate(length))?;
         self.at = length as u64;
         Ok(())
     }

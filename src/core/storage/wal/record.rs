@@ -12,7 +12,10 @@
 use std::{any::Any, io::Read, sync::LazyLock};
 
 use bytes::{BufMut, Bytes};
-use protobuf::{Clear, CodedInputStream, CodedOutputStream, Message, ProtobufResult, UnknownFields, reflect::MessageDescriptor};
+use protobuf::{
+    Clear, CodedInputStream, CodedOutputStream, Message, ProtobufResult, UnknownFields,
+    reflect::MessageDescriptor,
+};
 use raft_engine::MessageExt;
 
 use quorate_raft::{HardState, LogEntry, LogKind, LogPoint};
@@ -60,15 +63,26 @@ impl RawEntry {
 
     /// Decodes an entry that was read. The error says what is wrong with it.
     pub(crate) fn into_entry(self) -> Result<LogEntry, String> {
-        let word = |at: usize| u64::from_le_bytes(self.head[at..at + 8].try_into().expect("eight bytes"));
-        let kind = LogKind::from_number(i32::from(self.head[0])).ok_or_else(|| format!("unknown kind {}", self.head[0]))?;
+        let word =
+            |at: usize| u64::from_le_bytes(self.head[at..at + 8].try_into().expect("eight bytes"));
+        let kind = LogKind::from_number(i32::from(self.head[0]))
+            .ok_or_else(|| format!("unknown kind {}", self.head[0]))?;
         let context = u32::from_le_bytes(self.head[17..].try_into().expect("four bytes")) as usize;
         if context > self.data.len() {
-            return Err(format!("context of {context} bytes in an entry of {}", self.data.len()));
+            return Err(format!(
+                "context of {context} bytes in an entry of {}",
+                self.data.len()
+            ));
         }
         let mut data = self.data.clone();
         let context = data.split_to(context);
-        Ok(LogEntry { index: word(9), term: word(1), kind, data, context })
+        Ok(LogEntry {
+            index: word(9),
+            term: word(1),
+            kind,
+            data,
+            context,
+        })
     }
 }
 
@@ -102,9 +116,12 @@ impl Message for RawEntry {
         stream.write_raw_bytes(&self.data)
     }
 
-    /// The engine calls this. The default would go through the library's stream, which is built without optimisation.
+    /// The engine calls this. The default would go through the library's stream, which is built
+    /// without optimisation.
     fn write_to_vec(&self, out: &mut Vec<u8>) -> ProtobufResult<()> {
-        [&self.head[..], &self.context, &self.data].into_iter().for_each(|part| out.extend_from_slice(part));
+        [&self.head[..], &self.context, &self.data]
+            .into_iter()
+            .for_each(|part| out.extend_from_slice(part));
         Ok(())
     }
 
@@ -139,7 +156,10 @@ impl Message for RawEntry {
 }
 
 pub(super) fn encode_hard_state(state: &HardState) -> Vec<u8> {
-    [state.term, state.vote, state.commit].iter().flat_map(|word| word.to_le_bytes()).collect()
+    [state.term, state.vote, state.commit]
+        .iter()
+        .flat_map(|word| word.to_le_bytes())
+        .collect()
 }
 
 pub(super) fn decode_hard_state(bytes: &[u8]) -> Option<HardState> {
@@ -148,7 +168,10 @@ pub(super) fn decode_hard_state(bytes: &[u8]) -> Option<HardState> {
 }
 
 pub(super) fn encode_point(point: &LogPoint) -> Vec<u8> {
-    [point.index, point.term].iter().flat_map(|word| word.to_le_bytes()).collect()
+    [point.index, point.term]
+        .iter()
+        .flat_map(|word| word.to_le_bytes())
+        .collect()
 }
 
 pub(super) fn decode_point(bytes: &[u8]) -> Option<LogPoint> {
@@ -169,8 +192,13 @@ mod tests {
     #[test]
     fn entry_round_trips() {
         for (data, context) in [("", ""), ("data", ""), ("", "context"), ("data", "context")] {
-            let entry =
-                LogEntry { index: 1 << 40, term: 7, kind: LogKind::ConfChange, data: data.into(), context: context.into() };
+            let entry = LogEntry {
+                index: 1 << 40,
+                term: 7,
+                kind: LogKind::ConfChange,
+                data: data.into(),
+                context: context.into(),
+            };
             let bytes = RawEntry::new(&entry).write_to_bytes().unwrap();
             assert_eq!(bytes.len(), HEAD_BYTES + data.len() + context.len());
             let read = RawEntry::parse_from_bytes(&bytes).unwrap();
@@ -184,15 +212,29 @@ mod tests {
         assert!(RawEntry::parse_from_bytes(&[0; HEAD_BYTES - 1]).is_err());
         let mut bytes = [0; HEAD_BYTES];
         bytes[0] = 9;
-        assert!(RawEntry::parse_from_bytes(&bytes).unwrap().into_entry().is_err());
+        assert!(
+            RawEntry::parse_from_bytes(&bytes)
+                .unwrap()
+                .into_entry()
+                .is_err()
+        );
         bytes[0] = 0;
         bytes[17] = 1;
-        assert!(RawEntry::parse_from_bytes(&bytes).unwrap().into_entry().is_err());
+        assert!(
+            RawEntry::parse_from_bytes(&bytes)
+                .unwrap()
+                .into_entry()
+                .is_err()
+        );
     }
 
     #[test]
     fn hard_state_round_trips_and_wrong_lengths_are_refused() {
-        let state = HardState { term: 1, vote: u64::MAX, commit: 3 };
+        let state = HardState {
+            term: 1,
+            vote: u64::MAX,
+            commit: 3,
+        };
         assert_eq!(decode_hard_state(&encode_hard_state(&state)), Some(state));
         assert_eq!(decode_point(&encode_hard_state(&state)), None);
         assert_eq!(decode_point(&[0; 15]), None);
@@ -201,16 +243,34 @@ mod tests {
     #[test]
     fn mangled_record_is_refused_or_round_trips() {
         let of = |data: &'static str, context: &'static str| {
-            let entry = LogEntry { index: 3, term: 7, kind: LogKind::Proposal, data: data.into(), context: context.into() };
+            let entry = LogEntry {
+                index: 3,
+                term: 7,
+                kind: LogKind::Proposal,
+                data: data.into(),
+                context: context.into(),
+            };
             RawEntry::new(&entry).write_to_bytes().unwrap()
         };
-        let state = encode_hard_state(&HardState { term: 1, vote: 2, commit: 3 });
-        quorate_testing::mangle::never_panics(&[of("data", "context"), of("", ""), state], |bytes| {
-            if let Some(entry) = RawEntry::parse_from_bytes(bytes).ok().and_then(|raw| raw.into_entry().ok()) {
-                assert_eq!(RawEntry::new(&entry).write_to_bytes().unwrap(), bytes);
-            }
-            assert!(decode_hard_state(bytes).is_none_or(|state| encode_hard_state(&state) == bytes));
-            assert!(decode_point(bytes).is_none_or(|point| encode_point(&point) == bytes));
+        let state = encode_hard_state(&HardState {
+            term: 1,
+            vote: 2,
+            commit: 3,
         });
+        quorate_testing::mangle::never_panics(
+            &[of("data", "context"), of("", ""), state],
+            |bytes| {
+                if let Some(entry) = RawEntry::parse_from_bytes(bytes)
+                    .ok()
+                    .and_then(|raw| raw.into_entry().ok())
+                {
+                    assert_eq!(RawEntry::new(&entry).write_to_bytes().unwrap(), bytes);
+                }
+                assert!(
+                    decode_hard_state(bytes).is_none_or(|state| encode_hard_state(&state) == bytes)
+                );
+                assert!(decode_point(bytes).is_none_or(|point| encode_point(&point) == bytes));
+            },
+        );
     }
 }

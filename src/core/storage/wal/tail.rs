@@ -47,11 +47,20 @@ pub(super) fn check(directory: &Path, mark: Mark) -> io::Result<End> {
     let newest = newest_file(directory)?;
     let number = newest.as_ref().map_or(0, |(number, _)| *number);
     if number < mark.file {
-        return Ok(End::Damaged(format!("file {} is missing", directory.join(file_name(mark.file)).display())));
+        return Ok(End::Damaged(format!(
+            "file {} is missing",
+            directory.join(file_name(mark.file)).display()
+        )));
     }
-    let Some((number, path)) = newest else { return Ok(End::Whole) };
+    let Some((number, path)) = newest else {
+        return Ok(End::Whole);
+    };
     let bytes = fs::read(&path)?;
-    let durable = if mark.file == number { usize::try_from(mark.bytes).unwrap_or(usize::MAX) } else { 0 };
+    let durable = if mark.file == number {
+        usize::try_from(mark.bytes).unwrap_or(usize::MAX)
+    } else {
+        0
+    };
     Ok(match end_of(&bytes, number, durable) {
         End::Whole => End::Whole,
         End::Unfinished(detail) => End::Unfinished(format!("{} {detail}", path.display())),
@@ -97,7 +106,8 @@ fn layout(bytes: &[u8], number: u64) -> Option<(usize, u32)> {
 
 fn end_of(bytes: &[u8], number: u64, durable: usize) -> End {
     let layout = layout(bytes, number);
-    let (mut at, signature) = layout.unwrap_or((MAGIC.len() + VERSION_BYTES + ALIGNMENT_BYTES, number as u32));
+    let (mut at, signature) =
+        layout.unwrap_or((MAGIC.len() + VERSION_BYTES + ALIGNMENT_BYTES, number as u32));
     while layout.is_some()
         && let Some(length) = record_at(bytes, at, signature)
     {
@@ -105,15 +115,19 @@ fn end_of(bytes: &[u8], number: u64, durable: usize) -> End {
     }
     let broken = at;
     if broken < durable || bytes.len() < durable {
-        return End::Damaged(format!("has a broken record at byte {broken}, though it was durable up to byte {durable}"));
+        return End::Damaged(format!(
+            "has a broken record at byte {broken}, though it was durable up to byte {durable}"
+        ));
     }
     if bytes.len() <= broken || bytes[broken..].iter().all(|&byte| byte == 0) {
         return End::Whole;
     }
-    let follows =
-        (at + 1..bytes.len().saturating_sub(RECORD_HEAD_BYTES)).find(|&next| record_at(bytes, next, signature).is_some());
+    let follows = (at + 1..bytes.len().saturating_sub(RECORD_HEAD_BYTES))
+        .find(|&next| record_at(bytes, next, signature).is_some());
     match follows {
-        Some(next) => End::Damaged(format!("has a broken record at byte {broken} followed by a valid record at byte {next}")),
+        Some(next) => End::Damaged(format!(
+            "has a broken record at byte {broken} followed by a valid record at byte {next}"
+        )),
         None => End::Unfinished(format!("ends with an unfinished record at byte {broken}")),
     }
 }
@@ -131,17 +145,23 @@ fn record_at(bytes: &[u8], at: usize, signature: u32) -> Option<usize> {
     let length = usize::try_from(first >> 8).ok()?;
     let footer = usize::try_from(u64::from_be_bytes(words[1])).ok()?;
     // These bytes may be no record header at all, so the numbers can have any value.
-    if footer < RECORD_HEAD_BYTES || length > rest.len() || length.checked_sub(footer)? <= CHECKSUM_BYTES {
+    if footer < RECORD_HEAD_BYTES
+        || length > rest.len()
+        || length.checked_sub(footer)? <= CHECKSUM_BYTES
+    {
         return None;
     }
     let entries = &rest[RECORD_HEAD_BYTES..footer];
     let footer = &rest[footer..length];
-    let whole = (entries.is_empty() || checksum_fits(entries, 0)) && checksum_fits(footer, signature);
+    let whole =
+        (entries.is_empty() || checksum_fits(entries, 0)) && checksum_fits(footer, signature);
     whole.then_some(length)
 }
 
 fn checksum_fits(bytes: &[u8], signature: u32) -> bool {
-    let Some((content, checksum)) = bytes.split_last_chunk::<CHECKSUM_BYTES>() else { return false };
+    let Some((content, checksum)) = bytes.split_last_chunk::<CHECKSUM_BYTES>() else {
+        return false;
+    };
     !content.is_empty() && crc32fast::hash(content) == u32::from_le_bytes(*checksum) ^ signature
 }
 
@@ -155,9 +175,17 @@ mod tests {
     fn impossible_lengths_are_not_a_record() {
         let mut bytes = [MAGIC, &[0; 16], &[1; 40], &[0xff; 20]].concat();
         bytes.resize(bytes.len() + 4096, 0);
-        assert_eq!(end_of(&bytes, 1, 0), End::Unfinished("ends with an unfinished record at byte 69".into()));
-        let head = [0, 0, 0, 0, 0, 1, 0, 0, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff];
-        assert_eq!(record_at(&[head.as_slice(), &[0; 512]].concat(), 0, 1), None);
+        assert_eq!(
+            end_of(&bytes, 1, 0),
+            End::Unfinished("ends with an unfinished record at byte 69".into())
+        );
+        let head = [
+            0, 0, 0, 0, 0, 1, 0, 0, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff, 0xff,
+        ];
+        assert_eq!(
+            record_at(&[head.as_slice(), &[0; 512]].concat(), 0, 1),
+            None
+        );
     }
 
     /// Returns a file as the engine writes it, with records of these lengths.
@@ -168,10 +196,21 @@ mod tests {
                 let sum = crc32fast::hash(&content) ^ signature;
                 [content, sum.to_le_bytes().to_vec()].concat()
             };
-            let (entries, footer) = (summed(vec![7; *length], 0), summed(vec![9; 5], number as u32));
+            let (entries, footer) = (
+                summed(vec![7; *length], 0),
+                summed(vec![9; 5], number as u32),
+            );
             let at = (RECORD_HEAD_BYTES + entries.len()) as u64;
             let whole = at + footer.len() as u64;
-            file.extend([&(whole << 8).to_be_bytes()[..], &at.to_be_bytes(), &entries, &footer].concat());
+            file.extend(
+                [
+                    &(whole << 8).to_be_bytes()[..],
+                    &at.to_be_bytes(),
+                    &entries,
+                    &footer,
+                ]
+                .concat(),
+            );
         }
         file
     }
@@ -181,19 +220,39 @@ mod tests {
         let (good, first) = (log_file(5, &[40, 1, 300]), log_file(5, &[40]).len());
         assert_eq!(end_of(&good, 5, good.len()), End::Whole);
         // What a killed member leaves: zeros behind the last record, or an incomplete record.
-        assert_eq!(end_of(&[&good[..], &[0; 4096]].concat(), 5, good.len()), End::Whole);
-        assert!(matches!(end_of(&good[..good.len() - 9], 5, first), End::Unfinished(_)));
+        assert_eq!(
+            end_of(&[&good[..], &[0; 4096]].concat(), 5, good.len()),
+            End::Whole
+        );
+        assert!(matches!(
+            end_of(&good[..good.len() - 9], 5, first),
+            End::Unfinished(_)
+        ));
         let mut broken = good.clone();
         broken[first - 1] ^= 1;
-        assert!(matches!(end_of(&broken, 5, 0), End::Damaged(text) if text.contains("followed by a valid record")));
-        quorate_testing::mangle::never_panics_with_cases(500, &[good.clone(), log_file(5, &[2])], |bytes| {
-            let found = end_of(bytes, 5, good.len());
-            // The bytes between the version and the first record are not used.
-            let (head, records) = (MAGIC.len() + VERSION_BYTES, MAGIC.len() + VERSION_BYTES + ALIGNMENT_BYTES);
-            let is_whole =
-                bytes.starts_with(&good[..head]) && bytes.get(records..).is_some_and(|bytes| bytes.starts_with(&good[records..]));
-            assert!(is_whole || matches!(found, End::Damaged(_)), "lost durable bytes are not reported");
-            drop(end_of(bytes, 5, 0));
-        });
+        assert!(
+            matches!(end_of(&broken, 5, 0), End::Damaged(text) if text.contains("followed by a valid record"))
+        );
+        quorate_testing::mangle::never_panics_with_cases(
+            500,
+            &[good.clone(), log_file(5, &[2])],
+            |bytes| {
+                let found = end_of(bytes, 5, good.len());
+                // The bytes between the version and the first record are not used.
+                let (head, records) = (
+                    MAGIC.len() + VERSION_BYTES,
+                    MAGIC.len() + VERSION_BYTES + ALIGNMENT_BYTES,
+                );
+                let is_whole = bytes.starts_with(&good[..head])
+                    && bytes
+                        .get(records..)
+                        .is_some_and(|bytes| bytes.starts_with(&good[records..]));
+                assert!(
+                    is_whole || matches!(found, End::Damaged(_)),
+                    "lost durable bytes are not reported"
+                );
+                drop(end_of(bytes, 5, 0));
+            },
+        );
     }
 }

@@ -31,15 +31,26 @@ impl LogWriter {
     ///
     /// The thread calls `done` with the number of the last durable write, or with a fault. Nothing
     /// is written after a fault.
-    pub fn start(log: Arc<dyn LogStore>, done: impl Fn(Result<u64, LogFault>) + Send + 'static) -> std::io::Result<Self> {
+    pub fn start(
+        log: Arc<dyn LogStore>,
+        done: impl Fn(Result<u64, LogFault>) + Send + 'static,
+    ) -> std::io::Result<Self> {
         let (writes, waiting) = channel();
-        let thread = std::thread::Builder::new().name("wal".into()).spawn(move || run(&*log, &waiting, &done))?;
-        Ok(Self { writes: Some(writes), thread: Some(thread) })
+        let thread = std::thread::Builder::new()
+            .name("wal".into())
+            .spawn(move || run(&*log, &waiting, &done))?;
+        Ok(Self {
+            writes: Some(writes),
+            thread: Some(thread),
+        })
     }
 
     /// Passes a write to the thread. After a fault it is dropped.
     pub fn write(&self, write: LogWrite) {
-        let writes = self.writes.as_ref().expect("only dropping takes the sender");
+        let writes = self
+            .writes
+            .as_ref()
+            .expect("only dropping takes the sender");
         // The thread ends early only after it has reported a fault. Then the node stops too.
         let _ = writes.send(write);
     }
@@ -61,8 +72,12 @@ fn run(log: &dyn LogStore, waiting: &Receiver<LogWrite>, done: &dyn Fn(Result<u6
         group.push(first);
         group.extend(waiting.try_iter().take(GROUP_WRITES_MAX - 1));
         let last = group.last().expect("just pushed").number;
-        let written = catch_unwind(AssertUnwindSafe(|| log.write(&group)))
-            .unwrap_or_else(|_| Err(LogFault::Io { place: log.place(), detail: "writing panicked".into() }));
+        let written = catch_unwind(AssertUnwindSafe(|| log.write(&group))).unwrap_or_else(|_| {
+            Err(LogFault::Io {
+                place: log.place(),
+                detail: "writing panicked".into(),
+            })
+        });
         let failed = written.is_err();
         done(written.map(|()| last));
         if failed {
@@ -84,7 +99,15 @@ mod tests {
     const TIMEOUT: Duration = Duration::from_secs(120);
 
     fn write(number: u64) -> LogWrite {
-        LogWrite { number, hard_state: Some(HardState { term: number, vote: 0, commit: 0 }), ..LogWrite::default() }
+        LogWrite {
+            number,
+            hard_state: Some(HardState {
+                term: number,
+                vote: 0,
+                commit: 0,
+            }),
+            ..LogWrite::default()
+        }
     }
 
     #[test]
@@ -110,10 +133,14 @@ mod tests {
         let log = Arc::new(MemoryLog::default());
         log.fail_writes();
         let (done, reports) = channel();
-        let writer = LogWriter::start(log, move |result| done.send(result.is_err()).unwrap()).unwrap();
+        let writer =
+            LogWriter::start(log, move |result| done.send(result.is_err()).unwrap()).unwrap();
         writer.write(write(1));
         assert_eq!(reports.recv_timeout(TIMEOUT), Ok(true));
         writer.write(write(2));
-        assert_eq!(reports.recv_timeout(TIMEOUT), Err(RecvTimeoutError::Disconnected));
+        assert_eq!(
+            reports.recv_timeout(TIMEOUT),
+            Err(RecvTimeoutError::Disconnected)
+        );
     }
 }

@@ -39,9 +39,22 @@ pub async fn run(etcd: Option<ServerCommand>) {
     let size = env_number("QUORATE_TEST_CHANGES_SIZE").map_or(SIZE, |size| size as usize);
     let seed = env_number("QUORATE_TEST_FAULT_SEED").unwrap_or_else(|| rand::rng().random());
     // Short logs, so that members need snapshots.
-    let flags = ["--heartbeat-interval=50", "--election-timeout=500", "--snapshot-count=500"];
-    let mut cluster = Cluster::unjoined(&ServerCommand::under_test().and(&["--snapshot-catchup-entries=100"]), 2 * size, &flags);
-    for (member, etcd) in cluster.members.iter_mut().step_by(2).zip(etcd.iter().cycle()) {
+    let flags = [
+        "--heartbeat-interval=50",
+        "--election-timeout=500",
+        "--snapshot-count=500",
+    ];
+    let mut cluster = Cluster::unjoined(
+        &ServerCommand::under_test().and(&["--snapshot-catchup-entries=100"]),
+        2 * size,
+        &flags,
+    );
+    for (member, etcd) in cluster
+        .members
+        .iter_mut()
+        .step_by(2)
+        .zip(etcd.iter().cycle())
+    {
         member.set_command(etcd.clone());
     }
     let first = format!("m1={}", cluster.members[0].peer_url());
@@ -49,11 +62,24 @@ pub async fn run(etcd: Option<ServerCommand>) {
 
     let endpoints = cluster.endpoints();
     // Members are numbered by index, because their ids are assigned later.
-    let context = RunContext::with_etcd(etcd.is_some(), endpoints.clone(), endpoints, (1..=2 * size as u64).collect(), seed);
+    let context = RunContext::with_etcd(
+        etcd.is_some(),
+        endpoints.clone(),
+        endpoints,
+        (1..=2 * size as u64).collect(),
+        seed,
+    );
     let event_log = EventLog::new(context.clone());
-    event_log.note(&format!("QUORATE_TEST_FAULT_SEED={seed}, up to {size} members"));
+    event_log.note(&format!(
+        "QUORATE_TEST_FAULT_SEED={seed}, up to {size} members"
+    ));
     let run_clients = RunClients::start(&context);
-    let mut operator = Operator { context: &context, event_log: &event_log, random: context.random(1003), members: vec![0] };
+    let mut operator = Operator {
+        context: &context,
+        event_log: &event_log,
+        random: context.random(1003),
+        members: vec![0],
+    };
     let mut findings = Vec::new();
     // The clients have started, so that the first responses are checked too.
     cluster.members[0].restart().await;
@@ -61,7 +87,16 @@ pub async fn run(etcd: Option<ServerCommand>) {
     let members = operator.members;
     findings.extend(changed.err());
     progress(&context, &members, &mut cluster, &event_log, &mut findings).await;
-    let history = run_clients.finish_run(&context, &members, &mut cluster, &event_log, None, &mut findings).await;
+    let history = run_clients
+        .finish_run(
+            &context,
+            &members,
+            &mut cluster,
+            &event_log,
+            None,
+            &mut findings,
+        )
+        .await;
 
     assert_no_findings(&mut cluster, &event_log, &history, &findings, seed);
 }
@@ -77,14 +112,30 @@ struct Operator<'a> {
 impl Operator<'_> {
     async fn change_all(&mut self, cluster: &mut Cluster, size: usize) -> Result<(), String> {
         for index in 1..size {
-            let (name, url) = (cluster.members[index].name.clone(), cluster.members[index].peer_url());
-            self.add(cluster, index, &["add", &name, &format!("--peer-urls={url}"), "--wait"]).await?;
+            let (name, url) = (
+                cluster.members[index].name.clone(),
+                cluster.members[index].peer_url(),
+            );
+            self.add(
+                cluster,
+                index,
+                &["add", &name, &format!("--peer-urls={url}"), "--wait"],
+            )
+            .await?;
         }
         for old in 0..size {
             let new = size + old;
-            let (name, url) = (cluster.members[new].name.clone(), cluster.members[new].peer_url());
+            let (name, url) = (
+                cluster.members[new].name.clone(),
+                cluster.members[new].peer_url(),
+            );
             let old_name = cluster.members[old].name.clone();
-            self.add(cluster, new, &["replace", &old_name, &name, &format!("--peer-urls={url}")]).await?;
+            self.add(
+                cluster,
+                new,
+                &["replace", &old_name, &name, &format!("--peer-urls={url}")],
+            )
+            .await?;
             self.wait_until_stopped(cluster, old).await?;
         }
         while self.members.len() > 1 {
@@ -97,11 +148,17 @@ impl Operator<'_> {
     }
 
     /// Runs a command that adds a member, and starts the member with the printed settings.
-    async fn add(&mut self, cluster: &mut Cluster, index: usize, arguments: &[&str]) -> Result<(), String> {
+    async fn add(
+        &mut self,
+        cluster: &mut Cluster,
+        index: usize,
+        arguments: &[&str],
+    ) -> Result<(), String> {
         let started = Instant::now();
         let mut command = self.start(arguments);
-        let initial_cluster =
-            timeout(DEADLINE, read_setting(&mut command)).await.map_err(|_| format!("{arguments:?}: no settings"))??;
+        let initial_cluster = timeout(DEADLINE, read_setting(&mut command))
+            .await
+            .map_err(|_| format!("{arguments:?}: no settings"))??;
         // The command is killed, as if the operator had lost the terminal. Then it is run again.
         sleep(Duration::from_millis(self.random.random_range(0..500))).await;
         command.kill().await.map_err(|error| error.to_string())?;
@@ -111,12 +168,20 @@ impl Operator<'_> {
         self.run_to_end(arguments).await?;
         cluster.members[index].ready().await?;
         self.members.push(index);
-        self.event_log.note(&format!("{} after {:.1?}", arguments.join(" "), started.elapsed()));
+        self.event_log.note(&format!(
+            "{} after {:.1?}",
+            arguments.join(" "),
+            started.elapsed()
+        ));
         Ok(())
     }
 
     /// Waits until a removed member stops. Quorate must exit without an error.
-    async fn wait_until_stopped(&mut self, cluster: &mut Cluster, index: usize) -> Result<(), String> {
+    async fn wait_until_stopped(
+        &mut self,
+        cluster: &mut Cluster,
+        index: usize,
+    ) -> Result<(), String> {
         self.members.retain(|&member| member != index);
         let started = Instant::now();
         loop {
@@ -124,7 +189,11 @@ impl Operator<'_> {
                 let text = format!("m{} was removed and exited with {status}", index + 1);
                 self.event_log.note(&text);
                 // etcd 3.5 may panic while it stops.
-                return if status.success() || !cluster.members[index].runs_quorate() { Ok(()) } else { Err(text) };
+                return if status.success() || !cluster.members[index].runs_quorate() {
+                    Ok(())
+                } else {
+                    Err(text)
+                };
             }
             if started.elapsed() > DEADLINE {
                 return Err(format!("m{} was removed and is still running", index + 1));
@@ -135,17 +204,28 @@ impl Operator<'_> {
 
     async fn run_to_end(&self, arguments: &[&str]) -> Result<(), String> {
         let command = self.start(arguments);
-        let ended = timeout(DEADLINE, command.wait_with_output()).await.map_err(|_| format!("{arguments:?} did not finish"))?;
+        let ended = timeout(DEADLINE, command.wait_with_output())
+            .await
+            .map_err(|_| format!("{arguments:?} did not finish"))?;
         let ended = ended.map_err(|error| error.to_string())?;
         let text = |bytes: &[u8]| String::from_utf8_lossy(bytes).into_owned();
         if ended.status.success() {
             return Ok(());
         }
-        Err(format!("{arguments:?} ended with {}:\n{}{}", ended.status, text(&ended.stdout), text(&ended.stderr)))
+        Err(format!(
+            "{arguments:?} ended with {}:\n{}{}",
+            ended.status,
+            text(&ended.stdout),
+            text(&ended.stderr)
+        ))
     }
 
     fn start(&self, arguments: &[&str]) -> Child {
-        let endpoints: Vec<_> = self.members.iter().map(|&member| self.context.direct[member].clone()).collect();
+        let endpoints: Vec<_> = self
+            .members
+            .iter()
+            .map(|&member| self.context.direct[member].clone())
+            .collect();
         Command::new(env!("CARGO_BIN_EXE_quorate"))
             .arg("member")
             .args(arguments)

@@ -28,7 +28,14 @@ pub struct Client {
 
 impl Client {
     pub fn new(context: Arc<RunContext>, number: u32) -> Self {
-        Self { random: context.random(number), at: number as usize % context.ids.len(), context, number, clients: None, turn: 0 }
+        Self {
+            random: context.random(number),
+            at: number as usize % context.ids.len(),
+            context,
+            number,
+            clients: None,
+            turn: 0,
+        }
     }
 
     /// Returns a value that no other request uses.
@@ -46,15 +53,23 @@ impl Client {
     /// Waits for a random time in `[0, 2 * mean_ms)` milliseconds. Returns false when the run is
     /// over.
     pub async fn next_turn(&mut self, mean_ms: u64) -> bool {
-        sleep(Duration::from_micros(self.random.random_range(0..2000 * mean_ms.max(1)))).await;
+        sleep(Duration::from_micros(
+            self.random.random_range(0..2000 * mean_ms.max(1)),
+        ))
+        .await;
         !self.context.is_stopped()
     }
 
     /// Returns the current member's id and a connection that has carried a response.
     pub async fn connected(&mut self) -> Option<(u64, Clients)> {
         if self.clients.is_none() {
-            self.clients =
-                timeout(self.context.patience(CONNECT_WITHIN), connect(&self.context.endpoints[self.at])).await.ok().flatten();
+            self.clients = timeout(
+                self.context.patience(CONNECT_WITHIN),
+                connect(&self.context.endpoints[self.at]),
+            )
+            .await
+            .ok()
+            .flatten();
         }
         match &self.clients {
             Some(clients) => Some((self.context.ids[self.at], clients.clone())),
@@ -93,7 +108,14 @@ impl Client {
             }
             _ => None,
         };
-        self.context.recorder.operation(Operation { client: self.number, member, call, begun, ended, outcome });
+        self.context.recorder.operation(Operation {
+            client: self.number,
+            member,
+            call,
+            begun,
+            ended,
+            outcome,
+        });
         answer
     }
 
@@ -131,16 +153,34 @@ async fn send(clients: &mut Clients, call: Call) -> Result<Answer, Status> {
     Ok(match call {
         Call::Range(request) => Answer::Range(clients.kv.range(request).await?.into_inner()),
         Call::Put(request) => Answer::Put(clients.kv.put(request).await?.into_inner()),
-        Call::DeleteRange(request) => Answer::DeleteRange(clients.kv.delete_range(request).await?.into_inner()),
+        Call::DeleteRange(request) => {
+            Answer::DeleteRange(clients.kv.delete_range(request).await?.into_inner())
+        }
         Call::Txn(request) => Answer::Txn(clients.kv.txn(request).await?.into_inner()),
         Call::Compact(request) => Answer::Compact(clients.kv.compact(request).await?.into_inner()),
-        Call::LeaseGrant(request) => Answer::LeaseGrant(clients.lease.lease_grant(request).await?.into_inner()),
-        Call::LeaseRevoke(request) => Answer::LeaseRevoke(clients.lease.lease_revoke(request).await?.into_inner()),
-        Call::LeaseTimeToLive(request) => Answer::LeaseTimeToLive(clients.lease.lease_time_to_live(request).await?.into_inner()),
+        Call::LeaseGrant(request) => {
+            Answer::LeaseGrant(clients.lease.lease_grant(request).await?.into_inner())
+        }
+        Call::LeaseRevoke(request) => {
+            Answer::LeaseRevoke(clients.lease.lease_revoke(request).await?.into_inner())
+        }
+        Call::LeaseTimeToLive(request) => Answer::LeaseTimeToLive(
+            clients
+                .lease
+                .lease_time_to_live(request)
+                .await?
+                .into_inner(),
+        ),
         Call::LeaseKeepAlive(request) => {
-            let mut answers = clients.lease.lease_keep_alive(tokio_stream::once(request)).await?.into_inner();
+            let mut answers = clients
+                .lease
+                .lease_keep_alive(tokio_stream::once(request))
+                .await?
+                .into_inner();
             let answer = answers.message().await?;
-            Answer::LeaseKeepAlive(answer.ok_or_else(|| Status::unknown("the stream ended without an answer"))?)
+            Answer::LeaseKeepAlive(
+                answer.ok_or_else(|| Status::unknown("the stream ended without an answer"))?,
+            )
         }
         Call::Auth(_) => return Err(Status::unimplemented("there are no users in these runs")),
     })

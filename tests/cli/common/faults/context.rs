@@ -39,10 +39,22 @@ pub struct RunContext {
 
 impl RunContext {
     pub fn new(endpoints: Vec<String>, direct: Vec<String>, ids: Vec<u64>, seed: u64) -> Arc<Self> {
-        Self::with_etcd(ServerCommand::is_reference_server(), endpoints, direct, ids, seed)
+        Self::with_etcd(
+            ServerCommand::is_reference_server(),
+            endpoints,
+            direct,
+            ids,
+            seed,
+        )
     }
 
-    pub fn with_etcd(has_etcd: bool, endpoints: Vec<String>, direct: Vec<String>, ids: Vec<u64>, seed: u64) -> Arc<Self> {
+    pub fn with_etcd(
+        has_etcd: bool,
+        endpoints: Vec<String>,
+        direct: Vec<String>,
+        ids: Vec<u64>,
+        seed: u64,
+    ) -> Arc<Self> {
         Arc::new(Self {
             has_etcd,
             recorder: Recorder::new(),
@@ -75,7 +87,11 @@ impl RunContext {
     ///
     /// During faults this is `usual`. Afterwards it grows, so that a slow machine finishes too.
     pub fn patience(&self, usual: Duration) -> Duration {
-        usual + self.stopped.get().map_or(Duration::ZERO, |stopped| stopped.elapsed() / 4)
+        usual
+            + self
+                .stopped
+                .get()
+                .map_or(Duration::ZERO, |stopped| stopped.elapsed() / 4)
     }
 
     pub fn end_at(&self, revision: i64) {

@@ -26,14 +26,18 @@ impl SmallDisks {
     pub fn mount(dirs: &[PathBuf], disk_mib: u32) -> Self {
         dirs.iter().for_each(|dir| fs::create_dir_all(dir).unwrap());
         let [unprivileged, privileged] = UNSHARE_FLAGS;
-        let mounted =
-            Self::start_helper(unprivileged, dirs, disk_mib).or_else(|_| Self::start_helper(privileged, dirs, disk_mib));
+        let mounted = Self::start_helper(unprivileged, dirs, disk_mib)
+            .or_else(|_| Self::start_helper(privileged, dirs, disk_mib));
         mounted.unwrap_or_else(|error| {
             panic!("cannot mount a small disk: {error}; install util-linux, and allow user namespaces or run as root")
         })
     }
 
-    fn start_helper(unshare_flags: &'static [&'static str], dirs: &[PathBuf], disk_mib: u32) -> io::Result<Self> {
+    fn start_helper(
+        unshare_flags: &'static [&'static str],
+        dirs: &[PathBuf],
+        disk_mib: u32,
+    ) -> io::Result<Self> {
         let script = format!(
             "set -e; for dir in \"$@\"; do mount -t tmpfs -o size={disk_mib}m,mode=700 none \"$dir\"; done; echo mounted; exec cat"
         );
@@ -50,14 +54,25 @@ impl SmallDisks {
             .stderr(Stdio::piped())
             .spawn()?;
         let mut output = [0; 8];
-        let read = helper.stdout.as_mut().expect("standard output is a pipe").read_exact(&mut output);
+        let read = helper
+            .stdout
+            .as_mut()
+            .expect("standard output is a pipe")
+            .read_exact(&mut output);
         if read.is_err() {
             helper.wait()?;
             let mut text = String::new();
-            helper.stderr.take().expect("standard error is a pipe").read_to_string(&mut text)?;
+            helper
+                .stderr
+                .take()
+                .expect("standard error is a pipe")
+                .read_to_string(&mut text)?;
             return Err(io::Error::other(text.trim().to_owned()));
         }
-        Ok(Self { helper, unshare_flags })
+        Ok(Self {
+            helper,
+            unshare_flags,
+        })
     }
 
     /// The command that runs its arguments in the namespace.
@@ -75,7 +90,10 @@ impl SmallDisks {
     /// Fills the disk at `dir` until at most `left_bytes` are free.
     pub fn fill(&self, dir: &Path, left_bytes: u64) -> io::Result<()> {
         let inside = self.inside(dir);
-        let mut filler = fs::File::options().create(true).append(true).open(inside.join(FILLER))?;
+        let mut filler = fs::File::options()
+            .create(true)
+            .append(true)
+            .open(inside.join(FILLER))?;
         let chunk = vec![0; 64 << 10];
         loop {
             match filler.write_all(&chunk) {
@@ -95,12 +113,23 @@ impl SmallDisks {
 
     /// Copies `dir` to `target`, which is not on the small disk.
     pub fn save(&self, dir: &Path, target: &Path) -> io::Result<()> {
-        let status = Command::new("cp").arg("-r").arg(self.inside(dir)).arg(target).status()?;
-        if status.success() { Ok(()) } else { Err(io::Error::other(format!("cp ended with {status}"))) }
+        let status = Command::new("cp")
+            .arg("-r")
+            .arg(self.inside(dir))
+            .arg(target)
+            .status()?;
+        if status.success() {
+            Ok(())
+        } else {
+            Err(io::Error::other(format!("cp ended with {status}")))
+        }
     }
 
     fn inside(&self, dir: &Path) -> PathBuf {
-        Path::new("/proc").join(self.helper.id().to_string()).join("root").join(dir.strip_prefix("/").unwrap_or(dir))
+        Path::new("/proc")
+            .join(self.helper.id().to_string())
+            .join("root")
+            .join(dir.strip_prefix("/").unwrap_or(dir))
     }
 }
 

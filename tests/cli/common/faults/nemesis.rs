@@ -27,7 +27,11 @@ pub struct EventLog {
 
 impl EventLog {
     pub fn new(context: Arc<RunContext>) -> Self {
-        Self { context, lines: Mutex::default(), faults: Mutex::default() }
+        Self {
+            context,
+            lines: Mutex::default(),
+            faults: Mutex::default(),
+        }
     }
 
     pub fn note(&self, text: &str) {
@@ -63,12 +67,20 @@ pub struct FaultInjector<'a> {
 impl FaultInjector<'_> {
     /// Injects process faults one after another until `end`. All members run afterwards. The error
     /// is a finding.
-    pub async fn inject_process_faults(&self, cluster: &mut Cluster, plan: &mut Plan, end: Instant) -> Result<(), String> {
+    pub async fn inject_process_faults(
+        &self,
+        cluster: &mut Cluster,
+        plan: &mut Plan,
+        end: Instant,
+    ) -> Result<(), String> {
         let mut was_full = vec![false; cluster.members.len()];
         while Instant::now() < end {
             let step = plan.draw();
-            let lasts = step.lasts.min(end.saturating_duration_since(Instant::now()));
-            self.inject_process_fault(cluster, &mut was_full, &step.fault, lasts, &mut plan.random).await?;
+            let lasts = step
+                .lasts
+                .min(end.saturating_duration_since(Instant::now()));
+            self.inject_process_fault(cluster, &mut was_full, &step.fault, lasts, &mut plan.random)
+                .await?;
             sleep(step.rest).await;
             self.restart_after_full_disk(cluster, &mut was_full)?;
         }
@@ -83,7 +95,11 @@ impl FaultInjector<'_> {
         lasts: Duration,
         random: &mut StdRng,
     ) -> Result<(), String> {
-        let (Fault::Kill(target) | Fault::Stop(target) | Fault::Pause(target) | Fault::FullDisk(target)) = fault else {
+        let (Fault::Kill(target)
+        | Fault::Stop(target)
+        | Fault::Pause(target)
+        | Fault::FullDisk(target)) = fault
+        else {
             unreachable!("{fault} is a network fault")
         };
         let targets = self.resolve(target).await;
@@ -99,14 +115,22 @@ impl FaultInjector<'_> {
                     // always ends by the signal.
                     let may_fail = was_full[i] || !member.is_ready() || !member.runs_quorate();
                     let status = member.terminate().await;
-                    self.event_log.note(&format!("{} stopped with {status}", member.name));
+                    self.event_log
+                        .note(&format!("{} stopped with {status}", member.name));
                     if !status.success() && !may_fail {
-                        return Err(format!("{} exited with {status} after SIGTERM", member.name));
+                        return Err(format!(
+                            "{} exited with {status} after SIGTERM",
+                            member.name
+                        ));
                     }
                 }
                 _ => {
-                    let disks = self.disks.expect("a plan with full disks has mounted disks");
-                    disks.fill(&member.data_dir, random.random_range(0..LEFT_BYTES_MAX)).expect("a disk can be filled");
+                    let disks = self
+                        .disks
+                        .expect("a plan with full disks has mounted disks");
+                    disks
+                        .fill(&member.data_dir, random.random_range(0..LEFT_BYTES_MAX))
+                        .expect("a disk can be filled");
                     was_full[i] = true;
                 }
             }
@@ -117,7 +141,9 @@ impl FaultInjector<'_> {
             match fault {
                 Fault::Pause(_) => member.resume(),
                 Fault::FullDisk(_) => {
-                    let disks = self.disks.expect("a plan with full disks has mounted disks");
+                    let disks = self
+                        .disks
+                        .expect("a plan with full disks has mounted disks");
                     disks.free(&member.data_dir).expect("a disk can be freed");
                 }
                 _ => {
@@ -130,14 +156,23 @@ impl FaultInjector<'_> {
     }
 
     /// Restarts members that stopped because their disk was full. Any other exit is a finding.
-    fn restart_after_full_disk(&self, cluster: &mut Cluster, was_full: &mut [bool]) -> Result<(), String> {
+    fn restart_after_full_disk(
+        &self,
+        cluster: &mut Cluster,
+        was_full: &mut [bool],
+    ) -> Result<(), String> {
         for (i, member) in cluster.members.iter_mut().enumerate() {
-            let Some(status) = member.exited() else { continue };
+            let Some(status) = member.exited() else {
+                continue;
+            };
             // Another server may have another exit status.
             if !was_full[i] || status.code() != Some(1) && !ServerCommand::is_reference_server() {
                 return Err(format!("{} exited unexpectedly with {status}", member.name));
             }
-            self.event_log.note(&format!("{} exited with {status} because its disk was full", member.name));
+            self.event_log.note(&format!(
+                "{} exited with {status} because its disk was full",
+                member.name
+            ));
             self.start(member, i);
             was_full[i] = false;
         }
@@ -154,7 +189,9 @@ impl FaultInjector<'_> {
     pub async fn inject_network_faults(&self, plan: &mut Plan, end: Instant) {
         while Instant::now() < end {
             let step = plan.draw();
-            let lasts = step.lasts.min(end.saturating_duration_since(Instant::now()));
+            let lasts = step
+                .lasts
+                .min(end.saturating_duration_since(Instant::now()));
             self.inject_network_fault(&step.fault, lasts).await;
             self.network.heal();
             if plan.random.random() {
@@ -177,14 +214,19 @@ impl FaultInjector<'_> {
         };
         self.event_log.begin(fault, &targets, lasts);
         let is_in = |i: usize| targets.contains(&i);
-        let hold = Rule { holds: true, ..Rule::default() };
+        let hold = Rule {
+            holds: true,
+            ..Rule::default()
+        };
         match fault {
             Fault::Split(_) => self.set_rule(hold, |i, j| is_in(i) != is_in(j)),
             Fault::Mute(_) => self.set_rule(hold, |i, j| is_in(i) && !is_in(j)),
             Fault::Deaf(_) => self.set_rule(hold, |i, j| !is_in(i) && is_in(j)),
             Fault::Bridge(order) => {
                 let half = &order[1..=order.len() / 2];
-                self.set_rule(hold, |i, j| !is_in(i) && !is_in(j) && half.contains(&i) != half.contains(&j));
+                self.set_rule(hold, |i, j| {
+                    !is_in(i) && !is_in(j) && half.contains(&i) != half.contains(&j)
+                });
             }
             Fault::Late(rule) => self.set_rule(*rule, |_, _| true),
             Fault::LateAt(_, rule) => {
@@ -198,7 +240,9 @@ impl FaultInjector<'_> {
                     });
                 }
             }
-            Fault::ClientsOf(_, rule) => targets.iter().for_each(|&i| self.network.set(From::Clients, i, *rule)),
+            Fault::ClientsOf(_, rule) => targets
+                .iter()
+                .for_each(|&i| self.network.set(From::Clients, i, *rule)),
             Fault::Shifting(seed) => return self.shift_partitions(*seed, lasts).await,
             Fault::Resets(seed) | Fault::ClientResets(seed) => {
                 let of_clients = matches!(fault, Fault::ClientResets(_));
@@ -215,7 +259,10 @@ impl FaultInjector<'_> {
         let (mut random, end) = (StdRng::seed_from_u64(seed), Instant::now() + lasts);
         while Instant::now() < end {
             let side = random_side(self.network.size(), &mut random);
-            let hold = Rule { holds: true, ..Rule::default() };
+            let hold = Rule {
+                holds: true,
+                ..Rule::default()
+            };
             self.network.heal();
             self.set_rule(hold, |i, j| side.contains(&i) != side.contains(&j));
             let stays = Duration::from_millis(random.random_range(200..900));
@@ -227,7 +274,11 @@ impl FaultInjector<'_> {
         let (mut random, end) = (StdRng::seed_from_u64(seed), Instant::now() + lasts);
         let size = self.network.size();
         while Instant::now() < end {
-            let from = if of_clients { From::Clients } else { From::Member(random.random_range(0..size)) };
+            let from = if of_clients {
+                From::Clients
+            } else {
+                From::Member(random.random_range(0..size))
+            };
             self.network.reset(from, random.random_range(0..size));
             sleep(Duration::from_millis(random.random_range(5..200))).await;
         }
@@ -243,7 +294,10 @@ impl FaultInjector<'_> {
 
     fn for_each_link(&self, mut visit: impl FnMut(usize, usize)) {
         let size = self.network.size();
-        (0..size).flat_map(|i| (0..size).map(move |j| (i, j))).filter(|(i, j)| i != j).for_each(|(i, j)| visit(i, j));
+        (0..size)
+            .flat_map(|i| (0..size).map(move |j| (i, j)))
+            .filter(|(i, j)| i != j)
+            .for_each(|(i, j)| visit(i, j));
     }
 
     /// Returns the targeted members. If no leader is known, this is the first member.

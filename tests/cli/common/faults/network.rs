@@ -66,7 +66,10 @@ struct Link {
 
 impl Link {
     fn new() -> Self {
-        Self { rule: watch::Sender::new(Rule::default()), resets: watch::Sender::new(0) }
+        Self {
+            rule: watch::Sender::new(Rule::default()),
+            resets: watch::Sender::new(0),
+        }
     }
 }
 
@@ -92,18 +95,35 @@ impl Network {
     /// Binds the ports. Connections are accepted after [`Network::open`].
     pub async fn new(size: usize) -> Self {
         let ports = free_ports(2 * size);
-        let (peer_proxy_ports, client_proxy_ports) = (ports[..size].to_vec(), ports[size..].to_vec());
+        let (peer_proxy_ports, client_proxy_ports) =
+            (ports[..size].to_vec(), ports[size..].to_vec());
         let mut listeners = Vec::new();
         for i in 0..size {
             let listen = |port| TcpListener::bind((Ipv4Addr::LOCALHOST, port));
-            let (peers, clients) = (listen(peer_proxy_ports[i]).await, listen(client_proxy_ports[i]).await);
-            listeners.push((peers.expect("a free port can be bound"), clients.expect("a free port can be bound")));
+            let (peers, clients) = (
+                listen(peer_proxy_ports[i]).await,
+                listen(client_proxy_ports[i]).await,
+            );
+            listeners.push((
+                peers.expect("a free port can be bound"),
+                clients.expect("a free port can be bound"),
+            ));
         }
         let proxy = |_| {
             let links = (0..=size).map(|_| Link::new()).collect();
-            Arc::new(MemberProxy { links, pids: Mutex::new(vec![None; size]), carried: AtomicU64::new(0) })
+            Arc::new(MemberProxy {
+                links,
+                pids: Mutex::new(vec![None; size]),
+                carried: AtomicU64::new(0),
+            })
         };
-        Self { proxies: (0..size).map(proxy).collect(), peer_proxy_ports, client_proxy_ports, listeners, tasks: Vec::new() }
+        Self {
+            proxies: (0..size).map(proxy).collect(),
+            peer_proxy_ports,
+            client_proxy_ports,
+            listeners,
+            tasks: Vec::new(),
+        }
     }
 
     /// The ports on which members reach each other.
@@ -113,21 +133,32 @@ impl Network {
 
     /// The addresses for clients.
     pub fn client_endpoints(&self) -> Vec<String> {
-        self.client_proxy_ports.iter().map(|port| format!("127.0.0.1:{port}")).collect()
+        self.client_proxy_ports
+            .iter()
+            .map(|port| format!("127.0.0.1:{port}"))
+            .collect()
     }
 
     /// Starts to forward connections. `targets` are the peer and client ports of the members.
     pub fn open(&mut self, targets: &[(u16, u16)]) {
         for (i, (peers, clients)) in self.listeners.drain(..).enumerate() {
             let proxy = self.proxies[i].clone();
-            self.tasks.push(tokio::spawn(accept(peers, proxy.clone(), targets[i].0, false)));
-            self.tasks.push(tokio::spawn(accept(clients, proxy, targets[i].1, true)));
+            self.tasks.push(tokio::spawn(accept(
+                peers,
+                proxy.clone(),
+                targets[i].0,
+                false,
+            )));
+            self.tasks
+                .push(tokio::spawn(accept(clients, proxy, targets[i].1, true)));
         }
     }
 
     /// Sets the process id of a member.
     pub fn set_pid(&self, member: usize, pid: Option<u32>) {
-        self.proxies.iter().for_each(|proxy| proxy.pids.lock()[member] = pid);
+        self.proxies
+            .iter()
+            .for_each(|proxy| proxy.pids.lock()[member] = pid);
     }
 
     pub fn set(&self, from: From, to: usize, rule: Rule) {
@@ -152,7 +183,10 @@ impl Network {
 
     /// Number of bytes between members. A test uses it to check that they go through the proxies.
     pub fn carried_between_members(&self) -> u64 {
-        self.proxies.iter().map(|proxy| proxy.carried.load(Ordering::Relaxed)).sum()
+        self.proxies
+            .iter()
+            .map(|proxy| proxy.carried.load(Ordering::Relaxed))
+            .sum()
     }
 
     fn link(&self, from: From, to: usize) -> &Link {
@@ -198,7 +232,12 @@ async fn accept(listener: TcpListener, proxy: Arc<MemberProxy>, target: u16, fro
 }
 
 /// Forwards one connection until either side closes it or the link is reset.
-async fn connect(mut caller: TcpStream, link: &Link, target: u16, carried: Option<&AtomicU64>) -> io::Result<()> {
+async fn connect(
+    mut caller: TcpStream,
+    link: &Link,
+    target: u16,
+    carried: Option<&AtomicU64>,
+) -> io::Result<()> {
     let mut resets = link.resets.subscribe();
     let mut rule = link.rule.subscribe();
     if rule.borrow().refuses {
@@ -245,7 +284,11 @@ async fn carry(
                 return Ok(());
             }
             let Rule { delay, jitter, .. } = *seen.borrow();
-            let more = if jitter.is_zero() { jitter } else { jitter.mul_f64(rand::rng().random()) };
+            let more = if jitter.is_zero() {
+                jitter
+            } else {
+                jitter.mul_f64(rand::rng().random())
+            };
             last = last.max(Instant::now() + delay + more);
             if queue.send((last, chunk)).await.is_err() {
                 return Ok(());
@@ -257,9 +300,18 @@ async fn carry(
             if due > Instant::now() {
                 sleep_until(due).await;
             }
-            let Ok(bytes_per_sec) = rule.wait_for(|rule| !rule.holds).await.map(|rule| rule.bytes_per_sec) else { return Ok(()) };
+            let Ok(bytes_per_sec) = rule
+                .wait_for(|rule| !rule.holds)
+                .await
+                .map(|rule| rule.bytes_per_sec)
+            else {
+                return Ok(());
+            };
             if let Some(rate) = bytes_per_sec {
-                sleep(Duration::from_secs_f64(chunk.len() as f64 / f64::from(rate))).await;
+                sleep(Duration::from_secs_f64(
+                    chunk.len() as f64 / f64::from(rate),
+                ))
+                .await;
             }
             to.write_all(&chunk).await?;
             if let Some(carried) = carried {

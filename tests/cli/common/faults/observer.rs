@@ -17,10 +17,16 @@ const FIRST_REVISION: i64 = 2;
 
 /// Adds the events of a response to the ledger. The error is a finding: a revision is missing or
 /// repeated.
-pub fn extend(ledger: &mut Vec<LedgerRevision>, next: &mut i64, response: WatchResponse) -> Result<(), String> {
+pub fn extend(
+    ledger: &mut Vec<LedgerRevision>,
+    next: &mut i64,
+    response: WatchResponse,
+) -> Result<(), String> {
     if response.canceled {
         let (reason, compacted) = (response.cancel_reason, response.compact_revision);
-        return Err(format!("a watch from revision {next} is cancelled: {reason:?}, compacted {compacted}"));
+        return Err(format!(
+            "a watch from revision {next} is cancelled: {reason:?}, compacted {compacted}"
+        ));
     }
     let first = *next;
     for event in response.events {
@@ -28,10 +34,17 @@ pub fn extend(ledger: &mut Vec<LedgerRevision>, next: &mut i64, response: WatchR
         match ledger.last_mut() {
             Some(last) if last.revision == revision && revision >= first => last.events.push(event),
             _ if revision == *next => {
-                ledger.push(LedgerRevision { revision, events: vec![event] });
+                ledger.push(LedgerRevision {
+                    revision,
+                    events: vec![event],
+                });
                 *next += 1;
             }
-            _ => return Err(format!("received revision {revision}, expected {next}: {event:?}")),
+            _ => {
+                return Err(format!(
+                    "received revision {revision}, expected {next}: {event:?}"
+                ));
+            }
         }
     }
     Ok(())
@@ -56,7 +69,8 @@ pub async fn observe(context: Arc<RunContext>) -> Result<Vec<LedgerRevision>, St
             }
             match timeout(context.patience(SILENCE_MAX), watch.next()).await {
                 Ok(Ok(response)) => {
-                    extend(&mut ledger, &mut next, response).map_err(|text| format!("observer at member {index}: {text}"))?;
+                    extend(&mut ledger, &mut next, response)
+                        .map_err(|text| format!("observer at member {index}: {text}"))?;
                     context.observe(next - 1);
                 }
                 Ok(Err(_)) | Err(_) => break,

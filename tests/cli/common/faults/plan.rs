@@ -103,8 +103,13 @@ impl Plan {
         };
         // Mostly short, for more faults in a run.
         let part = self.random.random::<f64>().powi(2);
-        let lasts = Duration::from_millis(lasts.start + ((lasts.end - lasts.start) as f64 * part) as u64);
-        Step { fault, lasts, rest: Duration::from_millis(self.random.random_range(50..800)) }
+        let lasts =
+            Duration::from_millis(lasts.start + ((lasts.end - lasts.start) as f64 * part) as u64);
+        Step {
+            fault,
+            lasts,
+            rest: Duration::from_millis(self.random.random_range(50..800)),
+        }
     }
 
     /// One member, the leader, a minority, a majority, or all.
@@ -153,12 +158,29 @@ impl Plan {
     }
 
     fn links(&mut self) -> Fault {
-        let millis = |low, high, random: &mut StdRng| Duration::from_millis(random.random_range(low..high));
-        let (delay, jitter) = (millis(1, 150, &mut self.random), millis(0, 100, &mut self.random));
-        let late = Rule { delay, jitter, ..Rule::default() };
-        let narrow = Rule { bytes_per_sec: Some(self.random.random_range(20_000..300_000)), ..Rule::default() };
-        let hole = Rule { holds: true, ..Rule::default() };
-        let refusal = Rule { refuses: true, ..Rule::default() };
+        let millis =
+            |low, high, random: &mut StdRng| Duration::from_millis(random.random_range(low..high));
+        let (delay, jitter) = (
+            millis(1, 150, &mut self.random),
+            millis(0, 100, &mut self.random),
+        );
+        let late = Rule {
+            delay,
+            jitter,
+            ..Rule::default()
+        };
+        let narrow = Rule {
+            bytes_per_sec: Some(self.random.random_range(20_000..300_000)),
+            ..Rule::default()
+        };
+        let hole = Rule {
+            holds: true,
+            ..Rule::default()
+        };
+        let refusal = Rule {
+            refuses: true,
+            ..Rule::default()
+        };
         match self.random.random_range(0..10) {
             0 | 1 => Fault::Late(late),
             2 => Fault::Late(narrow),

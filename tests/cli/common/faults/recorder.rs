@@ -3,7 +3,9 @@
 use std::time::Instant;
 
 use parking_lot::Mutex;
-use quorate_verify::history::{History, LedgerRevision, Moment, ObservedHash, Operation, Outcome, Start, WatchStream};
+use quorate_verify::history::{
+    History, LedgerRevision, Moment, ObservedHash, Operation, Outcome, Start, WatchStream,
+};
 use tonic::Status;
 
 /// Errors that prove that a request changed nothing. After any other error it may have been
@@ -41,7 +43,10 @@ pub struct Recorder {
 
 impl Recorder {
     pub fn new() -> Self {
-        Self { started: Instant::now(), history: Mutex::default() }
+        Self {
+            started: Instant::now(),
+            history: Mutex::default(),
+        }
     }
 
     pub fn now(&self) -> Moment {
@@ -54,7 +59,12 @@ impl Recorder {
 
     /// The number of requests that were answered so far.
     pub fn answered(&self) -> usize {
-        self.history.lock().operations.iter().filter(|operation| matches!(operation.outcome, Outcome::Answered(_))).count()
+        self.history
+            .lock()
+            .operations
+            .iter()
+            .filter(|operation| matches!(operation.outcome, Outcome::Answered(_)))
+            .count()
     }
 
     pub fn stream(&self, stream: WatchStream) {
@@ -79,8 +89,14 @@ impl Recorder {
     pub fn compare(&self, own: &[LedgerRevision]) -> Option<String> {
         let history = self.history.lock();
         let first = own.first()?;
-        let ours = history.ledger.revisions.iter().skip_while(|revision| revision.revision < first.revision);
-        let different = ours.zip(own).find(|(ours, own)| ours.revision != own.revision || ours.events != own.events);
+        let ours = history
+            .ledger
+            .revisions
+            .iter()
+            .skip_while(|revision| revision.revision < first.revision);
+        let different = ours
+            .zip(own)
+            .find(|(ours, own)| ours.revision != own.revision || ours.events != own.events);
         different.map(|(ours, own)| format!("has {own:?}, but the ledger has {ours:?}"))
     }
 

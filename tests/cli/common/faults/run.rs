@@ -24,7 +24,8 @@ use super::{
     traffic, verdict, watchers,
 };
 use crate::common::{
-    Clients, Cluster, DEADLINE, Member, ServerCommand, auth, env_number, header_revision, range_all,
+    Clients, Cluster, DEADLINE, Member, ServerCommand, auth, env_number, header_revision,
+    range_all,
     tls::{Kit, Leaf},
     use_tls,
 };
@@ -73,18 +74,35 @@ impl RunConfig {
     pub fn new(size: usize, classes: &'static [Class]) -> Self {
         let secs = env_number("QUORATE_TEST_FAULT_SECS").unwrap_or(FAULT_SECS);
         let seed = env_number("QUORATE_TEST_FAULT_SEED").unwrap_or_else(rand::random);
-        Self { size, classes, secs, seed, porcupine: None, proves_checkers: false, mixed: None }
+        Self {
+            size,
+            classes,
+            secs,
+            seed,
+            porcupine: None,
+            proves_checkers: false,
+            mixed: None,
+        }
     }
 }
 
 /// Short election timeouts cause many terms. Short logs force members that were away to receive a
 /// snapshot.
-const COMMON_FLAGS: [&str; 3] = ["--heartbeat-interval=50", "--election-timeout=500", "--snapshot-count=500"];
+const COMMON_FLAGS: [&str; 3] = [
+    "--heartbeat-interval=50",
+    "--election-timeout=500",
+    "--snapshot-count=500",
+];
 /// No fault may cause a false alarm of corruption.
-const OWN_FLAGS: [&str; 2] = ["--snapshot-catchup-entries=100", "--compact-hash-check-time=1s"];
+const OWN_FLAGS: [&str; 2] = [
+    "--snapshot-catchup-entries=100",
+    "--compact-hash-check-time=1s",
+];
 
 fn flags() -> Vec<&'static str> {
-    let own = OWN_FLAGS.into_iter().filter(|_| !ServerCommand::is_reference_server());
+    let own = OWN_FLAGS
+        .into_iter()
+        .filter(|_| !ServerCommand::is_reference_server());
     COMMON_FLAGS.into_iter().chain(own).collect()
 }
 
@@ -94,7 +112,15 @@ pub async fn run(config: RunConfig) {
 }
 
 async fn run_all(config: RunConfig) {
-    let RunConfig { size, classes, secs, seed, porcupine, proves_checkers, mixed } = config;
+    let RunConfig {
+        size,
+        classes,
+        secs,
+        seed,
+        porcupine,
+        proves_checkers,
+        mixed,
+    } = config;
     let is_full_disk = classes.contains(&Class::FullDisk);
 
     let mut network = Network::new(size).await;
@@ -102,32 +128,66 @@ async fn run_all(config: RunConfig) {
         Some(mixed) => (mixed.etcd.clone(), COMMON_FLAGS.to_vec()),
         None => (ServerCommand::under_test(), flags()),
     };
-    let mut cluster = Cluster::prepare_with_proxies(&command, size, &flags, Some(network.peer_proxy_ports()));
-    let kit = mixed.as_ref().filter(|mixed| mixed.is_secured).map(|_| secure(&mut cluster, &network));
+    let mut cluster =
+        Cluster::prepare_with_proxies(&command, size, &flags, Some(network.peer_proxy_ports()));
+    let kit = mixed
+        .as_ref()
+        .filter(|mixed| mixed.is_secured)
+        .map(|_| secure(&mut cluster, &network));
     let disks = is_full_disk.then(|| mount_small_disks(&mut cluster));
-    network.open(&cluster.members.iter().map(|member| (member.peer_port, member.client_port)).collect::<Vec<_>>());
+    network.open(
+        &cluster
+            .members
+            .iter()
+            .map(|member| (member.peer_port, member.client_port))
+            .collect::<Vec<_>>(),
+    );
     for (i, member) in cluster.members.iter_mut().enumerate() {
         member.start();
         network.set_pid(i, Some(member.pid()));
     }
-    cluster.all_ready().await.unwrap_or_else(|text| panic!("{text}"));
+    cluster
+        .all_ready()
+        .await
+        .unwrap_or_else(|text| panic!("{text}"));
     if kit.is_some() {
         auth::enable(&mut cluster.clients().await, &[]).await;
     }
     let has_etcd = mixed.is_some() || ServerCommand::is_reference_server();
-    let context = RunContext::with_etcd(has_etcd, network.client_endpoints(), cluster.endpoints(), ids(&cluster).await, seed);
+    let context = RunContext::with_etcd(
+        has_etcd,
+        network.client_endpoints(),
+        cluster.endpoints(),
+        ids(&cluster).await,
+        seed,
+    );
 
     let event_log = EventLog::new(context.clone());
-    event_log.note(&format!("QUORATE_TEST_FAULT_SEED={seed}, {size} members, {secs} s of {classes:?}"));
-    let porcupine = porcupine.map(|program| Porcupine::start(&program, &network.client_endpoints(), seed >> 2));
+    event_log.note(&format!(
+        "QUORATE_TEST_FAULT_SEED={seed}, {size} members, {secs} s of {classes:?}"
+    ));
+    let porcupine =
+        porcupine.map(|program| Porcupine::start(&program, &network.client_endpoints(), seed >> 2));
     let run_clients = RunClients::start(&context);
     let mut findings = Vec::new();
-    let injector = FaultInjector { context: &context, network: &network, event_log: &event_log, disks: disks.as_ref() };
+    let injector = FaultInjector {
+        context: &context,
+        network: &network,
+        event_log: &event_log,
+        disks: disks.as_ref(),
+    };
     findings.extend(wait_for_load(&context).await.err());
     if let Some(Mixed { etcd, before, .. }) = &mixed {
         findings.extend(swap(&injector, &mut cluster, etcd, before).await.err());
     }
-    Box::pin(inject_faults(&injector, &mut cluster, classes, secs, &mut findings)).await;
+    Box::pin(inject_faults(
+        &injector,
+        &mut cluster,
+        classes,
+        secs,
+        &mut findings,
+    ))
+    .await;
     if let Some(Mixed { etcd, after, .. }) = mixed.as_ref().filter(|_| findings.is_empty()) {
         findings.extend(swap(&injector, &mut cluster, etcd, after).await.err());
     }
@@ -135,11 +195,23 @@ async fn run_all(config: RunConfig) {
     event_log.note("healed");
     let all: Vec<usize> = (0..size).collect();
     progress(&context, &all, &mut cluster, &event_log, &mut findings).await;
-    let history = run_clients.finish_run(&context, &all, &mut cluster, &event_log, porcupine, &mut findings).await;
+    let history = run_clients
+        .finish_run(
+            &context,
+            &all,
+            &mut cluster,
+            &event_log,
+            porcupine,
+            &mut findings,
+        )
+        .await;
     if findings.is_empty() && proves_checkers {
         findings.extend(verdict::undetected_mutations(&history));
     }
-    event_log.note(&format!("{} KiB between members", network.carried_between_members() >> 10));
+    event_log.note(&format!(
+        "{} KiB between members",
+        network.carried_between_members() >> 10
+    ));
 
     if keeps_directory(&findings)
         && let Some(disks) = &disks
@@ -152,25 +224,57 @@ async fn run_all(config: RunConfig) {
 /// Turns all URLs into those of TLS. The certificate of the clients names the user root.
 fn secure(cluster: &mut Cluster, network: &Network) -> Kit {
     let kit = Kit::new();
-    kit.put("client", &Leaf { common_name: "root", names: &[], serial: 20, ..Leaf::default() });
-    [cluster.endpoints(), network.client_endpoints()].concat().into_iter().for_each(|endpoint| use_tls(endpoint, kit.client()));
-    let files = [("cert-file", "member.pem"), ("key-file", "member.key"), ("trusted-ca-file", "ca.pem")];
+    kit.put(
+        "client",
+        &Leaf {
+            common_name: "root",
+            names: &[],
+            serial: 20,
+            ..Leaf::default()
+        },
+    );
+    [cluster.endpoints(), network.client_endpoints()]
+        .concat()
+        .into_iter()
+        .for_each(|endpoint| use_tls(endpoint, kit.client()));
+    let files = [
+        ("cert-file", "member.pem"),
+        ("key-file", "member.key"),
+        ("trusted-ca-file", "ca.pem"),
+    ];
     let of_peers = files.map(|(flag, file)| format!("--peer-{flag}={}", kit.text(file)));
     let secure = |member: &mut Member| {
-        let urls = member.flags().iter().filter(|flag| flag.contains("http://")).map(|flag| flag.replace("http://", "https://"));
+        let urls = member
+            .flags()
+            .iter()
+            .filter(|flag| flag.contains("http://"))
+            .map(|flag| flag.replace("http://", "https://"));
         // Since 3.6, etcd refuses all clients if the revocation list is in PEM.
-        let of_clients = kit.server_flags().into_iter().filter(|flag| !flag.contains("crl-file"));
+        let of_clients = kit
+            .server_flags()
+            .into_iter()
+            .filter(|flag| !flag.contains("crl-file"));
         let flags: Vec<_> = urls.chain(of_clients).chain(of_peers.clone()).collect();
         member.add_flags(
-            &flags.iter().map(String::as_str).chain(["--peer-client-cert-auth", "--bcrypt-cost=4"]).collect::<Vec<_>>(),
+            &flags
+                .iter()
+                .map(String::as_str)
+                .chain(["--peer-client-cert-auth", "--bcrypt-cost=4"])
+                .collect::<Vec<_>>(),
         );
     };
     cluster.members.iter_mut().for_each(secure);
     kit
 }
 
-/// Swaps members one at a time. Some are killed for that, and the others are stopped. The error is a finding.
-async fn swap(injector: &FaultInjector<'_>, cluster: &mut Cluster, etcd: &ServerCommand, order: &[usize]) -> Result<(), String> {
+/// Swaps members one at a time. Some are killed for that, and the others are stopped. The error is
+/// a finding.
+async fn swap(
+    injector: &FaultInjector<'_>,
+    cluster: &mut Cluster,
+    etcd: &ServerCommand,
+    order: &[usize],
+) -> Result<(), String> {
     let mut random = injector.context.random(1003 + order.len() as u32);
     for &i in order {
         cluster.all_ready().await?;
@@ -181,7 +285,15 @@ async fn swap(injector: &FaultInjector<'_>, cluster: &mut Cluster, etcd: &Server
             member.terminate().await;
         }
         member.swap(etcd, &ServerCommand::under_test().and(&OWN_FLAGS));
-        injector.event_log.note(&format!("{} starts as {}", member.name, if member.runs_quorate() { "quorate" } else { "etcd" }));
+        injector.event_log.note(&format!(
+            "{} starts as {}",
+            member.name,
+            if member.runs_quorate() {
+                "quorate"
+            } else {
+                "etcd"
+            }
+        ));
         injector.start(member, i);
         member.ready().await?;
         wait_for_load(injector.context).await?;
@@ -201,7 +313,11 @@ pub struct RunClients {
 impl RunClients {
     pub fn start(context: &Arc<RunContext>) -> Self {
         let observer = tokio::spawn(observe(context.clone()));
-        Self { load: traffic::start(context), watches: watchers::start(context), observer }
+        Self {
+            load: traffic::start(context),
+            watches: watchers::start(context),
+            observer,
+        }
     }
 
     /// Stops the load, waits until leases have expired and the cluster of `members` is idle, and
@@ -215,7 +331,11 @@ impl RunClients {
         porcupine: Option<Porcupine>,
         findings: &mut Vec<String>,
     ) -> History {
-        let Self { load, watches, observer } = self;
+        let Self {
+            load,
+            watches,
+            observer,
+        } = self;
         if !context.is_stopped() {
             findings.extend(wait_for_load(context).await.err());
             context.stop();
@@ -230,7 +350,11 @@ impl RunClients {
         }
         let from = context.recorder.now();
         findings.extend(wait_for_lease_expiry(context, members).await.err());
-        let quiet = Quiet { from, until: context.recorder.now(), grace: LEASE_GRACE };
+        let quiet = Quiet {
+            from,
+            until: context.recorder.now(),
+            grace: LEASE_GRACE,
+        };
         if let Some(last) = wait_until_idle(context, members, cluster, event_log, findings).await {
             context.end_at(last);
             join_all(watches, "watches", findings).await;
@@ -262,7 +386,9 @@ pub async fn wait_for_load(context: &RunContext) -> Result<(), String> {
             sleep(Duration::from_millis(20)).await;
         }
     };
-    timeout(DEADLINE, answered).await.map_err(|_| format!("fewer than {ANSWERED_MIN} requests were answered in {DEADLINE:?}"))
+    timeout(DEADLINE, answered)
+        .await
+        .map_err(|_| format!("fewer than {ANSWERED_MIN} requests were answered in {DEADLINE:?}"))
 }
 
 fn keeps_directory(findings: &[String]) -> bool {
@@ -270,7 +396,13 @@ fn keeps_directory(findings: &[String]) -> bool {
 }
 
 /// Panics if there are findings. Keeps the logs, the data and the history.
-pub fn assert_no_findings(cluster: &mut Cluster, event_log: &EventLog, history: &History, findings: &[String], seed: u64) {
+pub fn assert_no_findings(
+    cluster: &mut Cluster,
+    event_log: &EventLog,
+    history: &History,
+    findings: &[String],
+    seed: u64,
+) {
     if keeps_directory(findings) {
         cluster.keep_dir();
         verdict::report(cluster.dir(), event_log, history, findings);
@@ -295,7 +427,11 @@ async fn inject_faults(
     let size = cluster.members.len();
     let plan = |part, is_of_processes| {
         let fits = |class: &Class| class.is_of_processes() == is_of_processes;
-        Plan { random: injector.context.random(part), classes: classes.iter().copied().filter(fits).collect(), size }
+        Plan {
+            random: injector.context.random(part),
+            classes: classes.iter().copied().filter(fits).collect(),
+            size,
+        }
     };
     let (mut of_processes, mut of_network) = (plan(1001, true), plan(1002, false));
     let end = Instant::now() + Duration::from_secs(secs);
@@ -303,7 +439,9 @@ async fn inject_faults(
         if of_processes.classes.is_empty() {
             Ok(())
         } else {
-            injector.inject_process_faults(cluster, &mut of_processes, end).await
+            injector
+                .inject_process_faults(cluster, &mut of_processes, end)
+                .await
         }
     };
     let network = async {
@@ -345,19 +483,33 @@ pub async fn progress(
             Ok(revision) => {
                 last = Some(revision);
                 if begun.elapsed() > SLOW_PROGRESS {
-                    event_log.note(&format!("m{} accepts writes after {:?}", i + 1, begun.elapsed()));
+                    event_log.note(&format!(
+                        "m{} accepts writes after {:?}",
+                        i + 1,
+                        begun.elapsed()
+                    ));
                 }
             }
             Err(_) => {
-                findings.push(format!("m{} accepts no write within {DEADLINE:?} after healing", i + 1));
+                findings.push(format!(
+                    "m{} accepts no write within {DEADLINE:?} after healing",
+                    i + 1
+                ));
                 for member in &mut cluster.members {
-                    findings.extend(member.exited().map(|status| format!("{} exited with {status}", member.name)));
+                    findings.extend(
+                        member
+                            .exited()
+                            .map(|status| format!("{} exited with {status}", member.name)),
+                    );
                 }
                 return None;
             }
         }
     }
-    event_log.note(&format!("every member accepts writes after {:?}", begun.elapsed()));
+    event_log.note(&format!(
+        "every member accepts writes after {:?}",
+        begun.elapsed()
+    ));
     last
 }
 
@@ -375,14 +527,22 @@ async fn wait_until_idle(
         let last = progress(context, members, cluster, event_log, findings).await?;
         sleep(IDLE_TIME).await;
         let now = timeout(context.patience(ASK_WITHIN), async {
-            range_all(&mut Clients::try_to(&context.direct[members[0]]).await?).await.ok()
+            range_all(&mut Clients::try_to(&context.direct[members[0]]).await?)
+                .await
+                .ok()
         })
         .await;
-        if now.ok().flatten().is_some_and(|now| header_revision(&now.header) == last) {
+        if now
+            .ok()
+            .flatten()
+            .is_some_and(|now| header_revision(&now.header) == last)
+        {
             return Some(last);
         }
     }
-    findings.push(format!("the cluster does not become idle within {DEADLINE:?}"));
+    findings.push(format!(
+        "the cluster does not become idle within {DEADLINE:?}"
+    ));
     None
 }
 
@@ -394,14 +554,25 @@ async fn wait_for_lease_expiry(context: &RunContext, members: &[usize]) -> Resul
         loop {
             let asked = timeout(context.patience(ASK_WITHIN), async {
                 let mut clients = Clients::try_to(endpoint).await?;
-                Some(clients.lease.lease_leases(LeaseLeasesRequest {}).await.ok()?.into_inner().leases)
+                Some(
+                    clients
+                        .lease
+                        .lease_leases(LeaseLeasesRequest {})
+                        .await
+                        .ok()?
+                        .into_inner()
+                        .leases,
+                )
             });
             let left = asked.await.ok().flatten();
             if left.as_ref().is_some_and(Vec::is_empty) {
                 break;
             }
             if Instant::now() > end {
-                return Err(format!("m{} still has leases {DEADLINE:?} after the last renewal: {left:?}", i + 1));
+                return Err(format!(
+                    "m{} still has leases {DEADLINE:?} after the last renewal: {left:?}",
+                    i + 1
+                ));
             }
             sleep(Duration::from_millis(50)).await;
         }
@@ -412,27 +583,54 @@ async fn wait_for_lease_expiry(context: &RunContext, members: &[usize]) -> Resul
 /// Writes through one member and records the request. Returns the revision if it was acknowledged.
 pub async fn write(context: &RunContext, member: usize, limit: Duration) -> Option<i64> {
     let value = format!("{member}.{}", context.recorder.now());
-    put(context, member, limit, PutRequest { key: "progress".into(), value: value.into(), ..Default::default() }).await
+    put(
+        context,
+        member,
+        limit,
+        PutRequest {
+            key: "progress".into(),
+            value: value.into(),
+            ..Default::default()
+        },
+    )
+    .await
 }
 
 /// Like [`write`], with the given request. Await it to the end, or the request is missing in the
 /// history.
-pub async fn put(context: &RunContext, member: usize, limit: Duration, request: PutRequest) -> Option<i64> {
-    let mut clients = timeout(limit, Clients::try_to(&context.direct[member])).await.ok()??;
+pub async fn put(
+    context: &RunContext,
+    member: usize,
+    limit: Duration,
+    request: PutRequest,
+) -> Option<i64> {
+    let mut clients = timeout(limit, Clients::try_to(&context.direct[member]))
+        .await
+        .ok()??;
     let begun = context.recorder.now();
     let call = Call::Put(request.clone());
     let answered = timeout(limit, clients.kv.put(request)).await;
     let (revision, outcome) = match answered {
         Ok(Ok(answer)) => {
             let answer = answer.into_inner();
-            (Some(header_revision(&answer.header)), Outcome::Answered(Answer::Put(answer)))
+            (
+                Some(header_revision(&answer.header)),
+                Outcome::Answered(Answer::Put(answer)),
+            )
         }
         Ok(Err(status)) => (None, super::recorder::failure(&status)),
         Err(_) => (None, Outcome::Unknown(format!("no answer in {limit:?}"))),
     };
     let ended = context.recorder.now();
     let (client, member) = (900 + member as u32, context.ids[member]);
-    context.recorder.operation(Operation { client, member, call, begun, ended, outcome });
+    context.recorder.operation(Operation {
+        client,
+        member,
+        call,
+        begun,
+        ended,
+        outcome,
+    });
     revision
 }
 
@@ -449,9 +647,23 @@ async fn join_all(tasks: Vec<JoinHandle<()>>, what: &str, findings: &mut Vec<Str
 
 /// Puts each member on its own small disk.
 fn mount_small_disks(cluster: &mut Cluster) -> SmallDisks {
-    let dirs: Vec<_> = cluster.members.iter().map(|member| member.data_dir.clone()).collect();
-    let disks = SmallDisks::mount(&dirs, if ServerCommand::is_reference_server() { REFERENCE_DISK_MIB } else { DISK_MIB });
-    cluster.members.iter_mut().for_each(|member| member.wrap_command(disks.command_prefix()));
+    let dirs: Vec<_> = cluster
+        .members
+        .iter()
+        .map(|member| member.data_dir.clone())
+        .collect();
+    let disks = SmallDisks::mount(
+        &dirs,
+        if ServerCommand::is_reference_server() {
+            REFERENCE_DISK_MIB
+        } else {
+            DISK_MIB
+        },
+    );
+    cluster
+        .members
+        .iter_mut()
+        .for_each(|member| member.wrap_command(disks.command_prefix()));
     disks
 }
 
@@ -462,22 +674,38 @@ fn save(disks: &SmallDisks, cluster: &mut Cluster) {
             member.kill();
         }
         let target = member.data_dir.with_extension("saved");
-        disks.save(&member.data_dir, &target).unwrap_or_else(|error| println!("{} is not saved: {error}", target.display()));
+        disks
+            .save(&member.data_dir, &target)
+            .unwrap_or_else(|error| println!("{} is not saved: {error}", target.display()));
     }
 }
 
 async fn ids(cluster: &Cluster) -> Vec<u64> {
     let mut ids = Vec::new();
     for member in &cluster.members {
-        let status = Clients::to(&member.endpoint()).await.status().await.expect("a ready member returns its status");
+        let status = Clients::to(&member.endpoint())
+            .await
+            .status()
+            .await
+            .expect("a ready member returns its status");
         ids.push(status.header.expect("an answer has a header").member_id);
     }
     ids
 }
 
 fn log_summary(history: &History, event_log: &EventLog) {
-    let count = |fits: fn(&Outcome) -> bool| history.operations.iter().filter(|operation| fits(&operation.outcome)).count();
-    let responses: usize = history.streams.iter().map(|stream| stream.responses.len()).sum();
+    let count = |fits: fn(&Outcome) -> bool| {
+        history
+            .operations
+            .iter()
+            .filter(|operation| fits(&operation.outcome))
+            .count()
+    };
+    let responses: usize = history
+        .streams
+        .iter()
+        .map(|stream| stream.responses.len())
+        .sum();
     event_log.note(&format!(
         "{} faults, {} requests ({} answered, {} refused, {} unknown), {} watch streams with {responses} responses, {} hashes, {} revisions",
         event_log.faults(),

@@ -5,8 +5,8 @@ use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use quorate_proto::etcdserverpb::{
-    WatchCreateRequest, WatchProgressRequest, WatchRequest, WatchResponse, watch_create_request::FilterType,
-    watch_request::RequestUnion,
+    WatchCreateRequest, WatchProgressRequest, WatchRequest, WatchResponse,
+    watch_create_request::FilterType, watch_request::RequestUnion,
 };
 use quorate_verify::history::WatchStream;
 use rand::Rng;
@@ -52,42 +52,97 @@ pub fn start(context: &Arc<RunContext>) -> Vec<JoinHandle<()>> {
         range_end: Bytes::from(end.to_owned()),
         ..Default::default()
     };
-    let all = WatchCreateRequest { fragment: true, prev_kv: true, ..of("\0", "\0") };
-    let puts = WatchCreateRequest { filters: vec![FilterType::Nodelete as i32], ..of("range/", "range0") };
-    let deletes = WatchCreateRequest { filters: vec![FilterType::Noput as i32], prev_kv: true, ..of("range/", "range0") };
-    let pods = WatchCreateRequest { prev_kv: true, progress_notify: true, ..of("/registry/pods/", "/registry/pods0") };
+    let all = WatchCreateRequest {
+        fragment: true,
+        prev_kv: true,
+        ..of("\0", "\0")
+    };
+    let puts = WatchCreateRequest {
+        filters: vec![FilterType::Nodelete as i32],
+        ..of("range/", "range0")
+    };
+    let deletes = WatchCreateRequest {
+        filters: vec![FilterType::Noput as i32],
+        prev_kv: true,
+        ..of("range/", "range0")
+    };
+    let pods = WatchCreateRequest {
+        prev_kv: true,
+        progress_notify: true,
+        ..of("/registry/pods/", "/registry/pods0")
+    };
     vec![
         tokio::spawn(run(client(51), vec![of("\0", "\0")], Pace::Fast)),
-        tokio::spawn(run(client(52), vec![pods.clone(), of("register/1", "")], Pace::Fast)),
-        tokio::spawn(run(client(53), vec![puts, deletes, of("leased/", "leased0")], Pace::Fast)),
+        tokio::spawn(run(
+            client(52),
+            vec![pods.clone(), of("register/1", "")],
+            Pace::Fast,
+        )),
+        tokio::spawn(run(
+            client(53),
+            vec![puts, deletes, of("leased/", "leased0")],
+            Pace::Fast,
+        )),
         tokio::spawn(run(client(54), vec![all, pods], Pace::Slow)),
     ]
 }
 
 async fn run(mut client: Client, requests: Vec<WatchCreateRequest>, pace: Pace) {
-    let mut specs: Vec<Spec> = requests.into_iter().map(|request| Spec { request, next: 1 }).collect();
+    let mut specs: Vec<Spec> = requests
+        .into_iter()
+        .map(|request| Spec { request, next: 1 })
+        .collect();
     loop {
-        let Some((member, clients)) = client.connected().await else { continue };
-        let mut stream =
-            WatchStream { client: client.number, member, begun: client.context.recorder.now(), ..Default::default() };
+        let Some((member, clients)) = client.connected().await else {
+            continue;
+        };
+        let mut stream = WatchStream {
+            client: client.number,
+            member,
+            begun: client.context.recorder.now(),
+            ..Default::default()
+        };
         let (requests, outgoing) = mpsc::channel(64);
         for spec in &specs {
             // A watch that begins above the store's revision gets no progress response, and no
             // further revision will come.
-            let from = client.context.last_revision().map_or(spec.next, |last| spec.next.min(last));
-            let create = WatchCreateRequest { start_revision: from, ..spec.request.clone() };
-            stream.creates.push((client.context.recorder.now(), create.clone()));
+            let from = client
+                .context
+                .last_revision()
+                .map_or(spec.next, |last| spec.next.min(last));
+            let create = WatchCreateRequest {
+                start_revision: from,
+                ..spec.request.clone()
+            };
+            stream
+                .creates
+                .push((client.context.recorder.now(), create.clone()));
             requests
-                .send(WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) })
+                .send(WatchRequest {
+                    request_union: Some(RequestUnion::CreateRequest(create)),
+                })
                 .await
                 .expect("the channel is open");
         }
-        let is_finished =
-            match timeout(client.context.patience(OPEN_WITHIN), clients.watch.clone().watch(ReceiverStream::new(outgoing))).await
-            {
-                Ok(Ok(opened)) => follow(&mut client, opened.into_inner(), &requests, &mut stream, &mut specs, pace).await,
-                Ok(Err(_)) | Err(_) => false,
-            };
+        let is_finished = match timeout(
+            client.context.patience(OPEN_WITHIN),
+            clients.watch.clone().watch(ReceiverStream::new(outgoing)),
+        )
+        .await
+        {
+            Ok(Ok(opened)) => {
+                follow(
+                    &mut client,
+                    opened.into_inner(),
+                    &requests,
+                    &mut stream,
+                    &mut specs,
+                    pace,
+                )
+                .await
+            }
+            Ok(Err(_)) | Err(_) => false,
+        };
         stream.ended = (!is_finished).then(|| client.context.recorder.now());
         client.context.recorder.stream(stream);
         if is_finished {
@@ -113,14 +168,20 @@ async fn follow(
     let mut ids: Vec<i64> = Vec::new();
     loop {
         let last = client.context.last_revision();
-        if last.is_none() && Instant::now() > leaves_at || received_at.elapsed() > client.context.patience(SILENCE_MAX) {
+        if last.is_none() && Instant::now() > leaves_at
+            || received_at.elapsed() > client.context.patience(SILENCE_MAX)
+        {
             return false;
         }
         let request_every_ms = if last.is_some() { 100 } else { 600 };
-        if requested_at.elapsed() > Duration::from_millis(request_every_ms) && ids.len() == specs.len() {
+        if requested_at.elapsed() > Duration::from_millis(request_every_ms)
+            && ids.len() == specs.len()
+        {
             requested_at = Instant::now();
             let at = client.context.recorder.now();
-            let request = WatchRequest { request_union: Some(RequestUnion::ProgressRequest(WatchProgressRequest {})) };
+            let request = WatchRequest {
+                request_union: Some(RequestUnion::ProgressRequest(WatchProgressRequest {})),
+            };
             // If the member accepts no more requests, there will be no progress response.
             if requests.try_send(request).is_ok() {
                 stream.progress_requests.push(at);
@@ -135,7 +196,9 @@ async fn follow(
             Err(_) => continue,
         };
         received_at = Instant::now();
-        stream.responses.push((client.context.recorder.now(), response.clone()));
+        stream
+            .responses
+            .push((client.context.recorder.now(), response.clone()));
         let revision = response.header.as_ref().map_or(0, |header| header.revision);
         if response.created {
             ids.push(response.watch_id);
@@ -144,13 +207,17 @@ async fn follow(
             // The revision was compacted while the watch was not connected. Resume at the oldest
             // one left.
             let at = ids.iter().position(|&id| id == response.watch_id);
-            let spec = at.map(|at| &mut specs[at]).expect("only created watches are cancelled");
+            let spec = at
+                .map(|at| &mut specs[at])
+                .expect("only created watches are cancelled");
             spec.next = response.compact_revision.max(spec.next);
             return false;
         }
         if response.watch_id == ALL_WATCHES {
             // All events up to this revision have been sent, so watches can resume after it.
-            specs.iter_mut().for_each(|spec| spec.next = spec.next.max(revision + 1));
+            specs
+                .iter_mut()
+                .for_each(|spec| spec.next = spec.next.max(revision + 1));
             if last.is_some_and(|last| revision >= last) {
                 return true;
             }

@@ -4,7 +4,10 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use quorate_proto::{
-    etcdserverpb::{DeleteRangeRequest, RequestOp, TxnRequest, TxnResponse, request_op::Request, response_op::Response},
+    etcdserverpb::{
+        DeleteRangeRequest, RequestOp, TxnRequest, TxnResponse, request_op::Request,
+        response_op::Response,
+    },
     mvccpb::{Event, event::EventType},
 };
 
@@ -31,7 +34,9 @@ pub(crate) enum Role {
 }
 
 pub(crate) fn role(operation: &Operation) -> Role {
-    let Some(answer) = operation.answer() else { return Role::Other };
+    let Some(answer) = operation.answer() else {
+        return Role::Other;
+    };
     let changes = match (&operation.call, answer) {
         (Call::Put(_), Answer::Put(_)) => true,
         (Call::DeleteRange(_), Answer::DeleteRange(answer)) => answer.deleted > 0,
@@ -46,21 +51,32 @@ pub(crate) fn role(operation: &Operation) -> Role {
         _ => return Role::WrongKind,
     };
     let revision = answer.header().map_or(0, |header| header.revision);
-    if changes { Role::Made(revision) } else { Role::Read(revision) }
+    if changes {
+        Role::Made(revision)
+    } else {
+        Role::Read(revision)
+    }
 }
 
 fn wrote(txn: &TxnResponse) -> bool {
-    txn.responses.iter().any(|response| match &response.response {
-        Some(Response::ResponsePut(_)) => true,
-        Some(Response::ResponseDeleteRange(delete)) => delete.deleted > 0,
-        Some(Response::ResponseTxn(nested)) => wrote(nested),
-        Some(Response::ResponseRange(_)) | None => false,
-    })
+    txn.responses
+        .iter()
+        .any(|response| match &response.response {
+            Some(Response::ResponsePut(_)) => true,
+            Some(Response::ResponseDeleteRange(delete)) => delete.deleted > 0,
+            Some(Response::ResponseTxn(nested)) => wrote(nested),
+            Some(Response::ResponseRange(_)) | None => false,
+        })
 }
 
 /// Calls `visit` for every operation in a transaction, of both branches and of nested transactions.
 pub(crate) fn each_op<'a>(txn: &'a TxnRequest, visit: &mut dyn FnMut(&'a Request)) {
-    for request in txn.success.iter().chain(&txn.failure).filter_map(|op: &RequestOp| op.request.as_ref()) {
+    for request in txn
+        .success
+        .iter()
+        .chain(&txn.failure)
+        .filter_map(|op: &RequestOp| op.request.as_ref())
+    {
         visit(request);
         if let Request::RequestTxn(nested) = request {
             each_op(nested, visit);
@@ -72,14 +88,20 @@ pub(crate) fn each_op<'a>(txn: &'a TxnRequest, visit: &mut dyn FnMut(&'a Request
 /// it shows the state of one member, which may be old.
 ///
 /// A transaction of serializable ranges alone, or without operations, is read from the member's own
-/// state (etcd 3.7, `server/etcdserver/txn/txn.go`). Renewals and TTL queries carry the header of the
-/// member that answers.
+/// state (etcd 3.7, `server/etcdserver/txn/txn.go`). Renewals and TTL queries carry the header of
+/// the member that answers.
 pub(crate) fn is_linearizable(call: &Call) -> bool {
     match call {
         Call::Range(range) => !range.serializable,
         Call::Txn(txn) => {
             let mut linearizable = false;
-            each_op(txn, &mut |op| linearizable |= !matches!(op, Request::RequestRange(range) if range.serializable));
+            each_op(
+                txn,
+                &mut |op| {
+                    linearizable |=
+                        !matches!(op, Request::RequestRange(range) if range.serializable)
+                },
+            );
             linearizable
         }
         Call::LeaseKeepAlive(_) | Call::LeaseTimeToLive(_) => false,
@@ -117,9 +139,16 @@ impl WriteIndex {
     fn add(&mut self, index: usize, op: &Request) {
         match op {
             Request::RequestPut(put) if put.ignore_value => {
-                self.value_keeping_puts.entry(put.key.clone()).or_default().push(index);
+                self.value_keeping_puts
+                    .entry(put.key.clone())
+                    .or_default()
+                    .push(index);
             }
-            Request::RequestPut(put) => self.puts.entry((put.key.clone(), put.value.clone())).or_default().push(index),
+            Request::RequestPut(put) => self
+                .puts
+                .entry((put.key.clone(), put.value.clone()))
+                .or_default()
+                .push(index),
             Request::RequestDeleteRange(delete) => self.add_delete(index, delete),
             Request::RequestRange(_) | Request::RequestTxn(_) => {}
         }
@@ -135,16 +164,29 @@ impl WriteIndex {
 
     /// Returns the operations that would make the first of these changes, if they took effect.
     pub(crate) fn possible_writers(&self, events: &[Event]) -> BTreeSet<usize> {
-        let Some((first, kv)) = events.first().and_then(|event| Some((event, event.kv.as_ref()?))) else {
+        let Some((first, kv)) = events
+            .first()
+            .and_then(|event| Some((event, event.kv.as_ref()?)))
+        else {
             return BTreeSet::new();
         };
         let mut possible_writers = BTreeSet::new();
         if first.r#type() == EventType::Put {
-            possible_writers.extend(self.puts.get(&(kv.key.clone(), kv.value.clone())).into_iter().flatten());
+            possible_writers.extend(
+                self.puts
+                    .get(&(kv.key.clone(), kv.value.clone()))
+                    .into_iter()
+                    .flatten(),
+            );
             possible_writers.extend(self.value_keeping_puts.get(&kv.key).into_iter().flatten());
         } else {
             possible_writers.extend(self.deletes.get(&kv.key).into_iter().flatten());
-            possible_writers.extend(self.range_deletes.iter().filter(|(span, _)| span.contains(&kv.key)).map(|(_, index)| index));
+            possible_writers.extend(
+                self.range_deletes
+                    .iter()
+                    .filter(|(span, _)| span.contains(&kv.key))
+                    .map(|(_, index)| index),
+            );
         }
         possible_writers
     }

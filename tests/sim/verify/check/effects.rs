@@ -30,9 +30,11 @@ use super::{
 };
 
 pub(crate) const LOST: &str = "what was acknowledged is in the ledger";
-pub(crate) const WRONG_EFFECT: &str = "an operation does what was requested, on the state before it";
+pub(crate) const WRONG_EFFECT: &str =
+    "an operation does what was requested, on the state before it";
 pub(crate) const ANSWER: &str = "an answer is taken from the state at its revision";
-pub(crate) const TWICE: &str = "a revision is made by one operation, and an operation makes one revision";
+pub(crate) const TWICE: &str =
+    "a revision is made by one operation, and an operation makes one revision";
 pub(crate) const UNREQUESTED: &str = "every change was requested";
 pub(crate) const REFUSED_BUT_APPLIED: &str = "what was refused or failed has no effect";
 
@@ -43,7 +45,10 @@ pub enum Cause {
     Operation(usize),
     /// All keys of a lease were deleted, as by expiry or revocation. Instead, one of these
     /// operations with unknown outcome may have done it.
-    LeaseEnd { lease: i64, or_operations: Vec<usize> },
+    LeaseEnd {
+        lease: i64,
+        or_operations: Vec<usize>,
+    },
     /// No operation could be determined.
     Unknown,
 }
@@ -58,7 +63,9 @@ pub struct Effects {
 impl Effects {
     /// Returns the cause of a revision.
     pub fn cause(&self, revision: i64) -> Option<&Cause> {
-        usize::try_from(revision - 2).ok().and_then(|at| self.causes.get(at))
+        usize::try_from(revision - 2)
+            .ok()
+            .and_then(|at| self.causes.get(at))
     }
 }
 
@@ -89,13 +96,18 @@ struct Replay<'a> {
 
 impl<'a> Replay<'a> {
     fn new(history: &'a History, known: &'a ObservedRevisions) -> Self {
-        let (mut claims, mut reads) = (BTreeMap::<i64, Vec<usize>>::new(), BTreeMap::<i64, Vec<usize>>::new());
+        let (mut claims, mut reads) = (
+            BTreeMap::<i64, Vec<usize>>::new(),
+            BTreeMap::<i64, Vec<usize>>::new(),
+        );
         let mut findings = Findings::default();
         for (index, operation) in history.operations.iter().enumerate() {
             match role(operation) {
                 Role::Made(revision) => claims.entry(revision).or_default().push(index),
                 Role::Read(revision) => reads.entry(revision).or_default().push(index),
-                Role::WrongKind => findings.add(ANSWER, || format!("of another kind: {}", finding::operation(history, index))),
+                Role::WrongKind => findings.add(ANSWER, || {
+                    format!("of another kind: {}", finding::operation(history, index))
+                }),
                 Role::Other => {}
             }
         }
@@ -126,7 +138,9 @@ impl<'a> Replay<'a> {
             [first, ref others @ ..] => {
                 for other in others {
                     let (first, other) = (self.show(first), self.show(*other));
-                    self.findings.add(TWICE, || format!("{main} is claimed by {first} and by {other}"));
+                    self.findings.add(TWICE, || {
+                        format!("{main} is claimed by {first} and by {other}")
+                    });
                 }
                 self.check_writer(main, first, &revision.events);
                 Cause::Operation(first)
@@ -153,7 +167,9 @@ impl<'a> Replay<'a> {
         }
         let (shown, made) = (self.show(index), finding::short(&format!("{made:?}")));
         let events = finding::short(&format!("{events:?}"));
-        self.findings.add(WRONG_EFFECT, || format!("{shown} would give at {main}: {made}; the ledger has {events}"));
+        self.findings.add(WRONG_EFFECT, || {
+            format!("{shown} would give at {main}: {made}; the ledger has {events}")
+        });
     }
 
     /// Compares the responses of reads at this revision.
@@ -165,7 +181,9 @@ impl<'a> Replay<'a> {
             if self.model.revision() > main {
                 self.model.undo();
                 let shown = self.show(index);
-                self.findings.add(LOST, || format!("after {main} it would have changed something: {shown}"));
+                self.findings.add(LOST, || {
+                    format!("after {main} it would have changed something: {shown}")
+                });
             } else {
                 self.compare(index, outcome);
             }
@@ -173,13 +191,16 @@ impl<'a> Replay<'a> {
     }
 
     fn compare(&mut self, index: usize, outcome: Result<Answer, &'static str>) {
-        let answer =
-            self.history.operations[index].answer().expect("only answered operations claim to have made or read anything");
+        let answer = self.history.operations[index]
+            .answer()
+            .expect("only answered operations claim to have made or read anything");
         let expected = match outcome {
             Ok(mut expected) => {
                 // The responding member and its term are not compared. The revision has selected
                 // the state.
-                if expected.header().map(|header| header.revision) == answer.header().map(|header| header.revision) {
+                if expected.header().map(|header| header.revision)
+                    == answer.header().map(|header| header.revision)
+                {
                     *expected.header_mut() = answer.header().copied();
                 }
                 if expected == *answer {
@@ -190,7 +211,9 @@ impl<'a> Replay<'a> {
             Err(refusal) => refusal.to_owned(),
         };
         let shown = self.show(index);
-        self.findings.add(ANSWER, || format!("{shown}; expected: {}", finding::short(&expected)));
+        self.findings.add(ANSWER, || {
+            format!("{shown}; expected: {}", finding::short(&expected))
+        });
     }
 
     /// Finds the cause of a revision that no response claims.
@@ -208,11 +231,15 @@ impl<'a> Replay<'a> {
         let of = |index: &usize| &self.history.operations[*index];
         let possible = |index: &usize| {
             let operation = of(index);
-            matches!(operation.outcome, Outcome::Unknown(_)) && self.known.floor(operation.begun) < main
+            matches!(operation.outcome, Outcome::Unknown(_))
+                && self.known.floor(operation.begun) < main
         };
         let candidates: Vec<usize> = writers.iter().copied().filter(possible).collect();
         if let Some(lease) = self.ended_lease(main, events) {
-            return Cause::LeaseEnd { lease, or_operations: candidates };
+            return Cause::LeaseEnd {
+                lease,
+                or_operations: candidates,
+            };
         }
         if !candidates.is_empty() {
             self.unclaimed.push((main, candidates));
@@ -220,17 +247,24 @@ impl<'a> Replay<'a> {
         }
         let events = finding::short(&format!("{events:?}"));
         let Some(writer) = writers.first() else {
-            self.findings.add(UNREQUESTED, || format!("no request for {main}: {events}"));
+            self.findings
+                .add(UNREQUESTED, || format!("no request for {main}: {events}"));
             return Cause::Unknown;
         };
         let shown = self.show(*writer);
         match of(writer).outcome {
-            Outcome::Answered(_) => self.findings.add(TWICE, || format!("{main} repeats {shown}")),
+            Outcome::Answered(_) => self
+                .findings
+                .add(TWICE, || format!("{main} repeats {shown}")),
             Outcome::Unknown(_) => {
-                self.findings.add(UNREQUESTED, || format!("{main} had been seen before its operation began: {shown}"));
+                self.findings.add(UNREQUESTED, || {
+                    format!("{main} had been seen before its operation began: {shown}")
+                });
             }
             Outcome::Refused(_) | Outcome::Failed(_) => {
-                self.findings.add(REFUSED_BUT_APPLIED, || format!("{main} was made by {shown}"));
+                self.findings.add(REFUSED_BUT_APPLIED, || {
+                    format!("{main} was made by {shown}")
+                });
             }
         }
         Cause::Unknown
@@ -241,7 +275,13 @@ impl<'a> Replay<'a> {
         let before = self.model.past().at(main - 1);
         let mut keys = Vec::new();
         for event in events {
-            keys.push(&event.kv.as_ref().filter(|_| event.r#type() == EventType::Delete)?.key);
+            keys.push(
+                &event
+                    .kv
+                    .as_ref()
+                    .filter(|_| event.r#type() == EventType::Delete)?
+                    .key,
+            );
         }
         let lease = before.get(keys.first()?)?.lease;
         (lease != 0 && before.attached(lease).map(|kv| &kv.key).eq(keys)).then_some(lease)
@@ -251,23 +291,38 @@ impl<'a> Replay<'a> {
         let last = self.model.revision();
         for index in std::mem::take(&mut self.claims).into_values().flatten() {
             let shown = self.show(index);
-            self.findings.add(LOST, || format!("the ledger ends at {last}: {shown}"));
+            self.findings
+                .add(LOST, || format!("the ledger ends at {last}: {shown}"));
         }
         for index in std::mem::take(&mut self.reads).into_values().flatten() {
             let shown = self.show(index);
-            self.findings.add(ANSWER, || format!("the ledger ends at {last}: {shown}"));
+            self.findings
+                .add(ANSWER, || format!("the ledger ends at {last}: {shown}"));
         }
-        let choices: Vec<Vec<usize>> = self.unclaimed.iter().map(|(_, candidates)| candidates.clone()).collect();
+        let choices: Vec<Vec<usize>> = self
+            .unclaimed
+            .iter()
+            .map(|(_, candidates)| candidates.clone())
+            .collect();
         for ((main, candidates), chosen) in self.unclaimed.iter().zip(pair(&choices)) {
             match chosen {
                 Some(index) => self.causes[*main as usize - 2] = Cause::Operation(index),
                 None => {
                     let shown = finding::operation(self.history, candidates[0]);
-                    self.findings.add(TWICE, || format!("{main} is one revision too many for what may have made it: {shown}"));
+                    self.findings.add(TWICE, || {
+                        format!(
+                            "{main} is one revision too many for what may have made it: {shown}"
+                        )
+                    });
                 }
             }
         }
-        (Effects { causes: self.causes }, self.findings.into_vec())
+        (
+            Effects {
+                causes: self.causes,
+            },
+            self.findings.into_vec(),
+        )
     }
 }
 

@@ -48,7 +48,10 @@ impl Findings {
     pub(crate) fn into_vec(mut self) -> Vec<Finding> {
         for (rule, count) in self.count {
             if count > FINDINGS_PER_RULE_MAX {
-                self.findings.push(Finding { rule, text: format!("and {} more", count - FINDINGS_PER_RULE_MAX) });
+                self.findings.push(Finding {
+                    rule,
+                    text: format!("and {} more", count - FINDINGS_PER_RULE_MAX),
+                });
             }
         }
         self.findings
@@ -57,19 +60,32 @@ impl Findings {
 
 /// Formats a time in seconds.
 pub(crate) fn seconds(moment: Moment) -> String {
-    format!("{}.{:06}s", moment / 1_000_000_000, moment % 1_000_000_000 / 1000)
+    format!(
+        "{}.{:06}s",
+        moment / 1_000_000_000,
+        moment % 1_000_000_000 / 1000
+    )
 }
 
 /// Describes an operation in one line.
 pub(crate) fn operation(history: &History, index: usize) -> String {
-    let Operation { client, member, call, begun, ended, outcome } = &history.operations[index];
+    let Operation {
+        client,
+        member,
+        call,
+        begun,
+        ended,
+        outcome,
+    } = &history.operations[index];
     let (begun, ended) = (seconds(*begun), seconds(*ended));
     let outcome = match outcome {
         Outcome::Answered(answer) => short(&format!("{answer:?}")),
         other => short(&format!("{other:?}")),
     };
     let call = short(&format!("{call:?}"));
-    format!("operation {index} (client {client} at member {member:x}, {begun} to {ended}) {call} => {outcome}")
+    format!(
+        "operation {index} (client {client} at member {member:x}, {begun} to {ended}) {call} => {outcome}"
+    )
 }
 
 /// Truncates a long text.

@@ -32,14 +32,29 @@ impl ObservedRevisions {
         let mut all = Vec::new();
         for (index, operation) in history.operations.iter().enumerate() {
             if let Some(revision) = operation.header_revision() {
-                all.push(Observation { at: operation.ended, revision, witness: Witness::Operation(index) });
+                all.push(Observation {
+                    at: operation.ended,
+                    revision,
+                    witness: Witness::Operation(index),
+                });
             }
         }
         for (index, stream) in history.streams.iter().enumerate() {
             for (at, response) in &stream.responses {
-                let events = response.events.iter().filter_map(|event| event.kv.as_ref()).map(|kv| kv.mod_revision);
-                let revision = events.chain(response.header.map(|header| header.revision)).max().unwrap_or(0);
-                all.push(Observation { at: *at, revision, witness: Witness::Stream(index) });
+                let events = response
+                    .events
+                    .iter()
+                    .filter_map(|event| event.kv.as_ref())
+                    .map(|kv| kv.mod_revision);
+                let revision = events
+                    .chain(response.header.map(|header| header.revision))
+                    .max()
+                    .unwrap_or(0);
+                all.push(Observation {
+                    at: *at,
+                    revision,
+                    witness: Witness::Stream(index),
+                });
             }
         }
         all.sort_by_key(|seen| seen.at);
@@ -55,13 +70,16 @@ impl ObservedRevisions {
     /// Returns the highest revision that any client had seen before `moment`, and where.
     pub fn before(&self, moment: Moment) -> Option<(i64, Witness)> {
         let at = self.seen.partition_point(|seen| seen.at < moment);
-        Some(&self.seen[..at]).and_then(|seen| seen.last()).map(|seen| (seen.revision, seen.witness))
+        Some(&self.seen[..at])
+            .and_then(|seen| seen.last())
+            .map(|seen| (seen.revision, seen.witness))
     }
 
     /// Returns the highest revision that any client had seen before `moment`. It is at least 1, the
     /// revision of an empty store.
     pub fn floor(&self, moment: Moment) -> i64 {
-        self.before(moment).map_or(1, |(revision, _)| revision.max(1))
+        self.before(moment)
+            .map_or(1, |(revision, _)| revision.max(1))
     }
 
     /// Returns when this revision or a higher one was first seen.
@@ -84,7 +102,9 @@ impl Compactions {
     pub(crate) fn of(history: &History) -> Self {
         let (mut requested, mut confirmed) = (Vec::new(), Vec::new());
         for (index, operation) in history.operations.iter().enumerate() {
-            let Call::Compact(request) = &operation.call else { continue };
+            let Call::Compact(request) = &operation.call else {
+                continue;
+            };
             match operation.outcome {
                 Outcome::Answered(_) => {
                     requested.push((operation.begun, request.revision));
@@ -100,19 +120,28 @@ impl Compactions {
         requested.retain(|(_, revision)| rises(&mut highest, *revision));
         highest = i64::MIN;
         confirmed.retain(|(_, revision, _)| rises(&mut highest, *revision));
-        Self { requested, confirmed }
+        Self {
+            requested,
+            confirmed,
+        }
     }
 
     /// Returns the highest compact revision that is possible at `moment`.
     pub(crate) fn possible(&self, moment: Moment) -> Option<i64> {
-        let at = self.requested.partition_point(|(begun, _)| *begun <= moment);
+        let at = self
+            .requested
+            .partition_point(|(begun, _)| *begun <= moment);
         self.requested[..at].last().map(|(_, revision)| *revision)
     }
 
     /// Returns the compact revision that was confirmed before `moment`, and by which operation.
     pub(crate) fn certain(&self, moment: Moment) -> Option<(i64, usize)> {
-        let at = self.confirmed.partition_point(|(ended, _, _)| *ended < moment);
-        self.confirmed[..at].last().map(|(_, revision, index)| (*revision, *index))
+        let at = self
+            .confirmed
+            .partition_point(|(ended, _, _)| *ended < moment);
+        self.confirmed[..at]
+            .last()
+            .map(|(_, revision, index)| (*revision, *index))
     }
 }
 

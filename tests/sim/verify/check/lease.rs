@@ -34,19 +34,37 @@ pub(crate) const TERMS: &str = "a lease has the id and TTL of its request";
 
 const SECOND: Moment = 1_000_000_000;
 
-pub fn check(history: &History, past: &Past, known: &ObservedRevisions, effects: &Effects, options: &Options) -> Vec<Finding> {
+pub fn check(
+    history: &History,
+    past: &Past,
+    known: &ObservedRevisions,
+    effects: &Effects,
+    options: &Options,
+) -> Vec<Finding> {
     let mut leases: BTreeMap<i64, Lease> = BTreeMap::new();
     for (index, operation) in history.operations.iter().enumerate() {
         record_operation(&mut leases, history, index, &operation.call);
     }
     for revision in past.revisions() {
-        if let Some(Cause::LeaseEnd { lease, or_operations }) = effects.cause(revision.revision) {
-            let end =
-                End { revision: revision.revision, seen: known.first_seen(revision.revision), certain: or_operations.is_empty() };
+        if let Some(Cause::LeaseEnd {
+            lease,
+            or_operations,
+        }) = effects.cause(revision.revision)
+        {
+            let end = End {
+                revision: revision.revision,
+                seen: known.first_seen(revision.revision),
+                certain: or_operations.is_empty(),
+            };
             leases.entry(*lease).or_default().ends.push(end);
         }
     }
-    let mut checker = Checker { history, past, options, findings: Findings::default() };
+    let mut checker = Checker {
+        history,
+        past,
+        options,
+        findings: Findings::default(),
+    };
     // Grants without a response have ID 0 here. They promise nothing.
     for (id, lease) in leases.iter().filter(|(id, _)| **id != 0) {
         checker.check_not_early(*id, lease);
@@ -88,7 +106,12 @@ struct End {
     certain: bool,
 }
 
-fn record_operation(leases: &mut BTreeMap<i64, Lease>, history: &History, index: usize, call: &Call) {
+fn record_operation(
+    leases: &mut BTreeMap<i64, Lease>,
+    history: &History,
+    index: usize,
+    call: &Call,
+) {
     let operation = &history.operations[index];
     let is_unknown = matches!(operation.outcome, Outcome::Unknown(_));
     let not_found = matches!(&operation.outcome, Outcome::Refused(text) if text.contains(refusal::LEASE_NOT_FOUND));
@@ -118,7 +141,9 @@ fn record_operation(leases: &mut BTreeMap<i64, Lease>, history: &History, index:
             }
         }
         // A positive answer comes from the leader's memory, and no guarantee depends on it.
-        (Call::LeaseTimeToLive(request), Some(Answer::LeaseTimeToLive(answer))) if answer.ttl < 0 => {
+        (Call::LeaseTimeToLive(request), Some(Answer::LeaseTimeToLive(answer)))
+            if answer.ttl < 0 =>
+        {
             leases.entry(request.id).or_default().missing.push(index);
         }
         (Call::LeaseRevoke(request), answer) => {
@@ -129,8 +154,12 @@ fn record_operation(leases: &mut BTreeMap<i64, Lease>, history: &History, index:
                 lease.revokes.push(index);
             }
         }
-        (Call::Put(put), Some(_)) if put.lease != 0 => leases.entry(put.lease).or_default().alive.push(index),
-        (Call::Put(put), None) if not_found => leases.entry(put.lease).or_default().missing.push(index),
+        (Call::Put(put), Some(_)) if put.lease != 0 => {
+            leases.entry(put.lease).or_default().alive.push(index)
+        }
+        (Call::Put(put), None) if not_found => {
+            leases.entry(put.lease).or_default().missing.push(index)
+        }
         _ => {}
     }
 }
@@ -151,18 +180,33 @@ impl Checker<'_> {
     fn until(&self, promise: usize, ttl_secs: i64) -> Moment {
         let ttl = u64::try_from(ttl_secs).unwrap_or(0).saturating_mul(SECOND);
         let error = ttl / 1000 * self.options.clock_error_permille.min(1000);
-        self.history.operations[promise].begun.saturating_add(ttl - error)
+        self.history.operations[promise]
+            .begun
+            .saturating_add(ttl - error)
     }
 
     /// Whether a client's revocation may have ended the lease by this time.
     fn may_be_revoked(&self, lease: &Lease, by: Moment) -> bool {
-        lease.revokes.iter().any(|index| self.history.operations[*index].begun <= by)
+        lease
+            .revokes
+            .iter()
+            .any(|index| self.history.operations[*index].begun <= by)
     }
 
     fn check_not_early(&mut self, id: i64, lease: &Lease) {
         let regranted = lease.grants.len() > 1;
-        let last_answer = self.history.operations.iter().map(|operation| operation.ended).max().unwrap_or(0);
-        let end_of_run = self.options.quiet.as_ref().map_or(last_answer, |quiet| quiet.until.max(last_answer));
+        let last_answer = self
+            .history
+            .operations
+            .iter()
+            .map(|operation| operation.ended)
+            .max()
+            .unwrap_or(0);
+        let end_of_run = self
+            .options
+            .quiet
+            .as_ref()
+            .map_or(last_answer, |quiet| quiet.until.max(last_answer));
         for end in lease.ends.iter().filter(|end| end.certain) {
             let seen = end.seen.unwrap_or(end_of_run);
             if self.may_be_revoked(lease, seen) {
@@ -173,8 +217,11 @@ impl Checker<'_> {
                 let is_grant = matches!(promise.call, Call::LeaseGrant(_));
                 // The header is taken after the grant. If its revision is below that of the end, it
                 // was this lease that ended.
-                let belongs =
-                    !regranted || (is_grant && promise.header_revision().is_some_and(|revision| revision < end.revision));
+                let belongs = !regranted
+                    || (is_grant
+                        && promise
+                            .header_revision()
+                            .is_some_and(|revision| revision < end.revision));
                 if belongs && promise.begun <= seen && seen < self.until(*index, *ttl) {
                     let (shown, until) = (self.show(*index), seconds(self.until(*index, *ttl)));
                     let (revision, seen) = (end.revision, seconds(seen));
@@ -190,11 +237,14 @@ impl Checker<'_> {
             }
             // Promised before the request began, and still valid when its response arrived.
             let broken = lease.promises.iter().find(|(index, ttl)| {
-                self.history.operations[*index].ended < operation.begun && operation.ended < self.until(*index, *ttl)
+                self.history.operations[*index].ended < operation.begun
+                    && operation.ended < self.until(*index, *ttl)
             });
             if let Some((index, _)) = broken {
                 let (missing, shown) = (self.show(*missing), self.show(*index));
-                self.findings.add(EARLY, || format!("{missing}, against the promise of {shown}"));
+                self.findings.add(EARLY, || {
+                    format!("{missing}, against the promise of {shown}")
+                });
             }
         }
     }
@@ -204,19 +254,40 @@ impl Checker<'_> {
             return;
         }
         let answered = |index: &&usize| self.history.operations[**index].answer().is_some();
-        let revoked = lease.revokes.iter().filter(answered).map(|index| self.history.operations[*index].ended).min();
-        let ended = lease.ends.iter().filter(|end| end.certain).filter_map(|end| end.seen).chain(revoked).min();
+        let revoked = lease
+            .revokes
+            .iter()
+            .filter(answered)
+            .map(|index| self.history.operations[*index].ended)
+            .min();
+        let ended = lease
+            .ends
+            .iter()
+            .filter(|end| end.certain)
+            .filter_map(|end| end.seen)
+            .chain(revoked)
+            .min();
         for index in &lease.alive {
             let operation = &self.history.operations[*index];
             if ended.is_some_and(|ended| ended < operation.begun) {
                 let shown = self.show(*index);
-                self.findings.add(REVIVED, || format!("lease {id} had ended: {shown}"));
+                self.findings
+                    .add(REVIVED, || format!("lease {id} had ended: {shown}"));
             }
             // The order of the ledger also shows violations that no client could see.
-            let made = if let Role::Made(revision) = role(operation) { revision } else { 0 };
-            if let Some(end) = lease.ends.iter().find(|end| end.certain && end.revision < made) {
+            let made = if let Role::Made(revision) = role(operation) {
+                revision
+            } else {
+                0
+            };
+            if let Some(end) = lease
+                .ends
+                .iter()
+                .find(|end| end.certain && end.revision < made)
+            {
                 let (shown, at) = (self.show(*index), end.revision);
-                self.findings.add(REVIVED, || format!("lease {id} had ended at {at}: {shown}"));
+                self.findings
+                    .add(REVIVED, || format!("lease {id} had ended at {at}: {shown}"));
             }
         }
     }
@@ -226,28 +297,47 @@ impl Checker<'_> {
             return;
         }
         for index in &lease.revokes {
-            let Some(revision) = self.history.operations[*index].header_revision() else { continue };
+            let Some(revision) = self.history.operations[*index].header_revision() else {
+                continue;
+            };
             let left = self.past.at(revision).attached(id).next();
             if let Some(kv) = left {
                 let (shown, key) = (self.show(*index), kv.key.clone());
-                self.findings.add(REVOKED, || format!("{key:?} was left at {revision} by {shown}"));
+                self.findings.add(REVOKED, || {
+                    format!("{key:?} was left at {revision} by {shown}")
+                });
             }
         }
     }
 
     fn check_expired(&mut self, id: i64, lease: &Lease, quiet: &Quiet) {
-        let last_renewal = lease.renewals.iter().map(|index| self.history.operations[*index].ended).max().unwrap_or(0);
+        let last_renewal = lease
+            .renewals
+            .iter()
+            .map(|index| self.history.operations[*index].ended)
+            .max()
+            .unwrap_or(0);
         let ttl_secs = lease.promises.iter().map(|(_, ttl)| *ttl).max();
-        let asked = lease.grants.iter().filter_map(|index| match &self.history.operations[*index].call {
-            Call::LeaseGrant(grant) => Some(grant.ttl),
-            _ => None,
-        });
-        let ttl = u64::try_from(asked.chain(ttl_secs).max().unwrap_or(i64::MAX)).unwrap_or(0).saturating_mul(SECOND);
+        let asked =
+            lease
+                .grants
+                .iter()
+                .filter_map(|index| match &self.history.operations[*index].call {
+                    Call::LeaseGrant(grant) => Some(grant.ttl),
+                    _ => None,
+                });
+        let ttl = u64::try_from(asked.chain(ttl_secs).max().unwrap_or(i64::MAX))
+            .unwrap_or(0)
+            .saturating_mul(SECOND);
         let ttl_max = ttl.saturating_add(ttl / 1000 * self.options.clock_error_permille);
-        let expected_end = last_renewal.max(quiet.from).saturating_add(ttl_max).saturating_add(quiet.grace);
+        let expected_end = last_renewal
+            .max(quiet.from)
+            .saturating_add(ttl_max)
+            .saturating_add(quiet.grace);
         let left = self.past.newest().attached(id).next();
         if let Some(kv) = left.filter(|_| expected_end <= quiet.until) {
-            let (key, expected_end, until) = (kv.key.clone(), seconds(expected_end), seconds(quiet.until));
+            let (key, expected_end, until) =
+                (kv.key.clone(), seconds(expected_end), seconds(quiet.until));
             self.findings.add(NOT_EXPIRED, || {
                 format!("lease {id} should have expired at {expected_end}, but {key:?} is there at {until}")
             });
@@ -260,10 +350,14 @@ impl Checker<'_> {
         let operation = &self.history.operations[index];
         let fits = match (&operation.call, operation.answer()) {
             (Call::LeaseGrant(grant), Some(Answer::LeaseGrant(answer))) => {
-                answer.id != 0 && (grant.id == 0 || grant.id == answer.id) && answer.ttl >= grant.ttl && answer.error.is_empty()
+                answer.id != 0
+                    && (grant.id == 0 || grant.id == answer.id)
+                    && answer.ttl >= grant.ttl
+                    && answer.error.is_empty()
             }
             (Call::LeaseKeepAlive(request), Some(Answer::LeaseKeepAlive(answer))) => {
-                answer.id == request.id && (answer.ttl == 0 || self.granted(leases, request.id, answer.ttl))
+                answer.id == request.id
+                    && (answer.ttl == 0 || self.granted(leases, request.id, answer.ttl))
             }
             (Call::LeaseTimeToLive(request), Some(Answer::LeaseTimeToLive(answer))) => {
                 // A new leader extends leases, so the remaining time can exceed the granted TTL.
@@ -275,9 +369,9 @@ impl Checker<'_> {
                 let exists = matches!(&operation.outcome, Outcome::Refused(text) if text.contains(refusal::LEASE_EXISTS));
                 !exists || self.was_requested(leases, grant.id, operation.ended)
             }
-            (call, Some(_)) => {
-                attached_leases(call, operation.answer()).iter().all(|id| self.was_requested(leases, *id, operation.ended))
-            }
+            (call, Some(_)) => attached_leases(call, operation.answer())
+                .iter()
+                .all(|id| self.was_requested(leases, *id, operation.ended)),
             _ => true,
         };
         if !fits {
@@ -289,17 +383,27 @@ impl Checker<'_> {
     /// Whether the lease may have been granted with this TTL. For grants without a response, only
     /// the requested TTL is known.
     fn granted(&self, leases: &BTreeMap<i64, Lease>, id: i64, ttl_secs: i64) -> bool {
-        let grants = [id, 0].into_iter().filter_map(|id| leases.get(&id)).flat_map(|lease| &lease.grants);
-        grants.map(|index| &self.history.operations[*index]).any(|grant| match (&grant.call, grant.answer()) {
-            (_, Some(Answer::LeaseGrant(answer))) => answer.ttl == ttl_secs,
-            (Call::LeaseGrant(request), _) => request.ttl <= ttl_secs,
-            _ => false,
-        })
+        let grants = [id, 0]
+            .into_iter()
+            .filter_map(|id| leases.get(&id))
+            .flat_map(|lease| &lease.grants);
+        grants
+            .map(|index| &self.history.operations[*index])
+            .any(|grant| match (&grant.call, grant.answer()) {
+                (_, Some(Answer::LeaseGrant(answer))) => answer.ttl == ttl_secs,
+                (Call::LeaseGrant(request), _) => request.ttl <= ttl_secs,
+                _ => false,
+            })
     }
 
     fn was_requested(&self, leases: &BTreeMap<i64, Lease>, id: i64, by: Moment) -> bool {
-        let grants = [id, 0].into_iter().filter_map(|id| leases.get(&id)).flat_map(|lease| &lease.grants);
-        grants.map(|index| &self.history.operations[*index]).any(|grant| grant.begun <= by)
+        let grants = [id, 0]
+            .into_iter()
+            .filter_map(|id| leases.get(&id))
+            .flat_map(|lease| &lease.grants);
+        grants
+            .map(|index| &self.history.operations[*index])
+            .any(|grant| grant.begun <= by)
     }
 }
 
@@ -313,10 +417,14 @@ fn attached_leases(call: &Call, answer: Option<&Answer>) -> Vec<i64> {
     };
     match (call, answer) {
         (Call::Put(request), Some(_)) => put(&Request::RequestPut(request.clone())),
-        (Call::Txn(txn), Some(Answer::Txn(answer))) if txn.failure.is_empty() && answer.succeeded => each_op(txn, &mut |op| {
-            // The branch taken by a nested transaction is not determined.
-            put(op);
-        }),
+        (Call::Txn(txn), Some(Answer::Txn(answer)))
+            if txn.failure.is_empty() && answer.succeeded =>
+        {
+            each_op(txn, &mut |op| {
+                // The branch taken by a nested transaction is not determined.
+                put(op);
+            })
+        }
         _ => {}
     }
     leases.retain(|lease| *lease != 0);

@@ -14,7 +14,10 @@ use crate::history::Operation;
 fn found_with(history: &History, options: &Options) -> Vec<&'static str> {
     let (past, known) = (Past::of(&history.ledger), ObservedRevisions::of(history));
     let (effects, _) = effects::check(history, &known);
-    check(history, &past, &known, &effects, options).iter().map(|finding| finding.rule).collect()
+    check(history, &past, &known, &effects, options)
+        .iter()
+        .map(|finding| finding.rule)
+        .collect()
 }
 
 fn found(history: &History) -> Vec<&'static str> {
@@ -40,7 +43,10 @@ fn lease_ends_after_its_ttl() {
     assert_eq!(history.events_mut(4).len(), 2);
     assert_eq!(found(&history), [""; 0]);
     assert_eq!(found(&ended_at(1900).history()), [EARLY]);
-    let fast = Options { clock_error_permille: 100, ..Options::default() };
+    let fast = Options {
+        clock_error_permille: 100,
+        ..Options::default()
+    };
     assert_eq!(found_with(&ended_at(1900).history(), &fast), [""; 0]);
 }
 
@@ -65,7 +71,11 @@ fn renewal_promises_a_full_ttl() {
 fn clients_may_revoke_a_lease_at_any_time() {
     let mut run = ended_at(1000);
     let unacknowledged = run.operations[0].clone();
-    run.operations.push(Operation { call: revoke(7), outcome: Outcome::Unknown(String::new()), ..unacknowledged });
+    run.operations.push(Operation {
+        call: revoke(7),
+        outcome: Outcome::Unknown(String::new()),
+        ..unacknowledged
+    });
     assert_eq!(found(&run.history()), [""; 0]);
     let mut run = Run::default();
     run.ok(grant(7, 2));
@@ -88,7 +98,9 @@ fn lease_reported_gone_too_early_is_found() {
     run.ok(grant(7, 2));
     let asked = run.ok(keep_alive(7));
     let mut history = run.history();
-    let Answer::LeaseKeepAlive(answer) = history.answer_mut(asked) else { panic!() };
+    let Answer::LeaseKeepAlive(answer) = history.answer_mut(asked) else {
+        panic!()
+    };
     answer.ttl = 0;
     assert_eq!(found(&history), [EARLY]);
     history.operations[asked].ended = 2100 * MS;
@@ -157,8 +169,18 @@ fn lease_that_does_not_expire_is_found() {
         run.ok(grant(7, 2));
         run.ok(leased("a", "1", 7));
         run.ok(put("b", "1"));
-        let quiet = Quiet { from: SECOND, until: until * SECOND, grace: SECOND };
-        found_with(&run.history(), &Options { quiet: Some(quiet), ..Options::default() })
+        let quiet = Quiet {
+            from: SECOND,
+            until: until * SECOND,
+            grace: SECOND,
+        };
+        found_with(
+            &run.history(),
+            &Options {
+                quiet: Some(quiet),
+                ..Options::default()
+            },
+        )
     };
     assert_eq!(lingering(3), [""; 0]);
     assert_eq!(lingering(5), [NOT_EXPIRED]);
@@ -200,7 +222,11 @@ fn wrong_id_or_ttl_is_found() {
     let mut run = Run::default();
     run.model.assume_lease(9);
     run.ok(leased("a", "1", 9));
-    assert_eq!(found(&run.history()), [TERMS], "a lease that was not requested");
+    assert_eq!(
+        found(&run.history()),
+        [TERMS],
+        "a lease that was not requested"
+    );
     let mut run = Run::default();
     run.ok(grant(7, 2));
     run.refused(grant(7, 2));

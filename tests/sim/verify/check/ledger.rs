@@ -13,7 +13,8 @@ use super::{
 
 pub(crate) const NUMBERS: &str = "revisions follow each other without a gap";
 pub(crate) const EMPTY: &str = "a revision changes something";
-pub(crate) const FIELDS: &str = "a change has the revisions and the version that follow from what was before";
+pub(crate) const FIELDS: &str =
+    "a change has the revisions and the version that follow from what was before";
 
 pub(crate) fn check(ledger: &Ledger) -> Vec<Finding> {
     let mut findings = Findings::default();
@@ -22,7 +23,9 @@ pub(crate) fn check(ledger: &Ledger) -> Vec<Finding> {
     for (at, revision) in ledger.revisions.iter().enumerate() {
         let main = at as i64 + 2;
         if revision.revision != main {
-            findings.add(NUMBERS, || format!("found revision {}, expected {main}", revision.revision));
+            findings.add(NUMBERS, || {
+                format!("found revision {}, expected {main}", revision.revision)
+            });
         }
         if revision.events.is_empty() {
             findings.add(EMPTY, || format!("{main} does not"));
@@ -36,11 +39,19 @@ pub(crate) fn check(ledger: &Ledger) -> Vec<Finding> {
     findings.into_vec()
 }
 
-fn check_event(existing: &mut BTreeMap<Bytes, (i64, i64)>, main: i64, event: &Event) -> Result<(), &'static str> {
+fn check_event(
+    existing: &mut BTreeMap<Bytes, (i64, i64)>,
+    main: i64,
+    event: &Event,
+) -> Result<(), &'static str> {
     let kv = event.kv.as_ref().ok_or("no key")?;
     if event.r#type() == EventType::Delete {
         existing.remove(&kv.key).ok_or("deletes a missing key")?;
-        let bare = KeyValue { key: kv.key.clone(), mod_revision: kv.mod_revision, ..KeyValue::default() };
+        let bare = KeyValue {
+            key: kv.key.clone(),
+            mod_revision: kv.mod_revision,
+            ..KeyValue::default()
+        };
         if *kv != bare {
             return Err("a deleted key has only its name and its revision");
         }
@@ -54,7 +65,11 @@ fn check_event(existing: &mut BTreeMap<Bytes, (i64, i64)>, main: i64, event: &Ev
             return Err("the version differs");
         }
     }
-    if kv.mod_revision == main { Ok(()) } else { Err("the revision differs") }
+    if kv.mod_revision == main {
+        Ok(())
+    } else {
+        Err("the revision differs")
+    }
 }
 
 #[cfg(test)]

@@ -108,13 +108,18 @@ pub fn check_all(history: &History, options: &Options) -> Report {
     let mut registers = register::check(history, options.register_steps_max);
     findings.extend(registers.findings);
     registers.undecided.extend(users.undecided);
-    let count = |wanted: fn(&Cause) -> bool| effects.causes.iter().filter(|cause| wanted(cause)).count();
-    let acknowledged =
-        history.operations.iter().filter(|operation| matches!(content::role(operation), content::Role::Made(_))).count();
+    let count =
+        |wanted: fn(&Cause) -> bool| effects.causes.iter().filter(|cause| wanted(cause)).count();
+    let acknowledged = history
+        .operations
+        .iter()
+        .filter(|operation| matches!(content::role(operation), content::Role::Made(_)))
+        .count();
     let judged = Judged {
         operations: history.operations.len(),
         revisions: history.ledger.revisions.len(),
-        unacknowledged: count(|cause| matches!(cause, Cause::Operation(_))).saturating_sub(acknowledged),
+        unacknowledged: count(|cause| matches!(cause, Cause::Operation(_)))
+            .saturating_sub(acknowledged),
         lease_ends: count(|cause| matches!(cause, Cause::LeaseEnd { .. })),
         registers: registers.keys,
         watchers: watched.watchers,
@@ -122,5 +127,9 @@ pub fn check_all(history: &History, options: &Options) -> Report {
         hashes: history.hashes.len(),
         permissions: users.judged,
     };
-    Report { findings, undecided: registers.undecided, judged }
+    Report {
+        findings,
+        undecided: registers.undecided,
+        judged,
+    }
 }

@@ -20,7 +20,8 @@ pub struct Options {
     ///
     /// This holds for Quorate. In etcd the header can be ahead while a watcher catches up.
     pub headers_report_progress: bool,
-    /// Whether an event may lack its previous value without a compaction. etcd 3.5 has sent the first event of a watcher so.
+    /// Whether an event may lack its previous value without a compaction. etcd 3.5 has sent the
+    /// first event of a watcher so.
     pub may_lack_prev_kv: bool,
 }
 

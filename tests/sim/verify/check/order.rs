@@ -8,7 +8,9 @@
 //! Serializable reads may return old state. But the revisions they return count as seen for later
 //! operations. The same holds for all other headers and for watch events.
 
-use quorate_proto::etcdserverpb::{TxnRequest, TxnResponse, request_op::Request, response_op::Response};
+use quorate_proto::etcdserverpb::{
+    TxnRequest, TxnResponse, request_op::Request, response_op::Response,
+};
 
 use super::{
     super::{
@@ -20,11 +22,16 @@ use super::{
     known::{Compactions, ObservedRevisions, Witness},
 };
 pub(crate) const STALE: &str = "a read sees what anyone had seen before it began";
-pub(crate) const UNORDERED: &str = "a write comes after everything that anyone had seen before it began";
+pub(crate) const UNORDERED: &str =
+    "a write comes after everything that anyone had seen before it began";
 pub(crate) const COMPACTED: &str = "history below a compaction is unreadable once it is answered";
 pub(crate) const REFUSED: &str = "a refusal has its reason in the state";
 
-pub(crate) fn check(history: &History, known: &ObservedRevisions, external_compaction: bool) -> Vec<Finding> {
+pub(crate) fn check(
+    history: &History,
+    known: &ObservedRevisions,
+    external_compaction: bool,
+) -> Vec<Finding> {
     let mut findings = Findings::default();
     let compactions = Compactions::of(history);
     for (index, operation) in history.operations.iter().enumerate() {
@@ -34,7 +41,15 @@ pub(crate) fn check(history: &History, known: &ObservedRevisions, external_compa
                 check_compacted_reads(&mut findings, history, &compactions, index);
             }
             Outcome::Refused(text) => {
-                check_refusal(&mut findings, history, known, &compactions, external_compaction, index, text);
+                check_refusal(
+                    &mut findings,
+                    history,
+                    known,
+                    &compactions,
+                    external_compaction,
+                    index,
+                    text,
+                );
             }
             _ => {}
         }
@@ -42,14 +57,30 @@ pub(crate) fn check(history: &History, known: &ObservedRevisions, external_compa
     findings.into_vec()
 }
 
-fn check_revision(findings: &mut Findings, history: &History, known: &ObservedRevisions, index: usize) {
+fn check_revision(
+    findings: &mut Findings,
+    history: &History,
+    known: &ObservedRevisions,
+    index: usize,
+) {
     let operation = &history.operations[index];
-    let (Some(revision), Some((seen, witness))) = (operation.header_revision(), known.before(operation.begun)) else { return };
-    let (rule, holds) =
-        if matches!(role(operation), Role::Made(_)) { (UNORDERED, revision > seen) } else { (STALE, revision >= seen) };
+    let (Some(revision), Some((seen, witness))) =
+        (operation.header_revision(), known.before(operation.begun))
+    else {
+        return;
+    };
+    let (rule, holds) = if matches!(role(operation), Role::Made(_)) {
+        (UNORDERED, revision > seen)
+    } else {
+        (STALE, revision >= seen)
+    };
     if !holds {
         findings.add(rule, || {
-            format!("{} was at {revision}, but {seen} was seen by {}", finding::operation(history, index), show(history, witness))
+            format!(
+                "{} was at {revision}, but {seen} was seen by {}",
+                finding::operation(history, index),
+                show(history, witness)
+            )
         });
     }
 }
@@ -59,7 +90,12 @@ fn show(history: &History, witness: Witness) -> String {
         Witness::Operation(index) => finding::operation(history, index),
         Witness::Stream(index) => {
             let stream = &history.streams[index];
-            format!("stream {index} of client {} from member {:x}, begun {}", stream.client, stream.member, seconds(stream.begun))
+            format!(
+                "stream {index} of client {} from member {:x}, begun {}",
+                stream.client,
+                stream.member,
+                seconds(stream.begun)
+            )
         }
     }
 }
@@ -95,11 +131,17 @@ fn read_revisions(call: &Call, answer: &Answer) -> Vec<i64> {
 }
 
 fn collect_reads(txn: &TxnRequest, answer: &TxnResponse, read: &mut Vec<i64>) {
-    let ops = if answer.succeeded { &txn.success } else { &txn.failure };
+    let ops = if answer.succeeded {
+        &txn.success
+    } else {
+        &txn.failure
+    };
     for (op, response) in ops.iter().zip(&answer.responses) {
         match (&op.request, &response.response) {
             (Some(Request::RequestRange(range)), _) => read.push(range.revision),
-            (Some(Request::RequestTxn(nested)), Some(Response::ResponseTxn(answer))) => collect_reads(nested, answer, read),
+            (Some(Request::RequestTxn(nested)), Some(Response::ResponseTxn(answer))) => {
+                collect_reads(nested, answer, read)
+            }
             _ => {}
         }
     }
@@ -107,14 +149,29 @@ fn collect_reads(txn: &TxnRequest, answer: &TxnResponse, read: &mut Vec<i64>) {
 
 /// Checks that an answered request did not read below a compaction confirmed before it began, nor
 /// repeat that compaction.
-fn check_compacted_reads(findings: &mut Findings, history: &History, compactions: &Compactions, index: usize) {
+fn check_compacted_reads(
+    findings: &mut Findings,
+    history: &History,
+    compactions: &Compactions,
+    index: usize,
+) {
     let operation = &history.operations[index];
-    let (Some((compact, by)), Some(answer)) = (compactions.certain(operation.begun), operation.answer()) else { return };
+    let (Some((compact, by)), Some(answer)) =
+        (compactions.certain(operation.begun), operation.answer())
+    else {
+        return;
+    };
     let repeats = matches!(&operation.call, Call::Compact(request) if request.revision <= compact);
-    let below = read_revisions(&operation.call, answer).iter().any(|revision| *revision > 0 && *revision < compact);
+    let below = read_revisions(&operation.call, answer)
+        .iter()
+        .any(|revision| *revision > 0 && *revision < compact);
     if repeats || below {
         findings.add(COMPACTED, || {
-            format!("{} although compacted by {}", finding::operation(history, index), finding::operation(history, by))
+            format!(
+                "{} although compacted by {}",
+                finding::operation(history, index),
+                finding::operation(history, by)
+            )
         });
     }
 }
@@ -137,15 +194,28 @@ fn check_refusal(
     if text.contains(refusal::COMPACTED) && !external_compaction {
         // A second compaction at the same revision is refused like one at a lower revision.
         let possible = compactions.possible(operation.ended).unwrap_or(-1);
-        if !asked.iter().any(|revision| *revision < possible || (repeats && *revision <= possible)) {
-            findings.add(REFUSED, || format!("nothing was compacted above {possible}: {}", finding::operation(history, index)));
+        if !asked
+            .iter()
+            .any(|revision| *revision < possible || (repeats && *revision <= possible))
+        {
+            findings.add(REFUSED, || {
+                format!(
+                    "nothing was compacted above {possible}: {}",
+                    finding::operation(history, index)
+                )
+            });
         }
     }
     if text.contains(refusal::FUTURE_REVISION) {
         let seen = known.floor(operation.begun);
         let is_local = !is_linearizable(&operation.call);
         if !is_local && !asked.iter().any(|revision| *revision > seen) {
-            findings.add(REFUSED, || format!("{seen} had been seen: {}", finding::operation(history, index)));
+            findings.add(REFUSED, || {
+                format!(
+                    "{seen} had been seen: {}",
+                    finding::operation(history, index)
+                )
+            });
         }
     }
 }

@@ -18,7 +18,12 @@ pub(crate) fn pair(choices: &[Vec<usize>]) -> Vec<Option<usize>> {
     partners
 }
 
-fn assign(item: usize, choices: &[Vec<usize>], taken: &mut HashMap<usize, usize>, visited: &mut HashSet<usize>) -> bool {
+fn assign(
+    item: usize,
+    choices: &[Vec<usize>],
+    taken: &mut HashMap<usize, usize>,
+    visited: &mut HashSet<usize>,
+) -> bool {
     for partner in &choices[item] {
         if !visited.insert(*partner) {
             continue;
@@ -38,7 +43,10 @@ mod tests {
 
     #[test]
     fn partners_are_reassigned_when_needed() {
-        assert_eq!(pair(&[vec![1, 2], vec![1], vec![2, 3]]), [Some(2), Some(1), Some(3)]);
+        assert_eq!(
+            pair(&[vec![1, 2], vec![1], vec![2, 3]]),
+            [Some(2), Some(1), Some(3)]
+        );
         assert_eq!(pair(&[vec![1], vec![1]]).iter().flatten().count(), 1);
     }
 }

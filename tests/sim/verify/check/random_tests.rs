@@ -5,7 +5,8 @@ use std::collections::BTreeMap;
 
 use quorate_proto::{
     etcdserverpb::{
-        Compare, LeaseTimeToLiveRequest, RangeRequest, RequestOp, ResponseHeader, TxnRequest, WatchCreateRequest, WatchResponse,
+        Compare, LeaseTimeToLiveRequest, RangeRequest, RequestOp, ResponseHeader, TxnRequest,
+        WatchCreateRequest, WatchResponse,
         compare::{CompareResult, CompareTarget, TargetUnion},
         request_op::Request,
     },
@@ -14,7 +15,9 @@ use quorate_proto::{
 
 use super::{
     super::{
-        history::{Answer, Call, History, Ledger, Moment, ObservedHash, Operation, Outcome, WatchStream},
+        history::{
+            Answer, Call, History, Ledger, Moment, ObservedHash, Operation, Outcome, WatchStream,
+        },
         model::{Model, Past},
         watcher::Watcher,
     },
@@ -100,10 +103,20 @@ impl SimulatedStore {
         }
         self.remaining -= 1;
         let call = self.call();
-        let (effect, ended) = (now + 1 + self.random.below(5 * MS), now + 6 * MS + self.random.below(5 * MS));
+        let (effect, ended) = (
+            now + 1 + self.random.below(5 * MS),
+            now + 6 * MS + self.random.below(5 * MS),
+        );
         let index = self.operations.len();
         let outcome = Outcome::Unknown(String::new());
-        self.operations.push(Operation { client: client as u32, member: client % 3, call, begun: now, ended, outcome });
+        self.operations.push(Operation {
+            client: client as u32,
+            member: client % 3,
+            call,
+            begun: now,
+            ended,
+            outcome,
+        });
         match self.random.below(20) {
             // The operation never takes effect. In the next case it may do so much later.
             0 => {}
@@ -135,40 +148,84 @@ impl SimulatedStore {
             40..60 => get(&key, ""),
             60..63 => get("k", "l"),
             63..68 => serializable(&key),
-            68..72 => get_at(&key, "", 1 + self.random.below(self.model.revision() as u64 + 2) as i64),
+            68..72 => get_at(
+                &key,
+                "",
+                1 + self.random.below(self.model.revision() as u64 + 2) as i64,
+            ),
             72..77 => delete(&key, ""),
             77..78 => delete("k1", "k2"),
             78..86 => self.txn(&key, &value),
             86..88 => put_all(&[("k1", &format!("{value}a")), ("k2", &format!("{value}b"))]),
-            88..92 => grant(1 + (self.values / 50) as i64, 1 + self.random.below(2) as i64),
+            88..92 => grant(
+                1 + (self.values / 50) as i64,
+                1 + self.random.below(2) as i64,
+            ),
             92..94 => revoke(lease),
             94..97 => keep_alive(lease),
-            97..98 => Call::LeaseTimeToLive(LeaseTimeToLiveRequest { id: lease, keys: true }),
+            97..98 => Call::LeaseTimeToLive(LeaseTimeToLiveRequest {
+                id: lease,
+                keys: true,
+            }),
             _ => compact(self.model.revision() - self.random.below(20) as i64),
         }
     }
 
     fn txn(&mut self, key: &str, value: &str) -> Call {
         if self.random.below(2) == 0 {
-            let is = self.model.past().newest().get(&bytes(key)).map_or("none".into(), |kv| kv.value.clone());
+            let is = self
+                .model
+                .past()
+                .newest()
+                .get(&bytes(key))
+                .map_or("none".into(), |kv| kv.value.clone());
             return swap(key, std::str::from_utf8(&is).unwrap(), value);
         }
         let union = TargetUnion::CreateRevision(0);
         let target = CompareTarget::Create.into();
         let result = CompareResult::Equal.into();
-        let compare = Compare { result, target, key: bytes(key), target_union: Some(union), ..Compare::default() };
-        let op = |request| vec![RequestOp { request: Some(request) }];
-        let (Call::Put(put), Call::DeleteRange(delete)) = (put(key, value), delete(key, "")) else { panic!() };
-        let nested = TxnRequest { success: op(Request::RequestDeleteRange(delete)), ..TxnRequest::default() };
-        let range = Request::RequestRange(RangeRequest { key: bytes(key), ..RangeRequest::default() });
+        let compare = Compare {
+            result,
+            target,
+            key: bytes(key),
+            target_union: Some(union),
+            ..Compare::default()
+        };
+        let op = |request| {
+            vec![RequestOp {
+                request: Some(request),
+            }]
+        };
+        let (Call::Put(put), Call::DeleteRange(delete)) = (put(key, value), delete(key, "")) else {
+            panic!()
+        };
+        let nested = TxnRequest {
+            success: op(Request::RequestDeleteRange(delete)),
+            ..TxnRequest::default()
+        };
+        let range = Request::RequestRange(RangeRequest {
+            key: bytes(key),
+            ..RangeRequest::default()
+        });
         let failure = [op(range), op(Request::RequestTxn(nested))].concat();
-        Call::Txn(TxnRequest { compare: vec![compare], success: op(Request::RequestPut(put)), failure })
+        Call::Txn(TxnRequest {
+            compare: vec![compare],
+            success: op(Request::RequestPut(put)),
+            failure,
+        })
     }
 
     fn effect(&mut self, now: Moment, index: usize) {
-        let Operation { begun, call, ended, .. } = self.operations[index].clone();
-        let is_old = matches!(&call, Call::Range(range) if range.serializable) && self.model.revision() > 3;
-        let outcome = if is_old { self.old_read(&call) } else { self.model.apply(&call) };
+        let Operation {
+            begun, call, ended, ..
+        } = self.operations[index].clone();
+        let is_old =
+            matches!(&call, Call::Range(range) if range.serializable) && self.model.revision() > 3;
+        let outcome = if is_old {
+            self.old_read(&call)
+        } else {
+            self.model.apply(&call)
+        };
         if let Ok(answer) = &outcome {
             self.renew(begun, now, answer);
         }
@@ -184,22 +241,34 @@ impl SimulatedStore {
     fn old_read(&mut self, call: &Call) -> Result<Answer, &'static str> {
         let mut behind = Model::default();
         let upto = self.model.past().revisions().len() - self.random.below(3) as usize;
-        self.model.past().revisions()[..upto].iter().for_each(|revision| behind.follow(revision));
+        self.model.past().revisions()[..upto]
+            .iter()
+            .for_each(|revision| behind.follow(revision));
         behind.apply(call)
     }
 
     fn renew(&mut self, _begun: Moment, now: Moment, answer: &Answer) {
         match answer {
-            Answer::LeaseGrant(granted) => _ = self.leases.insert(granted.id, now + granted.ttl as u64 * SECOND),
+            Answer::LeaseGrant(granted) => {
+                _ = self
+                    .leases
+                    .insert(granted.id, now + granted.ttl as u64 * SECOND)
+            }
             Answer::LeaseKeepAlive(renewed) if renewed.ttl > 0 => {
-                self.leases.insert(renewed.id, now + renewed.ttl as u64 * SECOND);
+                self.leases
+                    .insert(renewed.id, now + renewed.ttl as u64 * SECOND);
             }
             _ => {}
         }
     }
 
     fn expire_leases(&mut self, now: Moment) {
-        let over: Vec<i64> = self.leases.iter().filter(|(_, until)| **until <= now).map(|(id, _)| *id).collect();
+        let over: Vec<i64> = self
+            .leases
+            .iter()
+            .filter(|(_, until)| **until <= now)
+            .map(|(id, _)| *id)
+            .collect();
         for id in over {
             self.leases.remove(&id);
             // It may have been revoked.
@@ -214,7 +283,9 @@ impl SimulatedStore {
 
     fn history(mut self) -> History {
         let past = self.model.past().clone();
-        let ledger = Ledger { revisions: past.revisions().to_vec() };
+        let ledger = Ledger {
+            revisions: past.revisions().to_vec(),
+        };
         let streams = (0..6).map(|_| self.stream(&past)).collect();
         let hash = |revision, compact_revision| ObservedHash {
             member: 1,
@@ -223,8 +294,18 @@ impl SimulatedStore {
             hash: past.hash(revision, compact_revision),
         };
         let last = past.revision();
-        let hashes = vec![hash(last, -1), hash(last / 2, last / 4), hash(last, last / 2)];
-        History { operations: self.operations, streams, ledger, hashes, ..History::default() }
+        let hashes = vec![
+            hash(last, -1),
+            hash(last / 2, last / 4),
+            hash(last, last / 2),
+        ];
+        History {
+            operations: self.operations,
+            streams,
+            ledger,
+            hashes,
+            ..History::default()
+        }
     }
 
     /// A watch stream that receives each revision with a delay, sometimes several at once.
@@ -234,23 +315,47 @@ impl SimulatedStore {
         let range_end = bytes(if wide { "l" } else { "" });
         let current = 1 + self.random.below(past.revision() as u64) as i64;
         let start_revision = self.random.below(2) as i64 * current / 2;
-        let request = WatchCreateRequest { key, range_end, start_revision, prev_kv: wide, ..WatchCreateRequest::default() };
+        let request = WatchCreateRequest {
+            key,
+            range_end,
+            start_revision,
+            prev_kv: wide,
+            ..WatchCreateRequest::default()
+        };
         let watcher = Watcher::new(&request, current);
-        let header = |revision| Some(ResponseHeader { revision, ..ResponseHeader::default() });
+        let header = |revision| {
+            Some(ResponseHeader {
+                revision,
+                ..ResponseHeader::default()
+            })
+        };
         let at = |revision: i64| self.made[revision as usize - 2] + 10 * MS;
         let created = at(current.max(2));
-        let response = WatchResponse { header: header(current), created: true, ..WatchResponse::default() };
+        let response = WatchResponse {
+            header: header(current),
+            created: true,
+            ..WatchResponse::default()
+        };
         let mut responses = vec![(created, response)];
         let mut waiting: Vec<Event> = Vec::new();
         for revision in watcher.from()..=past.revision() {
             waiting.extend(watcher.events(past, revision));
             if !waiting.is_empty() && (self.random.below(3) > 0 || revision == past.revision()) {
                 let events = std::mem::take(&mut waiting);
-                let response = WatchResponse { header: header(revision), events, ..WatchResponse::default() };
+                let response = WatchResponse {
+                    header: header(revision),
+                    events,
+                    ..WatchResponse::default()
+                };
                 responses.push((at(revision).max(created), response));
             }
         }
-        WatchStream { begun: created - MS, creates: vec![(created - MS, request)], responses, ..WatchStream::default() }
+        WatchStream {
+            begun: created - MS,
+            creates: vec![(created - MS, request)],
+            responses,
+            ..WatchStream::default()
+        }
     }
 }
 
@@ -265,14 +370,19 @@ fn correct_runs_are_clean() {
         unacknowledged += report.judged.unacknowledged;
         ends += report.judged.lease_ends;
     }
-    assert!(unacknowledged > 200 && ends > 25, "the runs are not trivial: {unacknowledged} unheard, {ends} ends of leases");
+    assert!(
+        unacknowledged > 200 && ends > 25,
+        "the runs are not trivial: {unacknowledged} unheard, {ends} ends of leases"
+    );
 }
 
 /// Returns the operations with this kind of response.
 fn answered(history: &History, wanted: fn(&Call, &Answer) -> bool) -> Vec<usize> {
     let fits = |index: &usize| {
         let operation = &history.operations[*index];
-        operation.answer().is_some_and(|answer| wanted(&operation.call, answer))
+        operation
+            .answer()
+            .is_some_and(|answer| wanted(&operation.call, answer))
     };
     (0..history.operations.len()).filter(fits).collect()
 }
@@ -282,12 +392,20 @@ type Mistake = fn(&mut History, &mut Random) -> bool;
 
 const MISTAKES: [(&str, Mistake); 8] = [
     ("a read of one key is stale", |history, random| {
-        let reads = answered(history, |call, _| matches!(call, Call::Range(range) if !range.serializable && range.revision == 0));
+        let reads = answered(
+            history,
+            |call, _| matches!(call, Call::Range(range) if !range.serializable && range.revision == 0),
+        );
         let index = reads[random.below(reads.len() as u64) as usize];
         let call = history.operations[index].call.clone();
         let mut behind = Model::default();
         let known = ObservedRevisions::of(history).floor(history.operations[index].begun);
-        for revision in history.ledger.revisions.iter().take_while(|revision| revision.revision < known) {
+        for revision in history
+            .ledger
+            .revisions
+            .iter()
+            .take_while(|revision| revision.revision < known)
+        {
             behind.follow(revision);
         }
         *history.answer_mut(index) = behind.apply(&call).unwrap();
@@ -327,15 +445,24 @@ const MISTAKES: [(&str, Mistake); 8] = [
         }
     }),
     ("a key is kept from a reader", |history, random| {
-        let reads = answered(history, |_, answer| matches!(answer, Answer::Range(range) if !range.kvs.is_empty()));
+        let reads = answered(
+            history,
+            |_, answer| matches!(answer, Answer::Range(range) if !range.kvs.is_empty()),
+        );
         let index = reads[random.below(reads.len() as u64) as usize];
         history.kvs_mut(index).pop();
         true
     }),
     ("two answers are mixed up", |history, random| {
         let puts = answered(history, |call, _| matches!(call, Call::Put(_)));
-        let (first, second) = (puts[random.below(puts.len() as u64) as usize], puts[random.below(puts.len() as u64) as usize]);
-        let (one, other) = (history.answer_mut(first).clone(), history.answer_mut(second).clone());
+        let (first, second) = (
+            puts[random.below(puts.len() as u64) as usize],
+            puts[random.below(puts.len() as u64) as usize],
+        );
+        let (one, other) = (
+            history.answer_mut(first).clone(),
+            history.answer_mut(second).clone(),
+        );
         *history.answer_mut(first) = other;
         *history.answer_mut(second) = one;
         first != second
@@ -358,7 +485,10 @@ fn every_kind_of_mistake_is_found() {
             let mut history = right.clone();
             if make_mistake(&mut history, &mut random) {
                 made += 1;
-                assert!(!check_all(&history, &Options::default()).findings.is_empty(), "{name}");
+                assert!(
+                    !check_all(&history, &Options::default()).findings.is_empty(),
+                    "{name}"
+                );
             }
         }
     }

@@ -16,8 +16,15 @@ pub(crate) const BEHIND: &str = "a member that has started is not behind what wa
 pub(crate) fn check(history: &History, known: &ObservedRevisions) -> Vec<Finding> {
     let mut findings = Findings::default();
     for (index, operation) in history.operations.iter().enumerate() {
-        let Some((start, floor)) = revision_before_start(history, known, operation.member, operation.begun) else { continue };
-        if let Some(returned) = operation.header_revision().filter(|returned| *returned < floor) {
+        let Some((start, floor)) =
+            revision_before_start(history, known, operation.member, operation.begun)
+        else {
+            continue;
+        };
+        if let Some(returned) = operation
+            .header_revision()
+            .filter(|returned| *returned < floor)
+        {
             findings.add(BEHIND, || {
                 format!(
                     "{floor} was seen before the start at {}, {returned} in {}",
@@ -28,9 +35,18 @@ pub(crate) fn check(history: &History, known: &ObservedRevisions) -> Vec<Finding
         }
     }
     for (index, stream) in history.streams.iter().enumerate() {
-        let Some((start, floor)) = revision_before_start(history, known, stream.member, stream.begun) else { continue };
-        let created = stream.responses.iter().filter(|(_, response)| response.created && !response.canceled);
-        let returned = created.filter_map(|(_, response)| Some(response.header.as_ref()?.revision)).min();
+        let Some((start, floor)) =
+            revision_before_start(history, known, stream.member, stream.begun)
+        else {
+            continue;
+        };
+        let created = stream
+            .responses
+            .iter()
+            .filter(|(_, response)| response.created && !response.canceled);
+        let returned = created
+            .filter_map(|(_, response)| Some(response.header.as_ref()?.revision))
+            .min();
         if let Some(returned) = returned.filter(|returned| *returned < floor) {
             findings.add(BEHIND, || {
                 let (client, member) = (stream.client, stream.member);
@@ -46,8 +62,18 @@ pub(crate) fn check(history: &History, known: &ObservedRevisions) -> Vec<Finding
 
 /// Returns the member's last start before a request, and the highest revision seen
 /// before that start.
-fn revision_before_start(history: &History, known: &ObservedRevisions, member: u64, begun: Moment) -> Option<(Moment, i64)> {
-    let starts = history.starts.iter().filter(|Start { member: started, at }| *started == member && *at <= begun);
+fn revision_before_start(
+    history: &History,
+    known: &ObservedRevisions,
+    member: u64,
+    begun: Moment,
+) -> Option<(Moment, i64)> {
+    let starts = history.starts.iter().filter(
+        |Start {
+             member: started,
+             at,
+         }| *started == member && *at <= begun,
+    );
     let start = starts.map(|start| start.at).max()?;
     Some((start, known.floor(start)))
 }
@@ -71,20 +97,36 @@ mod tests {
         let start = run.clock + 1;
         let read = run.ok(serializable("a"));
         let mut history = run.history();
-        history.starts.push(Start { member: 1, at: start });
-        history.answer_mut(read).header_mut().as_mut().unwrap().revision = 1;
+        history.starts.push(Start {
+            member: 1,
+            at: start,
+        });
+        history
+            .answer_mut(read)
+            .header_mut()
+            .as_mut()
+            .unwrap()
+            .revision = 1;
         (history, read)
     }
 
     fn rules(history: &History) -> Vec<&'static str> {
-        check(history, &ObservedRevisions::of(history)).iter().map(|finding| finding.rule).collect()
+        check(history, &ObservedRevisions::of(history))
+            .iter()
+            .map(|finding| finding.rule)
+            .collect()
     }
 
     #[test]
     fn stale_response_after_a_start_is_found() {
         let (mut history, read) = history();
         assert_eq!(rules(&history), [BEHIND]);
-        history.answer_mut(read).header_mut().as_mut().unwrap().revision = 2;
+        history
+            .answer_mut(read)
+            .header_mut()
+            .as_mut()
+            .unwrap()
+            .revision = 2;
         assert!(rules(&history).is_empty());
     }
 
@@ -93,7 +135,10 @@ mod tests {
         let (mut history, _) = history();
         history.starts[0].at = 0;
         assert!(rules(&history).is_empty());
-        history.starts[0] = Start { member: 2, at: STEP * 2 + 1 };
+        history.starts[0] = Start {
+            member: 2,
+            at: STEP * 2 + 1,
+        };
         assert!(rules(&history).is_empty(), "another member has started");
     }
 
@@ -101,10 +146,22 @@ mod tests {
     fn stale_watch_after_a_start_is_found() {
         let (mut history, read) = history();
         history.operations.remove(read);
-        let header = Some(ResponseHeader { revision: 1, ..ResponseHeader::default() });
-        let created = WatchResponse { header, created: true, ..WatchResponse::default() };
+        let header = Some(ResponseHeader {
+            revision: 1,
+            ..ResponseHeader::default()
+        });
+        let created = WatchResponse {
+            header,
+            created: true,
+            ..WatchResponse::default()
+        };
         let begun = history.starts[0].at;
-        history.streams.push(WatchStream { member: 1, begun, responses: vec![(begun, created)], ..WatchStream::default() });
+        history.streams.push(WatchStream {
+            member: 1,
+            begun,
+            responses: vec![(begun, created)],
+            ..WatchStream::default()
+        });
         assert_eq!(rules(&history), [BEHIND]);
     }
 }

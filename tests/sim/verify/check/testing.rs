@@ -3,8 +3,8 @@
 use bytes::Bytes;
 use quorate_proto::{
     etcdserverpb::{
-        CompactionRequest, Compare, DeleteRangeRequest, LeaseGrantRequest, LeaseKeepAliveRequest, LeaseRevokeRequest, PutRequest,
-        RangeRequest, RequestOp, TxnRequest,
+        CompactionRequest, Compare, DeleteRangeRequest, LeaseGrantRequest, LeaseKeepAliveRequest,
+        LeaseRevokeRequest, PutRequest, RangeRequest, RequestOp, TxnRequest,
         compare::{CompareResult, CompareTarget, TargetUnion},
         request_op::Request,
     },
@@ -34,7 +34,14 @@ impl Run {
     fn record(&mut self, call: Call, outcome: Outcome) -> usize {
         let begun = self.clock + STEP;
         self.clock = begun + STEP;
-        self.operations.push(Operation { client: 1, member: 1, call, begun, ended: self.clock, outcome });
+        self.operations.push(Operation {
+            client: 1,
+            member: 1,
+            call,
+            begun,
+            ended: self.clock,
+            outcome,
+        });
         self.operations.len() - 1
     }
 
@@ -68,8 +75,15 @@ impl Run {
     }
 
     pub(crate) fn history(self) -> History {
-        let ledger = Ledger { revisions: self.model.past().revisions().to_vec() };
-        History { operations: self.operations, streams: self.streams, ledger, ..History::default() }
+        let ledger = Ledger {
+            revisions: self.model.past().revisions().to_vec(),
+        };
+        History {
+            operations: self.operations,
+            streams: self.streams,
+            ledger,
+            ..History::default()
+        }
     }
 }
 
@@ -82,11 +96,20 @@ pub(crate) fn put(key: &str, value: &str) -> Call {
 }
 
 pub(crate) fn leased(key: &str, value: &str, lease: i64) -> Call {
-    Call::Put(PutRequest { key: bytes(key), value: bytes(value), lease, ..PutRequest::default() })
+    Call::Put(PutRequest {
+        key: bytes(key),
+        value: bytes(value),
+        lease,
+        ..PutRequest::default()
+    })
 }
 
 pub(crate) fn delete(key: &str, end: &str) -> Call {
-    Call::DeleteRange(DeleteRangeRequest { key: bytes(key), range_end: bytes(end), prev_kv: false })
+    Call::DeleteRange(DeleteRangeRequest {
+        key: bytes(key),
+        range_end: bytes(end),
+        prev_kv: false,
+    })
 }
 
 pub(crate) fn get(key: &str, end: &str) -> Call {
@@ -94,15 +117,27 @@ pub(crate) fn get(key: &str, end: &str) -> Call {
 }
 
 pub(crate) fn get_at(key: &str, end: &str, revision: i64) -> Call {
-    Call::Range(RangeRequest { key: bytes(key), range_end: bytes(end), revision, ..RangeRequest::default() })
+    Call::Range(RangeRequest {
+        key: bytes(key),
+        range_end: bytes(end),
+        revision,
+        ..RangeRequest::default()
+    })
 }
 
 pub(crate) fn serializable(key: &str) -> Call {
-    Call::Range(RangeRequest { key: bytes(key), serializable: true, ..RangeRequest::default() })
+    Call::Range(RangeRequest {
+        key: bytes(key),
+        serializable: true,
+        ..RangeRequest::default()
+    })
 }
 
 pub(crate) fn compact(revision: i64) -> Call {
-    Call::Compact(CompactionRequest { revision, physical: false })
+    Call::Compact(CompactionRequest {
+        revision,
+        physical: false,
+    })
 }
 
 pub(crate) fn grant(id: i64, ttl: i64) -> Call {
@@ -126,8 +161,15 @@ pub(crate) fn swap(key: &str, value: &str, then: &str) -> Call {
         range_end: Bytes::new(),
         target_union: Some(TargetUnion::Value(bytes(value))),
     };
-    let put = PutRequest { key: bytes(key), value: bytes(then), ..PutRequest::default() };
-    let range = RangeRequest { key: bytes(key), ..RangeRequest::default() };
+    let put = PutRequest {
+        key: bytes(key),
+        value: bytes(then),
+        ..PutRequest::default()
+    };
+    let range = RangeRequest {
+        key: bytes(key),
+        ..RangeRequest::default()
+    };
     Call::Txn(TxnRequest {
         compare: vec![compare],
         success: op(Request::RequestPut(put)),
@@ -136,26 +178,43 @@ pub(crate) fn swap(key: &str, value: &str, then: &str) -> Call {
 }
 
 fn op(request: Request) -> Vec<RequestOp> {
-    vec![RequestOp { request: Some(request) }]
+    vec![RequestOp {
+        request: Some(request),
+    }]
 }
 
 /// Puts several keys in one transaction.
 pub(crate) fn put_all(pairs: &[(&str, &str)]) -> Call {
-    let put = |(key, value): &(&str, &str)| PutRequest { key: bytes(key), value: bytes(value), ..PutRequest::default() };
-    let success = pairs.iter().flat_map(|pair| op(Request::RequestPut(put(pair)))).collect();
-    Call::Txn(TxnRequest { compare: vec![], success, failure: vec![] })
+    let put = |(key, value): &(&str, &str)| PutRequest {
+        key: bytes(key),
+        value: bytes(value),
+        ..PutRequest::default()
+    };
+    let success = pairs
+        .iter()
+        .flat_map(|pair| op(Request::RequestPut(put(pair))))
+        .collect();
+    Call::Txn(TxnRequest {
+        compare: vec![],
+        success,
+        failure: vec![],
+    })
 }
 
 impl History {
     /// The response to an operation, for introducing a mistake.
     pub(crate) fn answer_mut(&mut self, index: usize) -> &mut Answer {
-        let Outcome::Answered(answer) = &mut self.operations[index].outcome else { panic!("{index} was not answered") };
+        let Outcome::Answered(answer) = &mut self.operations[index].outcome else {
+            panic!("{index} was not answered")
+        };
         answer
     }
 
     /// The keys found by a range, for introducing a mistake.
     pub(crate) fn kvs_mut(&mut self, index: usize) -> &mut Vec<KeyValue> {
-        let Answer::Range(range) = self.answer_mut(index) else { panic!("{index} is no range") };
+        let Answer::Range(range) = self.answer_mut(index) else {
+            panic!("{index} is no range")
+        };
         &mut range.kvs
     }
 

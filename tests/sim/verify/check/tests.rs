@@ -43,7 +43,10 @@ fn run() -> Run {
 #[test]
 fn correct_history_is_clean() {
     let judged = clean(&run().history());
-    assert_eq!((judged.operations, judged.revisions, judged.registers), (12, 6, 5));
+    assert_eq!(
+        (judged.operations, judged.revisions, judged.registers),
+        (12, 6, 5)
+    );
 }
 
 #[test]
@@ -51,7 +54,12 @@ fn member_and_term_in_headers_are_ignored() {
     let mut history = run().history();
     for index in 0..history.operations.len() {
         let header = history.answer_mut(index).header_mut().as_mut().unwrap();
-        *header = ResponseHeader { cluster_id: 7, member_id: index as u64, raft_term: 3, ..*header };
+        *header = ResponseHeader {
+            cluster_id: 7,
+            member_id: index as u64,
+            raft_term: 3,
+            ..*header
+        };
     }
     clean(&history);
 }
@@ -93,7 +101,10 @@ fn read_older_than_an_earlier_serializable_read_is_found() {
     // The put takes long, and the read begins after another client has seen it.
     history.operations[put].ended += 100 * STEP;
     let after = history.operations[seen].ended + STEP;
-    (history.operations[stale].begun, history.operations[stale].ended) = (after, after + STEP);
+    (
+        history.operations[stale].begun,
+        history.operations[stale].ended,
+    ) = (after, after + STEP);
     assert_eq!(rules(&history), [order::STALE]);
 }
 
@@ -137,7 +148,9 @@ fn any_wrong_field_of_an_answer_is_found() {
 #[test]
 fn answer_of_another_kind_is_found() {
     let mut history = run().history();
-    let Outcome::Answered(other) = history.operations[2].outcome.clone() else { panic!() };
+    let Outcome::Answered(other) = history.operations[2].outcome.clone() else {
+        panic!()
+    };
     history.operations[0].outcome = Outcome::Answered(other);
     let rules = rules(&history);
     assert!(rules.contains(&effects::ANSWER), "{rules:?}");
@@ -172,10 +185,15 @@ fn a_failed_transaction_that_wrote_is_found() {
     run.ok(put("a", "1"));
     let txn = run.ok(swap("a", "1", "2"));
     let mut history = run.history();
-    let Answer::Txn(answer) = history.answer_mut(txn) else { panic!() };
+    let Answer::Txn(answer) = history.answer_mut(txn) else {
+        panic!()
+    };
     (answer.succeeded, answer.responses) = (false, vec![]);
     let rules = rules(&history);
-    assert!(rules.contains(&effects::TWICE) && rules.contains(&effects::ANSWER), "{rules:?}");
+    assert!(
+        rules.contains(&effects::TWICE) && rules.contains(&effects::ANSWER),
+        "{rules:?}"
+    );
 }
 
 #[test]
@@ -211,7 +229,10 @@ fn unrequested_change_is_found() {
 
 #[test]
 fn effect_of_a_refused_or_failed_operation_is_found() {
-    for outcome in [Outcome::Refused("etcdserver: key not found".to_owned()), Outcome::Failed("no link".to_owned())] {
+    for outcome in [
+        Outcome::Refused("etcdserver: key not found".to_owned()),
+        Outcome::Failed("no link".to_owned()),
+    ] {
         let mut run = Run::default();
         let index = run.ok(put("a", "1"));
         let mut history = run.history();
@@ -258,7 +279,10 @@ fn effect_before_its_request_is_found() {
     history.operations[early].begun += 100 * STEP;
     history.operations[early].ended += 100 * STEP;
     let rules = rules(&history);
-    assert!(rules.contains(&effects::UNREQUESTED) && rules.contains(&register::REGISTER), "{rules:?}");
+    assert!(
+        rules.contains(&effects::UNREQUESTED) && rules.contains(&register::REGISTER),
+        "{rules:?}"
+    );
 }
 
 #[test]
@@ -278,7 +302,10 @@ fn read_of_a_later_write_is_found() {
     let read = run.ok(put("a", "1"));
     let read = read + run.ok(get("a", ""));
     let mut history = run.history();
-    (history.operations[read].begun, history.operations[read].ended) = (0, 1 as Moment);
+    (
+        history.operations[read].begun,
+        history.operations[read].ended,
+    ) = (0, 1 as Moment);
     let rules = rules(&history);
     assert_eq!(rules, [order::UNORDERED, register::REGISTER]);
 }
@@ -313,7 +340,9 @@ fn refusal_without_a_reason_is_found() {
     assert_eq!(rules(&history), [order::REFUSED]);
     history.operations[read].outcome = future;
     assert_eq!(rules(&history), [order::REFUSED]);
-    let Call::Range(request) = &mut history.operations[read].call else { panic!() };
+    let Call::Range(request) = &mut history.operations[read].call else {
+        panic!()
+    };
     request.revision = 8;
     clean(&history);
 }
@@ -321,7 +350,12 @@ fn refusal_without_a_reason_is_found() {
 #[test]
 fn a_read_beyond_the_ledger_is_found() {
     let mut history = run().history();
-    history.answer_mut(10).header_mut().as_mut().unwrap().revision = 9;
+    history
+        .answer_mut(10)
+        .header_mut()
+        .as_mut()
+        .unwrap()
+        .revision = 9;
     history.operations.truncate(11);
     let rules = rules(&history);
     assert!(rules.contains(&effects::ANSWER), "{rules:?}");

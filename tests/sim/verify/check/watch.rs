@@ -32,8 +32,10 @@ pub(crate) const ORDER: &str = "watch events come once and in order";
 pub(crate) const GAP: &str = "no watch event is left out";
 pub(crate) const SPLIT: &str = "the events of a revision come in one response";
 pub(crate) const EVENT: &str = "a watch event matches the watcher's request";
-pub(crate) const BOOKMARK: &str = "a watch header does not go back, nor ahead of what was delivered";
-pub(crate) const CANCELED: &str = "a watcher is canceled for compaction only if it needs compacted history";
+pub(crate) const BOOKMARK: &str =
+    "a watch header does not go back, nor ahead of what was delivered";
+pub(crate) const CANCELED: &str =
+    "a watcher is canceled for compaction only if it needs compacted history";
 
 /// The result of the check.
 #[derive(Debug, Default)]
@@ -60,12 +62,19 @@ pub(crate) fn check(history: &History, past: &Past, options: &Options) -> Watche
             events: 0,
             findings: &mut findings,
         };
-        stream.responses.iter().for_each(|(at, response)| checker.response(*at, response));
+        stream
+            .responses
+            .iter()
+            .for_each(|(at, response)| checker.response(*at, response));
         checker.finish();
         watchers += checker.created;
         events += checker.events;
     }
-    Watched { findings: findings.into_vec(), watchers, events }
+    Watched {
+        findings: findings.into_vec(),
+        watchers,
+        events,
+    }
 }
 
 /// The state of a watcher as its client knows it.
@@ -98,12 +107,20 @@ impl StreamChecker<'_> {
     fn report(&mut self, rule: &'static str, at: Moment, text: impl FnOnce() -> String) {
         let WatchStream { client, member, .. } = self.stream;
         let index = self.index;
-        self.findings
-            .add(rule, || format!("stream {index} (client {client} at member {member:x}) at {}: {}", seconds(at), text()));
+        self.findings.add(rule, || {
+            format!(
+                "stream {index} (client {client} at member {member:x}) at {}: {}",
+                seconds(at),
+                text()
+            )
+        });
     }
 
     fn response(&mut self, at: Moment, response: &WatchResponse) {
-        let (id, revision) = (response.watch_id, response.header.map_or(0, |header| header.revision));
+        let (id, revision) = (
+            response.watch_id,
+            response.header.map_or(0, |header| header.revision),
+        );
         if response.created {
             return self.create(at, response, revision);
         }
@@ -111,10 +128,14 @@ impl StreamChecker<'_> {
             return self.progress_of_all(at, response, revision);
         }
         let Some(mut state) = self.watchers.remove(&id) else {
-            return self.report(CREATED, at, || format!("a response to watcher {id}, which does not exist: {response:?}"));
+            return self.report(CREATED, at, || {
+                format!("a response to watcher {id}, which does not exist: {response:?}")
+            });
         };
         if state.canceled && !response.canceled {
-            self.report(CREATED, at, || format!("watcher {id} was canceled before: {response:?}"));
+            self.report(CREATED, at, || {
+                format!("watcher {id} was canceled before: {response:?}")
+            });
         } else if response.canceled {
             self.cancel(at, &mut state, response);
         } else if response.events.is_empty() {
@@ -130,7 +151,12 @@ impl StreamChecker<'_> {
     }
 
     fn create(&mut self, at: Moment, response: &WatchResponse, revision: i64) {
-        let Some((asked, request)) = self.stream.creates.get(self.created).filter(|(asked, _)| *asked <= at) else {
+        let Some((asked, request)) = self
+            .stream
+            .creates
+            .get(self.created)
+            .filter(|(asked, _)| *asked <= at)
+        else {
             return self.report(CREATED, at, || format!("not requested: {response:?}"));
         };
         self.created += 1;
@@ -138,15 +164,24 @@ impl StreamChecker<'_> {
         if response.canceled {
             if response.watch_id != -1 || !(Watcher::is_invalid(request) || in_use) {
                 self.report(CREATED, at, || {
-                    format!("asked at {}, refused without a reason: {request:?}: {response:?}", seconds(*asked))
+                    format!(
+                        "asked at {}, refused without a reason: {request:?}: {response:?}",
+                        seconds(*asked)
+                    )
                 });
             }
             return;
         }
         let id = response.watch_id;
         let taken = self.watchers.get(&id).is_some_and(|state| !state.canceled);
-        if taken || (request.watch_id != 0 && request.watch_id != id) || id < 0 || Watcher::is_invalid(request) {
-            self.report(CREATED, at, || format!("{request:?} is not to be answered with {response:?}"));
+        if taken
+            || (request.watch_id != 0 && request.watch_id != id)
+            || id < 0
+            || Watcher::is_invalid(request)
+        {
+            self.report(CREATED, at, || {
+                format!("{request:?} is not to be answered with {response:?}")
+            });
         }
         self.add_watcher(at, request, id, revision);
         if !response.events.is_empty() {
@@ -156,19 +191,37 @@ impl StreamChecker<'_> {
 
     fn add_watcher(&mut self, at: Moment, request: &WatchCreateRequest, id: i64, revision: i64) {
         if revision > self.past.revision() {
-            self.report(BOOKMARK, at, || format!("watcher {id} was created at {revision}, which does not exist"));
+            self.report(BOOKMARK, at, || {
+                format!("watcher {id} was created at {revision}, which does not exist")
+            });
         }
         let watcher = Watcher::new(request, revision);
         let next = watcher.from();
-        self.watchers.insert(id, WatcherState { watcher, next, reported: 0, fragments: Vec::new(), canceled: false });
+        self.watchers.insert(
+            id,
+            WatcherState {
+                watcher,
+                next,
+                reported: 0,
+                fragments: Vec::new(),
+                canceled: false,
+            },
+        );
     }
 
     /// Handles the answer to a progress request. It applies to all watchers of the stream.
     fn progress_of_all(&mut self, at: Moment, response: &WatchResponse, revision: i64) {
         self.progress += 1;
-        let asked = self.stream.progress_requests.iter().filter(|asked| **asked <= at).count();
+        let asked = self
+            .stream
+            .progress_requests
+            .iter()
+            .filter(|asked| **asked <= at)
+            .count();
         if self.progress > asked || !response.events.is_empty() || response.canceled {
-            self.report(BOOKMARK, at, || format!("not the answer to one of {asked} progress requests: {response:?}"));
+            self.report(BOOKMARK, at, || {
+                format!("not the answer to one of {asked} progress requests: {response:?}")
+            });
         }
         let mut watchers = std::mem::take(&mut self.watchers);
         for (id, state) in watchers.iter_mut().filter(|(_, state)| !state.canceled) {
@@ -185,7 +238,9 @@ impl StreamChecker<'_> {
         }
         let possible = self.compactions.possible(at).unwrap_or(-1);
         if next >= compact || (compact > possible && !self.options.external_compaction) {
-            self.report(CANCELED, at, || format!("watcher {id} needed {next}; compacted at {possible} at most: {response:?}"));
+            self.report(CANCELED, at, || {
+                format!("watcher {id} needed {next}; compacted at {possible} at most: {response:?}")
+            });
         }
     }
 
@@ -216,23 +271,41 @@ impl StreamChecker<'_> {
 
     /// Returns the first revision up to `revision` with missing events.
     fn first_missing(&self, state: &WatcherState, revision: i64) -> Option<i64> {
-        (state.next..=revision.min(self.past.revision())).find(|expected| state.watcher.has_events(self.past, *expected))
+        (state.next..=revision.min(self.past.revision()))
+            .find(|expected| state.watcher.has_events(self.past, *expected))
     }
 
-    fn check_events(&mut self, at: Moment, id: i64, state: &mut WatcherState, events: &[Event], revision: i64) {
+    fn check_events(
+        &mut self,
+        at: Moment,
+        id: i64,
+        state: &mut WatcherState,
+        events: &[Event],
+        revision: i64,
+    ) {
         self.events += events.len();
         let next = state.next;
         let main = |event: &Event| event.kv.as_ref().map_or(0, |kv| kv.mod_revision);
         let last = events.iter().map(main).max().unwrap_or(0);
-        let expected: Vec<Event> =
-            (next..=last.min(self.past.revision())).flat_map(|revision| state.watcher.events(self.past, revision)).collect();
+        let expected: Vec<Event> = (next..=last.min(self.past.revision()))
+            .flat_map(|revision| state.watcher.events(self.past, revision))
+            .collect();
         if let Some((rule, wrong)) = self.find_mistake(at, next, &expected, events, &main) {
-            let (expected, events) = (short(&format!("{expected:?}")), short(&format!("{events:?}")));
-            self.report(rule, at, || format!("watcher {id}, next {next}: {wrong}. Expected: {expected}; received: {events}"));
+            let (expected, events) = (
+                short(&format!("{expected:?}")),
+                short(&format!("{events:?}")),
+            );
+            self.report(rule, at, || {
+                format!(
+                    "watcher {id}, next {next}: {wrong}. Expected: {expected}; received: {events}"
+                )
+            });
         }
         state.next = next.max(last + 1);
         if revision < last {
-            self.report(BOOKMARK, at, || format!("watcher {id}: header {revision} with an event of {last}"));
+            self.report(BOOKMARK, at, || {
+                format!("watcher {id}: header {revision} with an event of {last}")
+            });
         } else if self.options.headers_report_progress {
             self.check_progress(at, id, state, revision);
         }
@@ -248,10 +321,9 @@ impl StreamChecker<'_> {
         main: &dyn Fn(&Event) -> i64,
     ) -> Option<(&'static str, String)> {
         let same = expected.len() == received.len()
-            && expected
-                .iter()
-                .zip(received)
-                .all(|(expected, received)| expected == received || self.may_lack_prev_kv(at, expected, received));
+            && expected.iter().zip(received).all(|(expected, received)| {
+                expected == received || self.may_lack_prev_kv(at, expected, received)
+            });
         if same {
             return None;
         }
@@ -261,11 +333,18 @@ impl StreamChecker<'_> {
         if !received.is_sorted_by_key(main) {
             return Some((ORDER, "not in order".to_owned()));
         }
-        let of = |events: &[Event], revision: i64| events.iter().filter(|event| main(event) == revision).count();
+        let of = |events: &[Event], revision: i64| {
+            events
+                .iter()
+                .filter(|event| main(event) == revision)
+                .count()
+        };
         for revision in expected.iter().map(main) {
             match (of(received, revision), of(expected, revision)) {
                 (0, _) => return Some((GAP, format!("{revision} is left out"))),
-                (some, all) if some < all => return Some((SPLIT, format!("{some} of the {all} events of {revision}"))),
+                (some, all) if some < all => {
+                    return Some((SPLIT, format!("{some} of the {all} events of {revision}")));
+                }
                 _ => {}
             }
         }
@@ -276,9 +355,16 @@ impl StreamChecker<'_> {
     /// Source: etcd 3.7, `server/etcdserver/api/v3rpc/watch.go`.
     fn may_lack_prev_kv(&self, at: Moment, expected: &Event, received: &Event) -> bool {
         let Some(kv) = &expected.kv else { return false };
-        let compacted = self.compactions.possible(at).is_some_and(|compact| kv.mod_revision - 1 < compact);
-        let bare = Event { prev_kv: None, ..expected.clone() };
-        (compacted || self.options.external_compaction || self.options.may_lack_prev_kv) && bare == *received
+        let compacted = self
+            .compactions
+            .possible(at)
+            .is_some_and(|compact| kv.mod_revision - 1 < compact);
+        let bare = Event {
+            prev_kv: None,
+            ..expected.clone()
+        };
+        (compacted || self.options.external_compaction || self.options.may_lack_prev_kv)
+            && bare == *received
     }
 
     /// Checks that a client that read until the end has received everything.
@@ -286,17 +372,27 @@ impl StreamChecker<'_> {
         if self.stream.ended.is_some() {
             return;
         }
-        let at = self.stream.responses.last().map_or(self.stream.begun, |(at, _)| *at);
+        let at = self
+            .stream
+            .responses
+            .last()
+            .map_or(self.stream.begun, |(at, _)| *at);
         let (asked, created) = (self.stream.creates.len(), self.created);
         if created < asked {
-            self.report(CREATED, at, || format!("{created} of {asked} watchers were created until the end"));
+            self.report(CREATED, at, || {
+                format!("{created} of {asked} watchers were created until the end")
+            });
         }
         let watchers = std::mem::take(&mut self.watchers);
         for (id, state) in watchers.iter().filter(|(_, state)| !state.canceled) {
             if let Some(missing) = self.first_missing(state, self.past.revision()) {
-                self.report(GAP, at, || format!("watcher {id} did not get {missing} until the end"));
+                self.report(GAP, at, || {
+                    format!("watcher {id} did not get {missing} until the end")
+                });
             } else if !state.fragments.is_empty() {
-                self.report(SPLIT, at, || format!("watcher {id}: the last piece of a response did not come"));
+                self.report(SPLIT, at, || {
+                    format!("watcher {id}: the last piece of a response did not come")
+                });
             }
         }
         self.watchers = watchers;

@@ -1,7 +1,9 @@
 //! Tests of the watch checker, with a stream made by the reference watcher and with mistakes in it.
 
 use quorate_proto::{
-    etcdserverpb::{ResponseHeader, WatchCreateRequest, WatchResponse, watch_create_request::FilterType},
+    etcdserverpb::{
+        ResponseHeader, WatchCreateRequest, WatchResponse, watch_create_request::FilterType,
+    },
     mvccpb::Event,
 };
 
@@ -14,12 +16,24 @@ use super::{
 };
 
 fn response(watch_id: i64, revision: i64) -> WatchResponse {
-    WatchResponse { header: Some(ResponseHeader { revision, ..ResponseHeader::default() }), watch_id, ..WatchResponse::default() }
+    WatchResponse {
+        header: Some(ResponseHeader {
+            revision,
+            ..ResponseHeader::default()
+        }),
+        watch_id,
+        ..WatchResponse::default()
+    }
 }
 
 fn run() -> Run {
     let mut run = Run::default();
-    for call in [put("a", "1"), put_all(&[("a", "2"), ("b", "3"), ("x", "4")]), put("b", "5"), put("x", "6")] {
+    for call in [
+        put("a", "1"),
+        put_all(&[("a", "2"), ("b", "3"), ("x", "4")]),
+        put("b", "5"),
+        put("x", "6"),
+    ] {
         run.ok(call);
     }
     run.ok(delete("a", "c"));
@@ -28,7 +42,13 @@ fn run() -> Run {
 
 fn request(start_revision: i64) -> WatchCreateRequest {
     let (key, range_end) = (bytes("a"), bytes("c"));
-    WatchCreateRequest { key, range_end, start_revision, prev_kv: true, ..WatchCreateRequest::default() }
+    WatchCreateRequest {
+        key,
+        range_end,
+        start_revision,
+        prev_kv: true,
+        ..WatchCreateRequest::default()
+    }
 }
 
 /// A stream with one watcher, created at revision `current`. It has a response for each revision
@@ -37,17 +57,31 @@ fn history_of(run: Run, request: &WatchCreateRequest, current: i64) -> History {
     let mut history = run.history();
     let past = Past::of(&history.ledger);
     let watcher = Watcher::new(request, current);
-    let mut responses = vec![WatchResponse { created: true, ..response(0, current) }];
+    let mut responses = vec![WatchResponse {
+        created: true,
+        ..response(0, current)
+    }];
     for revision in watcher.from()..=past.revision() {
         let events = watcher.events(&past, revision);
         if !events.is_empty() {
-            responses.push(WatchResponse { events, ..response(0, revision) });
+            responses.push(WatchResponse {
+                events,
+                ..response(0, revision)
+            });
         }
     }
     responses.push(response(-1, past.revision()));
-    let responses = (1..).zip(responses).map(|(at, response)| (1000 * MS + at, response)).collect();
+    let responses = (1..)
+        .zip(responses)
+        .map(|(at, response)| (1000 * MS + at, response))
+        .collect();
     let creates = vec![(500 * MS, request.clone())];
-    history.streams = vec![WatchStream { creates, progress_requests: vec![600 * MS], responses, ..WatchStream::default() }];
+    history.streams = vec![WatchStream {
+        creates,
+        progress_requests: vec![600 * MS],
+        responses,
+        ..WatchStream::default()
+    }];
     history
 }
 
@@ -57,7 +91,11 @@ fn history() -> History {
 
 fn found(history: &History) -> Vec<&'static str> {
     let watched = check(history, &Past::of(&history.ledger), &Options::default());
-    watched.findings.iter().map(|finding| finding.rule).collect()
+    watched
+        .findings
+        .iter()
+        .map(|finding| finding.rule)
+        .collect()
 }
 
 impl History {
@@ -68,14 +106,33 @@ impl History {
 
 #[test]
 fn correct_stream_has_no_findings() {
-    let watched = check(&history(), &Past::of(&history().ledger), &Options::default());
-    assert_eq!((watched.findings, watched.watchers, watched.events), (vec![], 1, 6));
+    let watched = check(
+        &history(),
+        &Past::of(&history().ledger),
+        &Options::default(),
+    );
+    assert_eq!(
+        (watched.findings, watched.watchers, watched.events),
+        (vec![], 1, 6)
+    );
     for start in [0, 1, 4, 7, 9] {
-        for filters in [vec![], vec![FilterType::Noput.into()], vec![FilterType::Nodelete.into()]] {
+        for filters in [
+            vec![],
+            vec![FilterType::Noput.into()],
+            vec![FilterType::Nodelete.into()],
+        ] {
             for prev_kv in [false, true] {
                 for current in [1, 3, 6] {
-                    let request = WatchCreateRequest { filters: filters.clone(), prev_kv, ..request(start) };
-                    assert_eq!(found(&history_of(run(), &request, current)), [""; 0], "{request:?} {current}");
+                    let request = WatchCreateRequest {
+                        filters: filters.clone(),
+                        prev_kv,
+                        ..request(start)
+                    };
+                    assert_eq!(
+                        found(&history_of(run(), &request, current)),
+                        [""; 0],
+                        "{request:?} {current}"
+                    );
                 }
             }
         }
@@ -110,7 +167,11 @@ fn a_gap_is_found() {
     history.responses().truncate(4);
     assert_eq!(found(&history), [GAP]);
     history.streams[0].ended = Some(2000 * MS);
-    assert_eq!(found(&history), [""; 0], "who stops reading early has no claim to the rest");
+    assert_eq!(
+        found(&history),
+        [""; 0],
+        "who stops reading early has no claim to the rest"
+    );
 }
 
 #[test]
@@ -135,7 +196,9 @@ fn a_changed_event_is_found() {
         (1, |event| event.kv.as_mut().unwrap().value = "x".into()),
         (1, |event| event.prev_kv = event.kv.clone()),
         (3, |event| event.prev_kv = None),
-        (3, |event| event.prev_kv.as_mut().unwrap().value = "x".into()),
+        (3, |event| {
+            event.prev_kv.as_mut().unwrap().value = "x".into()
+        }),
         (4, |event| event.kv.as_mut().unwrap().version = 1),
     ];
     for (at, mistake) in mistakes {
@@ -145,7 +208,16 @@ fn a_changed_event_is_found() {
     }
     let mut history = history();
     let foreign = history.events_mut(5)[0].clone();
-    history.responses().insert(4, (1000 * MS, WatchResponse { events: vec![foreign], ..response(0, 5) }));
+    history.responses().insert(
+        4,
+        (
+            1000 * MS,
+            WatchResponse {
+                events: vec![foreign],
+                ..response(0, 5)
+            },
+        ),
+    );
     assert_eq!(found(&history), [EVENT], "of a key that is not watched");
 }
 
@@ -157,7 +229,11 @@ fn prev_kv_may_be_missing_after_a_compaction() {
     history.responses()[3].1.events[0].prev_kv = None;
     assert_eq!(found(&history), [""; 0]);
     history.responses()[4].1.events[0].prev_kv = None;
-    assert_eq!(found(&history), [EVENT], "that of revision 5 is still there");
+    assert_eq!(
+        found(&history),
+        [EVENT],
+        "that of revision 5 is still there"
+    );
 }
 
 #[test]
@@ -169,9 +245,19 @@ fn progress_ahead_of_events_is_found() {
     }
     let mut history = history();
     history.responses()[2].1.header.as_mut().unwrap().revision = 4;
-    assert_eq!(found(&history)[0], BOOKMARK, "headers with events count too");
-    let lenient = Options { headers_report_progress: false, ..Options::default() };
-    assert_eq!(check(&history, &Past::of(&history.ledger), &lenient).findings, []);
+    assert_eq!(
+        found(&history)[0],
+        BOOKMARK,
+        "headers with events count too"
+    );
+    let lenient = Options {
+        headers_report_progress: false,
+        ..Options::default()
+    };
+    assert_eq!(
+        check(&history, &Past::of(&history.ledger), &lenient).findings,
+        []
+    );
 }
 
 #[test]
@@ -181,7 +267,11 @@ fn headers_that_go_back_are_found() {
     assert_eq!(found(&history), [BOOKMARK]);
     let mut history = self::history();
     history.responses()[4].1.header.as_mut().unwrap().revision = 5;
-    assert_eq!(found(&history)[0], BOOKMARK, "below the event's own revision");
+    assert_eq!(
+        found(&history)[0],
+        BOOKMARK,
+        "below the event's own revision"
+    );
     let mut history = self::history();
     history.responses().push((3000 * MS, response(0, 7)));
     assert_eq!(found(&history), [BOOKMARK], "a revision that never was");
@@ -210,7 +300,11 @@ fn wrong_creation_of_a_watcher_is_found() {
     history.streams[0].creates[0].1.watch_id = 5;
     assert_eq!(found(&history), [CREATED], "under another ID");
     let mut history = self::history();
-    let refused = WatchResponse { created: true, canceled: true, ..response(-1, 6) };
+    let refused = WatchResponse {
+        created: true,
+        canceled: true,
+        ..response(-1, 6)
+    };
     *history.responses() = vec![(1000 * MS, refused)];
     assert_eq!(found(&history), [CREATED], "refused for nothing");
     history.streams[0].creates[0].1.start_revision = -1;
@@ -220,7 +314,16 @@ fn wrong_creation_of_a_watcher_is_found() {
 #[test]
 fn response_after_a_cancel_is_found() {
     let mut history = history();
-    history.responses().insert(3, (1000 * MS, WatchResponse { canceled: true, ..response(0, 6) }));
+    history.responses().insert(
+        3,
+        (
+            1000 * MS,
+            WatchResponse {
+                canceled: true,
+                ..response(0, 6)
+            },
+        ),
+    );
     assert_eq!(found(&history)[0], CREATED);
     history.responses().truncate(4);
     assert_eq!(found(&history), [""; 0]);
@@ -233,10 +336,25 @@ fn cancel_without_a_compaction_is_found() {
         run.ok(compact(asked));
         let mut history = history_of(run, &request(start), 6);
         history.responses().truncate(1);
-        history.responses().push((2000 * MS, WatchResponse { canceled: true, compact_revision: told, ..response(0, 0) }));
+        history.responses().push((
+            2000 * MS,
+            WatchResponse {
+                canceled: true,
+                compact_revision: told,
+                ..response(0, 0)
+            },
+        ));
         found(&history)
     };
     assert_eq!(canceled(2, 5, 5), [""; 0]);
-    assert_eq!(canceled(5, 5, 5), [CANCELED], "it needs nothing that is gone");
-    assert_eq!(canceled(2, 4, 5), [CANCELED], "no compaction reached this revision");
+    assert_eq!(
+        canceled(5, 5, 5),
+        [CANCELED],
+        "it needs nothing that is gone"
+    );
+    assert_eq!(
+        canceled(2, 4, 5),
+        [CANCELED],
+        "no compaction reached this revision"
+    );
 }

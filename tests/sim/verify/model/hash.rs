@@ -21,9 +21,15 @@ struct Record<'a> {
 
 impl Past {
     fn records(&self, until: i64) -> impl Iterator<Item = Record<'_>> {
-        let revisions = self.revisions().iter().take_while(move |revision| revision.revision <= until);
+        let revisions = self
+            .revisions()
+            .iter()
+            .take_while(move |revision| revision.revision <= until);
         revisions.flat_map(|revision| {
-            let events = revision.events.iter().filter_map(|event| Some((event.kv.as_ref()?, event.r#type())));
+            let events = revision
+                .events
+                .iter()
+                .filter_map(|event| Some((event.kv.as_ref()?, event.r#type())));
             events.enumerate().map(|(sub, (kv, kind))| Record {
                 at: (revision.revision, sub as i64),
                 key: &kv.key,
@@ -35,7 +41,9 @@ impl Past {
 
     /// Returns the newest record of each key up to a revision, and whether it is a tombstone.
     fn newest_positions(&self, until: i64) -> BTreeMap<&Bytes, (Position, bool)> {
-        self.records(until).map(|record| (record.key, (record.at, record.tombstone))).collect()
+        self.records(until)
+            .map(|record| (record.key, (record.at, record.tombstone)))
+            .collect()
     }
 
     /// Computes HashKV at `revision` for a store compacted at `compact` (-1: never compacted).
@@ -47,7 +55,11 @@ impl Past {
     /// Source: etcd 3.7, `server/storage/mvcc/hash.go`.
     pub fn hash(&self, revision: i64, compact: i64) -> u32 {
         let existing = |until| -> HashSet<Position> {
-            self.newest_positions(until).into_values().filter(|(_, tombstone)| !tombstone).map(|(at, _)| at).collect()
+            self.newest_positions(until)
+                .into_values()
+                .filter(|(_, tombstone)| !tombstone)
+                .map(|(at, _)| at)
+                .collect()
         };
         let mut keep = HashSet::new();
         if compact > 0 {
@@ -58,7 +70,10 @@ impl Past {
         }
         let mut hash = crc32c::crc32c(b"key");
         let mut bytes = Vec::new();
-        for record in self.records(revision).filter(|record| record.at.0 > compact || keep.contains(&record.at)) {
+        for record in self
+            .records(revision)
+            .filter(|record| record.at.0 > compact || keep.contains(&record.at))
+        {
             bytes.clear();
             record.write(&mut bytes);
             hash = crc32c::crc32c_append(hash, &bytes);
@@ -71,10 +86,15 @@ impl Past {
     pub fn left_by_compaction(&self, compact: i64) -> Vec<(Position, bool)> {
         let newest = self.newest_positions(compact);
         let stays = |record: &Record<'_>| {
-            let is_newest = newest.get(record.key).is_some_and(|(at, _)| *at == record.at);
+            let is_newest = newest
+                .get(record.key)
+                .is_some_and(|(at, _)| *at == record.at);
             record.at.0 > compact || (is_newest && (!record.tombstone || record.at.0 == compact))
         };
-        self.records(self.revision()).filter(stays).map(|record| (record.at, record.tombstone)).collect()
+        self.records(self.revision())
+            .filter(stays)
+            .map(|record| (record.at, record.tombstone))
+            .collect()
     }
 }
 
@@ -87,7 +107,11 @@ impl Record<'_> {
         out.extend(self.at.1.to_be_bytes());
         let encoded = if self.tombstone {
             out.push(b't');
-            KeyValue { key: self.key.clone(), ..KeyValue::default() }.encode(out)
+            KeyValue {
+                key: self.key.clone(),
+                ..KeyValue::default()
+            }
+            .encode(out)
         } else {
             self.kv.encode(out)
         };

@@ -24,8 +24,9 @@ use std::collections::BTreeMap;
 use bytes::Bytes;
 use quorate_proto::{
     etcdserverpb::{
-        CompactionRequest, CompactionResponse, LeaseGrantRequest, LeaseGrantResponse, LeaseKeepAliveResponse,
-        LeaseRevokeResponse, LeaseTimeToLiveRequest, LeaseTimeToLiveResponse, RangeRequest, RangeResponse, ResponseHeader,
+        CompactionRequest, CompactionResponse, LeaseGrantRequest, LeaseGrantResponse,
+        LeaseKeepAliveResponse, LeaseRevokeResponse, LeaseTimeToLiveRequest,
+        LeaseTimeToLiveResponse, RangeRequest, RangeResponse, ResponseHeader,
     },
     mvccpb::Event,
 };
@@ -40,7 +41,8 @@ pub use range::range;
 /// The error texts of refusals. They are the same as in etcd.
 pub mod refusal {
     pub const COMPACTED: &str = "etcdserver: mvcc: required revision has been compacted";
-    pub(crate) const FUTURE_REVISION: &str = "etcdserver: mvcc: required revision is a future revision";
+    pub(crate) const FUTURE_REVISION: &str =
+        "etcdserver: mvcc: required revision is a future revision";
     pub(crate) const KEY_NOT_FOUND: &str = "etcdserver: key not found";
     pub const LEASE_NOT_FOUND: &str = "etcdserver: requested lease not found";
     pub(crate) const LEASE_EXISTS: &str = "etcdserver: lease already exists";
@@ -67,14 +69,22 @@ pub struct Lease {
 
 impl Default for Model {
     fn default() -> Self {
-        Self { past: Past::default(), compact: -1, leases: BTreeMap::new(), lease_ttl_secs_min: 0 }
+        Self {
+            past: Past::default(),
+            compact: -1,
+            leases: BTreeMap::new(),
+            lease_ttl_secs_min: 0,
+        }
     }
 }
 
 /// Creates a header with the revision alone. The model knows neither member nor term.
 #[expect(clippy::unnecessary_wraps, reason = "as messages have it")]
 fn header(revision: i64) -> Option<ResponseHeader> {
-    Some(ResponseHeader { revision, ..ResponseHeader::default() })
+    Some(ResponseHeader {
+        revision,
+        ..ResponseHeader::default()
+    })
 }
 
 impl Model {
@@ -96,7 +106,10 @@ impl Model {
 
     /// Returns the keys attached to a lease, in order.
     pub fn attached(&self, lease: i64) -> Vec<Bytes> {
-        self.current().attached(lease).map(|kv| kv.key.clone()).collect()
+        self.current()
+            .attached(lease)
+            .map(|kv| kv.key.clone())
+            .collect()
     }
 
     /// Returns the state at the current revision, without the changes of a running request.
@@ -132,9 +145,13 @@ impl Model {
             Call::LeaseRevoke(request) => {
                 let (id, before) = (request.id, self.revision());
                 self.leases.remove(&id).ok_or(refusal::LEASE_NOT_FOUND)?;
-                self.attached(id).iter().for_each(|key| self.past.delete(key));
+                self.attached(id)
+                    .iter()
+                    .for_each(|key| self.past.delete(key));
                 let revision = before + i64::from(self.past.has_changes());
-                Answer::LeaseRevoke(LeaseRevokeResponse { header: header(revision) })
+                Answer::LeaseRevoke(LeaseRevokeResponse {
+                    header: header(revision),
+                })
             }
             Call::LeaseKeepAlive(request) => {
                 let header = header(self.revision());
@@ -142,11 +159,18 @@ impl Model {
                     lease.remaining_secs = 0;
                     lease.granted_secs
                 });
-                Answer::LeaseKeepAlive(LeaseKeepAliveResponse { header, id: request.id, ttl })
+                Answer::LeaseKeepAlive(LeaseKeepAliveResponse {
+                    header,
+                    id: request.id,
+                    ttl,
+                })
             }
             Call::LeaseTimeToLive(request) => Answer::LeaseTimeToLive(self.time_to_live(request)),
             // The store does not know users. See [`users`].
-            Call::Auth(_) => Answer::Auth(AuthAnswer { header: header(self.revision()), result: AuthResult::Done }),
+            Call::Auth(_) => Answer::Auth(AuthAnswer {
+                header: header(self.revision()),
+                result: AuthResult::Done,
+            }),
         })
     }
 
@@ -157,7 +181,10 @@ impl Model {
             at if at > 0 && at < self.compact => Err(refusal::COMPACTED),
             at => {
                 let view = self.past.at(if at > 0 { at } else { current });
-                Ok(RangeResponse { header: header(current), ..range(view, request) })
+                Ok(RangeResponse {
+                    header: header(current),
+                    ..range(view, request)
+                })
             }
         }
     }
@@ -170,7 +197,9 @@ impl Model {
             return Err(refusal::FUTURE_REVISION);
         }
         self.compact = request.revision;
-        Ok(CompactionResponse { header: header(self.revision()) })
+        Ok(CompactionResponse {
+            header: header(self.revision()),
+        })
     }
 
     /// Without a requested ID, it takes the lowest free one. The ID that a server chooses cannot
@@ -179,11 +208,26 @@ impl Model {
         if self.leases.contains_key(&request.id) {
             return Err(refusal::LEASE_EXISTS);
         }
-        let free = || (1..=i64::MAX).find(|id| !self.leases.contains_key(id)).expect("there are more numbers than leases");
+        let free = || {
+            (1..=i64::MAX)
+                .find(|id| !self.leases.contains_key(id))
+                .expect("there are more numbers than leases")
+        };
         let id = if request.id == 0 { free() } else { request.id };
         let ttl = request.ttl.max(self.lease_ttl_secs_min);
-        self.leases.insert(id, Lease { granted_secs: ttl, remaining_secs: 0 });
-        Ok(LeaseGrantResponse { header: header(self.revision()), id, ttl, error: String::new() })
+        self.leases.insert(
+            id,
+            Lease {
+                granted_secs: ttl,
+                remaining_secs: 0,
+            },
+        );
+        Ok(LeaseGrantResponse {
+            header: header(self.revision()),
+            id,
+            ttl,
+            error: String::new(),
+        })
     }
 
     /// The model has no clock. The remaining time is that of the last checkpoint.
@@ -194,10 +238,25 @@ impl Model {
             ttl: -1,
             ..LeaseTimeToLiveResponse::default()
         };
-        let Some(lease) = self.leases.get(&request.id) else { return answer };
-        let keys = if request.keys { self.attached(request.id) } else { Vec::new() };
-        let ttl = if lease.remaining_secs > 0 { lease.remaining_secs } else { lease.granted_secs };
-        LeaseTimeToLiveResponse { ttl, granted_ttl: lease.granted_secs, keys, ..answer }
+        let Some(lease) = self.leases.get(&request.id) else {
+            return answer;
+        };
+        let keys = if request.keys {
+            self.attached(request.id)
+        } else {
+            Vec::new()
+        };
+        let ttl = if lease.remaining_secs > 0 {
+            lease.remaining_secs
+        } else {
+            lease.granted_secs
+        };
+        LeaseTimeToLiveResponse {
+            ttl,
+            granted_ttl: lease.granted_secs,
+            keys,
+            ..answer
+        }
     }
 
     /// Sets the remaining time of a lease, as a leader's checkpoint does. 0 means the full TTL.
@@ -216,7 +275,10 @@ impl Model {
     pub(crate) fn preview(&mut self, call: &Call) -> Option<Vec<Event>> {
         let before = self.revision();
         self.apply(call).ok()?;
-        (self.revision() > before).then(|| self.past.undo()).flatten().map(|undone| undone.events)
+        (self.revision() > before)
+            .then(|| self.past.undo())
+            .flatten()
+            .map(|undone| undone.events)
     }
 
     /// Removes the newest revision. Leases do not change.

@@ -37,7 +37,10 @@ pub struct View<'a> {
 impl Past {
     pub fn of(ledger: &Ledger) -> Self {
         let mut past = Self::default();
-        ledger.revisions.iter().for_each(|revision| past.follow(revision));
+        ledger
+            .revisions
+            .iter()
+            .for_each(|revision| past.follow(revision));
         past
     }
 
@@ -47,7 +50,10 @@ impl Past {
     }
 
     pub fn at(&self, revision: i64) -> View<'_> {
-        View { past: self, revision }
+        View {
+            past: self,
+            revision,
+        }
     }
 
     /// Returns the keys including the pending changes of the next revision.
@@ -63,7 +69,8 @@ impl Past {
     /// Returns the changes of a revision. Empty if it does not exist.
     pub fn events(&self, revision: i64) -> &[Event] {
         let at = usize::try_from(revision - 2).ok();
-        at.and_then(|at| self.committed.get(at)).map_or(&[], |revision| &revision.events)
+        at.and_then(|at| self.committed.get(at))
+            .map_or(&[], |revision| &revision.events)
     }
 
     /// Whether the next revision has any changes yet.
@@ -73,14 +80,26 @@ impl Past {
 
     /// Puts a key in the next revision.
     pub fn put(&mut self, kv: KeyValue) {
-        self.pending.push(Event { r#type: EventType::Put.into(), kv: Some(kv.clone()), prev_kv: None });
+        self.pending.push(Event {
+            r#type: EventType::Put.into(),
+            kv: Some(kv.clone()),
+            prev_kv: None,
+        });
         self.add(kv.key.clone(), Some(kv));
     }
 
     /// Deletes a key in the next revision.
     pub fn delete(&mut self, key: &Bytes) {
-        let kv = KeyValue { key: key.clone(), mod_revision: self.revision() + 1, ..KeyValue::default() };
-        self.pending.push(Event { r#type: EventType::Delete.into(), kv: Some(kv), prev_kv: None });
+        let kv = KeyValue {
+            key: key.clone(),
+            mod_revision: self.revision() + 1,
+            ..KeyValue::default()
+        };
+        self.pending.push(Event {
+            r#type: EventType::Delete.into(),
+            kv: Some(kv),
+            prev_kv: None,
+        });
         self.add(key.clone(), None);
     }
 
@@ -93,7 +112,10 @@ impl Past {
     pub fn commit(&mut self) {
         if self.has_changes() {
             let events = std::mem::take(&mut self.pending);
-            self.committed.push(LedgerRevision { revision: self.revision() + 1, events });
+            self.committed.push(LedgerRevision {
+                revision: self.revision() + 1,
+                events,
+            });
         }
     }
 
@@ -101,7 +123,10 @@ impl Past {
     pub fn follow(&mut self, revision: &LedgerRevision) {
         for event in &revision.events {
             let Some(kv) = &event.kv else { continue };
-            self.add(kv.key.clone(), (event.r#type() == EventType::Put).then(|| kv.clone()));
+            self.add(
+                kv.key.clone(),
+                (event.r#type() == EventType::Put).then(|| kv.clone()),
+            );
         }
         self.committed.push(revision.clone());
     }
@@ -130,18 +155,27 @@ impl<'a> View<'a> {
     pub fn keys(self, span: &Span) -> impl Iterator<Item = &'a KeyValue> + use<'a> {
         let bounds = (!span.is_empty()).then(|| span.bounds());
         let found = bounds.map(|bounds| self.past.keys.range(bounds));
-        found.into_iter().flatten().filter_map(move |(_, versions)| self.of(versions))
+        found
+            .into_iter()
+            .flatten()
+            .filter_map(move |(_, versions)| self.of(versions))
     }
 
     /// Returns the existing keys attached to a lease, in order.
     pub fn attached(self, lease: i64) -> impl Iterator<Item = &'a KeyValue> {
-        self.past.keys.values().filter_map(move |versions| self.of(versions)).filter(move |kv| kv.lease == lease)
+        self.past
+            .keys
+            .values()
+            .filter_map(move |versions| self.of(versions))
+            .filter(move |kv| kv.lease == lease)
     }
 
     fn of(&self, versions: &'a [Version]) -> Option<&'a KeyValue> {
         let newest = match versions.last() {
             Some(last) if last.main <= self.revision => Some(last),
-            _ => versions[..versions.partition_point(|version| version.main <= self.revision)].last(),
+            _ => {
+                versions[..versions.partition_point(|version| version.main <= self.revision)].last()
+            }
         };
         newest?.kv.as_ref()
     }

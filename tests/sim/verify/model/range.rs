@@ -2,7 +2,8 @@
 //!
 //! Filters and sorting apply to all keys of the range, and the limit applies afterwards. The count
 //! includes all keys, also those that are filtered out. Without a sort order and filters, only the
-//! first `limit + 1` keys are sorted by the sort target. Source: etcd 3.7, `server/etcdserver/txn/range.go`.
+//! first `limit + 1` keys are sorted by the sort target. Source: etcd 3.7,
+//! `server/etcdserver/txn/range.go`.
 
 use std::cmp::Ordering;
 
@@ -24,34 +25,58 @@ pub fn range(view: View<'_>, request: &RangeRequest) -> RangeResponse {
         Some(key) => view.get(key).into_iter().collect(),
         None => view.keys(&span).collect(),
     };
-    let mut response = RangeResponse { count: all.len() as i64, ..RangeResponse::default() };
+    let mut response = RangeResponse {
+        count: all.len() as i64,
+        ..RangeResponse::default()
+    };
     if request.count_only {
         return response;
     }
     let mut kept: Vec<&KeyValue> = all.into_iter().filter(|kv| passes(request, kv)).collect();
     let target = request.sort_target();
-    let limit = usize::try_from(request.limit).ok().filter(|limit| *limit > 0).unwrap_or(usize::MAX);
-    let filters = [request.min_mod_revision, request.max_mod_revision, request.min_create_revision, request.max_create_revision];
+    let limit = usize::try_from(request.limit)
+        .ok()
+        .filter(|limit| *limit > 0)
+        .unwrap_or(usize::MAX);
+    let filters = [
+        request.min_mod_revision,
+        request.max_mod_revision,
+        request.min_create_revision,
+        request.max_create_revision,
+    ];
     if request.sort_order() == SortOrder::None && filters == [0; 4] {
         kept.truncate(limit.saturating_add(1));
     }
     // The keys arrive in order, and the sort is stable.
     match request.sort_order() {
         SortOrder::Descend => kept.sort_by(|a, b| compare(target, b, a)),
-        SortOrder::Ascend | SortOrder::None if target != SortTarget::Key => kept.sort_by(|a, b| compare(target, a, b)),
+        SortOrder::Ascend | SortOrder::None if target != SortTarget::Key => {
+            kept.sort_by(|a, b| compare(target, a, b))
+        }
         SortOrder::Ascend | SortOrder::None => {}
     }
     response.more = kept.len() > limit;
     kept.truncate(limit);
-    response.kvs = kept.into_iter().map(|kv| shown(request, target, kv)).collect();
+    response.kvs = kept
+        .into_iter()
+        .map(|kv| shown(request, target, kv))
+        .collect();
     response
 }
 
 /// Whether a key passes the filters. The bounds are inclusive, and 0 means no bound.
 fn passes(request: &RangeRequest, kv: &KeyValue) -> bool {
-    let within = |value: i64, min: i64, max: i64| (min == 0 || value >= min) && (max == 0 || value <= max);
-    within(kv.mod_revision, request.min_mod_revision, request.max_mod_revision)
-        && within(kv.create_revision, request.min_create_revision, request.max_create_revision)
+    let within =
+        |value: i64, min: i64, max: i64| (min == 0 || value >= min) && (max == 0 || value <= max);
+    within(
+        kv.mod_revision,
+        request.min_mod_revision,
+        request.max_mod_revision,
+    ) && within(
+        kv.create_revision,
+        request.min_create_revision,
+        request.max_create_revision,
+    )
 }
 
 fn compare(target: SortTarget, a: &KeyValue, b: &KeyValue) -> Ordering {

@@ -6,8 +6,8 @@
 use bytes::Bytes;
 use quorate_proto::{
     etcdserverpb::{
-        Compare, DeleteRangeRequest, DeleteRangeResponse, PutRequest, PutResponse, RangeRequest, RangeResponse, RequestOp,
-        ResponseHeader, ResponseOp, TxnRequest, TxnResponse,
+        Compare, DeleteRangeRequest, DeleteRangeResponse, PutRequest, PutResponse, RangeRequest,
+        RangeResponse, RequestOp, ResponseHeader, ResponseOp, TxnRequest, TxnResponse,
         compare::{CompareResult, CompareTarget, TargetUnion},
         request_op::Request,
         response_op::Response,
@@ -25,20 +25,33 @@ impl Model {
             return Err(refusal::LEASE_NOT_FOUND);
         }
         let missing = self.current().get(&put.key).is_none();
-        if (put.ignore_lease || put.ignore_value) && missing { Err(refusal::KEY_NOT_FOUND) } else { Ok(()) }
+        if (put.ignore_lease || put.ignore_value) && missing {
+            Err(refusal::KEY_NOT_FOUND)
+        } else {
+            Ok(())
+        }
     }
 
     /// Checks the operations that the transaction would execute.
     pub(super) fn check_txn(&self, txn: &TxnRequest) -> Verdict {
-        self.chosen_ops(txn).1.iter().try_for_each(|op| match &op.request {
-            // A negative revision is compared as it is. It lies below every compact revision except
-            // the initial -1. Source: etcd 3.7, `server/etcdserver/txn/range.go`.
-            Some(Request::RequestRange(range)) if range.revision > self.revision() => Err(refusal::FUTURE_REVISION),
-            Some(Request::RequestRange(range)) if range.revision != 0 && range.revision < self.compact => Err(refusal::COMPACTED),
-            Some(Request::RequestPut(put)) => self.check_put(put),
-            Some(Request::RequestTxn(nested)) => self.check_txn(nested),
-            _ => Ok(()),
-        })
+        self.chosen_ops(txn)
+            .1
+            .iter()
+            .try_for_each(|op| match &op.request {
+                // A negative revision is compared as it is. It lies below every compact revision
+                // except the initial -1. Source: etcd 3.7, `server/etcdserver/txn/range.go`.
+                Some(Request::RequestRange(range)) if range.revision > self.revision() => {
+                    Err(refusal::FUTURE_REVISION)
+                }
+                Some(Request::RequestRange(range))
+                    if range.revision != 0 && range.revision < self.compact =>
+                {
+                    Err(refusal::COMPACTED)
+                }
+                Some(Request::RequestPut(put)) => self.check_put(put),
+                Some(Request::RequestTxn(nested)) => self.check_txn(nested),
+                _ => Ok(()),
+            })
     }
 
     /// Returns whether the compares hold, and the operations of the chosen branch. This depends
@@ -51,9 +64,13 @@ impl Model {
     /// Whether the compare holds for every key of its range. If there are no keys, numbers count as
     /// 0, and a compare of values is false, even with `NotEqual`.
     fn holds(&self, compare: &Compare) -> bool {
-        let mut keys = self.current().keys(&Span::new(&compare.key, &compare.range_end)).peekable();
+        let mut keys = self
+            .current()
+            .keys(&Span::new(&compare.key, &compare.range_end))
+            .peekable();
         if keys.peek().is_none() {
-            return compare.target() != CompareTarget::Value && holds_for(compare, &KeyValue::default());
+            return compare.target() != CompareTarget::Value
+                && holds_for(compare, &KeyValue::default());
         }
         keys.all(|kv| holds_for(compare, kv))
     }
@@ -64,21 +81,45 @@ impl Model {
         let was = old.clone().unwrap_or_default();
         self.past.put(KeyValue {
             key: put.key.clone(),
-            value: if put.ignore_value { was.value } else { put.value.clone() },
-            lease: if put.ignore_lease { was.lease } else { put.lease },
+            value: if put.ignore_value {
+                was.value
+            } else {
+                put.value.clone()
+            },
+            lease: if put.ignore_lease {
+                was.lease
+            } else {
+                put.lease
+            },
             version: was.version + 1,
-            create_revision: if old.is_some() { was.create_revision } else { main },
+            create_revision: if old.is_some() {
+                was.create_revision
+            } else {
+                main
+            },
             mod_revision: main,
         });
-        PutResponse { header: header(main), prev_kv: old.filter(|_| put.prev_kv) }
+        PutResponse {
+            header: header(main),
+            prev_kv: old.filter(|_| put.prev_kv),
+        }
     }
 
     pub(super) fn delete_range(&mut self, delete: &DeleteRangeRequest) -> DeleteRangeResponse {
-        let found: Vec<_> = self.past.newest().keys(&Span::new(&delete.key, &delete.range_end)).cloned().collect();
+        let found: Vec<_> = self
+            .past
+            .newest()
+            .keys(&Span::new(&delete.key, &delete.range_end))
+            .cloned()
+            .collect();
         found.iter().for_each(|kv| self.past.delete(&kv.key));
         let deleted = found.len() as i64;
         let prev_kvs = if delete.prev_kv { found } else { Vec::new() };
-        DeleteRangeResponse { header: header(self.revision_in_txn()), deleted, prev_kvs }
+        DeleteRangeResponse {
+            header: header(self.revision_in_txn()),
+            deleted,
+            prev_kvs,
+        }
     }
 
     /// Returns the revision for the header of the next operation. It is the new revision as soon as
@@ -88,29 +129,50 @@ impl Model {
     }
 
     fn range_in_txn(&self, request: &RangeRequest) -> RangeResponse {
-        let view = if request.revision > 0 { self.past.at(request.revision) } else { self.past.newest() };
-        RangeResponse { header: header(self.revision_in_txn()), ..range(view, request) }
+        let view = if request.revision > 0 {
+            self.past.at(request.revision)
+        } else {
+            self.past.newest()
+        };
+        RangeResponse {
+            header: header(self.revision_in_txn()),
+            ..range(view, request)
+        }
     }
 
     /// Executes a transaction that was checked.
     pub(super) fn txn(&mut self, txn: &TxnRequest) -> TxnResponse {
         let response = self.run(txn);
-        TxnResponse { header: header(self.revision_in_txn()), ..response }
+        TxnResponse {
+            header: header(self.revision_in_txn()),
+            ..response
+        }
     }
 
     fn run(&mut self, txn: &TxnRequest) -> TxnResponse {
         let (succeeded, ops) = self.chosen_ops(txn);
-        let responses = ops.iter().map(|op| ResponseOp { response: self.op(op) }).collect();
+        let responses = ops
+            .iter()
+            .map(|op| ResponseOp {
+                response: self.op(op),
+            })
+            .collect();
         // Only the outermost response has a revision in its header. Nested ones have an empty
         // header. Source: etcd 3.7, `server/etcdserver/txn/txn.go`.
-        TxnResponse { header: Some(ResponseHeader::default()), succeeded, responses }
+        TxnResponse {
+            header: Some(ResponseHeader::default()),
+            succeeded,
+            responses,
+        }
     }
 
     fn op(&mut self, op: &RequestOp) -> Option<Response> {
         Some(match op.request.as_ref()? {
             Request::RequestRange(range) => Response::ResponseRange(self.range_in_txn(range)),
             Request::RequestPut(put) => Response::ResponsePut(self.put(put)),
-            Request::RequestDeleteRange(delete) => Response::ResponseDeleteRange(self.delete_range(delete)),
+            Request::RequestDeleteRange(delete) => {
+                Response::ResponseDeleteRange(self.delete_range(delete))
+            }
             Request::RequestTxn(nested) => Response::ResponseTxn(self.run(nested)),
         })
     }
@@ -120,11 +182,38 @@ fn holds_for(compare: &Compare, kv: &KeyValue) -> bool {
     let union = compare.target_union.as_ref();
     // A value of a different type than the target counts as 0 or empty.
     let order = match compare.target() {
-        CompareTarget::Version => kv.version.cmp(&if let Some(TargetUnion::Version(v)) = union { *v } else { 0 }),
-        CompareTarget::Create => kv.create_revision.cmp(&if let Some(TargetUnion::CreateRevision(v)) = union { *v } else { 0 }),
-        CompareTarget::Mod => kv.mod_revision.cmp(&if let Some(TargetUnion::ModRevision(v)) = union { *v } else { 0 }),
-        CompareTarget::Lease => kv.lease.cmp(&if let Some(TargetUnion::Lease(v)) = union { *v } else { 0 }),
-        CompareTarget::Value => kv.value.cmp(&if let Some(TargetUnion::Value(v)) = union { v.clone() } else { Bytes::new() }),
+        CompareTarget::Version => kv
+            .version
+            .cmp(&if let Some(TargetUnion::Version(v)) = union {
+                *v
+            } else {
+                0
+            }),
+        CompareTarget::Create => kv
+            .create_revision
+            .cmp(&if let Some(TargetUnion::CreateRevision(v)) = union {
+                *v
+            } else {
+                0
+            }),
+        CompareTarget::Mod => {
+            kv.mod_revision
+                .cmp(&if let Some(TargetUnion::ModRevision(v)) = union {
+                    *v
+                } else {
+                    0
+                })
+        }
+        CompareTarget::Lease => kv.lease.cmp(&if let Some(TargetUnion::Lease(v)) = union {
+            *v
+        } else {
+            0
+        }),
+        CompareTarget::Value => kv.value.cmp(&if let Some(TargetUnion::Value(v)) = union {
+            v.clone()
+        } else {
+            Bytes::new()
+        }),
     };
     match CompareResult::try_from(compare.result) {
         Ok(CompareResult::Equal) => order.is_eq(),

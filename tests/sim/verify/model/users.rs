@@ -27,7 +27,8 @@ pub mod refusal {
     pub const ROLE_EXISTS: &str = "etcdserver: role name already exists";
     pub(crate) const ROLE_NOT_FOUND: &str = "etcdserver: role name not found";
     pub(crate) const ROLE_NOT_GRANTED: &str = "etcdserver: role is not granted to the user";
-    pub(crate) const PERMISSION_NOT_GRANTED: &str = "etcdserver: permission is not granted to the role";
+    pub(crate) const PERMISSION_NOT_GRANTED: &str =
+        "etcdserver: permission is not granted to the role";
     pub const PERMISSION_DENIED: &str = "etcdserver: permission denied";
     pub const OLD_REVISION: &str = "etcdserver: revision of auth store is old";
     pub(crate) const INVALID_MANAGEMENT: &str = "etcdserver: invalid auth management";
@@ -38,8 +39,9 @@ pub mod refusal {
     pub const LOGIN_FAILED: &str = "etcdserver: authentication failed, invalid user ID or password";
 }
 use refusal::{
-    INVALID_MANAGEMENT, LOGIN_FAILED, NO_ROOT_ROLE, NO_ROOT_USER, NOT_ENABLED, OLD_REVISION, PERMISSION_DENIED,
-    PERMISSION_NOT_GRANTED, ROLE_EXISTS, ROLE_NOT_FOUND, ROLE_NOT_GRANTED, USER_EMPTY, USER_EXISTS, USER_NOT_FOUND,
+    INVALID_MANAGEMENT, LOGIN_FAILED, NO_ROOT_ROLE, NO_ROOT_USER, NOT_ENABLED, OLD_REVISION,
+    PERMISSION_DENIED, PERMISSION_NOT_GRANTED, ROLE_EXISTS, ROLE_NOT_FOUND, ROLE_NOT_GRANTED,
+    USER_EMPTY, USER_EXISTS, USER_NOT_FOUND,
 };
 
 const ROOT: &str = "root";
@@ -71,7 +73,13 @@ pub struct User {
 impl Default for Users {
     fn default() -> Self {
         let (users, roles, tokens) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
-        Self { enabled: false, revision: 1, users, roles, tokens }
+        Self {
+            enabled: false,
+            revision: 1,
+            users,
+            roles,
+            tokens,
+        }
     }
 }
 
@@ -81,7 +89,10 @@ pub type Attached<'a> = &'a dyn Fn(i64) -> Vec<Bytes>;
 impl Users {
     /// Returns the user with the current auth revision, as a member adds it to a proposal.
     pub fn by(&self, user: Option<&str>) -> EntryAuthor {
-        user.map_or_else(EntryAuthor::default, |user| EntryAuthor { user: user.to_owned(), revision: self.revision })
+        user.map_or_else(EntryAuthor::default, |user| EntryAuthor {
+            user: user.to_owned(),
+            revision: self.revision,
+        })
     }
 
     /// Executes a change of users.
@@ -117,7 +128,10 @@ impl Users {
                 if self.users.contains_key(&request.name) {
                     return Err(USER_EXISTS);
                 }
-                let user = User { password: request.password.clone(), roles: BTreeSet::new() };
+                let user = User {
+                    password: request.password.clone(),
+                    roles: BTreeSet::new(),
+                };
                 self.users.insert(request.name.clone(), user);
             }
             AuthCall::UserDelete(request) => {
@@ -128,10 +142,14 @@ impl Users {
                 self.tokens.retain(|_, token| token.user != request.name);
             }
             AuthCall::UserChangePassword(request) => {
-                self.user(&request.name)?.password.clone_from(&request.password);
+                self.user(&request.name)?
+                    .password
+                    .clone_from(&request.password);
                 self.tokens.retain(|_, token| token.user != request.name);
             }
-            AuthCall::UserGrantRole(request) => return self.grant_role(&request.user, &request.role),
+            AuthCall::UserGrantRole(request) => {
+                return self.grant_role(&request.user, &request.role);
+            }
             AuthCall::UserRevokeRole(request) => {
                 if self.enabled && request.name == ROOT && request.role == ROOT {
                     return Err(INVALID_MANAGEMENT);
@@ -151,7 +169,9 @@ impl Users {
                     return Err(INVALID_MANAGEMENT);
                 }
                 self.roles.remove(&request.role).ok_or(ROLE_NOT_FOUND)?;
-                self.users.values_mut().for_each(|user| _ = user.roles.remove(&request.role));
+                self.users
+                    .values_mut()
+                    .for_each(|user| _ = user.roles.remove(&request.role));
             }
             AuthCall::RoleGrantPermission(request) => {
                 self.grant_permission(&request.name, request.perm.clone().unwrap_or_default())?;
@@ -159,7 +179,9 @@ impl Users {
             AuthCall::RoleRevokePermission(request) => {
                 let role = self.roles.get_mut(&request.role).ok_or(ROLE_NOT_FOUND)?;
                 let range = (request.key.clone(), request.range_end.clone());
-                role.extract_if(.., |(held, _)| *held == range).last().ok_or(PERMISSION_NOT_GRANTED)?;
+                role.extract_if(.., |(held, _)| *held == range)
+                    .last()
+                    .ok_or(PERMISSION_NOT_GRANTED)?;
             }
             AuthCall::Status
             | AuthCall::Authenticate(_)
@@ -172,7 +194,14 @@ impl Users {
     }
 
     fn enable(&mut self) -> Verdict {
-        if !self.enabled && !self.users.get(ROOT).ok_or(NO_ROOT_USER)?.roles.contains(ROOT) {
+        if !self.enabled
+            && !self
+                .users
+                .get(ROOT)
+                .ok_or(NO_ROOT_USER)?
+                .roles
+                .contains(ROOT)
+        {
             return Err(NO_ROOT_ROLE);
         }
         self.enabled = true;
@@ -190,14 +219,23 @@ impl Users {
     }
 
     fn grant_permission(&mut self, role: &str, permission: Permission) -> Verdict {
-        let Permission { perm_type, key, range_end } = permission;
+        let Permission {
+            perm_type,
+            key,
+            range_end,
+        } = permission;
         let is_range = range_end.is_empty() || range_end == b"\0"[..] || key < range_end;
         if key.is_empty() || !is_range {
             return Err(INVALID_MANAGEMENT);
         }
         let role = self.roles.get_mut(role).ok_or(ROLE_NOT_FOUND)?;
-        // etcd 3.7.5 replaces only the oldest grant with this start. So a range can be granted twice.
-        match role.iter_mut().find(|((start, _), _)| *start == key).filter(|((_, end), _)| *end == range_end) {
+        // etcd 3.7.5 replaces only the oldest grant with this start. So a range can be granted
+        // twice.
+        match role
+            .iter_mut()
+            .find(|((start, _), _)| *start == key)
+            .filter(|((_, end), _)| *end == range_end)
+        {
             Some((_, kind)) => *kind = perm_type,
             None => role.push(((key, range_end), perm_type)),
         }
@@ -227,8 +265,17 @@ impl Users {
         if revision != self.revision {
             return Err(OLD_REVISION);
         }
-        let forgotten = self.tokens.extract_if(.., |index, token| over.contains(&(*index, token.renewed))).collect();
-        self.tokens.insert(index, Token { user: user.to_owned(), renewed: index });
+        let forgotten = self
+            .tokens
+            .extract_if(.., |index, token| over.contains(&(*index, token.renewed)))
+            .collect();
+        self.tokens.insert(
+            index,
+            Token {
+                user: user.to_owned(),
+                renewed: index,
+            },
+        );
         Ok(forgotten)
     }
 
@@ -250,7 +297,15 @@ impl Users {
         if !self.enabled {
             return Err(NOT_ENABLED);
         }
-        if self.users.get(name).is_some_and(|user| user.password == password) { Ok(()) } else { Err(LOGIN_FAILED) }
+        if self
+            .users
+            .get(name)
+            .is_some_and(|user| user.password == password)
+        {
+            Ok(())
+        } else {
+            Err(LOGIN_FAILED)
+        }
     }
 
     /// Checks whether a user has permission for a request.
@@ -260,7 +315,9 @@ impl Users {
     /// The text of the refusal.
     pub fn may(&self, by: &EntryAuthor, call: &Call, attached: Attached<'_>) -> Verdict {
         match call {
-            Call::Range(request) => self.check_access(by, Type::Read, &request.key, &request.range_end),
+            Call::Range(request) => {
+                self.check_access(by, Type::Read, &request.key, &request.range_end)
+            }
             Call::Put(request) => self.put(by, request, attached),
             Call::DeleteRange(request) => self.delete(by, request),
             Call::Txn(request) => self.txn(by, request, attached),
@@ -268,10 +325,16 @@ impl Users {
             Call::LeaseGrant(_) => self.require_user(by),
             Call::LeaseRevoke(request) => self.lease(by, Type::Write, request.id, attached),
             Call::LeaseKeepAlive(request) => self.lease(by, Type::Write, request.id, attached),
-            Call::LeaseTimeToLive(request) if request.keys => self.lease(by, Type::Read, request.id, attached),
+            Call::LeaseTimeToLive(request) if request.keys => {
+                self.lease(by, Type::Read, request.id, attached)
+            }
             Call::LeaseTimeToLive(_) => self.require_user(by),
             Call::Auth(AuthCall::Status | AuthCall::Authenticate(_)) => Ok(()),
-            Call::Auth(AuthCall::UserGet(request)) if !by.user.is_empty() && by.user == request.name => Ok(()),
+            Call::Auth(AuthCall::UserGet(request))
+                if !by.user.is_empty() && by.user == request.name =>
+            {
+                Ok(())
+            }
             Call::Auth(AuthCall::RoleGet(request)) if self.has_role(by, &request.role) => Ok(()),
             Call::Auth(_) => self.require_root(by),
         }
@@ -285,12 +348,21 @@ impl Users {
     pub fn read(&self, by: &EntryAuthor, call: &AuthCall) -> Result<AuthResult, &'static str> {
         self.may(by, &Call::Auth(call.clone()), &|_| Vec::new())?;
         Ok(match call {
-            AuthCall::Status => AuthResult::Status { enabled: self.enabled, revision: self.revision },
+            AuthCall::Status => AuthResult::Status {
+                enabled: self.enabled,
+                revision: self.revision,
+            },
             AuthCall::UserList => AuthResult::Names(self.users.keys().cloned().collect()),
             AuthCall::RoleList => AuthResult::Names(self.roles.keys().cloned().collect()),
-            AuthCall::UserGet(request) => {
-                AuthResult::Names(self.users.get(&request.name).ok_or(USER_NOT_FOUND)?.roles.iter().cloned().collect())
-            }
+            AuthCall::UserGet(request) => AuthResult::Names(
+                self.users
+                    .get(&request.name)
+                    .ok_or(USER_NOT_FOUND)?
+                    .roles
+                    .iter()
+                    .cloned()
+                    .collect(),
+            ),
             AuthCall::RoleGet(request) => {
                 let role = self.roles.get(&request.role).ok_or(ROLE_NOT_FOUND)?;
                 let permission = |((key, range_end), kind): &Grant| Permission {
@@ -305,11 +377,17 @@ impl Users {
     }
 
     fn has_role(&self, by: &EntryAuthor, role: &str) -> bool {
-        self.users.get(&by.user).is_some_and(|user| user.roles.contains(role))
+        self.users
+            .get(&by.user)
+            .is_some_and(|user| user.roles.contains(role))
     }
 
     fn require_user(&self, by: &EntryAuthor) -> Verdict {
-        if self.enabled && by.user.is_empty() { Err(USER_EMPTY) } else { Ok(()) }
+        if self.enabled && by.user.is_empty() {
+            Err(USER_EMPTY)
+        } else {
+            Ok(())
+        }
     }
 
     fn require_root(&self, by: &EntryAuthor) -> Verdict {
@@ -317,10 +395,20 @@ impl Users {
         if !self.enabled || self.has_role(by, ROOT) {
             return Ok(());
         }
-        Err(if self.users.contains_key(&by.user) { PERMISSION_DENIED } else { USER_NOT_FOUND })
+        Err(if self.users.contains_key(&by.user) {
+            PERMISSION_DENIED
+        } else {
+            USER_NOT_FOUND
+        })
     }
 
-    fn check_access(&self, by: &EntryAuthor, kind: Type, key: &Bytes, range_end: &Bytes) -> Verdict {
+    fn check_access(
+        &self,
+        by: &EntryAuthor,
+        kind: Type,
+        key: &Bytes,
+        range_end: &Bytes,
+    ) -> Verdict {
         if !self.enabled {
             return Ok(());
         }
@@ -329,7 +417,11 @@ impl Users {
             return Err(OLD_REVISION);
         }
         let user = self.users.get(&by.user).ok_or(PERMISSION_DENIED)?;
-        if user.roles.contains(ROOT) || self.covers(user, kind, key, range_end) { Ok(()) } else { Err(PERMISSION_DENIED) }
+        if user.roles.contains(ROOT) || self.covers(user, kind, key, range_end) {
+            Ok(())
+        } else {
+            Err(PERMISSION_DENIED)
+        }
     }
 
     /// Whether the user's grants cover the whole range.
@@ -337,15 +429,25 @@ impl Users {
         let end = Self::end(key, range_end);
         let mut at = key.clone();
         loop {
-            let held = user.roles.iter().filter_map(|role| self.roles.get(role)).flatten();
-            let fits = held.filter(|(_, granted)| [kind as i32, Type::Readwrite as i32].contains(granted));
-            let here = fits.filter(|((from, to), _)| *from <= at && Self::end(from, to).is_none_or(|to| at < to));
-            let ends: Vec<Option<Bytes>> = here.map(|((from, to), _)| Self::end(from, to)).collect();
+            let held = user
+                .roles
+                .iter()
+                .filter_map(|role| self.roles.get(role))
+                .flatten();
+            let fits =
+                held.filter(|(_, granted)| [kind as i32, Type::Readwrite as i32].contains(granted));
+            let here = fits.filter(|((from, to), _)| {
+                *from <= at && Self::end(from, to).is_none_or(|to| at < to)
+            });
+            let ends: Vec<Option<Bytes>> =
+                here.map(|((from, to), _)| Self::end(from, to)).collect();
             // A grant without an end covers the rest of the range.
             if ends.iter().any(Option::is_none) {
                 return true;
             }
-            let Some(furthest) = ends.into_iter().flatten().max() else { return false };
+            let Some(furthest) = ends.into_iter().flatten().max() else {
+                return false;
+            };
             at = furthest;
             if end.as_ref().is_some_and(|end| *end <= at) {
                 return true;
@@ -364,22 +466,39 @@ impl Users {
 
     fn put(&self, by: &EntryAuthor, request: &PutRequest, attached: Attached<'_>) -> Verdict {
         self.check_access(by, Type::Write, &request.key, &Bytes::new())?;
-        attached(request.lease).iter().try_for_each(|key| self.check_access(by, Type::Write, key, &Bytes::new()))?;
-        if request.prev_kv { self.check_access(by, Type::Read, &request.key, &Bytes::new()) } else { Ok(()) }
+        attached(request.lease)
+            .iter()
+            .try_for_each(|key| self.check_access(by, Type::Write, key, &Bytes::new()))?;
+        if request.prev_kv {
+            self.check_access(by, Type::Read, &request.key, &Bytes::new())
+        } else {
+            Ok(())
+        }
     }
 
     fn delete(&self, by: &EntryAuthor, request: &DeleteRangeRequest) -> Verdict {
         self.check_access(by, Type::Write, &request.key, &request.range_end)?;
-        if request.prev_kv { self.check_access(by, Type::Read, &request.key, &request.range_end) } else { Ok(()) }
+        if request.prev_kv {
+            self.check_access(by, Type::Read, &request.key, &request.range_end)
+        } else {
+            Ok(())
+        }
     }
 
     fn txn(&self, by: &EntryAuthor, request: &TxnRequest, attached: Attached<'_>) -> Verdict {
         for compare in &request.compare {
             self.check_access(by, Type::Read, &compare.key, &compare.range_end)?;
         }
-        for op in request.success.iter().chain(&request.failure).filter_map(|op| op.request.as_ref()) {
+        for op in request
+            .success
+            .iter()
+            .chain(&request.failure)
+            .filter_map(|op| op.request.as_ref())
+        {
             match op {
-                Request::RequestRange(range) => self.check_access(by, Type::Read, &range.key, &range.range_end)?,
+                Request::RequestRange(range) => {
+                    self.check_access(by, Type::Read, &range.key, &range.range_end)?
+                }
                 Request::RequestPut(put) => self.put(by, put, attached)?,
                 Request::RequestDeleteRange(delete) => self.delete(by, delete)?,
                 Request::RequestTxn(nested) => self.txn(by, nested, attached)?,
@@ -394,15 +513,18 @@ impl Users {
         if self.require_root(by).is_ok() {
             return Ok(());
         }
-        attached(lease).iter().try_for_each(|key| self.check_access(by, kind, key, &Bytes::new()))
+        attached(lease)
+            .iter()
+            .try_for_each(|key| self.check_access(by, kind, key, &Bytes::new()))
     }
 }
 
 #[cfg(test)]
 mod tests {
     use quorate_proto::etcdserverpb::{
-        AuthRoleAddRequest, AuthRoleDeleteRequest, AuthRoleGrantPermissionRequest, AuthUserAddRequest, AuthUserDeleteRequest,
-        AuthUserGrantRoleRequest, AuthUserRevokeRoleRequest,
+        AuthRoleAddRequest, AuthRoleDeleteRequest, AuthRoleGrantPermissionRequest,
+        AuthUserAddRequest, AuthUserDeleteRequest, AuthUserGrantRoleRequest,
+        AuthUserRevokeRoleRequest,
     };
 
     use super::{
@@ -415,26 +537,53 @@ mod tests {
     }
 
     fn add(name: &str) -> AuthCall {
-        AuthCall::UserAdd(AuthUserAddRequest { name: name.into(), password: "p".into(), ..Default::default() })
+        AuthCall::UserAdd(AuthUserAddRequest {
+            name: name.into(),
+            password: "p".into(),
+            ..Default::default()
+        })
     }
 
     fn grant_role(user: &str, role: &str) -> AuthCall {
-        AuthCall::UserGrantRole(AuthUserGrantRoleRequest { user: user.into(), role: role.into() })
+        AuthCall::UserGrantRole(AuthUserGrantRoleRequest {
+            user: user.into(),
+            role: role.into(),
+        })
     }
 
     fn grant_permission(kind: Type, key: &str, end: &str) -> AuthCall {
-        let perm = Some(Permission { perm_type: kind.into(), key: bytes(key), range_end: bytes(end) });
-        AuthCall::RoleGrantPermission(AuthRoleGrantPermissionRequest { name: "r".into(), perm })
+        let perm = Some(Permission {
+            perm_type: kind.into(),
+            key: bytes(key),
+            range_end: bytes(end),
+        });
+        AuthCall::RoleGrantPermission(AuthRoleGrantPermissionRequest {
+            name: "r".into(),
+            perm,
+        })
     }
 
     /// Root, and user u with role r and these grants. Authentication is enabled.
     fn users(grants: &[(Type, &str, &str)]) -> Users {
         let mut users = Users::default();
         let role = AuthCall::RoleAdd(AuthRoleAddRequest { name: "r".into() });
-        let calls = [add("root"), grant_role("root", "root"), add("u"), role, grant_role("u", "r"), AuthCall::Enable];
-        calls.iter().for_each(|call| users.change(&EntryAuthor::default(), call).unwrap());
+        let calls = [
+            add("root"),
+            grant_role("root", "root"),
+            add("u"),
+            role,
+            grant_role("u", "r"),
+            AuthCall::Enable,
+        ];
+        calls
+            .iter()
+            .for_each(|call| users.change(&EntryAuthor::default(), call).unwrap());
         let root = users.by(Some("root"));
-        grants.iter().for_each(|(kind, key, end)| users.change(&root, &grant_permission(*kind, key, end)).unwrap());
+        grants.iter().for_each(|(kind, key, end)| {
+            users
+                .change(&root, &grant_permission(*kind, key, end))
+                .unwrap()
+        });
         users
     }
 
@@ -444,12 +593,20 @@ mod tests {
 
     #[test]
     fn adjacent_grants_cover_a_range() {
-        let users = users(&[(Type::Read, "c", "e"), (Type::Readwrite, "a", "c"), (Type::Read, "e", "")]);
+        let users = users(&[
+            (Type::Read, "c", "e"),
+            (Type::Readwrite, "a", "c"),
+            (Type::Read, "e", ""),
+        ]);
         assert_eq!(verdict(&users, &get("a", "e\0")), Ok(()));
         assert_eq!(verdict(&users, &get("a", "e\0\0")), Err(PERMISSION_DENIED));
         assert_eq!(verdict(&users, &get("e", "")), Ok(()));
         assert_eq!(verdict(&users, &get("a", "\0")), Err(PERMISSION_DENIED));
-        assert_eq!(verdict(&users, &get("d", "b")), Ok(()), "of a range without keys its start counts");
+        assert_eq!(
+            verdict(&users, &get("d", "b")),
+            Ok(()),
+            "of a range without keys its start counts"
+        );
         assert_eq!(verdict(&users, &put("b", "1")), Ok(()));
         assert_eq!(verdict(&users, &put("c", "1")), Err(PERMISSION_DENIED));
         assert_eq!(verdict(&users, &delete("a", "d")), Err(PERMISSION_DENIED));
@@ -467,50 +624,101 @@ mod tests {
     fn transaction_and_lease_need_permission_for_each_key() {
         let users = users(&[(Type::Readwrite, "a", "c")]);
         assert_eq!(verdict(&users, &put_all(&[("a", "1"), ("b", "1")])), Ok(()));
-        assert_eq!(verdict(&users, &put_all(&[("a", "1"), ("c", "1")])), Err(PERMISSION_DENIED));
+        assert_eq!(
+            verdict(&users, &put_all(&[("a", "1"), ("c", "1")])),
+            Err(PERMISSION_DENIED)
+        );
         let by = users.by(Some("u"));
         let foreign = |_| vec![bytes("z")];
         assert_eq!(users.may(&by, &leased("a", "1", 7), &none), Ok(()));
-        assert_eq!(users.may(&by, &leased("a", "1", 7), &foreign), Err(PERMISSION_DENIED));
+        assert_eq!(
+            users.may(&by, &leased("a", "1", 7), &foreign),
+            Err(PERMISSION_DENIED)
+        );
         assert_eq!(users.may(&by, &revoke(7), &foreign), Err(PERMISSION_DENIED));
         assert_eq!(users.may(&by, &grant(8, 60), &none), Ok(()));
-        let old = |user: &str| EntryAuthor { user: user.into(), revision: users.revision - 1 };
-        assert_eq!(users.may(&old("u"), &revoke(7), &foreign), Err(OLD_REVISION));
-        assert_eq!(users.may(&old("root"), &revoke(7), &foreign), Ok(()), "root is asked for first");
+        let old = |user: &str| EntryAuthor {
+            user: user.into(),
+            revision: users.revision - 1,
+        };
+        assert_eq!(
+            users.may(&old("u"), &revoke(7), &foreign),
+            Err(OLD_REVISION)
+        );
+        assert_eq!(
+            users.may(&old("root"), &revoke(7), &foreign),
+            Ok(()),
+            "root is asked for first"
+        );
     }
 
     #[test]
     fn missing_user_is_refused_before_old_revision_and_permission() {
         let users = users(&[]);
-        assert_eq!(users.may(&EntryAuthor::default(), &put("a", "1"), &none), Err(USER_EMPTY));
-        let old = EntryAuthor { user: "u".into(), revision: users.revision - 1 };
+        assert_eq!(
+            users.may(&EntryAuthor::default(), &put("a", "1"), &none),
+            Err(USER_EMPTY)
+        );
+        let old = EntryAuthor {
+            user: "u".into(),
+            revision: users.revision - 1,
+        };
         assert_eq!(users.may(&old, &put("a", "1"), &none), Err(OLD_REVISION));
         assert_eq!(verdict(&users, &put("a", "1")), Err(PERMISSION_DENIED));
-        assert_eq!(users.may(&EntryAuthor::default(), &put_all(&[]), &none), Ok(()), "of one that asks for nothing");
+        assert_eq!(
+            users.may(&EntryAuthor::default(), &put_all(&[]), &none),
+            Ok(()),
+            "of one that asks for nothing"
+        );
     }
 
     #[test]
     fn only_changes_raise_the_revision() {
         let mut users = users(&[]);
         let (root, before) = (users.by(Some("root")), users.revision);
-        let role = |user: &str, role: &str| AuthUserRevokeRoleRequest { name: user.into(), role: role.into() };
+        let role = |user: &str, role: &str| AuthUserRevokeRoleRequest {
+            name: user.into(),
+            role: role.into(),
+        };
         for (call, due) in [
             (add("u"), Err(USER_EXISTS)),
             (grant_role("u", "r"), Ok(())),
             (grant_role("u", "x"), Err(ROLE_NOT_FOUND)),
             (grant_role("x", "r"), Err(USER_NOT_FOUND)),
             (AuthCall::Enable, Ok(())),
-            (AuthCall::UserRevokeRole(role("root", "r")), Err(ROLE_NOT_GRANTED)),
-            (AuthCall::UserRevokeRole(role("root", "root")), Err(INVALID_MANAGEMENT)),
-            (AuthCall::UserDelete(AuthUserDeleteRequest { name: "root".into() }), Err(INVALID_MANAGEMENT)),
-            (grant_permission(Type::Read, "b", "a"), Err(INVALID_MANAGEMENT)),
+            (
+                AuthCall::UserRevokeRole(role("root", "r")),
+                Err(ROLE_NOT_GRANTED),
+            ),
+            (
+                AuthCall::UserRevokeRole(role("root", "root")),
+                Err(INVALID_MANAGEMENT),
+            ),
+            (
+                AuthCall::UserDelete(AuthUserDeleteRequest {
+                    name: "root".into(),
+                }),
+                Err(INVALID_MANAGEMENT),
+            ),
+            (
+                grant_permission(Type::Read, "b", "a"),
+                Err(INVALID_MANAGEMENT),
+            ),
         ] {
             assert_eq!(users.change(&root, &call), due, "{call:?}");
             assert_eq!(users.revision, before, "{call:?}");
         }
-        users.change(&root, &AuthCall::RoleDelete(AuthRoleDeleteRequest { role: "r".into() })).unwrap();
+        users
+            .change(
+                &root,
+                &AuthCall::RoleDelete(AuthRoleDeleteRequest { role: "r".into() }),
+            )
+            .unwrap();
         assert!(users.revision == before + 1 && users.users["u"].roles.is_empty());
-        assert_eq!(users.change(&users.by(Some("u")), &add("v")), Err(PERMISSION_DENIED));
+        assert_eq!(
+            users.change(&users.by(Some("u")), &add("v")),
+            Err(PERMISSION_DENIED)
+        );
     }
 
     #[test]
@@ -521,16 +729,41 @@ mod tests {
         users.login(7, "u", revision, &[]).unwrap();
         users.login(8, "u", revision, &[]).unwrap();
         users.renew(10, &[8, 99]);
-        let kept = |users: &Users| users.tokens.iter().map(|(index, token)| (*index, token.renewed)).collect::<Vec<_>>();
+        let kept = |users: &Users| {
+            users
+                .tokens
+                .iter()
+                .map(|(index, token)| (*index, token.renewed))
+                .collect::<Vec<_>>()
+        };
         assert_eq!(kept(&users), [(7, 7), (8, 10)]);
-        let forgotten = users.login(11, "root", revision, &[(7, 7), (8, 8), (99, 99)]).unwrap();
-        assert_eq!(forgotten, BTreeMap::from([(7, Token { user: "u".into(), renewed: 7 })]));
+        let forgotten = users
+            .login(11, "root", revision, &[(7, 7), (8, 8), (99, 99)])
+            .unwrap();
+        assert_eq!(
+            forgotten,
+            BTreeMap::from([(
+                7,
+                Token {
+                    user: "u".into(),
+                    renewed: 7
+                }
+            )])
+        );
         assert_eq!(kept(&users), [(8, 10), (11, 11)], "one was over");
         let root = users.by(Some("root"));
-        users.change(&root, &AuthCall::UserDelete(AuthUserDeleteRequest { name: "u".into() })).unwrap();
+        users
+            .change(
+                &root,
+                &AuthCall::UserDelete(AuthUserDeleteRequest { name: "u".into() }),
+            )
+            .unwrap();
         assert_eq!(kept(&users), [(11, 11)]);
         users.change(&root, &AuthCall::Disable).unwrap();
         assert!(users.tokens.is_empty());
-        assert_eq!(users.login(12, "root", users.revision, &[]), Err(NOT_ENABLED));
+        assert_eq!(
+            users.login(12, "root", users.revision, &[]),
+            Err(NOT_ENABLED)
+        );
     }
 }

@@ -12,7 +12,9 @@ use std::io::{self, Write};
 
 /// Writes a value on one line.
 pub(crate) fn line(out: &mut dyn Write, value: &impl Serialize) -> Result<(), CliError> {
-    value.serialize(&mut Serializer::with_formatter(&mut *out, GoFormatter)).map_err(io::Error::from)?;
+    value
+        .serialize(&mut Serializer::with_formatter(&mut *out, GoFormatter))
+        .map_err(io::Error::from)?;
     Ok(out.write_all(b"\n")?)
 }
 
@@ -21,11 +23,18 @@ pub(crate) fn line(out: &mut dyn Write, value: &impl Serialize) -> Result<(), Cl
 struct GoFormatter;
 
 impl Formatter for GoFormatter {
-    fn write_string_fragment<W: ?Sized + Write>(&mut self, writer: &mut W, fragment: &str) -> io::Result<()> {
+    fn write_string_fragment<W: ?Sized + Write>(
+        &mut self,
+        writer: &mut W,
+        fragment: &str,
+    ) -> io::Result<()> {
         let mut rest = fragment;
         while let Some(at) = rest.find(['<', '>', '&', '\u{2028}', '\u{2029}']) {
             CompactFormatter.write_string_fragment(writer, &rest[..at])?;
-            let c = rest[at..].chars().next().expect("a character was found there");
+            let c = rest[at..]
+                .chars()
+                .next()
+                .expect("a character was found there");
             write!(writer, "\\u{:04x}", c as u32)?;
             rest = &rest[at + c.len_utf8()..];
         }
@@ -46,6 +55,9 @@ mod tests {
     fn characters_of_markup_are_escaped() {
         let mut out = Vec::new();
         line(&mut out, &"a<b>&\u{2028}\"\n\u{1}é").unwrap();
-        assert_eq!(String::from_utf8(out).unwrap(), "\"a\\u003cb\\u003e\\u0026\\u2028\\\"\\n\\u0001é\"\n");
+        assert_eq!(
+            String::from_utf8(out).unwrap(),
+            "\"a\\u003cb\\u003e\\u0026\\u2028\\\"\\n\\u0001é\"\n"
+        );
     }
 }

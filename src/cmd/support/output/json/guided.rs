@@ -70,7 +70,10 @@ impl Json {
             db_size: detail.db_size,
             db_size_in_use: detail.db_size_in_use,
         });
-        let view = Details { header: header.map(|header| self.header(header)), members: members.collect() };
+        let view = Details {
+            header: header.map(|header| self.header(header)),
+            members: members.collect(),
+        };
         encode::line(out, &view)
     }
 }

@@ -37,12 +37,20 @@ impl Txn {
     pub(crate) fn of(reply: &pb::TxnResponse) -> Self {
         let responses = reply.responses.iter().map(|op| Op {
             response: match &op.response {
-                Some(Response::ResponseTxn(txn)) => OpReply::Txn { response_txn: Self::of(txn) },
+                Some(Response::ResponseTxn(txn)) => OpReply::Txn {
+                    response_txn: Self::of(txn),
+                },
                 _ => OpReply::Other(plain(op)),
             },
         });
         let responses = responses.collect();
-        Self { head: plain(&pb::TxnResponse { responses: Vec::new(), ..*reply }), responses }
+        Self {
+            head: plain(&pb::TxnResponse {
+                responses: Vec::new(),
+                ..*reply
+            }),
+            responses,
+        }
     }
 }
 
@@ -82,7 +90,10 @@ pub(crate) struct Lease<T> {
 
 impl<T: Serialize> Lease<T> {
     pub(crate) fn new(header: &Option<pb::ResponseHeader>, fields: T) -> Self {
-        Self { header: plain(&header.unwrap_or_default()), fields }
+        Self {
+            header: plain(&header.unwrap_or_default()),
+            fields,
+        }
     }
 }
 
@@ -109,8 +120,19 @@ pub(crate) struct TimeToLive {
 
 impl TimeToLive {
     pub(crate) fn of(reply: &pb::LeaseTimeToLiveResponse) -> Self {
-        let keys = (!reply.keys.is_empty()).then(|| reply.keys.iter().map(|key| BASE64_STANDARD.encode(key)).collect());
-        Self { id: reply.id, ttl: reply.ttl, granted_ttl: reply.granted_ttl, keys }
+        let keys = (!reply.keys.is_empty()).then(|| {
+            reply
+                .keys
+                .iter()
+                .map(|key| BASE64_STANDARD.encode(key))
+                .collect()
+        });
+        Self {
+            id: reply.id,
+            ttl: reply.ttl,
+            granted_ttl: reply.granted_ttl,
+            keys,
+        }
     }
 }
 
@@ -168,17 +190,38 @@ impl Json {
 
     pub(super) fn header(&self, header: pb::ResponseHeader) -> Header {
         if !self.hex {
-            return Header { cluster_id: None, member_id: None, rest: plain(&header) };
+            return Header {
+                cluster_id: None,
+                member_id: None,
+                rest: plain(&header),
+            };
         }
-        let rest = plain(&pb::ResponseHeader { cluster_id: 0, member_id: 0, ..header });
-        Header { cluster_id: Some(format!("{:x}", header.cluster_id)), member_id: Some(format!("{:x}", header.member_id)), rest }
+        let rest = plain(&pb::ResponseHeader {
+            cluster_id: 0,
+            member_id: 0,
+            ..header
+        });
+        Header {
+            cluster_id: Some(format!("{:x}", header.cluster_id)),
+            member_id: Some(format!("{:x}", header.member_id)),
+            rest,
+        }
     }
 
     pub(super) fn member(&self, member: &pb::Member) -> Member {
         if !self.hex {
-            return Member { id: None, rest: plain(member) };
+            return Member {
+                id: None,
+                rest: plain(member),
+            };
         }
-        Member { id: Some(format!("{:x}", member.id)), rest: plain(&pb::Member { id: 0, ..member.clone() }) }
+        Member {
+            id: Some(format!("{:x}", member.id)),
+            rest: plain(&pb::Member {
+                id: 0,
+                ..member.clone()
+            }),
+        }
     }
 }
 
@@ -194,7 +237,12 @@ pub(crate) struct Health<'r> {
 impl<'r> Health<'r> {
     pub(crate) fn of(health: &'r output::Health) -> Self {
         let error = health.error.as_deref();
-        Self { endpoint: &health.endpoint, health: error.is_none(), took: &health.took, error }
+        Self {
+            endpoint: &health.endpoint,
+            health: error.is_none(),
+            took: &health.took,
+            error,
+        }
     }
 }
 

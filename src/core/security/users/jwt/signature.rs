@@ -5,8 +5,8 @@ use aws_lc_rs::{
     hmac,
     rand::SystemRandom,
     signature::{
-        self, EcdsaKeyPair, EcdsaSigningAlgorithm, Ed25519KeyPair, KeyPair, ParsedPublicKey, RsaEncoding, RsaKeyPair,
-        VerificationAlgorithm,
+        self, EcdsaKeyPair, EcdsaSigningAlgorithm, Ed25519KeyPair, KeyPair, ParsedPublicKey,
+        RsaEncoding, RsaKeyPair, VerificationAlgorithm,
     },
 };
 
@@ -18,21 +18,78 @@ pub(crate) enum Algorithm {
     /// One secret both signs and verifies.
     Hmac(hmac::Algorithm),
     Rsa(&'static dyn RsaEncoding, &'static dyn VerificationAlgorithm),
-    Ecdsa(&'static EcdsaSigningAlgorithm, &'static dyn VerificationAlgorithm),
+    Ecdsa(
+        &'static EcdsaSigningAlgorithm,
+        &'static dyn VerificationAlgorithm,
+    ),
     Ed25519,
 }
 
 /// All algorithms, by their names in tokens and flags.
 pub(crate) static ALGORITHMS: [(&str, Algorithm); 13] = [
-    ("RS256", Algorithm::Rsa(&signature::RSA_PKCS1_SHA256, &signature::RSA_PKCS1_2048_8192_SHA256)),
-    ("RS384", Algorithm::Rsa(&signature::RSA_PKCS1_SHA384, &signature::RSA_PKCS1_2048_8192_SHA384)),
-    ("RS512", Algorithm::Rsa(&signature::RSA_PKCS1_SHA512, &signature::RSA_PKCS1_2048_8192_SHA512)),
-    ("PS256", Algorithm::Rsa(&signature::RSA_PSS_SHA256, &signature::RSA_PSS_2048_8192_SHA256)),
-    ("PS384", Algorithm::Rsa(&signature::RSA_PSS_SHA384, &signature::RSA_PSS_2048_8192_SHA384)),
-    ("PS512", Algorithm::Rsa(&signature::RSA_PSS_SHA512, &signature::RSA_PSS_2048_8192_SHA512)),
-    ("ES256", Algorithm::Ecdsa(&signature::ECDSA_P256_SHA256_FIXED_SIGNING, &signature::ECDSA_P256_SHA256_FIXED)),
-    ("ES384", Algorithm::Ecdsa(&signature::ECDSA_P384_SHA384_FIXED_SIGNING, &signature::ECDSA_P384_SHA384_FIXED)),
-    ("ES512", Algorithm::Ecdsa(&signature::ECDSA_P521_SHA512_FIXED_SIGNING, &signature::ECDSA_P521_SHA512_FIXED)),
+    (
+        "RS256",
+        Algorithm::Rsa(
+            &signature::RSA_PKCS1_SHA256,
+            &signature::RSA_PKCS1_2048_8192_SHA256,
+        ),
+    ),
+    (
+        "RS384",
+        Algorithm::Rsa(
+            &signature::RSA_PKCS1_SHA384,
+            &signature::RSA_PKCS1_2048_8192_SHA384,
+        ),
+    ),
+    (
+        "RS512",
+        Algorithm::Rsa(
+            &signature::RSA_PKCS1_SHA512,
+            &signature::RSA_PKCS1_2048_8192_SHA512,
+        ),
+    ),
+    (
+        "PS256",
+        Algorithm::Rsa(
+            &signature::RSA_PSS_SHA256,
+            &signature::RSA_PSS_2048_8192_SHA256,
+        ),
+    ),
+    (
+        "PS384",
+        Algorithm::Rsa(
+            &signature::RSA_PSS_SHA384,
+            &signature::RSA_PSS_2048_8192_SHA384,
+        ),
+    ),
+    (
+        "PS512",
+        Algorithm::Rsa(
+            &signature::RSA_PSS_SHA512,
+            &signature::RSA_PSS_2048_8192_SHA512,
+        ),
+    ),
+    (
+        "ES256",
+        Algorithm::Ecdsa(
+            &signature::ECDSA_P256_SHA256_FIXED_SIGNING,
+            &signature::ECDSA_P256_SHA256_FIXED,
+        ),
+    ),
+    (
+        "ES384",
+        Algorithm::Ecdsa(
+            &signature::ECDSA_P384_SHA384_FIXED_SIGNING,
+            &signature::ECDSA_P384_SHA384_FIXED,
+        ),
+    ),
+    (
+        "ES512",
+        Algorithm::Ecdsa(
+            &signature::ECDSA_P521_SHA512_FIXED_SIGNING,
+            &signature::ECDSA_P521_SHA512_FIXED,
+        ),
+    ),
     ("HS256", Algorithm::Hmac(hmac::HMAC_SHA256)),
     ("HS384", Algorithm::Hmac(hmac::HMAC_SHA384)),
     ("HS512", Algorithm::Hmac(hmac::HMAC_SHA512)),
@@ -65,16 +122,24 @@ pub(crate) enum PublicKey {
 impl Algorithm {
     /// Reads the key that signs: any text for HMAC, else a private key in PEM.
     pub(crate) fn private_key(self, text: &[u8]) -> Result<PrivateKey, KeyError> {
-        let der = || first_section(text, &["PRIVATE KEY", "RSA PRIVATE KEY", "EC PRIVATE KEY"]).map(|(_, der)| der);
+        let der = || {
+            first_section(text, &["PRIVATE KEY", "RSA PRIVATE KEY", "EC PRIVATE KEY"])
+                .map(|(_, der)| der)
+        };
         Ok(match self {
             // An empty secret would let anyone sign tokens.
             Self::Hmac(_) if text.trim_ascii().is_empty() => return Err(KeyError::Missing),
             Self::Hmac(algorithm) => PrivateKey::Hmac(hmac::Key::new(algorithm, text)),
             Self::Rsa(encoding, _) => {
                 let der = der()?;
-                PrivateKey::Rsa(RsaKeyPair::from_pkcs8(&der).or_else(|_| RsaKeyPair::from_der(&der))?, encoding)
+                PrivateKey::Rsa(
+                    RsaKeyPair::from_pkcs8(&der).or_else(|_| RsaKeyPair::from_der(&der))?,
+                    encoding,
+                )
             }
-            Self::Ecdsa(algorithm, _) => PrivateKey::Ecdsa(EcdsaKeyPair::from_private_key_der(algorithm, &der()?)?),
+            Self::Ecdsa(algorithm, _) => {
+                PrivateKey::Ecdsa(EcdsaKeyPair::from_private_key_der(algorithm, &der()?)?)
+            }
             Self::Ed25519 => PrivateKey::Ed25519(Ed25519KeyPair::from_pkcs8(&der()?)?),
         })
     }
@@ -82,12 +147,18 @@ impl Algorithm {
     /// Reads the key that verifies, from a public key or a certificate in PEM. HMAC has none and
     /// returns `None`.
     pub(crate) fn public_key(self, text: &[u8]) -> Result<Option<PublicKey>, KeyError> {
-        let Some(verification) = self.verification() else { return Ok(None) };
-        let (kind, mut der) = first_section(text, &["PUBLIC KEY", "RSA PUBLIC KEY", "CERTIFICATE"])?;
+        let Some(verification) = self.verification() else {
+            return Ok(None);
+        };
+        let (kind, mut der) =
+            first_section(text, &["PUBLIC KEY", "RSA PUBLIC KEY", "CERTIFICATE"])?;
         if kind == "CERTIFICATE" {
             der = tls::public_key_of(&der).ok_or(KeyError::Unusable)?;
         }
-        Ok(Some(PublicKey::Parsed(ParsedPublicKey::new(verification, der)?)))
+        Ok(Some(PublicKey::Parsed(ParsedPublicKey::new(
+            verification,
+            der,
+        )?)))
     }
 
     /// Returns the key that verifies what this one signs.
@@ -102,7 +173,10 @@ impl Algorithm {
             PrivateKey::Ed25519(pair) => pair.public_key().as_ref(),
         };
         let verification = self.verification().ok_or(KeyError::Unusable)?;
-        Ok(PublicKey::Parsed(ParsedPublicKey::new(verification, public)?))
+        Ok(PublicKey::Parsed(ParsedPublicKey::new(
+            verification,
+            public,
+        )?))
     }
 
     fn verification(self) -> Option<&'static dyn VerificationAlgorithm> {
@@ -150,6 +224,9 @@ impl From<KeyRejected> for KeyError {
 /// it: `openssl ecparam` writes the parameters of the curve before the key.
 fn first_section(text: &[u8], kinds: &[&str]) -> Result<(String, Vec<u8>), KeyError> {
     let sections = pem::parse_many(text).map_err(|_| KeyError::Unusable)?;
-    let section = sections.into_iter().find(|section| kinds.contains(&section.tag())).ok_or(KeyError::Missing)?;
+    let section = sections
+        .into_iter()
+        .find(|section| kinds.contains(&section.tag()))
+        .ok_or(KeyError::Missing)?;
     Ok((section.tag().to_owned(), section.into_contents()))
 }

@@ -36,16 +36,26 @@ struct Times {
 /// Reads a date. A date that is present must be a number of seconds, not null.
 fn seconds<'de, D: Deserializer<'de>>(date: D) -> Result<Option<f64>, D::Error> {
     let secs = f64::deserialize(date)?;
-    if (0.0..SECS_END).contains(&secs) { Ok(Some(secs.round())) } else { Err(serde::de::Error::custom("not a date")) }
+    if (0.0..SECS_END).contains(&secs) {
+        Ok(Some(secs.round()))
+    } else {
+        Err(serde::de::Error::custom("not a date"))
+    }
 }
 
 /// Signs a token. `algorithm` is the name for its header.
-pub(crate) fn encode(claims: &impl Serialize, algorithm: &str, key: &PrivateKey) -> Result<String, SignError> {
+pub(crate) fn encode(
+    claims: &impl Serialize,
+    algorithm: &str,
+    key: &PrivateKey,
+) -> Result<String, SignError> {
     let internal = |error: &dyn std::fmt::Display| SignError::Internal(error.to_string());
     let header = serde_json::json!({"typ": "JWT", "alg": algorithm}).to_string();
     let claims = serde_json::to_vec(claims).map_err(|error| internal(&error))?;
     let signed = format!("{}.{}", BASE64.encode(header), BASE64.encode(claims));
-    let signature = key.sign(signed.as_bytes()).map_err(|error| internal(&error))?;
+    let signature = key
+        .sign(signed.as_bytes())
+        .map_err(|error| internal(&error))?;
     Ok(format!("{signed}.{}", BASE64.encode(signature)))
 }
 

@@ -25,7 +25,10 @@ impl QueuedChanges {
     }
 
     /// Offers changes in order until one is refused. Returns whether any was accepted.
-    pub(crate) fn offer(&mut self, mut take: impl FnMut(MembershipChange, Bytes) -> Result<(), ProposeError>) -> bool {
+    pub(crate) fn offer(
+        &mut self,
+        mut take: impl FnMut(MembershipChange, Bytes) -> Result<(), ProposeError>,
+    ) -> bool {
         let mut taken = false;
         while let Some((_, next)) = self.0.front() {
             if take(next.change, next.context.clone()).is_err() {
@@ -39,12 +42,21 @@ impl QueuedChanges {
 
     /// Removes expired changes and returns their ids.
     pub(crate) fn expire(&mut self, now: Instant) -> Vec<u64> {
-        let expired = self.0.iter().take_while(|(deadline, _)| *deadline <= now).count();
-        self.0.drain(..expired).map(|(_, change)| change.id).collect()
+        let expired = self
+            .0
+            .iter()
+            .take_while(|(deadline, _)| *deadline <= now)
+            .count();
+        self.0
+            .drain(..expired)
+            .map(|(_, change)| change.id)
+            .collect()
     }
 
     pub(crate) fn drain(&mut self) -> impl Iterator<Item = u64> {
-        std::mem::take(&mut self.0).into_iter().map(|(_, change)| change.id)
+        std::mem::take(&mut self.0)
+            .into_iter()
+            .map(|(_, change)| change.id)
     }
 }
 
@@ -55,7 +67,11 @@ mod tests {
     use super::*;
 
     fn change(id: u64) -> ProposedChange {
-        ProposedChange { id, change: MembershipChange::Remove(id), context: Bytes::new() }
+        ProposedChange {
+            id,
+            change: MembershipChange::Remove(id),
+            context: Bytes::new(),
+        }
     }
 
     #[test]
@@ -68,7 +84,11 @@ mod tests {
         let mut offered = Vec::new();
         let take = |change: MembershipChange, _: Bytes| {
             offered.push(change.member());
-            if change.member() == 2 { Err(ProposeError::ChangePending) } else { Ok(()) }
+            if change.member() == 2 {
+                Err(ProposeError::ChangePending)
+            } else {
+                Ok(())
+            }
         };
         assert!(changes.offer(take));
         assert_eq!(offered, [1, 2]);
@@ -79,7 +99,9 @@ mod tests {
     #[test]
     fn queue_is_bounded() {
         let mut changes = QueuedChanges::default();
-        let taken = (0..1000).filter(|id| changes.push(Instant::now(), change(*id))).count();
+        let taken = (0..1000)
+            .filter(|id| changes.push(Instant::now(), change(*id)))
+            .count();
         assert_eq!(taken, CHANGES_MAX);
     }
 }

@@ -1,8 +1,9 @@
 //! Lets the next append announce a commit, while writes follow each other closely.
 //!
-//! After each commit, the leader sends its followers a *commit notice*: an append without entries. For
-//! a single client, these notices and their responses are half of all messages. An append with entries
-//! also has the commit index, so a notice may wait for one. Raft tolerates any delay or loss of a message.
+//! After each commit, the leader sends its followers a *commit notice*: an append without entries.
+//! For a single client, these notices and their responses are half of all messages. An append with
+//! entries also has the commit index, so a notice may wait for one. Raft tolerates any delay or
+//! loss of a message.
 
 use std::time::{Duration, Instant};
 
@@ -10,10 +11,11 @@ use quorate_proto::peer::Message;
 
 use crate::peer::message_type::{APPEND, PROPOSE, READ_INDEX};
 
-/// A notice waits this long, and only if an append followed the last one as quickly. The timer counts whole
-/// milliseconds, so it may take up to 2 ms longer.
+/// A notice waits this long, and only if an append followed the last one as quickly. The timer
+/// counts whole milliseconds, so it may take up to 2 ms longer.
 const DELAY: Duration = Duration::from_millis(1);
-/// No notice waits for this time after one has waited in vain, or after a request of a follower's client.
+/// No notice waits for this time after one has waited in vain, or after a request of a follower's
+/// client.
 const PAUSE: Duration = Duration::from_millis(10);
 
 /// The notices that wait: at most one for each follower.
@@ -46,14 +48,24 @@ impl CommitNotices {
         });
     }
 
-    /// Returns the notices that must be sent: they are due, or `received` shows that a follower needs them.
+    /// Returns the notices that must be sent: they are due, or `received` shows that a follower
+    /// needs them.
     pub(super) fn release(&mut self, received: &[Message], now: Instant) -> Vec<Message> {
         if self.due().is_none_or(|due| now < due)
-            && !received.iter().any(|message| matches!(message.r#type, PROPOSE | READ_INDEX))
+            && !received
+                .iter()
+                .any(|message| matches!(message.r#type, PROPOSE | READ_INDEX))
         {
             return Vec::new();
         }
-        std::mem::replace(self, Self { paused_until: Some(now + PAUSE), ..Self::default() }).waiting
+        std::mem::replace(
+            self,
+            Self {
+                paused_until: Some(now + PAUSE),
+                ..Self::default()
+            },
+        )
+        .waiting
     }
 
     /// When the waiting notices must be sent, if there are any.
@@ -68,7 +80,12 @@ mod tests {
 
     /// Sends an append with this many entries to two followers. Returns how many of them leave.
     fn send(notices: &mut CommitNotices, entries: usize, now: Instant) -> usize {
-        let append = |to| Message { r#type: APPEND, to, entries: vec![Default::default(); entries], ..Message::default() };
+        let append = |to| Message {
+            r#type: APPEND,
+            to,
+            entries: vec![Default::default(); entries],
+            ..Message::default()
+        };
         let mut messages = vec![append(2), append(3)];
         notices.delay(&mut messages, now);
         messages.len()
@@ -76,7 +93,10 @@ mod tests {
 
     fn waiting(now: Instant) -> CommitNotices {
         let mut notices = CommitNotices::default();
-        assert_eq!([1, 0, 1, 0].map(|entries| send(&mut notices, entries, now)), [2, 2, 2, 0]);
+        assert_eq!(
+            [1, 0, 1, 0].map(|entries| send(&mut notices, entries, now)),
+            [2, 2, 2, 0]
+        );
         notices
     }
 
@@ -84,7 +104,10 @@ mod tests {
     fn separate_writes_are_announced_at_once() {
         let (mut notices, start) = (CommitNotices::default(), Instant::now());
         for write in 0..3 {
-            assert_eq!([1, 0].map(|entries| send(&mut notices, entries, start + DELAY * write)), [2, 2]);
+            assert_eq!(
+                [1, 0].map(|entries| send(&mut notices, entries, start + DELAY * write)),
+                [2, 2]
+            );
         }
     }
 
@@ -100,7 +123,10 @@ mod tests {
         let now = Instant::now();
         let mut notices = waiting(now);
         assert_eq!(send(&mut notices, 0, now + DELAY / 2), 0);
-        assert_eq!([DELAY / 2, DELAY].map(|waited| notices.release(&[], now + waited).len()), [0, 2]);
+        assert_eq!(
+            [DELAY / 2, DELAY].map(|waited| notices.release(&[], now + waited).len()),
+            [0, 2]
+        );
     }
 
     #[test]
@@ -108,8 +134,22 @@ mod tests {
         for r#type in [PROPOSE, READ_INDEX] {
             let now = Instant::now();
             let mut notices = waiting(now);
-            assert_eq!(notices.release(&[Message { r#type, ..Message::default() }], now).len(), 2);
-            assert_eq!([1, 0, 1, 0].map(|entries| send(&mut notices, entries, now)), [2; 4]);
+            assert_eq!(
+                notices
+                    .release(
+                        &[Message {
+                            r#type,
+                            ..Message::default()
+                        }],
+                        now
+                    )
+                    .len(),
+                2
+            );
+            assert_eq!(
+                [1, 0, 1, 0].map(|entries| send(&mut notices, entries, now)),
+                [2; 4]
+            );
         }
     }
 }

@@ -24,7 +24,8 @@ impl ForwardedProposals {
     /// Whether proposals of this size may be forwarded now. One above the limit is forwarded alone.
     pub(crate) fn has_capacity_for(&self, proposals: &[Bytes]) -> bool {
         let bytes: usize = proposals.iter().map(Bytes::len).sum();
-        let fits = self.in_flight.len() + proposals.len() <= FORWARDED_MAX && self.bytes + bytes <= FORWARDED_BYTES_MAX;
+        let fits = self.in_flight.len() + proposals.len() <= FORWARDED_MAX
+            && self.bytes + bytes <= FORWARDED_BYTES_MAX;
         fits || self.in_flight.is_empty()
     }
 
@@ -74,19 +75,26 @@ mod tests {
         }
         assert!(!forwarded.has_capacity_for(&["x".into()]));
         forwarded.committed(3);
-        assert!(!forwarded.has_capacity_for(&["x".into()]), "that was another member's");
+        assert!(
+            !forwarded.has_capacity_for(&["x".into()]),
+            "that was another member's"
+        );
         forwarded.committed(1);
         assert!(forwarded.has_capacity_for(&half));
         forwarded.committed(2);
         assert!(forwarded.is_empty() && forwarded.bytes == 0);
-        assert!(forwarded.has_capacity_for(&[vec![0; 2 * FORWARDED_BYTES_MAX].into()]), "a large one goes alone");
+        assert!(
+            forwarded.has_capacity_for(&[vec![0; 2 * FORWARDED_BYTES_MAX].into()]),
+            "a large one goes alone"
+        );
     }
 
     #[test]
     fn lost_proposals_expire_with_their_deadline() {
         let now = Instant::now();
         let mut forwarded = ForwardedProposals::default();
-        (0..FORWARDED_MAX as u64).for_each(|id| forwarded.add(id, 1, now + Duration::from_secs(id)));
+        (0..FORWARDED_MAX as u64)
+            .for_each(|id| forwarded.add(id, 1, now + Duration::from_secs(id)));
         assert!(!forwarded.has_capacity_for(&["x".into()]));
         forwarded.expire(now + Duration::from_secs(9));
         assert_eq!(forwarded.bytes, FORWARDED_MAX - 10);

@@ -14,7 +14,11 @@ const OWN_MAX: usize = 100_000;
 const OWN_BYTES_MAX: usize = 256 * 1024 * 1024;
 
 /// Offers proposals in order and in batches until one is refused. Returns how many were accepted.
-fn offer(owners: &[(Instant, u64)], proposals: &[Bytes], mut take: impl FnMut(&[(Instant, u64)], &[Bytes]) -> bool) -> usize {
+fn offer(
+    owners: &[(Instant, u64)],
+    proposals: &[Bytes],
+    mut take: impl FnMut(&[(Instant, u64)], &[Bytes]) -> bool,
+) -> usize {
     let mut taken = 0;
     while taken < proposals.len() {
         let mut bytes = 0;
@@ -47,7 +51,9 @@ impl QueuedProposals {
     pub(crate) fn push(&mut self, deadline: Instant, id: u64, data: Bytes) -> bool {
         let followers = if id == 0 { FOLLOWERS_MAX } else { 0 };
         let bytes_max = OWN_BYTES_MAX + followers * FORWARDED_BYTES_MAX;
-        if self.data.len() >= OWN_MAX + followers * FORWARDED_MAX || self.bytes + data.len() > bytes_max {
+        if self.data.len() >= OWN_MAX + followers * FORWARDED_MAX
+            || self.bytes + data.len() > bytes_max
+        {
             return false;
         }
         self.bytes += data.len();
@@ -65,22 +71,36 @@ impl QueuedProposals {
         let (owners, data) = (self.owners.make_contiguous(), self.data.make_contiguous());
         let taken = offer(owners, data, take);
         self.owners.drain(..taken);
-        self.bytes -= self.data.drain(..taken).map(|data| data.len()).sum::<usize>();
+        self.bytes -= self
+            .data
+            .drain(..taken)
+            .map(|data| data.len())
+            .sum::<usize>();
         taken > 0
     }
 
     /// Removes expired proposals and returns their ids. All have the same timeout, so they are at
     /// the front.
     pub(crate) fn expire(&mut self, now: Instant) -> Vec<u64> {
-        let expired = self.owners.iter().take_while(|(deadline, _)| *deadline <= now).count();
-        self.bytes -= self.data.drain(..expired).map(|data| data.len()).sum::<usize>();
+        let expired = self
+            .owners
+            .iter()
+            .take_while(|(deadline, _)| *deadline <= now)
+            .count();
+        self.bytes -= self
+            .data
+            .drain(..expired)
+            .map(|data| data.len())
+            .sum::<usize>();
         self.owners.drain(..expired).map(|(_, id)| id).collect()
     }
 
     pub(crate) fn drain(&mut self) -> impl Iterator<Item = u64> {
         self.data.clear();
         self.bytes = 0;
-        std::mem::take(&mut self.owners).into_iter().map(|(_, id)| id)
+        std::mem::take(&mut self.owners)
+            .into_iter()
+            .map(|(_, id)| id)
     }
 }
 
@@ -93,7 +113,11 @@ mod tests {
     fn queued(count: u64, now: Instant) -> QueuedProposals {
         let mut queued = QueuedProposals::default();
         for id in 1..=count {
-            assert!(queued.push(now + Duration::from_secs(id), id, vec![0; OFFER_BYTES_MAX / 2].into()));
+            assert!(queued.push(
+                now + Duration::from_secs(id),
+                id,
+                vec![0; OFFER_BYTES_MAX / 2].into()
+            ));
         }
         queued
     }
@@ -141,6 +165,11 @@ mod tests {
         let batch = Bytes::from(vec![0; FORWARDED_BYTES_MAX]);
         while queued.push(now, 1, batch.clone()) {}
         assert_eq!(queued.bytes, OWN_BYTES_MAX);
-        assert_eq!((0..1000).filter(|_| queued.push(now, 0, batch.clone())).count(), FOLLOWERS_MAX);
+        assert_eq!(
+            (0..1000)
+                .filter(|_| queued.push(now, 0, batch.clone()))
+                .count(),
+            FOLLOWERS_MAX
+        );
     }
 }

@@ -46,9 +46,15 @@ impl PendingReads {
         if self.waiting.is_empty() || self.has_round() || leader == 0 {
             return None;
         }
-        self.waiting.iter().for_each(|waiter| waiter.is_closed.store(true, Ordering::SeqCst));
+        self.waiting
+            .iter()
+            .for_each(|waiter| waiter.is_closed.store(true, Ordering::SeqCst));
         let request = self.next_request(now);
-        self.round = Some(Round { request, leader, waiters: std::mem::take(&mut self.waiting) });
+        self.round = Some(Round {
+            request,
+            leader,
+            waiters: std::mem::take(&mut self.waiting),
+        });
         Some(request)
     }
 
@@ -82,24 +88,35 @@ impl PendingReads {
     /// in progress is late.
     pub(crate) fn retry(&mut self, now: Instant) -> Option<u64> {
         self.waiting.retain(|waiter| !waiter.reply.is_closed());
-        self.round.iter_mut().for_each(|round| round.waiters.retain(|waiter| !waiter.reply.is_closed()));
+        self.round
+            .iter_mut()
+            .for_each(|round| round.waiters.retain(|waiter| !waiter.reply.is_closed()));
         self.round.take_if(|round| round.waiters.is_empty());
-        let is_late = self.last_sent.is_some_and(|last_sent| now.saturating_duration_since(last_sent) >= RETRY_AFTER);
+        let is_late = self
+            .last_sent
+            .is_some_and(|last_sent| now.saturating_duration_since(last_sent) >= RETRY_AFTER);
         (is_late && self.has_round()).then(|| self.next_request(now))
     }
 
-    /// Fails the round if it asked another leader. If it asked the same leader in an earlier term, it
-    /// starts again. Without a leader, it waits for the next one.
+    /// Fails the round if it asked another leader. If it asked the same leader in an earlier term,
+    /// it starts again. Without a leader, it waits for the next one.
     pub(crate) fn leader_changed(&mut self, leader: u64) {
         match self.round.take_if(|_| leader != 0) {
             Some(round) if round.leader == leader => self.waiting.extend(round.waiters),
-            Some(round) => round.waiters.into_iter().for_each(|waiter| _ = waiter.reply.send(Err(Unavailable::LeaderChanged))),
+            Some(round) => round
+                .waiters
+                .into_iter()
+                .for_each(|waiter| _ = waiter.reply.send(Err(Unavailable::LeaderChanged))),
             None => {}
         }
     }
 
     pub(crate) fn fail(&mut self, error: Unavailable) {
-        let rounds = self.round.take().into_iter().flat_map(|round| round.waiters);
+        let rounds = self
+            .round
+            .take()
+            .into_iter()
+            .flat_map(|round| round.waiters);
         for waiter in rounds.chain(std::mem::take(&mut self.waiting)) {
             let _ = waiter.reply.send(Err(error));
         }
@@ -116,7 +133,10 @@ mod tests {
 
     fn arrive(reads: &mut PendingReads) -> Answer {
         let (reply, answer) = oneshot::channel();
-        reads.take(&mut vec![ReadWaiter { reply, is_closed: Default::default() }]);
+        reads.take(&mut vec![ReadWaiter {
+            reply,
+            is_closed: Default::default(),
+        }]);
         answer
     }
 
@@ -126,10 +146,24 @@ mod tests {
         let (mut first, mut second) = (arrive(&mut reads), arrive(&mut reads));
         let round = reads.begin(1, now).unwrap();
         let mut late = arrive(&mut reads);
-        let waiters = reads.round.iter().flat_map(|round| &round.waiters).chain(&reads.waiting);
-        assert!(waiters.map(|waiter| waiter.is_closed.load(Ordering::SeqCst)).eq([true, true, false]));
-        reads.answer(ReadReady { request: round, index: 7 });
-        assert_eq!((first.try_recv(), second.try_recv()), (Ok(Ok(7)), Ok(Ok(7))));
+        let waiters = reads
+            .round
+            .iter()
+            .flat_map(|round| &round.waiters)
+            .chain(&reads.waiting);
+        assert!(
+            waiters
+                .map(|waiter| waiter.is_closed.load(Ordering::SeqCst))
+                .eq([true, true, false])
+        );
+        reads.answer(ReadReady {
+            request: round,
+            index: 7,
+        });
+        assert_eq!(
+            (first.try_recv(), second.try_recv()),
+            (Ok(Ok(7)), Ok(Ok(7)))
+        );
         assert_eq!(late.try_recv(), Err(TryRecvError::Empty));
         assert_eq!(reads.begin(1, now), Some(round + 1));
     }
@@ -139,13 +173,20 @@ mod tests {
         let (mut reads, now) = (PendingReads::default(), Instant::now());
         let _first = arrive(&mut reads);
         assert_eq!(reads.begin(0, now), None);
-        let earlier = ReadReady { request: reads.begin(1, now).unwrap(), index: 9 };
+        let earlier = ReadReady {
+            request: reads.begin(1, now).unwrap(),
+            index: 9,
+        };
         let mut second = arrive(&mut reads);
         assert_eq!(reads.begin(1, now), None);
         reads.answer(earlier);
         reads.begin(1, now).unwrap();
         reads.answer(earlier);
-        assert_eq!(second.try_recv(), Err(TryRecvError::Empty), "a repeated answer is too old for the next round");
+        assert_eq!(
+            second.try_recv(),
+            Err(TryRecvError::Empty),
+            "a repeated answer is too old for the next round"
+        );
     }
 
     #[test]
@@ -158,7 +199,10 @@ mod tests {
         let again = reads.retry(now + RETRY_AFTER).unwrap();
         assert!(again > lost);
         assert_eq!(reads.round.as_ref().unwrap().waiters.len(), 1);
-        reads.answer(ReadReady { request: again, index: 4 });
+        reads.answer(ReadReady {
+            request: again,
+            index: 4,
+        });
         assert_eq!(waits.try_recv(), Ok(Ok(4)));
         assert_eq!(reads.retry(now + 9 * RETRY_AFTER), None, "no read waits");
     }
@@ -175,12 +219,28 @@ mod tests {
             assert!(reads.retry(now).is_some());
         }
         let mut late = arrive(&mut reads);
-        reads.answer(ReadReady { request: first, index: 3 });
+        reads.answer(ReadReady {
+            request: first,
+            index: 3,
+        });
         let second = reads.begin(1, now).unwrap();
-        assert_eq!((read.try_recv(), late.try_recv()), (Ok(Ok(3)), Err(TryRecvError::Empty)));
-        reads.answer(ReadReady { request: second - 1, index: 4 });
-        assert_eq!(late.try_recv(), Err(TryRecvError::Empty), "that question was asked before the read came");
-        reads.answer(ReadReady { request: second, index: 5 });
+        assert_eq!(
+            (read.try_recv(), late.try_recv()),
+            (Ok(Ok(3)), Err(TryRecvError::Empty))
+        );
+        reads.answer(ReadReady {
+            request: second - 1,
+            index: 4,
+        });
+        assert_eq!(
+            late.try_recv(),
+            Err(TryRecvError::Empty),
+            "that question was asked before the read came"
+        );
+        reads.answer(ReadReady {
+            request: second,
+            index: 5,
+        });
         assert_eq!(late.try_recv(), Ok(Ok(5)));
     }
 

@@ -42,7 +42,12 @@ pub(super) struct Stall {
 
 impl StalledDisk {
     pub(crate) fn new(election_timeout: Duration, now: Instant) -> Self {
-        Self { timeout: election_timeout, in_flight: VecDeque::new(), bytes: 0, last_progress: now }
+        Self {
+            timeout: election_timeout,
+            in_flight: VecDeque::new(),
+            bytes: 0,
+            last_progress: now,
+        }
     }
 
     /// Records a write that was handed to the writer. With it, the log ends at `last_index`.
@@ -51,13 +56,21 @@ impl StalledDisk {
             self.last_progress = now;
         }
         self.bytes += bytes;
-        self.in_flight.push_back(Write { number, last_index, bytes });
+        self.in_flight.push_back(Write {
+            number,
+            last_index,
+            bytes,
+        });
     }
 
     /// Records that writes up to this number are durable.
     pub(crate) fn persisted(&mut self, number: u64, now: Instant) {
         self.last_progress = now;
-        while let Some(write) = self.in_flight.front().filter(|write| write.number <= number) {
+        while let Some(write) = self
+            .in_flight
+            .front()
+            .filter(|write| write.number <= number)
+        {
             self.bytes -= write.bytes;
             self.in_flight.pop_front();
         }
@@ -72,7 +85,10 @@ impl StalledDisk {
             return None;
         }
         self.last_progress = now;
-        Some(Stall { duration, last_index })
+        Some(Stall {
+            duration,
+            last_index,
+        })
     }
 }
 
@@ -82,21 +98,40 @@ mod tests {
 
     fn disk() -> (StalledDisk, impl Fn(u64) -> Instant) {
         let begin = Instant::now();
-        (StalledDisk::new(Duration::from_secs(1), begin), move |millis| begin + Duration::from_millis(millis))
+        (
+            StalledDisk::new(Duration::from_secs(1), begin),
+            move |millis| begin + Duration::from_millis(millis),
+        )
     }
 
     #[test]
     fn disk_is_stalled_when_no_write_ends_for_an_election_timeout() {
         let (mut disk, at) = disk();
-        assert_eq!(disk.find_stall(at(10_000)), None, "nothing is being written");
+        assert_eq!(
+            disk.find_stall(at(10_000)),
+            None,
+            "nothing is being written"
+        );
         disk.writing(1, 100, 0, at(10_000));
         disk.writing(2, 200, 0, at(10_400));
         assert_eq!(disk.find_stall(at(10_999)), None);
-        assert_eq!(disk.find_stall(at(11_000)), Some(Stall { duration: Duration::from_secs(1), last_index: 100 }));
+        assert_eq!(
+            disk.find_stall(at(11_000)),
+            Some(Stall {
+                duration: Duration::from_secs(1),
+                last_index: 100
+            })
+        );
         assert_eq!(disk.find_stall(at(11_900)), None, "told once in a while");
         disk.persisted(1, at(11_950));
         assert_eq!(disk.find_stall(at(12_949)), None, "one has just ended");
-        assert_eq!(disk.find_stall(at(12_950)), Some(Stall { duration: Duration::from_secs(1), last_index: 200 }));
+        assert_eq!(
+            disk.find_stall(at(12_950)),
+            Some(Stall {
+                duration: Duration::from_secs(1),
+                last_index: 200
+            })
+        );
         disk.persisted(2, at(13_000));
         assert_eq!(disk.find_stall(at(99_000)), None);
     }
@@ -120,7 +155,13 @@ mod tests {
         let (mut disk, at) = disk();
         disk.writing(1, 100, 4 * BYTES_PER_SECOND_MIN, at(0));
         assert_eq!(disk.find_stall(at(4999)), None);
-        assert_eq!(disk.find_stall(at(5000)), Some(Stall { duration: Duration::from_secs(5), last_index: 100 }));
+        assert_eq!(
+            disk.find_stall(at(5000)),
+            Some(Stall {
+                duration: Duration::from_secs(5),
+                last_index: 100
+            })
+        );
         disk.persisted(1, at(5000));
         disk.writing(2, 200, 100, at(6000));
         assert!(disk.find_stall(at(7001)).is_some());

@@ -38,13 +38,22 @@ struct Hooked {
 impl Hooked {
     fn new(disk: Arc<Lmdb>) -> Arc<Self> {
         let (before_read, in_commit, after_commit) = Default::default();
-        Arc::new(Self { disk, full: AtomicBool::new(false), before_read, in_commit, after_commit })
+        Arc::new(Self {
+            disk,
+            full: AtomicBool::new(false),
+            before_read,
+            in_commit,
+            after_commit,
+        })
     }
 
     fn check_space(&self) -> Result<()> {
         let full = || io::Error::from(io::ErrorKind::StorageFull);
         if self.full.load(Ordering::SeqCst) {
-            return Err(BackendError::Io { path: "the state".into(), source: full() });
+            return Err(BackendError::Io {
+                path: "the state".into(),
+                source: full(),
+            });
         }
         Ok(())
     }
@@ -64,7 +73,9 @@ impl Durable for Hooked {
     fn commit(&self, fill: &mut dyn FnMut(&mut dyn Batch) -> Result<()>) -> Result<()> {
         self.check_space()?;
         call(&self.in_commit);
-        self.disk.commit(fill).inspect(|()| call(&self.after_commit))
+        self.disk
+            .commit(fill)
+            .inspect(|()| call(&self.after_commit))
     }
 
     fn sizes(&self) -> Result<Sizes> {
@@ -94,17 +105,40 @@ fn defragment(flusher: &Flusher) -> std::result::Result<(), String> {
 }
 
 fn entry(index: u64, command: Command) -> Committed {
-    let data = Proposal { id: index, author: Default::default(), command }.encode();
-    Committed { index, term: 1, kind: EntryKind::Proposal, data }
+    let data = Proposal {
+        id: index,
+        author: Default::default(),
+        command,
+    }
+    .encode();
+    Committed {
+        index,
+        term: 1,
+        kind: EntryKind::Proposal,
+        data,
+    }
 }
 
 fn put(index: u64, key: &str) -> Committed {
     let value = format!("value {index}").into();
-    entry(index, Command::Put(PutRequest { key: key.to_owned().into(), value, ..PutRequest::default() }))
+    entry(
+        index,
+        Command::Put(PutRequest {
+            key: key.to_owned().into(),
+            value,
+            ..PutRequest::default()
+        }),
+    )
 }
 
 fn compact(index: u64, revision: i64) -> Committed {
-    entry(index, Command::Compact(CompactionRequest { revision, physical: false }))
+    entry(
+        index,
+        Command::Compact(CompactionRequest {
+            revision,
+            physical: false,
+        }),
+    )
 }
 
 impl World {
@@ -116,7 +150,15 @@ impl World {
         let state = SharedState::load(Arc::clone(&backend)).unwrap();
         let applier = Arc::new(Mutex::new(Applier::open(state.clone()).unwrap()));
         let sweep = Arc::new(SweepProgress::new(-1, -1));
-        Self { root, dir, hooked, backend, state, applier, sweep }
+        Self {
+            root,
+            dir,
+            hooked,
+            backend,
+            state,
+            applier,
+            sweep,
+        }
     }
 
     fn flusher(&self) -> (Flusher, FlushSignal) {
@@ -141,7 +183,11 @@ impl World {
     fn apply(&self, entries: impl IntoIterator<Item = Committed>) {
         let mut applier = self.applier.lock();
         for entry in entries {
-            applier.apply(&entry, |_| Reads::ALL).unwrap().outcome.unwrap();
+            applier
+                .apply(&entry, |_| Reads::ALL)
+                .unwrap()
+                .outcome
+                .unwrap();
             applier.end_batch();
         }
         self.sweep.compacted(self.state.store.compact_revision());
@@ -168,20 +214,32 @@ impl World {
 
     /// The keys on disk after a restart, without a replay of the log.
     fn keys_after_restart(self) -> Vec<String> {
-        let Self { root, dir, hooked, backend, state, applier, .. } = self;
+        let Self {
+            root,
+            dir,
+            hooked,
+            backend,
+            state,
+            applier,
+            ..
+        } = self;
         drop((dir, hooked, backend, state, applier));
         let dir = DataDir::open(root.path(), None).unwrap();
         keys(&Arc::new(Backend::open(dir.open_state().unwrap()).unwrap()))
     }
 
     fn files(&self) -> usize {
-        std::fs::read_dir(self.root.path().join("member/snap")).unwrap().count()
+        std::fs::read_dir(self.root.path().join("member/snap"))
+            .unwrap()
+            .count()
     }
 }
 
 fn keys(backend: &Arc<Backend>) -> Vec<String> {
     let store = MvccStore::open(Arc::clone(backend)).unwrap();
-    let options = quorate_state::mvcc::RangeOptions::all(quorate_state::key_range::KeyRange::From(bytes::Bytes::new()));
+    let options = quorate_state::mvcc::RangeOptions::all(quorate_state::key_range::KeyRange::From(
+        bytes::Bytes::new(),
+    ));
     let mut found = Vec::new();
     let (view, _) = store.view_at(0).unwrap();
     // This store only knows the revision on disk. The overlay has higher ones.
@@ -242,11 +300,18 @@ fn full_disk_stops_the_flusher_and_releases_waiting_threads() {
     let thread = std::thread::spawn(move || flusher.run());
     signal.now();
     let error = thread.join().unwrap().unwrap_err().to_string();
-    assert!(error.contains("the state") && error.contains("no storage space"), "{error}");
+    assert!(
+        error.contains("the state") && error.contains("no storage space"),
+        "{error}"
+    );
     // The apply thread would wait here, because the generation stays closed.
     assert!(world.backend.state().closed.is_some() && signal.is_stopped());
     world.backend.wait_flushed(|| signal.is_stopped());
-    assert_eq!(world.keys(), ["a", "b"], "reads work until the member has stopped");
+    assert_eq!(
+        world.keys(),
+        ["a", "b"],
+        "reads work until the member has stopped"
+    );
     let applied = read_applied(world.hooked.read().unwrap().as_ref()).unwrap();
     assert_eq!(applied.index, 1, "the log is replayed from here");
     assert_eq!(world.keys_after_restart(), ["a"]);
@@ -317,7 +382,9 @@ fn snapshot_installed_during_defragmentation_is_kept() {
     let mut on_disk = flusher.on_disk().unwrap();
     flusher.flush(&mut on_disk).unwrap();
     let in_copy = Arc::clone(&world);
-    *world.hooked.before_read.lock() = Some(Box::new(move || in_copy.install([put(1, "old"), put(2, "new")])));
+    *world.hooked.before_read.lock() = Some(Box::new(move || {
+        in_copy.install([put(1, "old"), put(2, "new")])
+    }));
     defragment(&flusher).unwrap();
     assert_eq!(world.keys(), ["new", "old"]);
     world.apply([put(3, "newer")]);
@@ -346,8 +413,19 @@ fn snapshot_installed_during_a_flush_is_not_overwritten_or_counted_as_swept() {
     let state = world.backend.state();
     let disk = state.durable.read().unwrap();
     let revisions = StoredRevisions::read(disk.as_ref()).unwrap();
-    assert_eq!(revisions, StoredRevisions { current: 21, compact: 18, swept: 18 });
-    assert_eq!(disk.scan(Table::Record, &[]).unwrap().count(), 4, "revisions 18, 19, 20 and 21 are left");
+    assert_eq!(
+        revisions,
+        StoredRevisions {
+            current: 21,
+            compact: 18,
+            swept: 18
+        }
+    );
+    assert_eq!(
+        disk.scan(Table::Record, &[]).unwrap().count(),
+        4,
+        "revisions 18, 19, 20 and 21 are left"
+    );
 }
 
 /// Regression: a view opens the disk at its first use. After a compaction and a sweep in between,
@@ -382,7 +460,10 @@ fn read_at_a_revision_compacted_meanwhile_is_refused() {
         world.apply([compact(4, 3)]);
         view.get(&"k".into())
     });
-    assert_eq!(read.unwrap().unwrap_err(), quorate_state::mvcc::RevisionRefusal::Compacted);
+    assert_eq!(
+        read.unwrap().unwrap_err(),
+        quorate_state::mvcc::RevisionRefusal::Compacted
+    );
 }
 
 #[test]
@@ -393,7 +474,9 @@ fn errors_of_an_overtaken_read_are_ignored() {
     let read = world.state.store.read_at(0, |view| {
         if view.upper().main == 2 {
             world.apply([put(2, &long), compact(3, 3)]);
-            return Err(BackendError::Missing(quorate_state::mvcc::Revision::new(2, 0)));
+            return Err(BackendError::Missing(quorate_state::mvcc::Revision::new(
+                2, 0,
+            )));
         }
         view.get(&long.clone().into())
     });
@@ -420,7 +503,12 @@ fn open_view_keeps_swept_versions() {
 /// Writes two versions of each key and compacts the first ones. Returns the flusher and what is on
 /// disk.
 fn overwritten(world: &World, keys: u64) -> (Flusher, OnDisk) {
-    let scattered = |index: u64| format!("a key of some length {:016x}", (index % keys).wrapping_mul(0x9e37_79b9_7f4a_7c15));
+    let scattered = |index: u64| {
+        format!(
+            "a key of some length {:016x}",
+            (index % keys).wrapping_mul(0x9e37_79b9_7f4a_7c15)
+        )
+    };
     world.apply((1..=2 * keys).map(|index| put(index, &scattered(index))));
     let (flusher, _) = world.flusher();
     let mut on_disk = flusher.on_disk().unwrap();
@@ -430,7 +518,14 @@ fn overwritten(world: &World, keys: u64) -> (Flusher, OnDisk) {
 }
 
 fn records(world: &World) -> u64 {
-    world.hooked.disk.read().unwrap().scan(Table::Record, &[]).unwrap().count() as u64
+    world
+        .hooked
+        .disk
+        .read()
+        .unwrap()
+        .scan(Table::Record, &[])
+        .unwrap()
+        .count() as u64
 }
 
 /// Regression: each slice deleted rows from the whole index and rewrote most of it.
@@ -450,7 +545,9 @@ fn sweep_writes_each_page_about_once() {
         let rows = world.sweep.rows(slice, &state, usize::MAX, ROWS).unwrap();
         let flush = Flush::new(state, generation, Some(rows));
         flush.commit().unwrap();
-        world.sweep.advance(slice, flush.finish(&world.backend).unwrap().end);
+        world
+            .sweep
+            .advance(slice, flush.finish(&world.backend).unwrap().end);
         slices += 1;
     }
     drop(flusher);
@@ -458,7 +555,10 @@ fn sweep_writes_each_page_about_once() {
     // Each commit also writes about a dozen other pages: branches, the list of free pages,
     // table roots.
     let (grown, own) = (disk.grown_under_reader(), slices as u64 * 16 * 4096);
-    assert!(grown < before + own, "the file had {before} bytes, and {grown} were written");
+    assert!(
+        grown < before + own,
+        "the file had {before} bytes, and {grown} were written"
+    );
 }
 
 /// Regression: a compaction during a slow transfer to a new member made the file grow tenfold,
@@ -471,21 +571,37 @@ fn sweep_pauses_when_a_read_transaction_makes_the_file_grow() {
     let (disk, before) = (&world.hooked.disk, world.hooked.sizes().unwrap().allocated);
     let snapshot = disk.read().unwrap();
     while flusher.flush(&mut on_disk).unwrap() {}
-    assert!(world.sweep.slice(on_disk.main_revision).is_some(), "the sweep waits");
+    assert!(
+        world.sweep.slice(on_disk.main_revision).is_some(),
+        "the sweep waits"
+    );
     let grown = disk.grown_under_reader();
     // One slice goes beyond the limit.
-    assert!(grown > before / GROWTH_PART && grown < before / GROWTH_PART * 2, "by {grown} from {before}");
+    assert!(
+        grown > before / GROWTH_PART && grown < before / GROWTH_PART * 2,
+        "by {grown} from {before}"
+    );
     // Entries applied meanwhile are flushed.
     let next = read_applied(disk.read().unwrap().as_ref()).unwrap().index + 1;
     world.apply([put(next, "meanwhile")]);
     assert!(!flusher.flush(&mut on_disk).unwrap());
-    assert_eq!(read_applied(disk.read().unwrap().as_ref()).unwrap().index, next);
+    assert_eq!(
+        read_applied(disk.read().unwrap().as_ref()).unwrap().index,
+        next
+    );
     drop(snapshot);
     while flusher.flush(&mut on_disk).unwrap() {}
-    assert_eq!(world.sweep.slice(on_disk.main_revision), None, "the sweep continues by itself");
+    assert_eq!(
+        world.sweep.slice(on_disk.main_revision),
+        None,
+        "the sweep continues by itself"
+    );
     assert_eq!(records(&world), KEYS + 1);
     let after = disk.sizes().unwrap();
-    assert!(after.allocated < before + before / 2, "{after:?}, before {before}");
+    assert!(
+        after.allocated < before + before / 2,
+        "{after:?}, before {before}"
+    );
 }
 
 /// Regression: the hash of a compaction holds a read transaction, and the sweep meanwhile made the
@@ -523,7 +639,9 @@ fn previous_value_swept_during_the_read_is_none() {
     *world.hooked.before_read.lock() = Some(Box::new(move || {
         meanwhile.apply([compact(4, 4)]);
         let (flusher, _) = meanwhile.flusher();
-        flusher.commit(&flusher.begin(&flusher.on_disk().unwrap()).unwrap().unwrap()).unwrap();
+        flusher
+            .commit(&flusher.begin(&flusher.on_disk().unwrap()).unwrap().unwrap())
+            .unwrap();
     }));
     assert_eq!(history.previous(long.as_bytes(), 3).unwrap(), None);
 }
@@ -535,9 +653,19 @@ fn state_hash_does_not_change_with_a_flush() {
     let (flusher, _) = world.flusher();
     let mut on_disk = flusher.on_disk().unwrap();
     let hash = || hash_state(&world.state.store).unwrap().unwrap();
-    let grant = |index, id| entry(index, Command::LeaseGrant(LeaseGrantRequest { id, ttl: 60 }));
+    let grant = |index, id| {
+        entry(
+            index,
+            Command::LeaseGrant(LeaseGrantRequest { id, ttl: 60 }),
+        )
+    };
     let mut seen = vec![hash()];
-    for entries in [vec![put(1, "k"), put(2, "k")], vec![grant(3, 7)], vec![compact(4, 3)], vec![grant(5, 8), put(6, "l")]] {
+    for entries in [
+        vec![put(1, "k"), put(2, "k")],
+        vec![grant(3, 7)],
+        vec![compact(4, 3)],
+        vec![grant(5, 8), put(6, "l")],
+    ] {
         world.apply(entries);
         seen.push(hash());
         while flusher.flush(&mut on_disk).unwrap() {
@@ -557,7 +685,10 @@ fn sweep_reduces_the_size_in_use() {
     let before = flusher.signal.disk_sizes();
     while flusher.flush(&mut on_disk).unwrap() {}
     let after = flusher.signal.disk_sizes();
-    assert!(after.in_use < before.in_use && after.in_use < after.allocated, "{before:?}, then {after:?}");
+    assert!(
+        after.in_use < before.in_use && after.in_use < after.allocated,
+        "{before:?}, then {after:?}"
+    );
 }
 
 #[test]
@@ -569,7 +700,10 @@ fn defragmentation_begins_anew_if_it_is_requested_again_after_a_sweep() {
     flusher.flush(&mut on_disk).unwrap();
     let (reply, mut first) = oneshot::channel();
     flusher.begin_defragmenting(reply);
-    assert!(flusher.defragment_step(1).unwrap(), "only the first record is copied");
+    assert!(
+        flusher.defragment_step(1).unwrap(),
+        "only the first record is copied"
+    );
     world.apply([compact(4, 4)]);
     while flusher.flush(&mut on_disk).unwrap() {}
     defragment(&flusher).unwrap();
@@ -591,14 +725,22 @@ fn commit_metric_has_only_the_time_of_the_disk_and_splits_large_flushes() {
     flusher.clock = Clock::Custom(Arc::clone(&clock) as _);
     let takes = |seconds| -> Option<Box<dyn FnOnce() + Send>> {
         let clock = Arc::clone(&clock);
-        Some(Box::new(move || clock.set(clock.now() + Duration::from_secs(seconds), 0)))
+        Some(Box::new(move || {
+            clock.set(clock.now() + Duration::from_secs(seconds), 0)
+        }))
     };
     let mut on_disk = flusher.on_disk().unwrap();
     for (indexes, commits, seconds) in [(1..=10, 1, 2), (11..=2100, 3, 4)] {
         world.apply(indexes.map(|index| put(index, "key")));
-        (*world.hooked.in_commit.lock(), *world.hooked.after_commit.lock()) = (takes(100), takes(2));
+        (
+            *world.hooked.in_commit.lock(),
+            *world.hooked.after_commit.lock(),
+        ) = (takes(100), takes(2));
         flusher.flush(&mut on_disk).unwrap();
         let metric = &flusher.metrics.backend_commit_duration;
-        assert_eq!((metric.get_sample_count(), metric.get_sample_sum() as u64), (commits, seconds));
+        assert_eq!(
+            (metric.get_sample_count(), metric.get_sample_sum() as u64),
+            (commits, seconds)
+        );
     }
 }

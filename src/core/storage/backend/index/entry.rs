@@ -49,7 +49,13 @@ pub struct Version {
 
 impl Version {
     /// The version that a delete creates.
-    pub const TOMBSTONE: Self = Self { create: 0, version: 0, lease: 0, tombstone: true, value_bytes: 0 };
+    pub const TOMBSTONE: Self = Self {
+        create: 0,
+        version: 0,
+        lease: 0,
+        tombstone: true,
+        value_bytes: 0,
+    };
 }
 
 /// A version in the index.
@@ -68,37 +74,68 @@ pub struct Entry {
 }
 
 impl Entry {
-    /// Returns the entry of a version. `next` is the following version of the same key, if there is one.
-    pub(super) fn new(revision: Revision, version: Version, next: Option<(Revision, Version)>) -> Self {
+    /// Returns the entry of a version. `next` is the following version of the same key, if there is
+    /// one.
+    pub(super) fn new(
+        revision: Revision,
+        version: Version,
+        next: Option<(Revision, Version)>,
+    ) -> Self {
         let replaced = next.map(|(next, _)| next.main);
-        let until =
-            if version.tombstone { Some(replaced.unwrap_or(i64::MAX).min(revision.main.saturating_add(1))) } else { replaced };
-        Self { revision, version, until, is_deleted: !version.tombstone && next.is_some_and(|(_, next)| next.tombstone) }
+        let until = if version.tombstone {
+            Some(
+                replaced
+                    .unwrap_or(i64::MAX)
+                    .min(revision.main.saturating_add(1)),
+            )
+        } else {
+            replaced
+        };
+        Self {
+            revision,
+            version,
+            until,
+            is_deleted: !version.tombstone && next.is_some_and(|(_, next)| next.tombstone),
+        }
     }
 
     /// Whether a read at this main revision returns this version.
     #[inline]
     pub fn is_visible_at(&self, main: i64) -> bool {
-        !self.version.tombstone && self.revision.main <= main && self.until.is_none_or(|until| main < until)
+        !self.version.tombstone
+            && self.revision.main <= main
+            && self.until.is_none_or(|until| main < until)
     }
 
     /// Whether this entry stands for a key that exists at this main revision.
     ///
-    /// Of all puts from the creation of a key to its delete, only the last one does. So an update of
-    /// a key changes no count, and a count at an older revision need not read the updates since then.
+    /// Of all puts from the creation of a key to its delete, only the last one does. So an update
+    /// of a key changes no count, and a count at an older revision need not read the updates since
+    /// then.
     #[inline]
     pub fn counts_at(&self, main: i64) -> bool {
-        self.created().is_some_and(|created| created <= main) && self.until.is_none_or(|until| main < until)
+        self.created().is_some_and(|created| created <= main)
+            && self.until.is_none_or(|until| main < until)
     }
 
     /// The main revision that created the key, if this is its last put.
     #[inline]
     fn created(&self) -> Option<i64> {
-        (self.until.is_none() || self.is_deleted).then(|| self.version.create.clamp(0, self.revision.main))
+        (self.until.is_none() || self.is_deleted)
+            .then(|| self.version.create.clamp(0, self.revision.main))
     }
 
     pub(super) fn encode(&self, out: &mut Vec<u8>) {
-        let (Revision { main, sub }, Version { create, version, lease, tombstone, value_bytes }) = (self.revision, self.version);
+        let (
+            Revision { main, sub },
+            Version {
+                create,
+                version,
+                lease,
+                tombstone,
+                value_bytes,
+            },
+        ) = (self.revision, self.version);
         let is_first = create == main && version == 1;
         let flag = |flag: u8, is_set: bool| if is_set { flag } else { 0 };
         out.push(
@@ -138,15 +175,38 @@ impl Entry {
         let mut take = || take_varint(&mut rest).map(u64::cast_signed);
         let main = take().filter(|main| *main >= 0)?;
         let revision = Revision::new(main, if has(HAS_SUB) { take()? as u32 } else { 0 });
-        let until = if has(HAS_UNTIL) { Some(main.wrapping_add(take()?)) } else { None };
+        let until = if has(HAS_UNTIL) {
+            Some(main.wrapping_add(take()?))
+        } else {
+            None
+        };
         let mut version = Version::TOMBSTONE;
         if !has(TOMBSTONE) {
-            let (create, number) = if has(IS_FIRST) { (main, 1) } else { (main.wrapping_sub(take()?), take()?) };
+            let (create, number) = if has(IS_FIRST) {
+                (main, 1)
+            } else {
+                (main.wrapping_sub(take()?), take()?)
+            };
             let value_bytes = take()? as u32;
-            let lease = if has(HAS_LEASE) { rest.try_get_i64_le().ok()? } else { 0 };
-            version = Version { create, version: number, lease, tombstone: false, value_bytes };
+            let lease = if has(HAS_LEASE) {
+                rest.try_get_i64_le().ok()?
+            } else {
+                0
+            };
+            version = Version {
+                create,
+                version: number,
+                lease,
+                tombstone: false,
+                value_bytes,
+            };
         }
-        Some(Self { revision, version, until, is_deleted: has(IS_DELETED) })
+        Some(Self {
+            revision,
+            version,
+            until,
+            is_deleted: has(IS_DELETED),
+        })
     }
 }
 
@@ -161,11 +221,13 @@ pub struct Summary {
     pub value_bytes: u64,
     /// No key has more slashes. It shows whether all keys of a subtree are in the same directory.
     pub slashes: u64,
-    /// No entry is visible or [counts](Entry::counts_at) below this main revision, and none was written before it.
+    /// No entry is visible or [counts](Entry::counts_at) below this main revision, and none was
+    /// written before it.
     pub oldest: i64,
     /// No entry was written or replaced after this main revision.
     pub newest: i64,
-    /// From this main revision on, all entries of [`Tree::Current`] count, and none of [`Tree::History`].
+    /// From this main revision on, all entries of [`Tree::Current`] count, and none of
+    /// [`Tree::History`].
     pub settled: i64,
     /// The lowest [`Entry::until`], or `i64::MAX`.
     pub until: i64,
@@ -173,8 +235,16 @@ pub struct Summary {
 
 impl Summary {
     /// The summary of no entries.
-    pub const EMPTY: Self =
-        Self { entries: 0, key_bytes: 0, value_bytes: 0, slashes: 0, oldest: i64::MAX, newest: 0, settled: 0, until: i64::MAX };
+    pub const EMPTY: Self = Self {
+        entries: 0,
+        key_bytes: 0,
+        value_bytes: 0,
+        slashes: 0,
+        oldest: i64::MAX,
+        newest: 0,
+        settled: 0,
+        until: i64::MAX,
+    };
 
     /// Returns the summary of one version of `key`.
     pub fn of(key: &[u8], entry: &Entry) -> Self {
@@ -185,8 +255,13 @@ impl Summary {
             value_bytes: entry.version.value_bytes.into(),
             slashes: count(key, b'/'),
             oldest: entry.created().unwrap_or(main),
-            newest: entry.until.filter(|_| !entry.version.tombstone).unwrap_or(main),
-            settled: entry.created().map_or(0, |created| entry.until.unwrap_or(created)),
+            newest: entry
+                .until
+                .filter(|_| !entry.version.tombstone)
+                .unwrap_or(main),
+            settled: entry
+                .created()
+                .map_or(0, |created| entry.until.unwrap_or(created)),
             until: entry.until.unwrap_or(i64::MAX),
         }
     }
@@ -203,7 +278,8 @@ impl Summary {
         self.until = self.until.min(other.until);
     }
 
-    /// Takes the entries of another summary out of the sums. The bounds stay. `None` if a sum is too small.
+    /// Takes the entries of another summary out of the sums. The bounds stay. `None` if a sum is
+    /// too small.
     pub(super) fn without(self, other: &Self) -> Option<Self> {
         Some(Self {
             entries: self.entries.checked_sub(other.entries)?,
@@ -216,16 +292,36 @@ impl Summary {
     /// Whether this stored summary is true of the entries that `found` was computed from.
     pub(super) fn describes(&self, found: &Self) -> bool {
         let mut joined = *found;
-        joined.add(&Self { entries: 0, key_bytes: 0, value_bytes: 0, ..*self });
+        joined.add(&Self {
+            entries: 0,
+            key_bytes: 0,
+            value_bytes: 0,
+            ..*self
+        });
         joined == *self
     }
 
     /// Returns the value of a branch's entry: the id of the child, and this summary.
     pub(super) fn encode_child(&self, id: u64) -> Vec<u8> {
         // The distance to the maximum is 0 in the whole tree of current versions.
-        let revisions = [self.oldest, self.newest, self.settled, i64::MAX - self.until].map(i64::cast_unsigned);
+        let revisions = [
+            self.oldest,
+            self.newest,
+            self.settled,
+            i64::MAX - self.until,
+        ]
+        .map(i64::cast_unsigned);
         let mut out = Vec::with_capacity(48);
-        for number in [id, self.entries, self.key_bytes, self.value_bytes, self.slashes].into_iter().chain(revisions) {
+        for number in [
+            id,
+            self.entries,
+            self.key_bytes,
+            self.value_bytes,
+            self.slashes,
+        ]
+        .into_iter()
+        .chain(revisions)
+        {
             push_varint(number, &mut out);
         }
         out
@@ -235,10 +331,23 @@ impl Summary {
     #[inline]
     pub(super) fn decode_child(mut bytes: &[u8]) -> Option<(u64, Self)> {
         let mut take = || take_varint(&mut bytes);
-        let (id, entries, key_bytes, value_bytes, slashes) = (take()?, take()?, take()?, take()?, take()?);
+        let (id, entries, key_bytes, value_bytes, slashes) =
+            (take()?, take()?, take()?, take()?, take()?);
         let mut take = || i64::try_from(take()?).ok();
         let (oldest, newest, settled, until) = (take()?, take()?, take()?, i64::MAX - take()?);
-        Some((id, Self { entries, key_bytes, value_bytes, slashes, oldest, newest, settled, until }))
+        Some((
+            id,
+            Self {
+                entries,
+                key_bytes,
+                value_bytes,
+                slashes,
+                oldest,
+                newest,
+                settled,
+                until,
+            },
+        ))
     }
 }
 
@@ -261,7 +370,13 @@ pub(super) fn history_key(key: &[u8], revision: Revision) -> Vec<u8> {
 pub(super) fn write_history_key(key: &[u8], revision: Revision, out: &mut Vec<u8>) {
     out.clear();
     if key.contains(&0) {
-        key.iter().for_each(|&byte| if byte == 0 { out.extend([0, 0xff]) } else { out.push(byte) });
+        key.iter().for_each(|&byte| {
+            if byte == 0 {
+                out.extend([0, 0xff])
+            } else {
+                out.push(byte)
+            }
+        });
     } else {
         out.extend_from_slice(key);
     }
@@ -276,14 +391,16 @@ pub(super) fn with_revision(mut key: Vec<u8>, revision: Revision) -> Vec<u8> {
     key
 }
 
-/// Returns the start of a history key. It sorts before those of `key` and after those of smaller keys.
+/// Returns the start of a history key. It sorts before those of `key` and after those of smaller
+/// keys.
 pub(super) fn escape(key: &[u8]) -> Vec<u8> {
     let mut out = history_key(key, Revision::default());
     out.truncate(out.len() - HISTORY_SUFFIX_BYTES);
     out
 }
 
-/// Replaces `out` by the key in a history key. From the start of a history key, it gets the start of the key.
+/// Replaces `out` by the key in a history key. From the start of a history key, it gets the start
+/// of the key.
 #[inline]
 pub(super) fn unescape(mut escaped: &[u8], out: &mut Vec<u8>) {
     out.clear();
@@ -299,6 +416,11 @@ pub(super) fn unescape(mut escaped: &[u8], out: &mut Vec<u8>) {
 
 /// Returns the revision in a history key. `None` if it is no history key.
 pub(super) fn revision_in(history_key: &[u8]) -> Option<Revision> {
-    let mut rest = history_key.last_chunk::<HISTORY_SUFFIX_BYTES>()?.strip_prefix(&[0, 1])?;
-    Some(Revision::new(i64::try_from(!rest.get_u64()).ok()?, !rest.get_u32()))
+    let mut rest = history_key
+        .last_chunk::<HISTORY_SUFFIX_BYTES>()?
+        .strip_prefix(&[0, 1])?;
+    Some(Revision::new(
+        i64::try_from(!rest.get_u64()).ok()?,
+        !rest.get_u32(),
+    ))
 }

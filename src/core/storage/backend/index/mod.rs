@@ -2,7 +2,8 @@
 //!
 //! It consists of two B+ trees, whose nodes are the rows of [`Table::Node`](super::Table::Node):
 //!
-//! - [`Tree::Current`] has the newest version of each existing key. Reads of the present need only this.
+//! - [`Tree::Current`] has the newest version of each existing key. Reads of the present need only
+//!   this.
 //! - [`Tree::History`] has replaced versions and tombstones, until a sweep removes them.
 //!
 //! ```text
@@ -13,7 +14,8 @@
 //!
 //! A branch has a [`Summary`] of each child: how many entries are below it, their size, and which
 //! revisions they cover. So a [`Cursor`] can count a subtree, or skip it, without reading it. Each
-//! [`Entry`] knows until when it was the newest version, so it can be judged without its neighbours.
+//! [`Entry`] knows until when it was the newest version, so it can be judged without its
+//! neighbours.
 //!
 //! A node fills about one page, and its keys share their prefixes. Keys may have any length. LMDB
 //! supplies the transactions: a changed node is written again under the same id.

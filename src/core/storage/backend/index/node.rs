@@ -47,16 +47,33 @@ pub(super) struct Header {
 
 impl Header {
     pub(super) fn encode(&self) -> Vec<u8> {
-        let Self { next_id, newest, is_complete } = *self;
-        [&next_id.to_le_bytes()[..], &newest.main.to_le_bytes(), &newest.sub.to_le_bytes(), &[is_complete.into()]].concat()
+        let Self {
+            next_id,
+            newest,
+            is_complete,
+        } = *self;
+        [
+            &next_id.to_le_bytes()[..],
+            &newest.main.to_le_bytes(),
+            &newest.sub.to_le_bytes(),
+            &[is_complete.into()],
+        ]
+        .concat()
     }
 
     pub(super) fn decode(mut row: &[u8]) -> Result<Self> {
         if row.len() != 21 {
             return Err(damaged(HEADER_ID));
         }
-        let (next_id, newest) = (row.get_u64_le(), Revision::new(row.get_i64_le(), row.get_u32_le()));
-        Ok(Self { next_id, newest, is_complete: row.get_u8() != 0 })
+        let (next_id, newest) = (
+            row.get_u64_le(),
+            Revision::new(row.get_i64_le(), row.get_u32_le()),
+        );
+        Ok(Self {
+            next_id,
+            newest,
+            is_complete: row.get_u8() != 0,
+        })
     }
 }
 
@@ -87,8 +104,17 @@ impl<'a> Reader<'a> {
     /// Returns the position of the first pair.
     pub(super) fn new(node: &'a [u8]) -> Option<Self> {
         let (&[tree, level], rest) = node.split_first_chunk()?;
-        let tree = [Tree::Current, Tree::History].into_iter().find(|known| *known as u8 == tree)?;
-        let mut reader = Self { tree, level, key: Vec::with_capacity(128), value: None, repeats_key: false, rest };
+        let tree = [Tree::Current, Tree::History]
+            .into_iter()
+            .find(|known| *known as u8 == tree)?;
+        let mut reader = Self {
+            tree,
+            level,
+            key: Vec::with_capacity(128),
+            value: None,
+            repeats_key: false,
+            rest,
+        };
         reader.advance()?;
         Some(reader)
     }
@@ -98,8 +124,10 @@ impl<'a> Reader<'a> {
     pub(super) fn advance(&mut self) -> Option<()> {
         self.value = None;
         if !self.rest.is_empty() {
-            let (shared, suffix, value) = take_pair(&mut self.rest).filter(|(shared, ..)| *shared <= self.key.len())?;
-            self.repeats_key = self.tree == Tree::History && shared + REVISION_BYTES >= self.key.len().max(REVISION_BYTES + 1);
+            let (shared, suffix, value) =
+                take_pair(&mut self.rest).filter(|(shared, ..)| *shared <= self.key.len())?;
+            self.repeats_key = self.tree == Tree::History
+                && shared + REVISION_BYTES >= self.key.len().max(REVISION_BYTES + 1);
             self.key.truncate(shared);
             self.key.extend_from_slice(suffix);
             self.value = Some(value);
@@ -117,9 +145,15 @@ impl<'a> Reader<'a> {
         self.value.filter(|_| self.key == key)
     }
 
-    /// Moves to the first pair at or after `key`. The position must be [before](Self::is_before) it.
+    /// Moves to the first pair at or after `key`. The position must be [before](Self::is_before)
+    /// it.
     pub(super) fn seek(&mut self, key: &[u8]) -> Option<Passed<'a>> {
-        let (passed, next) = pass(&mut self.rest, key, common_prefix(&self.key, key), self.value.take()?)?;
+        let (passed, next) = pass(
+            &mut self.rest,
+            key,
+            common_prefix(&self.key, key),
+            self.value.take()?,
+        )?;
         if let Some((shared, suffix, value)) = next {
             self.key.clear();
             self.key.extend_from_slice(&key[..shared]);
@@ -136,7 +170,10 @@ impl<'a> Reader<'a> {
         while let Some(value) = self.value {
             last = match self.level {
                 // A long key is examined only once, however many versions it has.
-                0 if self.repeats_key => Summary { key_bytes: last.key_bytes, ..Summary::of(&[], &Entry::decode(value)?) },
+                0 if self.repeats_key => Summary {
+                    key_bytes: last.key_bytes,
+                    ..Summary::of(&[], &Entry::decode(value)?)
+                },
                 0 => summarize_entry(self.tree, &self.key, value)?,
                 _ => Summary::decode_child(value)?.1,
             };
@@ -150,7 +187,11 @@ impl<'a> Reader<'a> {
     /// `replaced` with the index of each change whose key had a value, and that value.
     ///
     /// Pairs between changes are copied without decoding them.
-    pub(super) fn change(mut self, changes: &[Change<'_>], mut replaced: impl FnMut(usize, &[u8])) -> Option<Vec<u8>> {
+    pub(super) fn change(
+        mut self,
+        changes: &[Change<'_>],
+        mut replaced: impl FnMut(usize, &[u8]),
+    ) -> Option<Vec<u8>> {
         let mut new = Builder::new(self.tree, self.level);
         for (at, &(key, value)) in changes.iter().enumerate() {
             if self.is_before(key) {
@@ -178,19 +219,29 @@ impl<'a> Reader<'a> {
 
 /// Returns the value of the last pair at or before `key`, and whether it is that of `key`.
 pub(super) fn find<'a>(node: &'a [u8], key: &[u8]) -> Option<(Option<&'a [u8]>, bool)> {
-    let mut pairs = node.get(HEAD_BYTES..).filter(|pairs| pairs.first().is_none_or(|shared| *shared == 0))?;
+    let mut pairs = node
+        .get(HEAD_BYTES..)
+        .filter(|pairs| pairs.first().is_none_or(|shared| *shared == 0))?;
     let (passed, next) = pass(&mut pairs, key, 0, &[])?;
     let own = next.and_then(|(shared, suffix, value)| (key[shared..] == *suffix).then_some(value));
-    Some((own.or((!passed.bytes.is_empty()).then_some(passed.value)), own.is_some()))
+    Some((
+        own.or((!passed.bytes.is_empty()).then_some(passed.value)),
+        own.is_some(),
+    ))
 }
 
 /// Takes the pairs before `key` from `pairs`, and the pair after those. The pair before `pairs` has
 /// the value `last`, and its key shares `matched` bytes with `key`.
 ///
-/// It does not assemble the keys. A key that shares more bytes with its predecessor than that shares
-/// with `key` is also less than `key`. One that shares fewer is greater.
+/// It does not assemble the keys. A key that shares more bytes with its predecessor than that
+/// shares with `key` is also less than `key`. One that shares fewer is greater.
 #[inline]
-fn pass<'a>(pairs: &mut &'a [u8], key: &[u8], mut matched: usize, mut last: &'a [u8]) -> Option<(Passed<'a>, Option<Pair<'a>>)> {
+fn pass<'a>(
+    pairs: &mut &'a [u8],
+    key: &[u8],
+    mut matched: usize,
+    mut last: &'a [u8],
+) -> Option<(Passed<'a>, Option<Pair<'a>>)> {
     let (start, mut rest) = (*pairs, *pairs);
     loop {
         // Most pairs are passed in this loop, which needs a third of the instructions.
@@ -201,13 +252,21 @@ fn pass<'a>(pairs: &mut &'a [u8], key: &[u8], mut matched: usize, mut last: &'a 
             let (pair, after) = tail.split_at_checked(usize::from(suffix) + usize::from(value))?;
             (last, rest) = (&pair[suffix.into()..], after);
         }
-        let passed = Passed { bytes: &start[..start.len() - rest.len()], shared: matched, value: last };
+        let passed = Passed {
+            bytes: &start[..start.len() - rest.len()],
+            shared: matched,
+            value: last,
+        };
         if rest.is_empty() {
             *pairs = rest;
             return Some((passed, None));
         }
         let (shared, suffix, value) = take_pair(&mut rest)?;
-        let more = if shared == matched { common_prefix(suffix, &key[matched..]) } else { 0 };
+        let more = if shared == matched {
+            common_prefix(suffix, &key[matched..])
+        } else {
+            0
+        };
         if shared < matched || shared == matched && suffix.get(more) >= key.get(matched + more) {
             *pairs = rest;
             return Some((passed, Some((shared, suffix, value))));
@@ -220,7 +279,10 @@ impl SplitNode {
     /// Cuts a node into parts. Returns `None` if it is larger than a page, or invalid.
     pub(super) fn new(node: &[u8]) -> Option<Self> {
         let mut reader = Reader::new(node).filter(|_| node.len() <= NODE_BYTES)?;
-        let mut new = Builder { bytes: Vec::with_capacity(node.len() / 4 * 5), last_key: Vec::new() };
+        let mut new = Builder {
+            bytes: Vec::with_capacity(node.len() / 4 * 5),
+            last_key: Vec::new(),
+        };
         let (mut starts, mut uncopied) = (Vec::with_capacity(node.len() / PART_BYTES), node);
         while !reader.rest.is_empty() {
             let passed = &uncopied[..uncopied.len() - reader.rest.len()];
@@ -237,30 +299,61 @@ impl SplitNode {
         }
         new.bytes.extend_from_slice(uncopied);
         let prefix = reader.key[..common_prefix(first_key(node), &reader.key)].to_vec();
-        let with_head = |start: u16| Some((head(first_key(&new.bytes[start.into()..]).get(prefix.len()..)?), start));
-        Some(Self { starts: starts.into_iter().map(with_head).collect::<Option<_>>()?, prefix, bytes: new.bytes })
+        let with_head = |start: u16| {
+            Some((
+                head(first_key(&new.bytes[start.into()..]).get(prefix.len()..)?),
+                start,
+            ))
+        };
+        Some(Self {
+            starts: starts.into_iter().map(with_head).collect::<Option<_>>()?,
+            prefix,
+            bytes: new.bytes,
+        })
     }
 
     /// Returns the part with the last pair at or before `key`, or else the first part.
     pub(super) fn part_for(&self, key: &[u8]) -> &[u8] {
-        let wanted = key.strip_prefix(&*self.prefix).map_or_else(|| if *key < *self.prefix { 0 } else { u32::MAX }, head);
-        let (before, after) = self.starts.split_at(self.starts.partition_point(|&(head, start)| {
-            if head == wanted { first_key(&self.bytes[start.into()..]) <= key } else { head < wanted }
-        }));
-        &self.bytes[before.last().map_or(0, |start| start.1.into())..after.first().map_or(self.bytes.len(), |end| end.1.into())]
+        let wanted = key
+            .strip_prefix(&*self.prefix)
+            .map_or_else(|| if *key < *self.prefix { 0 } else { u32::MAX }, head);
+        let (before, after) =
+            self.starts
+                .split_at(self.starts.partition_point(|&(head, start)| {
+                    if head == wanted {
+                        first_key(&self.bytes[start.into()..]) <= key
+                    } else {
+                        head < wanted
+                    }
+                }));
+        &self.bytes[before.last().map_or(0, |start| start.1.into())
+            ..after.first().map_or(self.bytes.len(), |end| end.1.into())]
     }
 }
 
 /// Returns the first four bytes as a number. Where these differ, they have the order of the whole.
 fn head(bytes: &[u8]) -> u32 {
-    u32::from_be_bytes(std::array::from_fn(|at| bytes.get(at).copied().unwrap_or(0)))
+    u32::from_be_bytes(std::array::from_fn(|at| {
+        bytes.get(at).copied().unwrap_or(0)
+    }))
 }
 
 /// Returns the summary of one pair of a leaf.
 pub(super) fn summarize_entry(tree: Tree, key: &[u8], value: &[u8]) -> Option<Summary> {
-    let key = if tree == Tree::History { key.get(..key.len().checked_sub(HISTORY_SUFFIX_BYTES)?)? } else { key };
-    let escapes = if tree == Tree::History { count(key, 0) } else { 0 };
-    Some(Summary { key_bytes: key.len() as u64 - escapes, ..Summary::of(key, &Entry::decode(value)?) })
+    let key = if tree == Tree::History {
+        key.get(..key.len().checked_sub(HISTORY_SUFFIX_BYTES)?)?
+    } else {
+        key
+    };
+    let escapes = if tree == Tree::History {
+        count(key, 0)
+    } else {
+        0
+    };
+    Some(Summary {
+        key_bytes: key.len() as u64 - escapes,
+        ..Summary::of(key, &Entry::decode(value)?)
+    })
 }
 
 /// Writes a node.
@@ -273,7 +366,10 @@ impl Builder {
     pub(super) fn new(tree: Tree, level: u8) -> Self {
         let mut bytes = Vec::with_capacity(NODE_BYTES);
         bytes.extend([tree as u8, level]);
-        Self { bytes, last_key: Vec::new() }
+        Self {
+            bytes,
+            last_key: Vec::new(),
+        }
     }
 
     /// Appends a pair. Keys must ascend.
@@ -302,8 +398,19 @@ pub(super) fn first_key(node: &[u8]) -> &[u8] {
 /// Returns the number of bytes at the start of `a` and `b` that are equal.
 #[inline]
 pub(super) fn common_prefix(a: &[u8], b: &[u8]) -> usize {
-    let words = a.as_chunks::<8>().0.iter().zip(b.as_chunks::<8>().0).take_while(|(a, b)| a == b).count();
-    8 * words + a[8 * words..].iter().zip(&b[8 * words..]).take_while(|(a, b)| a == b).count()
+    let words = a
+        .as_chunks::<8>()
+        .0
+        .iter()
+        .zip(b.as_chunks::<8>().0)
+        .take_while(|(a, b)| a == b)
+        .count();
+    8 * words
+        + a[8 * words..]
+            .iter()
+            .zip(&b[8 * words..])
+            .take_while(|(a, b)| a == b)
+            .count()
 }
 
 #[inline]
@@ -313,9 +420,17 @@ fn take_pair<'a>(bytes: &mut &'a [u8]) -> Option<Pair<'a>> {
             *bytes = rest;
             (shared.into(), suffix.into(), value.into())
         }
-        _ => (take_varint(bytes)?, take_varint(bytes)?, take_varint(bytes)?),
+        _ => (
+            take_varint(bytes)?,
+            take_varint(bytes)?,
+            take_varint(bytes)?,
+        ),
     };
-    Some((shared as usize, bytes.split_off(..suffix as usize)?, bytes.split_off(..value as usize)?))
+    Some((
+        shared as usize,
+        bytes.split_off(..suffix as usize)?,
+        bytes.split_off(..value as usize)?,
+    ))
 }
 
 /// Appends a varint. Unlike prost's function, this one is inlined.
@@ -343,5 +458,8 @@ pub(super) fn take_varint(bytes: &mut &[u8]) -> Option<u64> {
 
 /// Returns the error for a node that is missing, invalid, or not what its parent describes.
 pub(super) fn damaged(id: u64) -> BackendError {
-    BackendError::Damaged { table: Table::Node.name(), key: id.to_be_bytes().to_vec() }
+    BackendError::Damaged {
+        table: Table::Node.name(),
+        key: id.to_be_bytes().to_vec(),
+    }
 }

@@ -9,7 +9,9 @@ use crate::revision::Revision;
 
 /// Returns the newest revision in the index. Later changes are only in memory.
 pub fn newest_revision(disk: &dyn DurableRead) -> Result<Revision> {
-    Ok(header(disk)?.map(|header| header.newest).unwrap_or_default())
+    Ok(header(disk)?
+        .map(|header| header.newest)
+        .unwrap_or_default())
 }
 
 /// Returns the entry of `key` in [`Tree::Current`].
@@ -17,24 +19,42 @@ pub fn current_entry(disk: &dyn DurableRead, key: &[u8]) -> Result<Option<Entry>
     let (mut id, mut level) = (Tree::Current as u64, None);
     loop {
         let copy = || Ok(required_row(disk, id)?.and_then(SplitNode::new));
-        let cached = disk.node_cache().map_or(Ok(None), |cache| cache.get(id, copy))?;
-        let Some(node) = cached.map_or_else(|| required_row(disk, id), |node| Ok(Some(node.part_for(key))))? else {
+        let cached = disk
+            .node_cache()
+            .map_or(Ok(None), |cache| cache.get(id, copy))?;
+        let Some(node) = cached.map_or_else(
+            || required_row(disk, id),
+            |node| Ok(Some(node.part_for(key))),
+        )?
+        else {
             return Ok(None);
         };
-        let is_expected = |_: &_| node[0] == Tree::Current as u8 && level.is_none_or(|level| node[1] == level);
-        let (value, is_of_key) = find(node, key).filter(is_expected).ok_or_else(|| damaged(id))?;
-        let Some(mut value) = value else { return Ok(None) };
+        let is_expected =
+            |_: &_| node[0] == Tree::Current as u8 && level.is_none_or(|level| node[1] == level);
+        let (value, is_of_key) = find(node, key)
+            .filter(is_expected)
+            .ok_or_else(|| damaged(id))?;
+        let Some(mut value) = value else {
+            return Ok(None);
+        };
         if node[1] == 0 {
-            return is_of_key.then(|| Entry::decode(value).ok_or_else(|| damaged(id))).transpose();
+            return is_of_key
+                .then(|| Entry::decode(value).ok_or_else(|| damaged(id)))
+                .transpose();
         }
-        (id, level) = (take_varint(&mut value).ok_or_else(|| damaged(id))?, Some(node[1] - 1));
+        (id, level) = (
+            take_varint(&mut value).ok_or_else(|| damaged(id))?,
+            Some(node[1] - 1),
+        );
     }
 }
 
 impl Summary {
     /// Returns the summary of a whole tree.
     pub fn of_tree(disk: &dyn DurableRead, tree: Tree) -> Result<Self> {
-        root(disk, tree)?.map_or(Ok(Self::EMPTY), |root| root.reader.summarize().ok_or_else(|| damaged(root.id)))
+        root(disk, tree)?.map_or(Ok(Self::EMPTY), |root| {
+            root.reader.summarize().ok_or_else(|| damaged(root.id))
+        })
     }
 }
 
@@ -60,7 +80,8 @@ pub struct Subtree<'a> {
 impl Subtree<'_> {
     /// Returns bytes that all its keys begin with.
     pub fn common_prefix(&self) -> Vec<u8> {
-        let mut prefix = self.low[..common_prefix(self.low, self.high.unwrap_or_default())].to_vec();
+        let mut prefix =
+            self.low[..common_prefix(self.low, self.high.unwrap_or_default())].to_vec();
         if self.tree == Tree::History {
             unescape(&prefix.clone(), &mut prefix);
         }
@@ -98,27 +119,59 @@ pub struct Cursor<'a> {
 
 impl<'a> Cursor<'a> {
     /// Opens a cursor on the keys in `[start, end)`. `None` is no upper bound.
-    pub fn new(disk: &'a dyn DurableRead, tree: Tree, start: &[u8], end: Option<&[u8]>) -> Result<Self> {
-        let bound = if tree == Tree::History { escape } else { <[u8]>::to_vec };
+    pub fn new(
+        disk: &'a dyn DurableRead,
+        tree: Tree,
+        start: &[u8],
+        end: Option<&[u8]>,
+    ) -> Result<Self> {
+        let bound = if tree == Tree::History {
+            escape
+        } else {
+            <[u8]>::to_vec
+        };
         Self::between(disk, tree, bound(start), end.map(bound))
     }
 
-    pub(super) fn between(disk: &'a dyn DurableRead, tree: Tree, start: Vec<u8>, end: Option<Vec<u8>>) -> Result<Self> {
+    pub(super) fn between(
+        disk: &'a dyn DurableRead,
+        tree: Tree,
+        start: Vec<u8>,
+        end: Option<Vec<u8>>,
+    ) -> Result<Self> {
         let (path, low, key) = (Vec::new(), Vec::new(), Vec::new());
-        let mut cursor =
-            Self { disk, tree, start, end, path, has_returned: false, is_before_end: false, first_child: None, low, key };
-        root(disk, tree)?.map(|root| cursor.enter(root)).transpose()?;
+        let mut cursor = Self {
+            disk,
+            tree,
+            start,
+            end,
+            path,
+            has_returned: false,
+            is_before_end: false,
+            first_child: None,
+            low,
+            key,
+        };
+        root(disk, tree)?
+            .map(|root| cursor.enter(root))
+            .transpose()?;
         Ok(cursor)
     }
 
-    /// Returns the newest entry of `key` in [`Tree::History`] whose main revision is at most `main`.
-    pub fn newest_in_history(disk: &dyn DurableRead, key: &[u8], main: i64) -> Result<Option<Entry>> {
+    /// Returns the newest entry of `key` in [`Tree::History`] whose main revision is at most
+    /// `main`.
+    pub fn newest_in_history(
+        disk: &dyn DurableRead,
+        key: &[u8],
+        main: i64,
+    ) -> Result<Option<Entry>> {
         let start = history_key(key, Revision::new(main, u32::MAX));
         let mut cursor = Cursor::between(disk, Tree::History, start, None)?;
         Ok(cursor.next_entry(|_| true)?.filter(|_| cursor.key() == key))
     }
 
-    /// Returns the key of the last entry. After a subtree, it returns a lower bound of that one's keys.
+    /// Returns the key of the last entry. After a subtree, it returns a lower bound of that one's
+    /// keys.
     #[inline]
     pub fn key(&self) -> &[u8] {
         match self.path.last() {
@@ -129,25 +182,49 @@ impl<'a> Cursor<'a> {
 
     /// Returns the next entry, from the subtrees whose summaries are `wanted`.
     #[inline]
-    pub fn next_entry(&mut self, mut wanted: impl FnMut(&Summary) -> bool) -> Result<Option<Entry>> {
-        let item = self.next(|subtree| if wanted(&subtree.summary) { Visit::Enter } else { Visit::Skip })?;
-        Ok(if let Some(Item::Entry(entry)) = item { Some(entry) } else { None })
+    pub fn next_entry(
+        &mut self,
+        mut wanted: impl FnMut(&Summary) -> bool,
+    ) -> Result<Option<Entry>> {
+        let item = self.next(|subtree| {
+            if wanted(&subtree.summary) {
+                Visit::Enter
+            } else {
+                Visit::Skip
+            }
+        })?;
+        Ok(if let Some(Item::Entry(entry)) = item {
+            Some(entry)
+        } else {
+            None
+        })
     }
 
-    /// Returns the next entry for a scan at a main revision. It skips most entries that are not visible
-    /// then, but returns at least one for each key that it passes in a leaf.
+    /// Returns the next entry for a scan at a main revision. It skips most entries that are not
+    /// visible then, but returns at least one for each key that it passes in a leaf.
     #[inline]
     pub fn next_at(&mut self, main: i64) -> Result<Option<Entry>> {
         let is_current = self.tree == Tree::Current;
-        while let Some(entry) = self.next_entry(|summary| summary.oldest <= main && (is_current || main < summary.newest))? {
-            let Some(Node { id, reader }) =
-                self.path.last_mut().filter(|leaf| leaf.reader.repeats_key && !entry.is_visible_at(main))
+        while let Some(entry) = self
+            .next_entry(|summary| summary.oldest <= main && (is_current || main < summary.newest))?
+        {
+            let Some(Node { id, reader }) = self
+                .path
+                .last_mut()
+                .filter(|leaf| leaf.reader.repeats_key && !entry.is_visible_at(main))
             else {
                 return Ok(Some(entry));
             };
             // The key has many versions. Revision 0 sorts after all of them.
-            let wanted = if entry.revision.main > main { Revision::new(main, u32::MAX) } else { Revision::default() };
-            let wanted = with_revision(reader.key[..reader.key.len() - REVISION_BYTES].to_vec(), wanted);
+            let wanted = if entry.revision.main > main {
+                Revision::new(main, u32::MAX)
+            } else {
+                Revision::default()
+            };
+            let wanted = with_revision(
+                reader.key[..reader.key.len() - REVISION_BYTES].to_vec(),
+                wanted,
+            );
             if reader.is_before(&wanted) {
                 reader.seek(&wanted).ok_or_else(|| damaged(*id))?;
                 self.has_returned = false;
@@ -179,7 +256,9 @@ impl<'a> Cursor<'a> {
                     unescape(&reader.key, &mut self.key);
                 }
                 self.has_returned = true;
-                return Ok(Some(Item::Entry(Entry::decode(value).ok_or_else(|| damaged(*id))?)));
+                return Ok(Some(Item::Entry(
+                    Entry::decode(value).ok_or_else(|| damaged(*id))?,
+                )));
             } else {
                 self.low.clone_from(&reader.key);
                 reader.advance().ok_or_else(|| damaged(*id))?;
@@ -191,14 +270,33 @@ impl<'a> Cursor<'a> {
         Ok(None)
     }
 
-    /// Offers the child that the last branch has just passed. Returns its summary if `choose` takes it.
-    fn visit_child(&mut self, child: &[u8], choose: &mut dyn FnMut(&Subtree<'_>) -> Visit) -> Result<Option<Summary>> {
+    /// Offers the child that the last branch has just passed. Returns its summary if `choose` takes
+    /// it.
+    fn visit_child(
+        &mut self,
+        child: &[u8],
+        choose: &mut dyn FnMut(&Subtree<'_>) -> Visit,
+    ) -> Result<Option<Summary>> {
         let id = self.path[self.path.len() - 1].id;
-        let high = self.path.iter().rev().find(|node| node.reader.value.is_some()).map(|node| &node.reader.key[..]);
+        let high = self
+            .path
+            .iter()
+            .rev()
+            .find(|node| node.reader.value.is_some())
+            .map(|node| &node.reader.key[..]);
         let (child, summary) = Summary::decode_child(child).ok_or_else(|| damaged(id))?;
-        let is_before_end = self.end.as_ref().is_none_or(|end| high.is_some_and(|high| *high <= **end));
+        let is_before_end = self
+            .end
+            .as_ref()
+            .is_none_or(|end| high.is_some_and(|high| *high <= **end));
         let is_inside = is_before_end && self.low >= self.start;
-        match choose(&Subtree { summary, is_inside, tree: self.tree, low: &self.low, high }) {
+        match choose(&Subtree {
+            summary,
+            is_inside,
+            tree: self.tree,
+            low: &self.low,
+            high,
+        }) {
             Visit::Skip => {}
             Visit::Enter => {
                 self.enter(self.path[self.path.len() - 1].child(self.disk, child)?)?;
@@ -217,8 +315,13 @@ impl<'a> Cursor<'a> {
 
     fn enter(&mut self, mut node: Node<'a>) -> Result<()> {
         if node.reader.is_before(&self.start) {
-            let before = node.reader.seek(&self.start).ok_or_else(|| damaged(node.id))?.value;
-            self.first_child = Some(before).filter(|_| node.reader.level > 0 && node.reader.value_of(&self.start).is_none());
+            let before = node
+                .reader
+                .seek(&self.start)
+                .ok_or_else(|| damaged(node.id))?
+                .value;
+            self.first_child = Some(before)
+                .filter(|_| node.reader.level > 0 && node.reader.value_of(&self.start).is_none());
             self.low.clear();
         }
         self.path.push(node);
@@ -232,12 +335,21 @@ impl<'a> Cursor<'a> {
 /// `None` after the last node.
 ///
 /// # Errors
-/// [`BackendError::Damaged`](super::super::BackendError::Damaged) with the id of a node that is wrong.
-pub fn check_from(disk: &dyn DurableRead, tree: Tree, from: &[u8], mut nodes_max: usize) -> Result<Option<Vec<u8>>> {
-    root(disk, tree)?.map_or(Ok(None), |root| check_node(disk, root, (&[], None), from, &mut nodes_max))
+/// [`BackendError::Damaged`](super::super::BackendError::Damaged) with the id of a node that is
+/// wrong.
+pub fn check_from(
+    disk: &dyn DurableRead,
+    tree: Tree,
+    from: &[u8],
+    mut nodes_max: usize,
+) -> Result<Option<Vec<u8>>> {
+    root(disk, tree)?.map_or(Ok(None), |root| {
+        check_node(disk, root, (&[], None), from, &mut nodes_max)
+    })
 }
 
-/// Checks a node whose keys must be in `[low, high)`, and its children that have keys from `from` on.
+/// Checks a node whose keys must be in `[low, high)`, and its children that have keys from `from`
+/// on.
 fn check_node(
     disk: &dyn DurableRead,
     mut node: Node<'_>,
@@ -261,10 +373,21 @@ fn check_node(
             return Ok(Some(key));
         }
         let (child, stored) = Summary::decode_child(value).ok_or_else(|| damaged(id))?;
-        if !node.child(disk, child)?.reader.summarize().is_some_and(|found| stored.describes(&found)) {
+        if !node
+            .child(disk, child)?
+            .reader
+            .summarize()
+            .is_some_and(|found| stored.describes(&found))
+        {
             return Err(damaged(child));
         }
-        if let Some(stop) = check_node(disk, node.child(disk, child)?, (&key, next), from, nodes_left)? {
+        if let Some(stop) = check_node(
+            disk,
+            node.child(disk, child)?,
+            (&key, next),
+            from,
+            nodes_left,
+        )? {
             return Ok(Some(stop));
         }
     }
@@ -279,26 +402,44 @@ struct Node<'a> {
 
 impl Node<'_> {
     fn child<'a>(&self, disk: &'a dyn DurableRead, id: u64) -> Result<Node<'a>> {
-        let reader = disk.get(Table::Node, &id.to_be_bytes())?.and_then(Reader::new);
-        let is_child = |child: &Reader<'_>| child.tree == self.reader.tree && child.level == self.reader.level - 1;
-        Ok(Node { id, reader: reader.filter(is_child).ok_or_else(|| damaged(id))? })
+        let reader = disk
+            .get(Table::Node, &id.to_be_bytes())?
+            .and_then(Reader::new);
+        let is_child = |child: &Reader<'_>| {
+            child.tree == self.reader.tree && child.level == self.reader.level - 1
+        };
+        Ok(Node {
+            id,
+            reader: reader.filter(is_child).ok_or_else(|| damaged(id))?,
+        })
     }
 }
 
 fn root(disk: &dyn DurableRead, tree: Tree) -> Result<Option<Node<'_>>> {
     let id = tree as u64;
-    let node = |row| Reader::new(row).filter(|reader| reader.tree == tree).map(|reader| Node { id, reader });
-    required_row(disk, id)?.map(|row| node(row).ok_or_else(|| damaged(id))).transpose()
+    let node = |row| {
+        Reader::new(row)
+            .filter(|reader| reader.tree == tree)
+            .map(|reader| Node { id, reader })
+    };
+    required_row(disk, id)?
+        .map(|row| node(row).ok_or_else(|| damaged(id)))
+        .transpose()
 }
 
 pub(super) fn header(disk: &dyn DurableRead) -> Result<Option<Header>> {
-    required_row(disk, HEADER_ID)?.map(Header::decode).transpose()
+    required_row(disk, HEADER_ID)?
+        .map(Header::decode)
+        .transpose()
 }
 
-/// Returns the header or a node. It may be missing only if the table is empty: damage must not look like an empty index.
+/// Returns the header or a node. It may be missing only if the table is empty: damage must not look
+/// like an empty index.
 fn required_row(disk: &dyn DurableRead, id: u64) -> Result<Option<&[u8]>> {
     match disk.get(Table::Node, &id.to_be_bytes())? {
-        None if disk.last(Table::Node)?.is_some() || disk.row_count(Table::Node)?.is_some_and(|rows| rows > 0) => {
+        None if disk.last(Table::Node)?.is_some()
+            || disk.row_count(Table::Node)?.is_some_and(|rows| rows > 0) =>
+        {
             Err(damaged(id))
         }
         row => Ok(row),

@@ -8,14 +8,16 @@ use super::{
     super::{Batch, Result, Table},
     entry::{Entry, Summary, Tree, Version, history_key, write_history_key},
     node::{
-        Builder, Change, HEADER_ID, Header, NODE_BYTES, Reader, common_prefix, damaged, first_key, is_empty, summarize_entry,
+        Builder, Change, HEADER_ID, Header, NODE_BYTES, Reader, common_prefix, damaged, first_key,
+        is_empty, summarize_entry,
     },
 };
 use crate::revision::Revision;
 
 /// A node is packed together with up to this many neighbours on each side.
 const NEIGHBOURS: usize = 2;
-/// Each update adds to the history, so its full nodes are packed more cheaply, and a little less tightly.
+/// Each update adds to the history, so its full nodes are packed more cheaply, and a little less
+/// tightly.
 const GROWING_HISTORY_NEIGHBOURS: usize = 1;
 /// Nodes are packed to at most this size, so that the next changes fit.
 const PACKED_BYTES: usize = NODE_BYTES / 16 * 15;
@@ -29,21 +31,37 @@ pub type KeyVersion<K> = (K, Revision, Version);
 
 /// Adds versions, which must be sorted by key and then by revision. Each must be newer than those
 /// that the index has of its key.
-pub fn add_versions<K: AsRef<[u8]>>(batch: &mut dyn Batch, versions: &[KeyVersion<K>]) -> Result<()> {
+pub fn add_versions<K: AsRef<[u8]>>(
+    batch: &mut dyn Batch,
+    versions: &[KeyVersion<K>],
+) -> Result<()> {
     for versions in versions.chunks(VERSIONS_PER_PASS) {
         let mut writer = Writer::open(batch, true)?;
-        let by_key: Vec<_> = versions.chunk_by(|a, b| a.0.as_ref() == b.0.as_ref()).collect();
+        let by_key: Vec<_> = versions
+            .chunk_by(|a, b| a.0.as_ref() == b.0.as_ref())
+            .collect();
         let mut current = Changes::default();
         for (key, revision, version) in by_key.iter().filter_map(|versions| versions.last()) {
-            current.push(key.as_ref(), (!version.tombstone).then(|| Entry::new(*revision, *version, None)));
+            current.push(
+                key.as_ref(),
+                (!version.tombstone).then(|| Entry::new(*revision, *version, None)),
+            );
             writer.header.newest = writer.header.newest.max(*revision);
         }
         let (mut history, mut key) = (Changes::default(), Vec::new());
         for (versions, replaced) in by_key.iter().zip(writer.change(Tree::Current, &current)?) {
-            let newest_first = versions.iter().rev().map(|(_, revision, version)| (*revision, *version));
+            let newest_first = versions
+                .iter()
+                .rev()
+                .map(|(_, revision, version)| (*revision, *version));
             // A salvage may add a version again whose record was lost.
-            let (replaced, mut next) = (replaced.filter(|entry| entry.revision < versions[0].1), None);
-            for (revision, version) in newest_first.chain(replaced.map(|entry| (entry.revision, entry.version))) {
+            let (replaced, mut next) = (
+                replaced.filter(|entry| entry.revision < versions[0].1),
+                None,
+            );
+            for (revision, version) in
+                newest_first.chain(replaced.map(|entry| (entry.revision, entry.version)))
+            {
                 let entry = Entry::new(revision, version, next.replace((revision, version)));
                 if entry.until.is_some() {
                     write_history_key(versions[0].0.as_ref(), revision, &mut key);
@@ -58,9 +76,14 @@ pub fn add_versions<K: AsRef<[u8]>>(batch: &mut dyn Batch, versions: &[KeyVersio
 }
 
 /// Removes versions from [`Tree::History`]. They must be in the order of that tree.
-pub fn remove_history<K: AsRef<[u8]>>(batch: &mut dyn Batch, versions: &[(K, Revision)]) -> Result<()> {
+pub fn remove_history<K: AsRef<[u8]>>(
+    batch: &mut dyn Batch,
+    versions: &[(K, Revision)],
+) -> Result<()> {
     let (mut writer, mut changes) = (Writer::open(batch, true)?, Changes::default());
-    versions.iter().for_each(|(key, revision)| changes.push(&history_key(key.as_ref(), *revision), None));
+    versions
+        .iter()
+        .for_each(|(key, revision)| changes.push(&history_key(key.as_ref(), *revision), None));
     writer.change(Tree::History, &changes)?;
     writer.close()
 }
@@ -75,16 +98,26 @@ pub(super) struct Changes {
 
 impl Changes {
     pub(super) fn push(&mut self, key: &[u8], entry: Option<Entry>) {
-        assert!(self.places.last().is_none_or(|&[start, end, _]| self.bytes[start..end] < *key), "changes ascend");
+        assert!(
+            self.places
+                .last()
+                .is_none_or(|&[start, end, _]| self.bytes[start..end] < *key),
+            "changes ascend"
+        );
         let start = self.bytes.len();
         self.bytes.extend_from_slice(key);
         entry.inspect(|entry| entry.encode(&mut self.bytes));
-        self.places.push([start, start + key.len(), self.bytes.len()]);
+        self.places
+            .push([start, start + key.len(), self.bytes.len()]);
     }
 
     fn list(&self) -> Vec<Change<'_>> {
-        let change =
-            |&[start, middle, end]: &[usize; 3]| (&self.bytes[start..middle], (middle < end).then(|| &self.bytes[middle..end]));
+        let change = |&[start, middle, end]: &[usize; 3]| {
+            (
+                &self.bytes[start..middle],
+                (middle < end).then(|| &self.bytes[middle..end]),
+            )
+        };
         self.places.iter().map(change).collect()
     }
 }
@@ -108,11 +141,29 @@ pub(super) struct Writer<'a> {
 impl<'a> Writer<'a> {
     /// Reads the header. If there is none, it creates an empty index, which `is_complete` or not.
     pub(super) fn open(batch: &'a mut dyn Batch, is_complete: bool) -> Result<Self> {
-        let stored = batch.get(Table::Node, &HEADER_ID.to_be_bytes())?.map(Header::decode).transpose()?;
-        let empty = Header { next_id: Tree::History as u64 + 1, newest: Revision::default(), is_complete };
-        let mut writer = Self { batch, header: stored.unwrap_or(empty), replaced: Vec::new() };
-        for tree in [Tree::Current, Tree::History].into_iter().filter(|_| stored.is_none()) {
-            if writer.batch.get(Table::Node, &(tree as u64).to_be_bytes())?.is_some() {
+        let stored = batch
+            .get(Table::Node, &HEADER_ID.to_be_bytes())?
+            .map(Header::decode)
+            .transpose()?;
+        let empty = Header {
+            next_id: Tree::History as u64 + 1,
+            newest: Revision::default(),
+            is_complete,
+        };
+        let mut writer = Self {
+            batch,
+            header: stored.unwrap_or(empty),
+            replaced: Vec::new(),
+        };
+        for tree in [Tree::Current, Tree::History]
+            .into_iter()
+            .filter(|_| stored.is_none())
+        {
+            if writer
+                .batch
+                .get(Table::Node, &(tree as u64).to_be_bytes())?
+                .is_some()
+            {
                 return Err(damaged(HEADER_ID));
             }
             writer.write(tree as u64, &Builder::new(tree, 0).bytes)?;
@@ -136,7 +187,11 @@ impl<'a> Writer<'a> {
         loop {
             let reader = Reader::new(&root).ok_or_else(|| damaged(id))?;
             let level = reader.level;
-            let children = if level == 0 { Vec::new() } else { children_of(reader).ok_or_else(|| damaged(id))? };
+            let children = if level == 0 {
+                Vec::new()
+            } else {
+                children_of(reader).ok_or_else(|| damaged(id))?
+            };
             root = match &children[..] {
                 [] if level > 0 => Builder::new(tree, 0).bytes,
                 [only] => self.take(only.id)?,
@@ -148,11 +203,20 @@ impl<'a> Writer<'a> {
         Ok(std::mem::take(&mut self.replaced))
     }
 
-    /// Returns a node after these changes, which may have any size, and its summary. Its children are written.
-    fn changed(&mut self, id: u64, node: &[u8], summary: Option<Summary>, changes: &[Change<'_>]) -> Result<(Vec<u8>, Summary)> {
+    /// Returns a node after these changes, which may have any size, and its summary. Its children
+    /// are written.
+    fn changed(
+        &mut self,
+        id: u64,
+        node: &[u8],
+        summary: Option<Summary>,
+        changes: &[Change<'_>],
+    ) -> Result<(Vec<u8>, Summary)> {
         let reader = Reader::new(node).ok_or_else(|| damaged(id))?;
         if reader.level == 0 {
-            return self.changed_leaf(reader, summary, changes).ok_or_else(|| damaged(id));
+            return self
+                .changed_leaf(reader, summary, changes)
+                .ok_or_else(|| damaged(id));
         }
         let (tree, level) = (reader.tree, reader.level);
         let mut old = children_of(reader).ok_or_else(|| damaged(id))?;
@@ -162,10 +226,16 @@ impl<'a> Writer<'a> {
         {
             first.key = key.to_vec();
         }
-        let (mut old, mut changes, mut new) = (old.into_iter().peekable(), changes, Vec::<Child>::new());
+        let (mut old, mut changes, mut new) =
+            (old.into_iter().peekable(), changes, Vec::<Child>::new());
         let mut next_child = || {
             let child = old.next()?;
-            let own = old.peek().map_or(changes.len(), |next| changes.iter().take_while(|(key, _)| **key < *next.key).count());
+            let own = old.peek().map_or(changes.len(), |next| {
+                changes
+                    .iter()
+                    .take_while(|(key, _)| **key < *next.key)
+                    .count()
+            });
             Some((child, changes.split_off(..own)?))
         };
         while let Some((child, changes)) = next_child() {
@@ -182,15 +252,29 @@ impl<'a> Writer<'a> {
                 new.push(Child { summary, ..child });
             } else {
                 self.delete(child.id)?;
-                let neighbours = if tree == Tree::History && !fits(&node) { GROWING_HISTORY_NEIGHBOURS } else { NEIGHBOURS };
+                let neighbours = if tree == Tree::History && !fits(&node) {
+                    GROWING_HISTORY_NEIGHBOURS
+                } else {
+                    NEIGHBOURS
+                };
                 let left = new.split_off(new.len().saturating_sub(neighbours));
-                let mut nodes = left.iter().map(|left| self.take(left.id)).collect::<Result<Vec<_>>>()?;
+                let mut nodes = left
+                    .iter()
+                    .map(|left| self.take(left.id))
+                    .collect::<Result<Vec<_>>>()?;
                 nodes.push(node);
                 for (right, changes) in std::iter::from_fn(&mut next_child).take(neighbours) {
                     let before = self.take(right.id)?;
-                    nodes.push(self.changed(right.id, &before, Some(right.summary), changes)?.0);
+                    nodes.push(
+                        self.changed(right.id, &before, Some(right.summary), changes)?
+                            .0,
+                    );
                 }
-                new.extend(self.pack(child.id, left.into_iter().next().map_or(child.key, |first| first.key), &nodes)?);
+                new.extend(self.pack(
+                    child.id,
+                    left.into_iter().next().map_or(child.key, |first| first.key),
+                    &nodes,
+                )?);
             }
         }
         Ok(branch(tree, level, &new))
@@ -208,21 +292,36 @@ impl<'a> Writer<'a> {
             self.replaced[first + at] = Entry::decode(old);
             // A sweep relies on the exact bounds of the history. So its summary is computed again.
             let kept = summary.filter(|_| tree == Tree::Current);
-            summary = kept.and_then(|kept| kept.without(&summarize_entry(tree, changes[at].0, old)?));
+            summary =
+                kept.and_then(|kept| kept.without(&summarize_entry(tree, changes[at].0, old)?));
         })?;
-        let Some(mut summary) = summary else { return Reader::new(&leaf)?.summarize().map(|summary| (leaf, summary)) };
-        for (key, value) in changes.iter().filter_map(|(key, value)| Some((key, (*value)?))) {
+        let Some(mut summary) = summary else {
+            return Reader::new(&leaf)?
+                .summarize()
+                .map(|summary| (leaf, summary));
+        };
+        for (key, value) in changes
+            .iter()
+            .filter_map(|(key, value)| Some((key, (*value)?)))
+        {
             summary.add(&summarize_entry(tree, key, value)?);
         }
         Some((leaf, summary))
     }
 
-    /// Writes the pairs of adjacent nodes as new nodes of about equal size. The first node gets `key`.
+    /// Writes the pairs of adjacent nodes as new nodes of about equal size. The first node gets
+    /// `key`.
     fn pack(&mut self, id: u64, key: Vec<u8>, nodes: &[Vec<u8>]) -> Result<Vec<Child>> {
         let mut children = Vec::new();
         for (key, node) in split(key, nodes).ok_or_else(|| damaged(id))? {
-            let summary = Reader::new(&node).and_then(Reader::summarize).ok_or_else(|| damaged(id))?;
-            children.push(Child { key, id: self.header.next_id, summary });
+            let summary = Reader::new(&node)
+                .and_then(Reader::summarize)
+                .ok_or_else(|| damaged(id))?;
+            children.push(Child {
+                key,
+                id: self.header.next_id,
+                summary,
+            });
             self.write(self.header.next_id, &node)?;
             self.header.next_id += 1;
         }
@@ -230,7 +329,10 @@ impl<'a> Writer<'a> {
     }
 
     fn read(&mut self, id: u64) -> Result<Vec<u8>> {
-        self.batch.get(Table::Node, &id.to_be_bytes())?.map(<[u8]>::to_vec).ok_or_else(|| damaged(id))
+        self.batch
+            .get(Table::Node, &id.to_be_bytes())?
+            .map(<[u8]>::to_vec)
+            .ok_or_else(|| damaged(id))
     }
 
     fn take(&mut self, id: u64) -> Result<Vec<u8>> {
@@ -254,12 +356,17 @@ fn fits(node: &[u8]) -> bool {
     node.len() <= NODE_BYTES + first_key(node).len().saturating_sub(NODE_BYTES / 2)
 }
 
-/// Distributes the pairs of adjacent nodes evenly. Returns the new nodes with their keys for the parent.
+/// Distributes the pairs of adjacent nodes evenly. Returns the new nodes with their keys for the
+/// parent.
 fn split(mut key: Vec<u8>, nodes: &[Vec<u8>]) -> Option<Vec<(Vec<u8>, Vec<u8>)>> {
     let Reader { tree, level, .. } = Reader::new(nodes.first()?)?;
     let without_first_key = |node: &Vec<u8>| node.len() - first_key(node).len();
     let total: usize = nodes.iter().map(without_first_key).sum();
-    let first_key_bytes = nodes.iter().map(|node| first_key(node).len()).max()?.min(NODE_BYTES / 2);
+    let first_key_bytes = nodes
+        .iter()
+        .map(|node| first_key(node).len())
+        .max()?
+        .min(NODE_BYTES / 2);
     let share = total.div_ceil(total.div_ceil(PACKED_BYTES - first_key_bytes));
     let (mut done, mut new, mut pairs) = (Vec::new(), Builder::new(tree, level), 0);
     for node in nodes {
@@ -268,11 +375,21 @@ fn split(mut key: Vec<u8>, nodes: &[Vec<u8>]) -> Option<Vec<(Vec<u8>, Vec<u8>)>>
             let (length, shared) = (new.bytes.len(), common_prefix(&new.last_key, &old.key));
             let has_its_share = without_first_key(&new.bytes) >= share;
             new.push(&old.key, value);
-            if pairs >= if level == 0 { 1 } else { CHILDREN_MIN } && (has_its_share || !fits(&new.bytes)) {
+            if pairs >= if level == 0 { 1 } else { CHILDREN_MIN }
+                && (has_its_share || !fits(&new.bytes))
+            {
                 new.bytes.truncate(length);
                 // One byte after the common prefix is enough to tell two leaves apart.
-                let next_key = old.key[..if level == 0 { shared + 1 } else { old.key.len() }].to_vec();
-                done.push((std::mem::replace(&mut key, next_key), std::mem::replace(&mut new, Builder::new(tree, level)).bytes));
+                let next_key = old.key[..if level == 0 {
+                    shared + 1
+                } else {
+                    old.key.len()
+                }]
+                    .to_vec();
+                done.push((
+                    std::mem::replace(&mut key, next_key),
+                    std::mem::replace(&mut new, Builder::new(tree, level)).bytes,
+                ));
                 new.push(&old.key, value);
                 pairs = 0;
             }
@@ -288,7 +405,11 @@ fn children_of(mut branch: Reader<'_>) -> Option<Vec<Child>> {
     let mut children = Vec::new();
     while let Some(value) = branch.value {
         let (id, summary) = Summary::decode_child(value)?;
-        children.push(Child { key: branch.key.clone(), id, summary });
+        children.push(Child {
+            key: branch.key.clone(),
+            id,
+            summary,
+        });
         branch.advance()?;
     }
     Some(children)

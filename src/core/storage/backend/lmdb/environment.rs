@@ -34,9 +34,16 @@ pub(super) struct Environment {
 impl Environment {
     /// Runs a write transaction and commits it.
     pub(super) fn write<T>(&self, fill: impl FnOnce(&mut RwTxn<'_>) -> Result<T>) -> Result<T> {
-        let mut txn = self.env.write_txn().map_err(fault(&self.file.place, "write"))?;
+        let mut txn = self
+            .env
+            .write_txn()
+            .map_err(fault(&self.file.place, "write"))?;
         let result = fill(&mut txn)
-            .and_then(|result| txn.commit().map(|()| result).map_err(fault(&self.file.place, "commit")))
+            .and_then(|result| {
+                txn.commit()
+                    .map(|()| result)
+                    .map_err(fault(&self.file.place, "commit"))
+            })
             .map_err(|error| self.explain_write_error(error))?;
         if let Some(writeback) = &self.writeback {
             writeback.lock().start(&self.file.handle.0);
@@ -49,8 +56,16 @@ impl Environment {
     /// "input/output error".
     fn explain_write_error(&self, error: BackendError) -> BackendError {
         let disk = rustix::fs::fstatvfs(&self.file.handle.0);
-        let full = disk.is_ok_and(|disk| disk.f_bavail.saturating_mul(disk.f_frsize) < DISK_FULL_BYTES);
-        if full { BackendError::DiskFull { path: self.file.place.clone(), reason: error.to_string() } } else { error }
+        let full =
+            disk.is_ok_and(|disk| disk.f_bavail.saturating_mul(disk.f_frsize) < DISK_FULL_BYTES);
+        if full {
+            BackendError::DiskFull {
+                path: self.file.place.clone(),
+                reason: error.to_string(),
+            }
+        } else {
+            error
+        }
     }
 }
 
@@ -78,7 +93,8 @@ pub(super) struct Commit {
 }
 
 impl Commit {
-    /// Returns the cache, unless `txn` reads other data: it may have begun just after the next commit.
+    /// Returns the cache, unless `txn` reads other data: it may have begun just after the next
+    /// commit.
     pub(super) fn node_cache(&self, txn: &ReadTxn) -> Option<&NodeCache> {
         let (id, nodes) = self.nodes.get_or_init(|| (txn.id(), NodeCache::default()));
         (*id == txn.id()).then_some(nodes)
@@ -90,8 +106,8 @@ pub(super) struct Readers {
     pub newest: ArcSwap<Commit>,
     /// Earlier commits that are still being read, oldest first.
     older: Mutex<Vec<Arc<Commit>>>,
-    /// Transactions of the newest commit that wait to be used again. To begin a new one, a thread would
-    /// have to take LMDB's lock, and find the roots of the trees again.
+    /// Transactions of the newest commit that wait to be used again. To begin a new one, a thread
+    /// would have to take LMDB's lock, and find the roots of the trees again.
     idle: [CachePadded<Mutex<Option<IdleTxn>>>; IDLE_SLOTS],
 }
 
@@ -106,7 +122,10 @@ pub(super) type ReadTxn = RoTxn<'static, WithoutTls>;
 impl Readers {
     pub(super) fn new(env: &Env<WithoutTls>) -> Self {
         Self {
-            newest: ArcSwap::from_pointee(Commit { allocated: allocated(env), ..Commit::default() }),
+            newest: ArcSwap::from_pointee(Commit {
+                allocated: allocated(env),
+                ..Commit::default()
+            }),
             older: Mutex::default(),
             idle: std::array::from_fn(|_| Default::default()),
         }
@@ -114,7 +133,10 @@ impl Readers {
 
     fn committed(&self, allocated: u64) {
         let mut older = self.older.lock();
-        older.push(self.newest.swap(Arc::new(Commit { allocated, ..Commit::default() })));
+        older.push(self.newest.swap(Arc::new(Commit {
+            allocated,
+            ..Commit::default()
+        })));
         older.retain(|commit| Arc::strong_count(commit) > 1);
         self.idle.iter().for_each(|slot| *slot.lock() = None);
     }
@@ -125,7 +147,8 @@ impl Readers {
         (of.as_ptr() == Arc::as_ptr(commit)).then_some(txn)
     }
 
-    /// Keeps a transaction for the next read, unless there is a later commit, whose pages it would block.
+    /// Keeps a transaction for the next read, unless there is a later commit, whose pages it would
+    /// block.
     pub(super) fn keep_idle(&self, commit: &Arc<Commit>, txn: ReadTxn) {
         // A commit empties the slots after it has replaced `newest`, so the check needs the lock.
         let mut slot = self.idle[slot_of_thread()].lock();
@@ -142,7 +165,11 @@ impl Readers {
     /// Returns the file size at the oldest commit that is still being read. `None` if only the
     /// newest one is.
     pub(super) fn oldest(&self) -> Option<u64> {
-        self.older.lock().iter().find(|commit| Arc::strong_count(commit) > 1).map(|commit| commit.allocated)
+        self.older
+            .lock()
+            .iter()
+            .find(|commit| Arc::strong_count(commit) > 1)
+            .map(|commit| commit.allocated)
     }
 }
 
@@ -158,12 +185,22 @@ pub(super) fn allocated(env: &Env<WithoutTls>) -> u64 {
 }
 
 pub(super) fn fault(place: &str, operation: &'static str) -> impl Fn(heed::Error) -> BackendError {
-    move |source| BackendError::Lmdb { operation, path: place.to_owned(), source }
+    move |source| BackendError::Lmdb {
+        operation,
+        path: place.to_owned(),
+        source,
+    }
 }
 
 pub(super) fn page_error(error: pages::PageError, place: &str) -> BackendError {
     match error {
-        pages::PageError::Damage(detail) => BackendError::DamagedFile { path: place.to_owned(), detail },
-        pages::PageError::Io(source) => BackendError::Io { path: place.to_owned(), source },
+        pages::PageError::Damage(detail) => BackendError::DamagedFile {
+            path: place.to_owned(),
+            detail,
+        },
+        pages::PageError::Io(source) => BackendError::Io {
+            path: place.to_owned(),
+            source,
+        },
     }
 }

@@ -7,7 +7,8 @@ use std::{
 
 use super::super::{Batch, Durable, DurableRead, Result, Sizes, Table, pages};
 
-/// A store that keeps nothing, and adds up the space of the rows that it is given. It cannot be read.
+/// A store that keeps nothing, and adds up the space of the rows that it is given. It cannot be
+/// read.
 #[derive(Default)]
 pub struct SizeEstimate(AtomicU64);
 
@@ -20,10 +21,18 @@ impl SizeEstimate {
     /// Adds a row, in pages that are filled to this percentage.
     fn add(&self, key: &[u8], value: &[u8], fill_percent: usize) {
         // The stored value ends with a checksum.
-        let (value_bytes, page_bytes) = (value.len() + size_of::<u32>(), rustix::param::page_size());
+        let (value_bytes, page_bytes) =
+            (value.len() + size_of::<u32>(), rustix::param::page_size());
         let in_leaf = pages::bytes_in_leaf(key.len(), value_bytes, page_bytes);
-        let in_own_pages = if in_leaf < value_bytes { (pages::PAGE_HEAD + value_bytes).next_multiple_of(page_bytes) } else { 0 };
-        self.0.fetch_add((in_leaf * 100 / fill_percent + in_own_pages) as u64, Ordering::Relaxed);
+        let in_own_pages = if in_leaf < value_bytes {
+            (pages::PAGE_HEAD + value_bytes).next_multiple_of(page_bytes)
+        } else {
+            0
+        };
+        self.0.fetch_add(
+            (in_leaf * 100 / fill_percent + in_own_pages) as u64,
+            Ordering::Relaxed,
+        );
     }
 }
 
@@ -33,14 +42,24 @@ impl Durable for SizeEstimate {
     }
 
     fn commit(&self, fill: &mut dyn FnMut(&mut dyn Batch) -> Result<()>) -> Result<()> {
-        let mut batch = EstimateBatch { estimate: self, nodes: HashMap::new() };
+        let mut batch = EstimateBatch {
+            estimate: self,
+            nodes: HashMap::new(),
+        };
         fill(&mut batch)?;
-        batch.nodes.iter().for_each(|(id, node)| self.add(id, node, 50));
+        batch
+            .nodes
+            .iter()
+            .for_each(|(id, node)| self.add(id, node, 50));
         Ok(())
     }
 
     fn sizes(&self) -> Result<Sizes> {
-        Ok(Sizes { allocated: self.bytes(), in_use: self.bytes(), charged: self.bytes() })
+        Ok(Sizes {
+            allocated: self.bytes(),
+            in_use: self.bytes(),
+            charged: self.bytes(),
+        })
     }
 }
 
@@ -84,7 +103,10 @@ mod tests {
     fn estimate_is_between_the_real_size_and_twice_that() {
         for value_bytes in [10, 700, 1400, 2100, 9000] {
             let dir = tempfile::tempdir().unwrap();
-            let (lmdb, estimate) = (Lmdb::open_unsynced(&dir.path().join("state")).unwrap(), SizeEstimate::default());
+            let (lmdb, estimate) = (
+                Lmdb::open_unsynced(&dir.path().join("state")).unwrap(),
+                SizeEstimate::default(),
+            );
             let mut fill = |batch: &mut dyn Batch| {
                 (0..3000_u32).map(u32::to_be_bytes).try_for_each(|key| {
                     batch.append(Table::Record, &key, &vec![1; value_bytes])?;
@@ -94,7 +116,11 @@ mod tests {
             lmdb.commit(&mut fill).unwrap();
             estimate.commit(&mut fill).unwrap();
             let real = lmdb.sizes().unwrap().allocated;
-            assert!((real..2 * real).contains(&estimate.bytes()), "{value_bytes}: {} for {real}", estimate.bytes());
+            assert!(
+                (real..2 * real).contains(&estimate.bytes()),
+                "{value_bytes}: {} for {real}",
+                estimate.bytes()
+            );
         }
     }
 }

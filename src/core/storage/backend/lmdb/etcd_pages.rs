@@ -1,11 +1,11 @@
 //! The pages that the records would fill in etcd, for the space quota in etcd mode.
 //!
-//! `etcd_size.rs` has a lower limit, which is cheap to keep up to date. etcd may need twice as much, and
-//! in etcd mode the data must fit when etcd takes over again. The exact size depends on the order of the
-//! records, so they are read: all of them at first, and then only the new ones.
+//! `etcd_size.rs` has a lower limit, which is cheap to keep up to date. etcd may need twice as
+//! much, and in etcd mode the data must fit when etcd takes over again. The exact size depends on
+//! the order of the records, so they are read: all of them at first, and then only the new ones.
 //!
-//! After a compaction all records are counted again, in steps. The old count stays in use until the last
-//! step. It is too high meanwhile, so the data still fits.
+//! After a compaction all records are counted again, in steps. The old count stays in use until the
+//! last step. It is too high meanwhile, so the data still fits.
 
 use super::super::{DurableRead, Result, Table, table::meta, unpacked_len};
 use crate::bbolt::BucketSize;
@@ -31,14 +31,21 @@ impl EtcdPages {
         Ok(current.size.bytes())
     }
 
-    /// Continues a new count, if a compaction has ended since the last one began. Returns whether it did.
+    /// Continues a new count, if a compaction has ended since the last one began. Returns whether
+    /// it did.
     pub(super) fn recount_step(&mut self, disk: &dyn DurableRead) -> Result<bool> {
-        let Some(current) = &self.current else { return Ok(false) };
+        let Some(current) = &self.current else {
+            return Ok(false);
+        };
         let swept = meta::revision(disk, meta::SWEPT_REVISION)?;
         if current.swept == swept {
             return Ok(false);
         }
-        if self.next.get_or_insert_with(|| Count::new(swept)).advance(disk, STEP_BYTES)? {
+        if self
+            .next
+            .get_or_insert_with(|| Count::new(swept))
+            .advance(disk, STEP_BYTES)?
+        {
             self.current = self.next.take();
         }
         Ok(true)
@@ -55,7 +62,11 @@ struct Count {
 
 impl Count {
     fn new(swept: Option<i64>) -> Self {
-        Self { swept, from: Vec::new(), size: BucketSize::default() }
+        Self {
+            swept,
+            from: Vec::new(),
+            size: BucketSize::default(),
+        }
     }
 
     /// Counts about `bytes_max` stored bytes of further records. Returns whether none is left.
@@ -97,7 +108,8 @@ mod tests {
             (0..10_u8).try_for_each(|key| batch.delete(Table::Record, &[key]))
         };
         lmdb.commit(&mut compact).unwrap();
-        lmdb.commit(&mut |batch| batch.append(Table::Record, &[50], &value)).unwrap();
+        lmdb.commit(&mut |batch| batch.append(Table::Record, &[50], &value))
+            .unwrap();
         assert_eq!(megabytes(), 51);
         while lmdb.pack(1 << 20).unwrap() {}
         assert_eq!(megabytes(), 41);

@@ -18,21 +18,29 @@ use super::{
 const KEY: &[u8] = b"records";
 /// The header of an element in a leaf of bbolt. Source: bbolt 1.4, `internal/common/page.go`.
 const ELEMENT_BYTES: u64 = 16;
-/// Pages with elements below this size are never filled above nine tenths. With larger ones they may be.
+/// Pages with elements below this size are never filled above nine tenths. With larger ones they
+/// may be.
 const SMALL_ELEMENT_BYTES: u64 = 400;
-/// The smallest lease in etcd's file: the header, the id as the key, and the id and TTL as the value.
+/// The smallest lease in etcd's file: the header, the id as the key, and the id and TTL as the
+/// value.
 const LEASE_BYTES: u64 = ELEMENT_BYTES + 8 + 4;
 /// A lease with a random id and a checkpoint, in pages that are filled to nine tenths.
 const FULL_LEASE_BYTES: u64 = (ELEMENT_BYTES + 8 + 18) * 10 / 9;
-/// The smallest file that we write for etcd: two meta pages, the root, and a page for each of ten buckets.
+/// The smallest file that we write for etcd: two meta pages, the root, and a page for each of ten
+/// buckets.
 const EMPTY_FILE_BYTES: u64 = 13 * 4096;
 
-/// Estimates the space of a record in etcd's file, rather too low than too high. `stored` may be compressed.
+/// Estimates the space of a record in etcd's file, rather too low than too high. `stored` may be
+/// compressed.
 ///
 /// etcd fills its pages to nine tenths. Source: etcd 3.7, `server/storage/backend/batch_tx.go`.
 pub fn etcd_record_bytes(key: &[u8], stored: &[u8]) -> u64 {
     let bytes = ELEMENT_BYTES + (key.len() + unpacked_len(stored)) as u64;
-    if bytes < SMALL_ELEMENT_BYTES { bytes * 10 / 9 } else { bytes }
+    if bytes < SMALL_ELEMENT_BYTES {
+        bytes * 10 / 9
+    } else {
+        bytes
+    }
 }
 
 /// Like [`etcd_record_bytes`], for a row with its checksum.
@@ -43,12 +51,19 @@ pub(super) fn row_bytes(key: &[u8], row: &[u8]) -> u64 {
 impl OpenFile {
     /// Returns the sum. `None` in a file of an earlier build, and if its row is damaged.
     fn etcd_size(&self, txn: &RoTxn<'_>) -> Result<Option<u64>> {
-        let row = self.etcd_size.map(|tree| tree.get(txn, KEY)).transpose().map_err(fault(&self.place, "read"))?.flatten();
-        Ok(row.and_then(|row| Some(u64::from_le_bytes(*row.first_chunk()?)).filter(|bytes| *row == encode(*bytes))))
+        let row = self
+            .etcd_size
+            .map(|tree| tree.get(txn, KEY))
+            .transpose()
+            .map_err(fault(&self.place, "read"))?
+            .flatten();
+        Ok(row.and_then(|row| {
+            Some(u64::from_le_bytes(*row.first_chunk()?)).filter(|bytes| *row == encode(*bytes))
+        }))
     }
 
-    /// Updates the sum after the records of `txn` have changed by `added` bytes. If the sum is missing,
-    /// this reads all records.
+    /// Updates the sum after the records of `txn` have changed by `added` bytes. If the sum is
+    /// missing, this reads all records.
     pub(super) fn change_etcd_size(&self, txn: &mut RwTxn<'_>, added: i64) -> Result<()> {
         let bytes = match self.etcd_size(txn)? {
             Some(_) if added == 0 => return Ok(()),
@@ -56,7 +71,8 @@ impl OpenFile {
             None => self.count_etcd_size(txn)?,
         };
         let tree = self.etcd_size.expect("a writable file has every tree");
-        tree.put(txn, KEY, &encode(bytes)).map_err(fault(&self.place, "write"))
+        tree.put(txn, KEY, &encode(bytes))
+            .map_err(fault(&self.place, "write"))
     }
 
     fn count_etcd_size(&self, txn: &RoTxn<'_>) -> Result<u64> {
@@ -72,7 +88,9 @@ impl OpenFile {
 
     /// Returns the least size that the data has in etcd.
     pub(super) fn least_size_in_etcd(&self, txn: &RoTxn<'_>) -> Result<Option<u64>> {
-        let Some(records) = self.etcd_size(txn)? else { return Ok(None) };
+        let Some(records) = self.etcd_size(txn)? else {
+            return Ok(None);
+        };
         Ok(Some(records + self.size_besides_records(txn, LEASE_BYTES)?))
     }
 
@@ -84,11 +102,20 @@ impl OpenFile {
     /// Returns `lease_bytes` for each lease, plus our pages of the other tables that etcd stores.
     fn size_besides_records(&self, txn: &RoTxn<'_>, lease_bytes: u64) -> Result<u64> {
         let mut bytes = 0;
-        for (table, tree) in Table::ALL.into_iter().filter_map(|table| Some((table, self.trees[table as usize]?))) {
+        for (table, tree) in Table::ALL
+            .into_iter()
+            .filter_map(|table| Some((table, self.trees[table as usize]?)))
+        {
             let size = tree.stat(txn).map_err(fault(&self.place, "size"))?;
             bytes += match table {
                 // Except for the records, etcd has these in memory, or not at all.
-                Table::Record | Table::Node | Table::Index | Table::Long | Table::Attach | Table::Dictionary | Table::Token => 0,
+                Table::Record
+                | Table::Node
+                | Table::Index
+                | Table::Long
+                | Table::Attach
+                | Table::Dictionary
+                | Table::Token => 0,
                 Table::Lease => size.entries as u64 * lease_bytes,
                 _ => ((size.leaf_pages + size.overflow_pages) * self.page_bytes) as u64,
             };
@@ -110,12 +137,23 @@ mod tests {
     fn sum_follows_all_changes_of_records_and_is_counted_again_if_missing() {
         let dir = tempfile::tempdir().unwrap();
         let lmdb = Lmdb::open_unsynced(&dir.path().join("state")).unwrap();
-        let sum = || lmdb.environment.file.etcd_size(&lmdb.environment.env.read_txn().unwrap()).unwrap();
+        let sum = || {
+            lmdb.environment
+                .file
+                .etcd_size(&lmdb.environment.env.read_txn().unwrap())
+                .unwrap()
+        };
         let keys = || (0..3000_u16).map(u16::to_be_bytes);
-        lmdb.commit(&mut |batch| keys().try_for_each(|key| batch.append(Table::Record, &key, &[10; 72]))).unwrap();
+        lmdb.commit(&mut |batch| {
+            keys().try_for_each(|key| batch.append(Table::Record, &key, &[10; 72]))
+        })
+        .unwrap();
         assert_eq!(sum(), Some(3000 * 100));
         let mut change = |batch: &mut dyn Batch| {
-            keys().step_by(2).chain([[0xff; 2]]).try_for_each(|key| batch.delete(Table::Record, &key))?;
+            keys()
+                .step_by(2)
+                .chain([[0xff; 2]])
+                .try_for_each(|key| batch.delete(Table::Record, &key))?;
             batch.put(Table::Index, b"not counted", b"")?;
             batch.put(Table::Record, &[0, 1], &[10; 4082])
         };
@@ -124,7 +162,14 @@ mod tests {
         assert_eq!(sum(), Some(1499 * 100 + 4100));
 
         let file = &lmdb.environment.file;
-        lmdb.environment.write(|txn| file.etcd_size.unwrap().clear(txn).map_err(fault("", "clear"))).unwrap();
+        lmdb.environment
+            .write(|txn| {
+                file.etcd_size
+                    .unwrap()
+                    .clear(txn)
+                    .map_err(fault("", "clear"))
+            })
+            .unwrap();
         assert_eq!(lmdb.sizes().unwrap().charged, lmdb.sizes().unwrap().in_use);
         lmdb.commit(&mut |_| Ok(())).unwrap();
         assert_eq!(sum(), Some(1499 * 100 + 4100));

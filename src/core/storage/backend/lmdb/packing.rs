@@ -32,7 +32,10 @@ pub(crate) struct Packing {
 
 impl Default for Packing {
     fn default() -> Self {
-        Self { deleted: DELETED_AT_START, measuring: None }
+        Self {
+            deleted: DELETED_AT_START,
+            measuring: None,
+        }
     }
 }
 
@@ -51,13 +54,27 @@ impl Packing {
     pub(crate) fn step(&mut self, environment: &Environment, bytes_max: usize) -> Result<bool> {
         let disk = LmdbRead::begin(environment)?;
         let trees = environment.file.record_trees(disk.txn())?;
-        if trees.front.is_empty(disk.txn()).map_err(fault(&environment.file.place, "read"))? {
-            let size = trees.back.stat(disk.txn()).map_err(fault(&environment.file.place, "read"))?;
+        if trees
+            .front
+            .is_empty(disk.txn())
+            .map_err(fault(&environment.file.place, "read"))?
+        {
+            let size = trees
+                .back
+                .stat(disk.txn())
+                .map_err(fault(&environment.file.place, "read"))?;
             if self.measuring.is_none() && self.deleted > size.entries / DELETED_PART {
-                *self = Self { deleted: 0, measuring: Some(Measurement::default()) };
+                *self = Self {
+                    deleted: 0,
+                    measuring: Some(Measurement::default()),
+                };
             }
-            let Some(measuring) = &mut self.measuring else { return Ok(false) };
-            let Some(saved) = measuring.step(&disk, environment.file.page_bytes, bytes_max)? else { return Ok(true) };
+            let Some(measuring) = &mut self.measuring else {
+                return Ok(false);
+            };
+            let Some(saved) = measuring.step(&disk, environment.file.page_bytes, bytes_max)? else {
+                return Ok(true);
+            };
             self.measuring = None;
             if saved <= (size.leaf_pages + size.overflow_pages) / SAVED_PART {
                 return Ok(true);
@@ -70,7 +87,12 @@ impl Packing {
 impl Measurement {
     /// Measures whole leaves of about `bytes_max` bytes. After the last leaf of the tree, returns
     /// the number of leaves that packing would save.
-    fn step(&mut self, disk: &LmdbRead, page_bytes: usize, bytes_max: usize) -> Result<Option<usize>> {
+    fn step(
+        &mut self,
+        disk: &LmdbRead,
+        page_bytes: usize,
+        bytes_max: usize,
+    ) -> Result<Option<usize>> {
         let (mut bytes, mut leaf) = (0, 0);
         for row in disk.scan(Table::Record, &self.next)? {
             let (key, value) = row?;
@@ -84,7 +106,8 @@ impl Measurement {
             }
             let needed = pages::bytes_in_leaf(key.len(), value.len() + CHECKSUM_BYTES, page_bytes);
             if needed > self.free {
-                (self.packed_leaves, self.free) = (self.packed_leaves + 1, page_bytes - pages::PAGE_HEAD);
+                (self.packed_leaves, self.free) =
+                    (self.packed_leaves + 1, page_bytes - pages::PAGE_HEAD);
             }
             self.free -= needed;
             bytes += key.len() + value.len();
@@ -95,7 +118,12 @@ impl Measurement {
 
 /// Moves about `bytes_max` bytes of records to the front tree. `false` if the disk is too full.
 fn move_records(environment: &Environment, bytes_max: usize) -> Result<bool> {
-    let free = environment.env.path().parent().and_then(DiskSpace::of).map_or(u64::MAX, |disk| disk.free);
+    let free = environment
+        .env
+        .path()
+        .parent()
+        .and_then(DiskSpace::of)
+        .map_or(u64::MAX, |disk| disk.free);
     environment.write(|txn| {
         // Opened inside the write transaction, so that it has the same rows.
         let disk = LmdbRead::begin(environment)?;
@@ -133,8 +161,15 @@ mod tests {
             for store in [&lmdb as &dyn Durable, &model] {
                 let written = store.commit(&mut |batch| {
                     (round * 10..round * 10 + 10).try_for_each(|new| {
-                        batch.append(Table::Record, &key(new), &vec![new as u8; if new % 97 == 0 { 5000 } else { 300 }])?;
-                        batch.delete(Table::Record, &key(u64::from(crc32c::crc32c(&key(new))) % (new + 1)))
+                        batch.append(
+                            Table::Record,
+                            &key(new),
+                            &vec![new as u8; if new % 97 == 0 { 5000 } else { 300 }],
+                        )?;
+                        batch.delete(
+                            Table::Record,
+                            &key(u64::from(crc32c::crc32c(&key(new))) % (new + 1)),
+                        )
                     })
                 });
                 written.unwrap();
@@ -144,13 +179,31 @@ mod tests {
                 drop(lmdb);
                 lmdb = open();
             }
-            let (found, expected) = (LmdbRead::begin(&lmdb.environment).unwrap(), model.read().unwrap());
-            rounds_with_two_trees +=
-                usize::from(!lmdb.environment.file.record_trees(found.txn()).unwrap().front.is_empty(found.txn()).unwrap());
-            assert_eq!(found.last(Table::Record).unwrap(), expected.last(Table::Record).unwrap());
+            let (found, expected) = (
+                LmdbRead::begin(&lmdb.environment).unwrap(),
+                model.read().unwrap(),
+            );
+            rounds_with_two_trees += usize::from(
+                !lmdb
+                    .environment
+                    .file
+                    .record_trees(found.txn())
+                    .unwrap()
+                    .front
+                    .is_empty(found.txn())
+                    .unwrap(),
+            );
+            assert_eq!(
+                found.last(Table::Record).unwrap(),
+                expected.last(Table::Record).unwrap()
+            );
             for from in [0, round * 3, round * 8, u64::MAX].map(key) {
                 let [found, expected] = [&found, &*expected].map(|disk: &dyn DurableRead| {
-                    let rows: Vec<_> = disk.scan(Table::Record, &from).unwrap().map(Result::unwrap).collect();
+                    let rows: Vec<_> = disk
+                        .scan(Table::Record, &from)
+                        .unwrap()
+                        .map(Result::unwrap)
+                        .collect();
                     (disk.get(Table::Record, &from).unwrap(), rows)
                 });
                 assert!(found == expected, "round {round}, from {from:?}");

@@ -24,10 +24,19 @@ pub(crate) struct ReadAhead {
 impl ReadAhead {
     /// Records that the scan reads these bytes of the memory map, and requests the following ones.
     pub(crate) fn visit(&mut self, bytes: &[u8]) {
-        for start in self.next_request(bytes.as_ptr().addr(), bytes.len()).step_by(STEP_BYTES) {
+        for start in self
+            .next_request(bytes.as_ptr().addr(), bytes.len())
+            .step_by(STEP_BYTES)
+        {
             // SAFETY: this advice changes no memory. If it fails, the scan is only slower.
             #[expect(unsafe_code, reason = "other kinds of advice are unsafe")]
-            let _ = unsafe { madvise(ptr::without_provenance_mut(start), STEP_BYTES, Advice::WillNeed) };
+            let _ = unsafe {
+                madvise(
+                    ptr::without_provenance_mut(start),
+                    STEP_BYTES,
+                    Advice::WillNeed,
+                )
+            };
         }
     }
 
@@ -44,7 +53,8 @@ impl ReadAhead {
             self.requested = start..start;
         }
         let start = self.requested.end;
-        self.requested.end = start.max((at + (4 * self.sequential).min(AHEAD_BYTES_MAX)).next_multiple_of(STEP_BYTES));
+        self.requested.end = start
+            .max((at + (4 * self.sequential).min(AHEAD_BYTES_MAX)).next_multiple_of(STEP_BYTES));
         start..self.requested.end
     }
 }
@@ -57,7 +67,9 @@ mod tests {
     fn only_long_sequential_scans_read_ahead() {
         let requested = |pages: usize, distance: usize| -> usize {
             let mut scan = ReadAhead::default();
-            (0..pages).map(|page| scan.next_request(page * distance, 4096).len()).sum()
+            (0..pages)
+                .map(|page| scan.next_request(page * distance, 4096).len())
+                .sum()
         };
         assert_eq!(requested(20, 4096), 0);
         assert_eq!(requested(1024, 1 << 20), 0);

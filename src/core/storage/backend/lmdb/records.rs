@@ -24,7 +24,9 @@ pub(crate) struct RecordTrees {
 impl OpenFile {
     /// Returns the trees of a table, in the order of their keys.
     pub(super) fn trees_of(&self, txn: &RoTxn<'_>, table: Table) -> Result<[Option<Tree>; 2]> {
-        let (Table::Record, Some(one), Some(other)) = (table, self.trees[table as usize], self.second_records) else {
+        let (Table::Record, Some(one), Some(other)) =
+            (table, self.trees[table as usize], self.second_records)
+        else {
             return Ok([None, self.trees[table as usize]]);
         };
         let first = |tree: Tree| tree.first(txn).map_err(fault(&self.place, "read"));
@@ -32,11 +34,17 @@ impl OpenFile {
             (Some(one), Some(other)) => checked_row(table, one)?.0 < checked_row(table, other)?.0,
             (_, other) => other.is_some(),
         };
-        Ok(if is_ordered { [Some(one), Some(other)] } else { [Some(other), Some(one)] })
+        Ok(if is_ordered {
+            [Some(one), Some(other)]
+        } else {
+            [Some(other), Some(one)]
+        })
     }
 
     pub(super) fn record_trees(&self, txn: &RoTxn<'_>) -> Result<RecordTrees> {
-        let [front, back] = self.trees_of(txn, Table::Record)?.map(|tree| tree.expect("a writable file has every tree"));
+        let [front, back] = self
+            .trees_of(txn, Table::Record)?
+            .map(|tree| tree.expect("a writable file has every tree"));
         Ok(RecordTrees { front, back })
     }
 }

@@ -15,7 +15,10 @@ pub(crate) fn checked<'a>(table: Table, key: &[u8], stored: &'a [u8]) -> Result<
     {
         return Ok(value);
     }
-    Err(BackendError::Damaged { table: table.name(), key: key.to_vec() })
+    Err(BackendError::Damaged {
+        table: table.name(),
+        key: key.to_vec(),
+    })
 }
 
 pub(crate) fn checked_row(table: Table, (key, stored): Row<'_>) -> Result<Row<'_>> {

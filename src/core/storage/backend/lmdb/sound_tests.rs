@@ -13,24 +13,46 @@ use crate::memory_store::MemoryStore;
 /// Commits in one file, before it is defragmented.
 const COMMITS_PER_FILE: u64 = 250;
 
-/// Regression test: the member refused to start with "page 5 is not the first of 2 of a large value".
+/// Regression test: the member refused to start with "page 5 is not the first of 2 of a large
+/// value".
 #[test]
 fn large_value_may_have_more_pages_than_it_needs() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("state");
-    let replace =
-        |batch: &mut dyn Batch| [400_000, 100_000].iter().try_for_each(|bytes| batch.put(Table::Meta, b"k", &vec![1; *bytes]));
-    Lmdb::open(&path).unwrap().commit(&mut |batch| replace(batch)).unwrap();
-    assert_eq!(Lmdb::open(&path).unwrap().read().unwrap().get(Table::Meta, b"k").unwrap().unwrap().len(), 100_000);
+    let replace = |batch: &mut dyn Batch| {
+        [400_000, 100_000]
+            .iter()
+            .try_for_each(|bytes| batch.put(Table::Meta, b"k", &vec![1; *bytes]))
+    };
+    Lmdb::open(&path)
+        .unwrap()
+        .commit(&mut |batch| replace(batch))
+        .unwrap();
+    assert_eq!(
+        Lmdb::open(&path)
+            .unwrap()
+            .read()
+            .unwrap()
+            .get(Table::Meta, b"k")
+            .unwrap()
+            .unwrap()
+            .len(),
+        100_000
+    );
 }
 
 /// `QUORATE_TEST_COMMITS` sets the number of commits.
 #[test]
 fn random_work_causes_no_false_alarm() {
-    let commits: u64 = env::var("QUORATE_TEST_COMMITS").map_or(2000, |commits| commits.parse().unwrap());
+    let commits: u64 =
+        env::var("QUORATE_TEST_COMMITS").map_or(2000, |commits| commits.parse().unwrap());
     for seed in 0..commits.div_ceil(4 * COMMITS_PER_FILE) {
         let dir = tempfile::tempdir().unwrap();
-        let mut work = Work { random: StdRng::seed_from_u64(seed), records: Vec::new(), next_record: 0 };
+        let mut work = Work {
+            random: StdRng::seed_from_u64(seed),
+            records: Vec::new(),
+            next_record: 0,
+        };
         let mut lmdb = Arc::new(Lmdb::open_unsynced(&dir.path().join("0")).unwrap());
         for file in 0..4 {
             let (path, mut readers) = (dir.path().join(file.to_string()), Vec::new());
@@ -42,15 +64,21 @@ fn random_work_causes_no_false_alarm() {
                     4..14 => drop(lmdb.pack(30_000).unwrap()),
                     _ => {}
                 }
-                check(&lmdb, &path).unwrap_or_else(|error| panic!("seed {seed}, file {file}, commit {commit}: {error}"));
+                check(&lmdb, &path).unwrap_or_else(|error| {
+                    panic!("seed {seed}, file {file}, commit {commit}: {error}")
+                });
             }
-            let target = Arc::new(Lmdb::open_unsynced(&dir.path().join((file + 1).to_string())).unwrap());
+            let target =
+                Arc::new(Lmdb::open_unsynced(&dir.path().join((file + 1).to_string())).unwrap());
             let mut copy = StoreCopy::new(target.clone());
             while !copy.step(&*lmdb.read().unwrap(), 100_000).unwrap() {}
             drop((readers, std::mem::replace(&mut lmdb, target)));
             Lmdb::open_read_only(&path).unwrap();
             let losses = salvage_rows(&path, &MemoryStore::default()).unwrap();
-            assert!(losses.incomplete.is_empty() && !losses.may_lack_last_commit, "seed {seed}, file {file}: {losses:?}");
+            assert!(
+                losses.incomplete.is_empty() && !losses.may_lack_last_commit,
+                "seed {seed}, file {file}: {losses:?}"
+            );
         }
     }
 }
@@ -63,11 +91,19 @@ fn check(lmdb: &Lmdb, path: &Path) -> Result<()> {
     for table in Table::ALL {
         // A whole scan ends with an error if the number of rows is wrong.
         let rows = disk.scan(table, &[])?.collect::<Result<Vec<_>>>()?;
-        assert!(rows.is_sorted_by(|before, after| before.0 < after.0) && disk.last(table)? == rows.last().copied());
+        assert!(
+            rows.is_sorted_by(|before, after| before.0 < after.0)
+                && disk.last(table)? == rows.last().copied()
+        );
         for &(key, value) in rows.iter().step_by(20) {
-            assert!(disk.scan(table, key)?.next().transpose()? == Some((key, value)) && disk.get(table, key)? == Some(value));
+            assert!(
+                disk.scan(table, key)?.next().transpose()? == Some((key, value))
+                    && disk.get(table, key)? == Some(value)
+            );
             // This search ends between two rows.
-            disk.scan(table, &[key, &[0]].concat())?.next().transpose()?;
+            disk.scan(table, &[key, &[0]].concat())?
+                .next()
+                .transpose()?;
         }
     }
     Ok(())
@@ -101,13 +137,18 @@ impl Work {
                     self.records.push(self.next_record);
                     batch.append(Table::Record, &self.next_record.to_be_bytes(), &value)?;
                 }
-                1 => [&value[..], &value[..value.len() / 2]].iter().try_for_each(|value| batch.put(Table::Index, &key, value))?,
+                1 => [&value[..], &value[..value.len() / 2]]
+                    .iter()
+                    .try_for_each(|value| batch.put(Table::Index, &key, value))?,
                 _ => batch.delete(Table::Index, &key)?,
             }
         }
         if random.random_ratio(1, 40) {
             let kept_part: f64 = random.random();
-            for record in self.records.extract_if(.., |_| !random.random_bool(kept_part)) {
+            for record in self
+                .records
+                .extract_if(.., |_| !random.random_bool(kept_part))
+            {
                 batch.delete(Table::Record, &record.to_be_bytes())?;
             }
         }

@@ -26,21 +26,42 @@ pub(crate) struct LmdbBatch<'a, 't> {
 impl<'a, 't> LmdbBatch<'a, 't> {
     pub(crate) fn new(txn: &'a mut RwTxn<'t>, file: &'a OpenFile) -> Result<Self> {
         let records = file.record_trees(txn)?;
-        let last = records.front.last(txn).map_err(fault(&file.place, "read"))?;
+        let last = records
+            .front
+            .last(txn)
+            .map_err(fault(&file.place, "read"))?;
         let front_end = last.map_or_else(Vec::new, |(key, _)| key.to_vec());
-        Ok(Self { txn, file, records, front_end, deleted_records: 0, etcd_bytes: 0, row: Vec::new() })
+        Ok(Self {
+            txn,
+            file,
+            records,
+            front_end,
+            deleted_records: 0,
+            etcd_bytes: 0,
+            row: Vec::new(),
+        })
     }
 
-    /// Moves the first record of the back to the front. The batch must not be used for other writes.
+    /// Moves the first record of the back to the front. The batch must not be used for other
+    /// writes.
     pub(crate) fn move_record(&mut self, key: &[u8], value: &[u8]) -> Result<()> {
-        self.write(self.records.front, Table::Record, key, value, PutFlags::APPEND)?;
+        self.write(
+            self.records.front,
+            Table::Record,
+            key,
+            value,
+            PutFlags::APPEND,
+        )?;
         self.delete(Table::Record, key)
     }
 
     /// Takes a record out of `etcd_bytes`, before it is replaced or deleted.
     fn subtract(&mut self, table: Table, key: &[u8]) -> Result<()> {
         if table == Table::Record {
-            let row = self.tree(table, key).get(self.txn, key).map_err(fault(&self.file.place, "read"))?;
+            let row = self
+                .tree(table, key)
+                .get(self.txn, key)
+                .map_err(fault(&self.file.place, "read"))?;
             self.etcd_bytes -= row.map_or(0, |row| row_bytes(key, row).cast_signed());
         }
         Ok(())
@@ -54,21 +75,38 @@ impl<'a, 't> LmdbBatch<'a, 't> {
         }
     }
 
-    fn write(&mut self, tree: Tree, table: Table, key: &[u8], value: &[u8], flags: PutFlags) -> Result<()> {
+    fn write(
+        &mut self,
+        tree: Tree,
+        table: Table,
+        key: &[u8],
+        value: &[u8],
+        flags: PutFlags,
+    ) -> Result<()> {
         if table == Table::Record {
             self.etcd_bytes += etcd_record_bytes(key, value).cast_signed();
         }
         self.row.clear();
         self.row.extend_from_slice(value);
         self.row.extend_from_slice(&checksum(table, key, value));
-        tree.put_with_flags(self.txn, flags, key, &self.row).map_err(fault(&self.file.place, "write"))
+        tree.put_with_flags(self.txn, flags, key, &self.row)
+            .map_err(fault(&self.file.place, "write"))
     }
 }
 
 impl Batch for LmdbBatch<'_, '_> {
     fn get(&mut self, table: Table, key: &[u8]) -> Result<Option<&[u8]>> {
-        let stored = self.tree(table, key).get(self.txn, key).map_err(fault(&self.file.place, "read"))?;
-        stored.map(|stored| self.file.check_length(stored).and_then(|()| checked(table, key, stored))).transpose()
+        let stored = self
+            .tree(table, key)
+            .get(self.txn, key)
+            .map_err(fault(&self.file.place, "read"))?;
+        stored
+            .map(|stored| {
+                self.file
+                    .check_length(stored)
+                    .and_then(|()| checked(table, key, stored))
+            })
+            .transpose()
     }
 
     fn put(&mut self, table: Table, key: &[u8], value: &[u8]) -> Result<()> {
@@ -83,6 +121,9 @@ impl Batch for LmdbBatch<'_, '_> {
     fn delete(&mut self, table: Table, key: &[u8]) -> Result<()> {
         self.subtract(table, key)?;
         self.deleted_records += usize::from(table == Table::Record);
-        self.tree(table, key).delete(self.txn, key).map(drop).map_err(fault(&self.file.place, "write"))
+        self.tree(table, key)
+            .delete(self.txn, key)
+            .map(drop)
+            .map_err(fault(&self.file.place, "write"))
     }
 }

@@ -1,8 +1,8 @@
 //! Copies the rows with a valid checksum out of a damaged file, without LMDB.
 //!
-//! The checksum of a row shows its table, but not that the row still exists: free pages and the gaps
-//! in leaves keep old rows. So each row has an [`Origin`], and each table is compared with the number
-//! of rows that LMDB has recorded for it.
+//! The checksum of a row shows its table, but not that the row still exists: free pages and the
+//! gaps in leaves keep old rows. So each row has an [`Origin`], and each table is compared with the
+//! number of rows that LMDB has recorded for it.
 
 use std::{
     collections::{BTreeMap, BTreeSet, HashMap, HashSet},
@@ -16,8 +16,8 @@ use super::{
         lmdb::rows::{CHECKSUM_BYTES, checksum},
         table::{BACKEND_KEY_BYTES_MAX, ETCD_SIZE_TREE},
     },
-    BIG_VALUE, BRANCH, LEAF, MetaPage, OVERFLOW, PAGE_HEAD, Page, ROW_HEAD, Tree, Walk, check_leaf, damage, free_pages, newest,
-    number, read_at, short,
+    BIG_VALUE, BRANCH, LEAF, MetaPage, OVERFLOW, PAGE_HEAD, Page, ROW_HEAD, Tree, Walk, check_leaf,
+    damage, free_pages, newest, number, read_at, short,
 };
 
 const LEAVES_PER_COMMIT: usize = 4096;
@@ -55,7 +55,10 @@ enum Origin {
 /// # Errors
 /// If the file cannot be opened, or the store cannot be written. Damage is no error.
 pub fn salvage_rows(path: &Path, store: &dyn Durable) -> Result<RowLosses> {
-    let source = Source::open(path).map_err(|source| BackendError::Io { path: path.display().to_string(), source })?;
+    let source = Source::open(path).map_err(|source| BackendError::Io {
+        path: path.display().to_string(),
+        source,
+    })?;
     let (commit, is_last) = source.best_commit();
     let leaves = source.leaves(&commit);
     let mut counts = [Counts::default(); 3];
@@ -63,12 +66,19 @@ pub fn salvage_rows(path: &Path, store: &dyn Durable) -> Result<RowLosses> {
         counts[origin as usize][table as usize] += 1;
         Ok(())
     })?;
-    let mut losses = RowLosses { may_lack_last_commit: !is_last, ..RowLosses::default() };
+    let mut losses = RowLosses {
+        may_lack_last_commit: !is_last,
+        ..RowLosses::default()
+    };
     // For each table, the last origin whose rows certainly exist.
     let mut certain = [Origin::Linked; Table::ALL.len()];
     for table in Table::ALL {
         let at = table as usize;
-        let (mut found, unlinked, recorded) = (counts[0][at], counts[1][at], commit.recorded.map(|recorded| recorded[at]));
+        let (mut found, unlinked, recorded) = (
+            counts[0][at],
+            counts[1][at],
+            commit.recorded.map(|recorded| recorded[at]),
+        );
         // Too many rows show that the list of free pages is incomplete.
         if recorded.is_none_or(|recorded| found + unlinked <= recorded) {
             (found, certain[at]) = (found + unlinked, Origin::Unlinked);
@@ -83,12 +93,17 @@ pub fn salvage_rows(path: &Path, store: &dyn Durable) -> Result<RowLosses> {
             store.commit(&mut |batch| {
                 source.rows(&commit, leaves, &mut |origin, table, key, value| {
                     let is_certain = origin <= certain[table as usize];
-                    let is_kept = is_certain || KEPT_IN_DOUBT.contains(&table) && losses.incomplete.contains_key(&table);
+                    let is_kept = is_certain
+                        || KEPT_IN_DOUBT.contains(&table) && losses.incomplete.contains_key(&table);
                     if !is_kept || is_certain != wants_certain {
                         return Ok(());
                     }
                     if table == Table::Record {
-                        _ = if is_certain { losses.doubtful.remove(key) } else { losses.doubtful.insert(key.to_vec()) };
+                        _ = if is_certain {
+                            losses.doubtful.remove(key)
+                        } else {
+                            losses.doubtful.insert(key.to_vec())
+                        };
                     }
                     batch.put(table, key, value)
                 })
@@ -120,8 +135,13 @@ struct Source {
 impl Source {
     fn open(path: &Path) -> std::io::Result<Self> {
         let file = File::open(path)?;
-        let mut source = Self { length: file.metadata()?.len(), file, page_bytes: rustix::param::page_size() };
-        source.page_bytes = MetaPage::read(&source.page(0), 0).map_or(source.page_bytes, |meta| meta.page_bytes);
+        let mut source = Self {
+            length: file.metadata()?.len(),
+            file,
+            page_bytes: rustix::param::page_size(),
+        };
+        source.page_bytes =
+            MetaPage::read(&source.page(0), 0).map_or(source.page_bytes, |meta| meta.page_bytes);
         Ok(source)
     }
 
@@ -131,7 +151,8 @@ impl Source {
 
     fn page(&self, page: u64) -> Vec<u8> {
         let mut bytes = vec![0; self.page_bytes];
-        // What the disk cannot read stays zero. It is damage like any other, and the counts show it.
+        // What the disk cannot read stays zero. It is damage like any other, and the counts show
+        // it.
         _ = read_at(&self.file, &mut bytes, page * self.page_bytes as u64);
         bytes
     }
@@ -139,14 +160,20 @@ impl Source {
     /// Returns the newest commit whose tables are known, and whether it certainly is the last one.
     /// LMDB leaves the pages of the commit before the last one unchanged.
     fn best_commit(&self) -> (Commit, bool) {
-        let mut metas: Vec<_> = (0..2).filter_map(|page| MetaPage::read(&self.page(page), page).ok()).collect();
+        let mut metas: Vec<_> = (0..2)
+            .filter_map(|page| MetaPage::read(&self.page(page), page).ok())
+            .collect();
         let is_ordered = metas.first_chunk().is_some_and(|both| newest(both).is_ok());
         metas.sort_by_key(|meta| meta.transaction);
         let mut commits = metas.iter().rev().map(|meta| self.commit(meta)).peekable();
         match commits.next_if(|_| is_ordered) {
             Some(last) if last.recorded.is_some() => (last, true),
             // A commit without rows in `Meta` is an early step of a copy.
-            last => match commits.find(|commit| commit.recorded.is_some_and(|rows| rows[Table::Meta as usize] > 0)) {
+            last => match commits.find(|commit| {
+                commit
+                    .recorded
+                    .is_some_and(|rows| rows[Table::Meta as usize] > 0)
+            }) {
                 Some(commit) => (commit, false),
                 None => (last.unwrap_or_default(), is_ordered),
             },
@@ -155,7 +182,13 @@ impl Source {
 
     fn walk(&self) -> Walk<'_> {
         let pages = self.pages() as usize;
-        Walk { file: &self.file, page_bytes: self.page_bytes, pages: 1 << 40, used: vec![false; pages], leaves: true }
+        Walk {
+            file: &self.file,
+            page_bytes: self.page_bytes,
+            pages: 1 << 40,
+            used: vec![false; pages],
+            leaves: true,
+        }
     }
 
     fn free(&self, meta: &MetaPage) -> Option<Vec<bool>> {
@@ -166,24 +199,48 @@ impl Source {
             let from = free.len();
             free_pages(row, &mut free)?;
             let list = &free[from..];
-            let is_sound = list.is_empty() || row.value.len() == 8 * (list.len() + 1) && list.is_sorted_by(|a, b| a > b);
-            if is_sound { Ok(()) } else { damage("a list is invalid".into()) }
+            let is_sound = list.is_empty()
+                || row.value.len() == 8 * (list.len() + 1) && list.is_sorted_by(|a, b| a > b);
+            if is_sound {
+                Ok(())
+            } else {
+                damage("a list is invalid".into())
+            }
         });
-        listed.and_then(|()| free.into_iter().try_for_each(|page| walk.take(page))).ok()?;
-        walk.used.iter_mut().skip(walk.pages).for_each(|is_free| *is_free = true);
+        listed
+            .and_then(|()| free.into_iter().try_for_each(|page| walk.take(page)))
+            .ok()?;
+        walk.used
+            .iter_mut()
+            .skip(walk.pages)
+            .for_each(|is_free| *is_free = true);
         Some(walk.used)
     }
 
     fn commit(&self, meta: &MetaPage) -> Commit {
         let free = self.free(meta);
-        let is_free = |page: u64| free.as_ref().is_some_and(|free| free.get(page as usize) == Some(&true));
+        let is_free = |page: u64| {
+            free.as_ref()
+                .is_some_and(|free| free.get(page as usize) == Some(&true))
+        };
         // If a link leads to a free page, the link or the list is wrong. Neither is trusted then.
         let mut has_conflict = is_free(meta.trees.root);
-        // A tree has rows exactly if it has a root. An empty one has the highest number as its root.
-        let is_possible = |(_, tree): &(String, Tree)| tree.root >= 2 && (tree.root == u64::MAX) == (tree.rows == 0);
-        let trees = self.walk().tables(&meta.trees).ok().filter(|trees| !has_conflict && trees.iter().all(is_possible));
+        // A tree has rows exactly if it has a root. An empty one has the highest number as its
+        // root.
+        let is_possible = |(_, tree): &(String, Tree)| {
+            tree.root >= 2 && (tree.root == u64::MAX) == (tree.rows == 0)
+        };
+        let trees = self
+            .walk()
+            .tables(&meta.trees)
+            .ok()
+            .filter(|trees| !has_conflict && trees.iter().all(is_possible));
         let (mut recorded, mut linked, mut open) = (Counts::default(), HashMap::new(), Vec::new());
-        for (name, tree) in trees.iter().flatten().filter(|(name, _)| name != ETCD_SIZE_TREE) {
+        for (name, tree) in trees
+            .iter()
+            .flatten()
+            .filter(|(name, _)| name != ETCD_SIZE_TREE)
+        {
             // The only other tree is the second one of the records.
             let table = Table::from_name(name).unwrap_or(Table::Record);
             recorded[table as usize] = recorded[table as usize].saturating_add(tree.rows);
@@ -194,16 +251,30 @@ impl Source {
             if page < self.pages() && !is_free(page) && linked.insert(page, table).is_none() {
                 let bytes = self.page(page);
                 let child = |at: usize| (number(&bytes[at..at + 6]), table);
-                open.extend(Page::read(&bytes, page, BRANCH).iter().flat_map(nodes).map(child));
+                open.extend(
+                    Page::read(&bytes, page, BRANCH)
+                        .iter()
+                        .flat_map(nodes)
+                        .map(child),
+                );
             }
         }
-        Commit { recorded: trees.map(|_| recorded), linked, free: free.filter(|_| !has_conflict) }
+        Commit {
+            recorded: trees.map(|_| recorded),
+            linked,
+            free: free.filter(|_| !has_conflict),
+        }
     }
 
     /// Returns the pages that may have rows, in file order.
     fn leaves(&self, commit: &Commit) -> Vec<(u64, Origin)> {
         let (mut leaves, mut value_end) = (Vec::new(), 0);
-        for page in (2..self.pages()).filter(|page| !commit.free.as_ref().is_some_and(|free| free[*page as usize])) {
+        for page in (2..self.pages()).filter(|page| {
+            !commit
+                .free
+                .as_ref()
+                .is_some_and(|free| free[*page as usize])
+        }) {
             let bytes = self.page(page);
             match (number(&bytes[..8]) == page).then(|| short(&bytes, 10) as u16) {
                 Some(BRANCH) => {}
@@ -218,28 +289,55 @@ impl Source {
         leaves
     }
 
-    /// Calls `each` with the rows that pass their checksum. In a damaged leaf it tries every offset.
-    fn rows(&self, commit: &Commit, leaves: &[(u64, Origin)], each: &mut EachRow<'_>) -> Result<()> {
+    /// Calls `each` with the rows that pass their checksum. In a damaged leaf it tries every
+    /// offset.
+    fn rows(
+        &self,
+        commit: &Commit,
+        leaves: &[(u64, Origin)],
+        each: &mut EachRow<'_>,
+    ) -> Result<()> {
         for &(page, origin) in leaves {
             let bytes = self.page(page);
-            let listed: BTreeSet<_> = Page::read(&bytes, page, short(&bytes, 10) as u16).iter().flat_map(nodes).collect();
-            let end = if !listed.is_empty() && check_leaf(&bytes).is_ok() { 0 } else { bytes.len() };
-            let places: BTreeSet<_> = (PAGE_HEAD..end).step_by(2).chain(listed.iter().copied()).collect();
+            let listed: BTreeSet<_> = Page::read(&bytes, page, short(&bytes, 10) as u16)
+                .iter()
+                .flat_map(nodes)
+                .collect();
+            let end = if !listed.is_empty() && check_leaf(&bytes).is_ok() {
+                0
+            } else {
+                bytes.len()
+            };
+            let places: BTreeSet<_> = (PAGE_HEAD..end)
+                .step_by(2)
+                .chain(listed.iter().copied())
+                .collect();
             let (mut rows, mut row_end) = (Vec::new(), 0);
             // A client's value may look like a row, so nothing is searched inside of a valid row.
             for at in places {
-                let Some(row) = (at >= row_end).then(|| self.row(&bytes[at..])).flatten() else { continue };
+                let Some(row) = (at >= row_end).then(|| self.row(&bytes[at..])).flatten() else {
+                    continue;
+                };
                 let is_in_leaf = short(&bytes[at..], 4) as u16 & BIG_VALUE == 0;
                 row_end = at + ROW_HEAD + row.1.len() + if is_in_leaf { row.2.len() } else { 0 };
-                rows.push((if listed.contains(&at) { origin } else { Origin::Doubtful }, row));
+                rows.push((
+                    if listed.contains(&at) {
+                        origin
+                    } else {
+                        Origin::Doubtful
+                    },
+                    row,
+                ));
             }
             // A change in the first byte of a key can give it the checksum of another table. So the
             // majority decides to which table the leaf belongs. The link outweighs a single row.
             let owner = Table::ALL.into_iter().max_by_key(|table| {
                 let is_linked = commit.linked.get(&page) == Some(table);
-                2 * rows.iter().filter(|(_, row)| row.0 == *table).count() + 3 * usize::from(is_linked)
+                2 * rows.iter().filter(|(_, row)| row.0 == *table).count()
+                    + 3 * usize::from(is_linked)
             });
-            for (origin, (table, key, value)) in rows.iter().filter(|(_, row)| Some(row.0) == owner) {
+            for (origin, (table, key, value)) in rows.iter().filter(|(_, row)| Some(row.0) == owner)
+            {
                 each(*origin, *table, key, value)?;
             }
         }
@@ -249,19 +347,24 @@ impl Source {
     /// Returns the row at the start of `node`, if its checksum is that of a table.
     fn row<'a>(&self, node: &'a [u8]) -> Option<(Table, &'a [u8], Vec<u8>)> {
         let (head, rest) = node.split_at_checked(ROW_HEAD)?;
-        let (key, rest) =
-            rest.split_at_checked(short(head, 6)).filter(|(key, _)| (1..=BACKEND_KEY_BYTES_MAX).contains(&key.len()))?;
+        let (key, rest) = rest
+            .split_at_checked(short(head, 6))
+            .filter(|(key, _)| (1..=BACKEND_KEY_BYTES_MAX).contains(&key.len()))?;
         let length = number(&head[..4]);
         let mut value = if short(head, 4) as u16 & BIG_VALUE == 0 {
             rest.get(..length as usize)?.to_vec()
         } else {
-            let place = number(rest.get(..8)?).checked_mul(self.page_bytes as u64)? + PAGE_HEAD as u64;
-            let mut value = (length <= self.length.checked_sub(place)?).then(|| vec![0; length as usize])?;
+            let place =
+                number(rest.get(..8)?).checked_mul(self.page_bytes as u64)? + PAGE_HEAD as u64;
+            let mut value =
+                (length <= self.length.checked_sub(place)?).then(|| vec![0; length as usize])?;
             read_at(&self.file, &mut value, place).ok()?;
             value
         };
         let sum = value.split_off(value.len().checked_sub(CHECKSUM_BYTES)?);
-        let table = Table::ALL.into_iter().find(|table| *sum == checksum(*table, key, &value))?;
+        let table = Table::ALL
+            .into_iter()
+            .find(|table| *sum == checksum(*table, key, &value))?;
         Some((table, key, value))
     }
 }

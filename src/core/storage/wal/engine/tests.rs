@@ -7,23 +7,47 @@ use bytes::Bytes;
 use super::*;
 use quorate_raft::LogKind;
 
-const SMALL: FileSizes = FileSizes { file_bytes: 64 << 10, purge_above_bytes: 128 << 10 };
+const SMALL: FileSizes = FileSizes {
+    file_bytes: 64 << 10,
+    purge_above_bytes: 128 << 10,
+};
 
 fn entry(index: u64, term: u64) -> LogEntry {
     let data = Bytes::from(format!("{index}/{term}").repeat(20));
-    LogEntry { index, term, kind: LogKind::Proposal, data, context: Bytes::new() }
+    LogEntry {
+        index,
+        term,
+        kind: LogKind::Proposal,
+        data,
+        context: Bytes::new(),
+    }
 }
 
 fn append(log: &EngineLog, indexes: std::ops::RangeInclusive<u64>, term: u64) {
     for index in indexes {
-        let hard_state = Some(HardState { term, vote: 1, commit: index - 1 });
-        log.write(&[LogWrite { entries: vec![entry(index, term)], hard_state, ..LogWrite::default() }]).unwrap();
+        let hard_state = Some(HardState {
+            term,
+            vote: 1,
+            commit: index - 1,
+        });
+        log.write(&[LogWrite {
+            entries: vec![entry(index, term)],
+            hard_state,
+            ..LogWrite::default()
+        }])
+        .unwrap();
     }
 }
 
 fn newest_file(directory: &Path) -> PathBuf {
-    let mut files: Vec<_> = fs::read_dir(directory).unwrap().map(|entry| entry.unwrap().path()).collect();
-    files.retain(|path| path.extension().is_some_and(|extension| extension == "raftlog"));
+    let mut files: Vec<_> = fs::read_dir(directory)
+        .unwrap()
+        .map(|entry| entry.unwrap().path())
+        .collect();
+    files.retain(|path| {
+        path.extension()
+            .is_some_and(|extension| extension == "raftlog")
+    });
     files.sort();
     files.pop().unwrap()
 }
@@ -40,7 +64,10 @@ fn killed(log: EngineLog, directory: &Path) -> tempfile::TempDir {
 }
 
 fn find(bytes: &[u8], text: &str) -> usize {
-    bytes.windows(text.len()).position(|window| window == text.as_bytes()).unwrap()
+    bytes
+        .windows(text.len())
+        .position(|window| window == text.as_bytes())
+        .unwrap()
 }
 
 #[test]
@@ -53,10 +80,23 @@ fn written_entries_are_there_after_reopening() {
     drop(log);
     let log = EngineLog::open(directory.path()).unwrap();
     assert_eq!(log.state().unwrap(), state);
-    assert_eq!(state.hard_state, HardState { term: 1, vote: 1, commit: 49 });
-    assert_eq!(log.entries(1, 51, u64::MAX).unwrap(), (1..=50).map(|index| entry(index, 1)).collect::<Vec<_>>());
+    assert_eq!(
+        state.hard_state,
+        HardState {
+            term: 1,
+            vote: 1,
+            commit: 49
+        }
+    );
+    assert_eq!(
+        log.entries(1, 51, u64::MAX).unwrap(),
+        (1..=50).map(|index| entry(index, 1)).collect::<Vec<_>>()
+    );
     assert_eq!(log.entries(10, 51, 1).unwrap(), [entry(10, 1)]);
-    assert!(matches!(log.entries(50, 52, u64::MAX), Err(LogFault::Missing { .. })));
+    assert!(matches!(
+        log.entries(50, 52, u64::MAX),
+        Err(LogFault::Missing { .. })
+    ));
 }
 
 #[test]
@@ -66,14 +106,19 @@ fn killed_process_loses_no_written_entries() {
     append(&log, 1..=50, 1);
     let state = log.state().unwrap();
     let copy = killed(log, directory.path());
-    assert_eq!(EngineLog::open(copy.path()).unwrap().state().unwrap(), state);
+    assert_eq!(
+        EngineLog::open(copy.path()).unwrap().state().unwrap(),
+        state
+    );
 }
 
 #[test]
 fn second_process_is_refused() {
     let directory = tempfile::tempdir().unwrap();
     let _log = EngineLog::open(directory.path()).unwrap();
-    let Err(fault) = EngineLog::open(directory.path()) else { panic!("two have the log open") };
+    let Err(fault) = EngineLog::open(directory.path()) else {
+        panic!("two have the log open")
+    };
     assert!(fault.to_string().contains("lock"), "{fault}");
 }
 
@@ -85,7 +130,12 @@ fn conflicting_entries_replace_the_tail_also_after_reopening() {
     append(&log, 6..=7, 2);
     let check = |log: &EngineLog| {
         assert_eq!(log.state().unwrap().last, LogPoint { index: 7, term: 2 });
-        let terms: Vec<_> = log.entries(1, 8, u64::MAX).unwrap().iter().map(|entry| entry.term).collect();
+        let terms: Vec<_> = log
+            .entries(1, 8, u64::MAX)
+            .unwrap()
+            .iter()
+            .map(|entry| entry.term)
+            .collect();
         assert_eq!(terms, [1, 1, 1, 1, 1, 2, 2]);
     };
     check(&log);
@@ -96,11 +146,18 @@ fn conflicting_entries_replace_the_tail_also_after_reopening() {
 fn newest_cut_short(copy: &Path, text: &str) {
     let path = newest_file(copy);
     let torn = find(&fs::read(&path).unwrap(), text) + 40;
-    fs::OpenOptions::new().write(true).open(&path).unwrap().set_len(torn as u64).unwrap();
+    fs::OpenOptions::new()
+        .write(true)
+        .open(&path)
+        .unwrap()
+        .set_len(torn as u64)
+        .unwrap();
 }
 
 fn refusal(directory: &Path) -> String {
-    let Err(fault) = EngineLog::open(directory) else { panic!("a damaged log was accepted") };
+    let Err(fault) = EngineLog::open(directory) else {
+        panic!("a damaged log was accepted")
+    };
     assert!(matches!(fault, LogFault::Corrupt { .. }), "{fault}");
     fault.to_string()
 }
@@ -147,7 +204,10 @@ fn damage_is_refused_in_a_file_whose_header_was_torn() {
     append(&log, 1..=20, 1);
     let state = log.state().unwrap();
     drop(log);
-    assert_eq!(EngineLog::open(copy.path()).unwrap().state().unwrap(), state);
+    assert_eq!(
+        EngineLog::open(copy.path()).unwrap().state().unwrap(),
+        state
+    );
     fs::remove_file(copy.path().join("durable")).unwrap();
     let path = newest_file(copy.path());
     let mut bytes = fs::read(&path).unwrap();
@@ -160,19 +220,32 @@ fn damage_is_refused_in_a_file_whose_header_was_torn() {
 #[test]
 fn missing_newest_file_is_detected() {
     let directory = tempfile::tempdir().unwrap();
-    let log = EngineLog::open_sized(directory.path(), FileSizes { file_bytes: 8 << 10, purge_above_bytes: 1 << 20 }).unwrap();
+    let log = EngineLog::open_sized(
+        directory.path(),
+        FileSizes {
+            file_bytes: 8 << 10,
+            purge_above_bytes: 1 << 20,
+        },
+    )
+    .unwrap();
     append(&log, 1..=200, 1);
     drop(log);
     fs::remove_file(newest_file(directory.path())).unwrap();
     let text = refusal(directory.path());
-    assert!(text.contains("is missing") && text.contains("raftlog"), "{text}");
+    assert!(
+        text.contains("is missing") && text.contains("raftlog"),
+        "{text}"
+    );
 }
 
 /// The engine moves old entries to a file of another kind, and checks the end of that file itself.
 #[test]
 fn damage_in_rewritten_entries_is_detected() {
     let directory = tempfile::tempdir().unwrap();
-    let sizes = FileSizes { file_bytes: 8 << 10, purge_above_bytes: 16 << 10 };
+    let sizes = FileSizes {
+        file_bytes: 8 << 10,
+        purge_above_bytes: 16 << 10,
+    };
     let log = EngineLog::open_sized(directory.path(), sizes).unwrap();
     append(&log, 1..=400, 1);
     let moved = directory.path().join("0000000000000001.rewrite");
@@ -180,9 +253,16 @@ fn damage_in_rewritten_entries_is_detected() {
     let mut next = 401;
     while fs::metadata(&moved).unwrap().len() < 4 << 10 {
         assert!(std::time::Instant::now() < deadline, "nothing was moved");
-        let cut = Some(LogPoint { index: next - 398, term: 1 });
+        let cut = Some(LogPoint {
+            index: next - 398,
+            term: 1,
+        });
         append(&log, next..=next, 1);
-        log.write(&[LogWrite { cut, ..LogWrite::default() }]).unwrap();
+        log.write(&[LogWrite {
+            cut,
+            ..LogWrite::default()
+        }])
+        .unwrap();
         next += 1;
         std::thread::yield_now();
     }
@@ -212,12 +292,19 @@ fn damage_in_rewritten_entries_is_detected() {
                 whole += 1;
             }
             Err(fault) => {
-                assert!(matches!(fault, LogFault::Corrupt { .. } | LogFault::Missing { .. }), "byte {at}: {fault}");
+                assert!(
+                    matches!(fault, LogFault::Corrupt { .. } | LogFault::Missing { .. }),
+                    "byte {at}: {fault}"
+                );
                 refused += 1;
             }
         }
     }
-    assert!(refused > 0, "{whole} of {} made no difference", whole + refused);
+    assert!(
+        refused > 0,
+        "{whole} of {} made no difference",
+        whole + refused
+    );
 }
 
 #[test]
@@ -234,14 +321,20 @@ fn torn_last_record_is_cut_off() {
     append(&log, 20..=21, 2);
     drop(log);
     assert_eq!(
-        EngineLog::open(copy.path()).unwrap().entries(19, 22, u64::MAX).unwrap(),
+        EngineLog::open(copy.path())
+            .unwrap()
+            .entries(19, 22, u64::MAX)
+            .unwrap(),
         [entry(19, 1), entry(20, 2), entry(21, 2)]
     );
 }
 
 #[test]
 fn damage_before_the_last_record_is_refused_with_file_and_remedy() {
-    for (victim, what) in [("7/17/1", "entries"), ("19/119/1", "entries of the last but one")] {
+    for (victim, what) in [
+        ("7/17/1", "entries"),
+        ("19/119/1", "entries of the last but one"),
+    ] {
         let directory = tempfile::tempdir().unwrap();
         let log = EngineLog::open(directory.path()).unwrap();
         append(&log, 1..=20, 1);
@@ -251,9 +344,14 @@ fn damage_before_the_last_record_is_refused_with_file_and_remedy() {
         let at = find(&bytes, victim);
         bytes[at + 3] ^= 0x40;
         fs::write(&path, &bytes).unwrap();
-        let Err(fault) = EngineLog::open(copy.path()) else { panic!("damaged {what} were accepted") };
+        let Err(fault) = EngineLog::open(copy.path()) else {
+            panic!("damaged {what} were accepted")
+        };
         let text = fault.to_string();
-        assert!(text.contains("raftlog") && text.contains("backup"), "{text}");
+        assert!(
+            text.contains("raftlog") && text.contains("backup"),
+            "{text}"
+        );
     }
 }
 
@@ -280,14 +378,23 @@ fn damage_is_found_in_a_file_that_was_created_without_its_header() {
     let at = find(&bytes, "7/17/1");
     bytes[at + 3] ^= 0x40;
     fs::write(&path, &bytes).unwrap();
-    let Err(fault) = EngineLog::open(damaged.path()) else { panic!("damage was accepted") };
+    let Err(fault) = EngineLog::open(damaged.path()) else {
+        panic!("damage was accepted")
+    };
     assert!(fault.to_string().contains("broken record"), "{fault}");
 }
 
 #[test]
 fn damaged_entries_in_an_older_file_are_never_returned() {
     let directory = tempfile::tempdir().unwrap();
-    let log = EngineLog::open_sized(directory.path(), FileSizes { file_bytes: 8 << 10, purge_above_bytes: 1 << 20 }).unwrap();
+    let log = EngineLog::open_sized(
+        directory.path(),
+        FileSizes {
+            file_bytes: 8 << 10,
+            purge_above_bytes: 1 << 20,
+        },
+    )
+    .unwrap();
     append(&log, 1..=200, 1);
     drop(log);
     let oldest = directory.path().join("0000000000000001.raftlog");
@@ -296,7 +403,10 @@ fn damaged_entries_in_an_older_file_are_never_returned() {
     bytes[at] ^= 1;
     fs::write(&oldest, &bytes).unwrap();
     match EngineLog::open(directory.path()) {
-        Ok(log) => assert!(matches!(log.entries(1, 50, u64::MAX), Err(LogFault::Corrupt { .. }))),
+        Ok(log) => assert!(matches!(
+            log.entries(1, 50, u64::MAX),
+            Err(LogFault::Corrupt { .. })
+        )),
         Err(fault) => assert!(matches!(fault, LogFault::Corrupt { .. }), "{fault}"),
     }
 }
@@ -308,40 +418,105 @@ fn truncated_log_starts_after_the_cut_and_removes_old_files() {
     append(&log, 1..=4000, 1);
     let files = || fs::read_dir(directory.path()).unwrap().count();
     let before = files();
-    let cut = Some(LogPoint { index: 3990, term: 1 });
-    log.write(&[LogWrite { entries: vec![entry(4001, 1)], hard_state: Some(HardState::default()), cut, ..LogWrite::default() }])
-        .unwrap();
+    let cut = Some(LogPoint {
+        index: 3990,
+        term: 1,
+    });
+    log.write(&[LogWrite {
+        entries: vec![entry(4001, 1)],
+        hard_state: Some(HardState::default()),
+        cut,
+        ..LogWrite::default()
+    }])
+    .unwrap();
     let deadline = std::time::Instant::now() + std::time::Duration::from_secs(120);
     while files() + 5 > before {
-        assert!(std::time::Instant::now() < deadline, "files were not removed");
+        assert!(
+            std::time::Instant::now() < deadline,
+            "files were not removed"
+        );
         std::thread::yield_now();
     }
-    assert!(matches!(log.entries(3990, 3992, u64::MAX), Err(LogFault::Missing { .. })));
+    assert!(matches!(
+        log.entries(3990, 3992, u64::MAX),
+        Err(LogFault::Missing { .. })
+    ));
     drop(log);
     let log = EngineLog::open_sized(directory.path(), SMALL).unwrap();
     let state = log.state().unwrap();
-    assert_eq!((state.start, state.last.index), (LogPoint { index: 3990, term: 1 }, 4001));
+    assert_eq!(
+        (state.start, state.last.index),
+        (
+            LogPoint {
+                index: 3990,
+                term: 1
+            },
+            4001
+        )
+    );
     assert_eq!(log.entries(3991, 4002, u64::MAX).unwrap().len(), 11);
 }
 
 #[test]
 fn reset_log_starts_after_the_given_point() {
-    for point in [LogPoint { index: 5, term: 3 }, LogPoint { index: 100, term: 3 }] {
+    for point in [
+        LogPoint { index: 5, term: 3 },
+        LogPoint {
+            index: 100,
+            term: 3,
+        },
+    ] {
         let directory = tempfile::tempdir().unwrap();
         let log = EngineLog::open(directory.path()).unwrap();
         append(&log, 1..=20, 1);
         let next = entry(point.index + 1, 4);
-        log.write(&[LogWrite { reset: Some(point), entries: vec![next.clone()], ..LogWrite::default() }]).unwrap();
+        log.write(&[LogWrite {
+            reset: Some(point),
+            entries: vec![next.clone()],
+            ..LogWrite::default()
+        }])
+        .unwrap();
         drop(log);
         let log = EngineLog::open(directory.path()).unwrap();
         let state = log.state().unwrap();
-        assert_eq!((state.start, state.last), (point, LogPoint { index: next.index, term: 4 }));
-        assert_eq!(state.hard_state.commit, 19, "the hard state outlives a reset");
-        assert_eq!(log.entries(next.index, next.index + 1, u64::MAX).unwrap(), [next]);
-        log.write(&[LogWrite { reset: Some(LogPoint { index: 200, term: 5 }), ..LogWrite::default() }]).unwrap();
+        assert_eq!(
+            (state.start, state.last),
+            (
+                point,
+                LogPoint {
+                    index: next.index,
+                    term: 4
+                }
+            )
+        );
+        assert_eq!(
+            state.hard_state.commit, 19,
+            "the hard state outlives a reset"
+        );
+        assert_eq!(
+            log.entries(next.index, next.index + 1, u64::MAX).unwrap(),
+            [next]
+        );
+        log.write(&[LogWrite {
+            reset: Some(LogPoint {
+                index: 200,
+                term: 5,
+            }),
+            ..LogWrite::default()
+        }])
+        .unwrap();
         drop(log);
         let state = EngineLog::open(directory.path()).unwrap().state().unwrap();
-        assert_eq!((state.start, state.last.index), (LogPoint { index: 200, term: 5 }, 200));
+        assert_eq!(
+            (state.start, state.last.index),
+            (
+                LogPoint {
+                    index: 200,
+                    term: 5
+                },
+                200
+            )
+        );
     }
 }
 
@@ -353,9 +528,15 @@ fn grouped_writes_are_applied_in_order() {
         entries: indexes.map(|index| entry(index, term)).collect(),
         ..LogWrite::default()
     };
-    log.write(&[write(1..=5, 1), write(4..=4, 2), write(5..=6, 2)]).unwrap();
+    log.write(&[write(1..=5, 1), write(4..=4, 2), write(5..=6, 2)])
+        .unwrap();
     drop(log);
     let log = EngineLog::open(directory.path()).unwrap();
-    let terms: Vec<_> = log.entries(1, 7, u64::MAX).unwrap().iter().map(|entry| entry.term).collect();
+    let terms: Vec<_> = log
+        .entries(1, 7, u64::MAX)
+        .unwrap()
+        .iter()
+        .map(|entry| entry.term)
+        .collect();
     assert_eq!(terms, [1, 1, 1, 2, 2, 2]);
 }

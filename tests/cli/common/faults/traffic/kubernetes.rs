@@ -17,26 +17,41 @@ const PAGE: i64 = 4;
 /// A controller: reads an object, then updates or deletes it if it is unchanged.
 pub async fn control(mut client: Client) {
     while client.next_turn(4).await {
-        let key = Bytes::from(format!("{REGISTRY}{:02}", client.random.random_range(0..OBJECTS)));
-        let Some(read) = client.range(get(key.clone())).await else { continue };
+        let key = Bytes::from(format!(
+            "{REGISTRY}{:02}",
+            client.random.random_range(0..OBJECTS)
+        ));
+        let Some(read) = client.range(get(key.clone())).await else {
+            continue;
+        };
         let seen = read.kvs.first().map_or(0, |kv| kv.mod_revision);
         let write = if seen > 0 && client.random.random_ratio(1, 4) {
             then_delete(delete(key.clone()))
         } else {
             then_put(put(key.clone(), client.value()))
         };
-        let request =
-            TxnRequest { compare: vec![unchanged(key.clone(), seen)], success: vec![write], failure: vec![then_get(get(key))] };
+        let request = TxnRequest {
+            compare: vec![unchanged(key.clone(), seen)],
+            success: vec![write],
+            failure: vec![then_get(get(key))],
+        };
         client.txn(request).await;
     }
 }
 
 /// An informer's list. The revision of the first page is used for all others.
 async fn list_pages(client: &mut Client) {
-    let mut request = RangeRequest { limit: PAGE, ..list(REGISTRY) };
+    let mut request = RangeRequest {
+        limit: PAGE,
+        ..list(REGISTRY)
+    };
     for _ in 0..=OBJECTS {
-        let Some(page) = client.range(request.clone()).await else { return };
-        let Some(last) = page.kvs.last().filter(|_| page.more) else { return };
+        let Some(page) = client.range(request.clone()).await else {
+            return;
+        };
+        let Some(last) = page.kvs.last().filter(|_| page.more) else {
+            return;
+        };
         let mut next = last.key.to_vec();
         next.push(0);
         request.key = next.into();

@@ -1,7 +1,8 @@
 //! Leases with a few keys: renewed, revoked, or left to expire.
 
 use quorate_proto::etcdserverpb::{
-    LeaseGrantRequest, LeaseKeepAliveRequest, LeaseRevokeRequest, LeaseTimeToLiveRequest, PutRequest,
+    LeaseGrantRequest, LeaseKeepAliveRequest, LeaseRevokeRequest, LeaseTimeToLiveRequest,
+    PutRequest,
 };
 use quorate_verify::history::{Answer, Call};
 use rand::Rng;
@@ -19,28 +20,44 @@ pub async fn run(mut client: Client) {
         match (held.get(which).copied(), client.random.random_range(0..12)) {
             (None, _) => held.extend(grant(&mut client).await),
             (Some(id), 0..5) => {
-                let kept = client.call(Call::LeaseKeepAlive(LeaseKeepAliveRequest { id })).await;
+                let kept = client
+                    .call(Call::LeaseKeepAlive(LeaseKeepAliveRequest { id }))
+                    .await;
                 if matches!(kept, Some(Answer::LeaseKeepAlive(answer)) if answer.ttl <= 0) {
                     held.swap_remove(which);
                 }
             }
             (Some(id), 5..8) => {
-                let key = format!("leased/{}/{}", client.number, client.random.random_range(0..4));
-                let request = PutRequest { lease: id, ..put(key, client.value()) };
+                let key = format!(
+                    "leased/{}/{}",
+                    client.number,
+                    client.random.random_range(0..4)
+                );
+                let request = PutRequest {
+                    lease: id,
+                    ..put(key, client.value())
+                };
                 client.put(request).await;
             }
             (Some(id), 8) => {
-                let request = LeaseTimeToLiveRequest { id, keys: client.random.random() };
+                let request = LeaseTimeToLiveRequest {
+                    id,
+                    keys: client.random.random(),
+                };
                 client.call(Call::LeaseTimeToLive(request)).await;
             }
             (Some(id), 9) => {
                 held.swap_remove(which);
-                client.call(Call::LeaseRevoke(LeaseRevokeRequest { id })).await;
+                client
+                    .call(Call::LeaseRevoke(LeaseRevokeRequest { id }))
+                    .await;
             }
             // Left to expire.
             (Some(_), 10) => drop(held.swap_remove(which)),
             (Some(_), _) => {
-                client.range(get(format!("leased/{}/{which}", client.number))).await;
+                client
+                    .range(get(format!("leased/{}/{which}", client.number)))
+                    .await;
             }
         }
     }
@@ -50,9 +67,18 @@ pub async fn run(mut client: Client) {
 async fn grant(client: &mut Client) -> Option<i64> {
     let id = client.lease_id();
     let ttl = client.random.random_range(1..=3);
-    client.call(Call::LeaseGrant(LeaseGrantRequest { ttl, id })).await?;
-    let key = format!("leased/{}/{}", client.number, client.random.random_range(0..4));
-    let request = PutRequest { lease: id, ..put(key, client.value()) };
+    client
+        .call(Call::LeaseGrant(LeaseGrantRequest { ttl, id }))
+        .await?;
+    let key = format!(
+        "leased/{}/{}",
+        client.number,
+        client.random.random_range(0..4)
+    );
+    let request = PutRequest {
+        lease: id,
+        ..put(key, client.value())
+    };
     client.put(request).await;
     Some(id)
 }

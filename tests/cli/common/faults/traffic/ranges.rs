@@ -11,7 +11,9 @@ use quorate_proto::etcdserverpb::{
 use quorate_verify::history::Call;
 use rand::Rng;
 
-use super::requests::{compare, delete, get, list, put, then_delete, then_get, then_put, then_txn, txn};
+use super::requests::{
+    compare, delete, get, list, put, then_delete, then_get, then_put, then_txn, txn,
+};
 use crate::common::faults::client::Client;
 
 const DIRECTORY: &str = "range/";
@@ -29,7 +31,10 @@ pub async fn run(mut client: Client) {
                 client.range(request).await;
             }
             12 => {
-                let request = DeleteRangeRequest { prev_kv: client.random.random(), ..delete(key(&mut client)) };
+                let request = DeleteRangeRequest {
+                    prev_kv: client.random.random(),
+                    ..delete(key(&mut client))
+                };
                 client.call(Call::DeleteRange(request)).await;
             }
             13 => {
@@ -38,7 +43,11 @@ pub async fn run(mut client: Client) {
             }
             14 => {
                 // Keeps the value. Refused if the key does not exist.
-                let request = PutRequest { key: key(&mut client).into(), ignore_value: true, ..Default::default() };
+                let request = PutRequest {
+                    key: key(&mut client).into(),
+                    ignore_value: true,
+                    ..Default::default()
+                };
                 client.put(request).await;
             }
             15..19 => multi_key_txn(&mut client).await,
@@ -72,9 +81,15 @@ fn random_list(client: &mut Client) -> RangeRequest {
         3 => {
             request.sort_order = SortOrder::Descend as i32;
             // In real etcd the order of keys with the same revision is not defined.
-            request.sort_target = if client.context.has_etcd { SortTarget::Key } else { SortTarget::Mod } as i32;
+            request.sort_target = if client.context.has_etcd {
+                SortTarget::Key
+            } else {
+                SortTarget::Mod
+            } as i32;
         }
-        4 => request.min_mod_revision = (client.context.newest() - random.random_range(0..50)).max(1),
+        4 => {
+            request.min_mod_revision = (client.context.newest() - random.random_range(0..50)).max(1)
+        }
         _ => {}
     }
     request.serializable = random.random_ratio(1, 4);
@@ -90,7 +105,10 @@ async fn multi_key_txn(client: &mut Client) {
     let (one, other) = (key(client), key(client));
     let old = client.random.random_range(0..5);
     let guard = compare(one.clone(), Greater, TargetUnion::Version(old));
-    let mut success: Vec<RequestOp> = vec![then_get(list(DIRECTORY)), then_put(put(one.clone(), client.value()))];
+    let mut success: Vec<RequestOp> = vec![
+        then_get(list(DIRECTORY)),
+        then_put(put(one.clone(), client.value())),
+    ];
     if one != other {
         success.push(if client.random.random() {
             then_put(put(other.clone(), client.value()))

@@ -18,14 +18,22 @@ pub async fn run(mut client: Client) {
         let key = Bytes::from(format!("register/{}", client.random.random_range(0..KEYS)));
         match client.random.random_range(0..20) {
             0..5 => {
-                let request = PutRequest { prev_kv: client.random.random(), ..put(key, client.value()) };
+                let request = PutRequest {
+                    prev_kv: client.random.random(),
+                    ..put(key, client.value())
+                };
                 client.put(request).await;
             }
             5..11 => {
                 client.range(get(key)).await;
             }
             11..13 => {
-                client.range(RangeRequest { serializable: true, ..get(key) }).await;
+                client
+                    .range(RangeRequest {
+                        serializable: true,
+                        ..get(key)
+                    })
+                    .await;
             }
             13 => {
                 client.call(Call::DeleteRange(delete(key))).await;
@@ -37,7 +45,9 @@ pub async fn run(mut client: Client) {
 
 /// Writes if the key has not changed since it was read. Otherwise reads again in the same request.
 async fn compare_and_swap(client: &mut Client, key: Bytes) {
-    let Some(read) = client.range(get(key.clone())).await else { return };
+    let Some(read) = client.range(get(key.clone())).await else {
+        return;
+    };
     let found = read.kvs.first();
     let guard = match (found, client.random.random_range(0..3)) {
         (Some(kv), 0) => compare(key.clone(), Equal, TargetUnion::Value(kv.value.clone())),
@@ -45,5 +55,7 @@ async fn compare_and_swap(client: &mut Client, key: Bytes) {
         (found, _) => unchanged(key.clone(), found.map_or(0, |kv| kv.mod_revision)),
     };
     let write = then_put(put(key.clone(), client.value()));
-    client.call(txn(vec![guard], vec![write], vec![then_get(get(key))])).await;
+    client
+        .call(txn(vec![guard], vec![write], vec![then_get(get(key))]))
+        .await;
 }

@@ -17,7 +17,10 @@ pub async fn compact(mut client: Client) {
         if observed <= client.context.compacted() + 1 {
             continue;
         }
-        let request = CompactionRequest { revision: observed, physical: client.random.random() };
+        let request = CompactionRequest {
+            revision: observed,
+            physical: client.random.random(),
+        };
         if let Some(Answer::Compact(_)) = client.call(Call::Compact(request)).await {
             client.context.compact(observed);
         }
@@ -33,9 +36,20 @@ pub async fn hash(mut client: Client) {
             continue;
         }
         for (endpoint, &member) in client.context.direct.iter().zip(&client.context.ids) {
-            let asked = async { Clients::try_to(endpoint).await?.hash_kv(revision).await.ok() };
+            let asked = async {
+                Clients::try_to(endpoint)
+                    .await?
+                    .hash_kv(revision)
+                    .await
+                    .ok()
+            };
             if let Ok(Some(answer)) = timeout(HASH_WITHIN, asked).await {
-                let seen = ObservedHash { member, revision, compact_revision: answer.compact_revision, hash: answer.hash };
+                let seen = ObservedHash {
+                    member,
+                    revision,
+                    compact_revision: answer.compact_revision,
+                    hash: answer.hash,
+                };
                 client.context.recorder.hash(seen);
             }
         }

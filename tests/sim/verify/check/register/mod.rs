@@ -42,16 +42,24 @@ pub(crate) fn check(history: &History, steps_max: usize) -> Registers {
     let keys: BTreeMap<_, Projected> = project(history);
     for (key, projected) in &keys {
         if projected.has_too_many_alternatives {
-            undecided.push(format!("operations on {key:?} have too many possible orders"));
+            undecided.push(format!(
+                "operations on {key:?} have too many possible orders"
+            ));
             continue;
         }
         match search(&projected.steps, steps_max) {
             Verdict::Ordered => {}
             Verdict::GaveUp => {
-                undecided.push(format!("no order of {} operations on {key:?} after {steps_max} steps", projected.steps.len()));
+                undecided.push(format!(
+                    "no order of {} operations on {key:?} after {steps_max} steps",
+                    projected.steps.len()
+                ));
             }
             Verdict::Impossible { stuck, placed } => findings.add(REGISTER, || {
-                let shown: Vec<_> = stuck.iter().map(|step| finding::operation(history, projected.operations[*step])).collect();
+                let shown: Vec<_> = stuck
+                    .iter()
+                    .map(|step| finding::operation(history, projected.operations[*step]))
+                    .collect();
                 format!(
                     "{key:?}: of {} operations {placed} can be placed, then none of: {}",
                     projected.steps.len(),
@@ -60,7 +68,11 @@ pub(crate) fn check(history: &History, steps_max: usize) -> Registers {
             }),
         }
     }
-    Registers { findings: findings.into_vec(), undecided, keys: keys.len() }
+    Registers {
+        findings: findings.into_vec(),
+        undecided,
+        keys: keys.len(),
+    }
 }
 
 #[cfg(test)]

@@ -5,8 +5,8 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 use bytes::Bytes;
 use quorate_proto::{
     etcdserverpb::{
-        Compare, DeleteRangeRequest, DeleteRangeResponse, PutRequest, PutResponse, RangeRequest, RangeResponse, RequestOp,
-        TxnRequest, TxnResponse,
+        Compare, DeleteRangeRequest, DeleteRangeResponse, PutRequest, PutResponse, RangeRequest,
+        RangeResponse, RequestOp, TxnRequest, TxnResponse,
         compare::{CompareResult, CompareTarget, TargetUnion},
         request_op::Request,
         response_op::Response,
@@ -43,11 +43,26 @@ pub(crate) fn project(history: &History) -> BTreeMap<Bytes, Projected> {
     let mut projector = Projector::default();
     for (index, operation) in history.operations.iter().enumerate() {
         let touched = touched(&operation.call);
-        let ranges = touched.ranges.iter().flat_map(|span| all.keys.iter().filter(|key| span.contains(key)));
-        let attached = touched.revoked.and_then(|lease| all.attached.get(&lease)).into_iter().flat_map(BTreeMap::keys);
-        let keys: BTreeSet<Bytes> = touched.keys.iter().chain(ranges).chain(attached).cloned().collect();
+        let ranges = touched
+            .ranges
+            .iter()
+            .flat_map(|span| all.keys.iter().filter(|key| span.contains(key)));
+        let attached = touched
+            .revoked
+            .and_then(|lease| all.attached.get(&lease))
+            .into_iter()
+            .flat_map(BTreeMap::keys);
+        let keys: BTreeSet<Bytes> = touched
+            .keys
+            .iter()
+            .chain(ranges)
+            .chain(attached)
+            .cloned()
+            .collect();
         for key in keys {
-            let Some(alternatives) = projector.alternatives(operation, &key) else { continue };
+            let Some(alternatives) = projector.alternatives(operation, &key) else {
+                continue;
+            };
             let is_known = !matches!(operation.outcome, Outcome::Unknown(_));
             let operations_on_key = projected.entry(key).or_default();
             operations_on_key.has_too_many_alternatives |= alternatives.len() > ALTERNATIVES_MAX;
@@ -92,7 +107,12 @@ fn survey(history: &History) -> Survey {
     for (index, operation) in history.operations.iter().enumerate() {
         let touched = touched(&operation.call);
         for (key, lease) in touched.leased {
-            let first = survey.attached.entry(lease).or_default().entry(key).or_insert((operation.begun, index));
+            let first = survey
+                .attached
+                .entry(lease)
+                .or_default()
+                .entry(key)
+                .or_insert((operation.begun, index));
             *first = (*first).min((operation.begun, index));
         }
         survey.keys.extend(touched.keys);
@@ -101,7 +121,9 @@ fn survey(history: &History) -> Survey {
             (Call::LeaseGrant(request), _) => Some(request.id),
             _ => None,
         };
-        granted.into_iter().for_each(|id| *survey.grants.entry(id).or_default() += 1);
+        granted
+            .into_iter()
+            .for_each(|id| *survey.grants.entry(id).or_default() += 1);
     }
     survey
 }
@@ -125,9 +147,15 @@ fn touched(call: &Call) -> Touched {
                 touched.leased.push((put.key.clone(), put.lease));
             }
         }
-        Request::RequestRange(range) if range.range_end.is_empty() => touched.keys.push(range.key.clone()),
-        Request::RequestDeleteRange(delete) if delete.range_end.is_empty() => touched.keys.push(delete.key.clone()),
-        Request::RequestDeleteRange(delete) => touched.ranges.push(Span::new(&delete.key, &delete.range_end)),
+        Request::RequestRange(range) if range.range_end.is_empty() => {
+            touched.keys.push(range.key.clone())
+        }
+        Request::RequestDeleteRange(delete) if delete.range_end.is_empty() => {
+            touched.keys.push(delete.key.clone())
+        }
+        Request::RequestDeleteRange(delete) => touched
+            .ranges
+            .push(Span::new(&delete.key, &delete.range_end)),
         Request::RequestRange(_) | Request::RequestTxn(_) => {}
     };
     match call {
@@ -177,31 +205,61 @@ impl Projector {
             Outcome::Unknown(_) => self.unknown(&operation.call, key),
             // A put with `ignore_value` or `ignore_lease` was refused because the key
             // does not exist.
-            Outcome::Refused(text) if matches!(operation.call, Call::Put(_)) && text.contains(refusal::KEY_NOT_FOUND) => {
-                vec![Alternative { tests: vec![Action::Absent], acts: Vec::new() }]
+            Outcome::Refused(text)
+                if matches!(operation.call, Call::Put(_))
+                    && text.contains(refusal::KEY_NOT_FOUND) =>
+            {
+                vec![Alternative {
+                    tests: vec![Action::Absent],
+                    acts: Vec::new(),
+                }]
             }
             Outcome::Refused(_) | Outcome::Failed(_) => return None,
         };
-        let alternatives: Vec<Vec<Action>> =
-            alternatives.into_iter().map(|alternative| [alternative.tests, alternative.acts].concat()).collect();
-        let says_anything = alternatives.iter().any(|alternative| !alternative.is_empty());
+        let alternatives: Vec<Vec<Action>> = alternatives
+            .into_iter()
+            .map(|alternative| [alternative.tests, alternative.acts].concat())
+            .collect();
+        let says_anything = alternatives
+            .iter()
+            .any(|alternative| !alternative.is_empty());
         says_anything.then_some(alternatives)
     }
 
-    fn answered(&mut self, call: &Call, answer: &Answer, key: &Bytes, alternative: &mut Alternative) {
+    fn answered(
+        &mut self,
+        call: &Call,
+        answer: &Answer,
+        key: &Bytes,
+        alternative: &mut Alternative,
+    ) {
         match (call, answer) {
             (Call::Put(put), Answer::Put(answer)) => self.put(put, Some(answer), alternative),
-            (Call::DeleteRange(delete), Answer::DeleteRange(answer)) => self.delete(delete, Some(answer), key, alternative),
-            (Call::Range(range), Answer::Range(answer)) if !range.serializable => self.range(range, answer, alternative),
+            (Call::DeleteRange(delete), Answer::DeleteRange(answer)) => {
+                self.delete(delete, Some(answer), key, alternative)
+            }
+            (Call::Range(range), Answer::Range(answer)) if !range.serializable => {
+                self.range(range, answer, alternative)
+            }
             (Call::Txn(txn), Answer::Txn(answer)) => self.txn(txn, answer, key, alternative),
-            (Call::LeaseRevoke(revoke), Answer::LeaseRevoke(_)) => alternative.acts.push(Action::DeleteLeased(revoke.id)),
+            (Call::LeaseRevoke(revoke), Answer::LeaseRevoke(_)) => {
+                alternative.acts.push(Action::DeleteLeased(revoke.id))
+            }
             _ => {}
         }
     }
 
-    fn put(&mut self, put: &PutRequest, answer: Option<&PutResponse>, alternative: &mut Alternative) {
+    fn put(
+        &mut self,
+        put: &PutRequest,
+        answer: Option<&PutResponse>,
+        alternative: &mut Alternative,
+    ) {
         if let Some(answer) = answer.filter(|_| put.prev_kv) {
-            let before = answer.prev_kv.as_ref().map_or(Action::Absent, |kv| self.exactly(kv));
+            let before = answer
+                .prev_kv
+                .as_ref()
+                .map_or(Action::Absent, |kv| self.exactly(kv));
             alternative.acts.push(before);
         }
         match (put.ignore_value, put.ignore_lease) {
@@ -244,27 +302,54 @@ impl Projector {
         alternative.acts.push(Action::Delete);
     }
 
-    fn range(&mut self, range: &RangeRequest, answer: &RangeResponse, alternative: &mut Alternative) {
-        let bounds = [range.min_mod_revision, range.max_mod_revision, range.min_create_revision, range.max_create_revision];
+    fn range(
+        &mut self,
+        range: &RangeRequest,
+        answer: &RangeResponse,
+        alternative: &mut Alternative,
+    ) {
+        let bounds = [
+            range.min_mod_revision,
+            range.max_mod_revision,
+            range.min_create_revision,
+            range.max_create_revision,
+        ];
         if range.revision > 0 || bounds.iter().any(|bound| *bound != 0) {
             return;
         }
-        alternative.acts.push(match answer.kvs.first().filter(|_| !range.keys_only) {
-            Some(kv) => self.exactly(kv),
-            None if answer.count > 0 => Action::Present,
-            None => Action::Absent,
-        });
+        alternative
+            .acts
+            .push(match answer.kvs.first().filter(|_| !range.keys_only) {
+                Some(kv) => self.exactly(kv),
+                None if answer.count > 0 => Action::Present,
+                None => Action::Absent,
+            });
     }
 
-    fn txn(&mut self, txn: &TxnRequest, answer: &TxnResponse, key: &Bytes, alternative: &mut Alternative) {
+    fn txn(
+        &mut self,
+        txn: &TxnRequest,
+        answer: &TxnResponse,
+        key: &Bytes,
+        alternative: &mut Alternative,
+    ) {
         self.compares(txn, answer.succeeded, key, alternative);
-        let ops = if answer.succeeded { &txn.success } else { &txn.failure };
+        let ops = if answer.succeeded {
+            &txn.success
+        } else {
+            &txn.failure
+        };
         for (op, response) in ops.iter().zip(&answer.responses) {
             match (&op.request, &response.response) {
-                (Some(Request::RequestPut(put)), Some(Response::ResponsePut(answer))) if put.key == key => {
+                (Some(Request::RequestPut(put)), Some(Response::ResponsePut(answer)))
+                    if put.key == key =>
+                {
                     self.put(put, Some(answer), alternative);
                 }
-                (Some(Request::RequestDeleteRange(delete)), Some(Response::ResponseDeleteRange(answer))) => {
+                (
+                    Some(Request::RequestDeleteRange(delete)),
+                    Some(Response::ResponseDeleteRange(answer)),
+                ) => {
                     self.delete(delete, Some(answer), key, alternative);
                 }
                 (Some(Request::RequestRange(range)), Some(Response::ResponseRange(answer)))
@@ -282,9 +367,22 @@ impl Projector {
 
     /// Adds what the result of the compares says about the key. If they fail, this is only known
     /// for a single compare.
-    fn compares(&mut self, txn: &TxnRequest, held: bool, key: &Bytes, alternative: &mut Alternative) {
-        let judged = if held || txn.compare.len() == 1 { txn.compare.as_slice() } else { &[] };
-        for compare in judged.iter().filter(|compare| compare.range_end.is_empty() && compare.key == key) {
+    fn compares(
+        &mut self,
+        txn: &TxnRequest,
+        held: bool,
+        key: &Bytes,
+        alternative: &mut Alternative,
+    ) {
+        let judged = if held || txn.compare.len() == 1 {
+            txn.compare.as_slice()
+        } else {
+            &[]
+        };
+        for compare in judged
+            .iter()
+            .filter(|compare| compare.range_end.is_empty() && compare.key == key)
+        {
             let test = self.compare(compare, held);
             alternative.tests.extend(test);
         }
@@ -311,11 +409,14 @@ impl Projector {
         };
         // For a missing key, all these numbers are 0. For an existing key, they are positive.
         match (compare.result(), number, held) {
-            (CompareResult::Equal, 0, true) | (CompareResult::Greater | CompareResult::NotEqual, 0, false) => {
-                Some(Action::Absent)
+            (CompareResult::Equal, 0, true)
+            | (CompareResult::Greater | CompareResult::NotEqual, 0, false) => Some(Action::Absent),
+            (CompareResult::Equal, 0, false) | (CompareResult::NotEqual, 0, true) => {
+                Some(Action::Present)
             }
-            (CompareResult::Equal, 0, false) | (CompareResult::NotEqual, 0, true) => Some(Action::Present),
-            (CompareResult::Equal, 1.., true) | (CompareResult::Greater, 0.., true) => Some(Action::Present),
+            (CompareResult::Equal, 1.., true) | (CompareResult::Greater, 0.., true) => {
+                Some(Action::Present)
+            }
             _ => None,
         }
     }
@@ -332,7 +433,12 @@ impl Projector {
         vec![alternative]
     }
 
-    fn unknown_txn(&mut self, txn: &TxnRequest, key: &Bytes, before: Vec<Alternative>) -> Vec<Alternative> {
+    fn unknown_txn(
+        &mut self,
+        txn: &TxnRequest,
+        key: &Bytes,
+        before: Vec<Alternative>,
+    ) -> Vec<Alternative> {
         let mut alternatives = Vec::new();
         for held in [true, false] {
             let mut taken = before.clone();
@@ -350,16 +456,27 @@ impl Projector {
         alternatives
     }
 
-    fn unknown_ops(&mut self, ops: &[RequestOp], key: &Bytes, mut alternatives: Vec<Alternative>) -> Vec<Alternative> {
+    fn unknown_ops(
+        &mut self,
+        ops: &[RequestOp],
+        key: &Bytes,
+        mut alternatives: Vec<Alternative>,
+    ) -> Vec<Alternative> {
         for op in ops {
             match &op.request {
                 Some(Request::RequestPut(put)) if put.key == key => {
-                    alternatives.iter_mut().for_each(|alternative| self.put(put, None, alternative));
+                    alternatives
+                        .iter_mut()
+                        .for_each(|alternative| self.put(put, None, alternative));
                 }
                 Some(Request::RequestDeleteRange(delete)) => {
-                    alternatives.iter_mut().for_each(|alternative| self.delete(delete, None, key, alternative));
+                    alternatives
+                        .iter_mut()
+                        .for_each(|alternative| self.delete(delete, None, key, alternative));
                 }
-                Some(Request::RequestTxn(nested)) => alternatives = self.unknown_txn(nested, key, alternatives),
+                Some(Request::RequestTxn(nested)) => {
+                    alternatives = self.unknown_txn(nested, key, alternatives)
+                }
                 _ => {}
             }
         }

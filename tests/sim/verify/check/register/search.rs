@@ -110,7 +110,9 @@ struct Search<'a> {
 
 pub(crate) fn search(steps: &[Step], steps_max: usize) -> Verdict {
     let by_begin = |wanted: fn(&Step) -> bool| {
-        let mut found: Vec<usize> = (0..steps.len()).filter(|step| wanted(&steps[*step])).collect();
+        let mut found: Vec<usize> = (0..steps.len())
+            .filter(|step| wanted(&steps[*step]))
+            .collect();
         found.sort_by_key(|step| steps[*step].begun);
         found
     };
@@ -127,13 +129,26 @@ pub(crate) fn search(steps: &[Step], steps_max: usize) -> Verdict {
             dependent.push(at);
         }
     }
-    Search { steps, required, optional, ends, dependent }.run(steps_max)
+    Search {
+        steps,
+        required,
+        optional,
+        ends,
+        dependent,
+    }
+    .run(steps_max)
 }
 
 impl Search<'_> {
     fn run(&self, steps_max: usize) -> Verdict {
         let mut seen = HashSet::new();
-        let mut open = vec![Prefix { low: 0, beyond: vec![], optional: vec![], state: None, without: None }];
+        let mut open = vec![Prefix {
+            low: 0,
+            beyond: vec![],
+            optional: vec![],
+            state: None,
+            without: None,
+        }];
         let mut furthest = (0, Vec::new());
         let mut taken = 0;
         while let Some(mut placed) = open.pop() {
@@ -150,11 +165,20 @@ impl Search<'_> {
             }
             let count = placed.low as usize + placed.beyond.len();
             if count >= furthest.0 {
-                furthest = (count, enabled.iter().map(|number| self.required[*number as usize]).collect());
+                furthest = (
+                    count,
+                    enabled
+                        .iter()
+                        .map(|number| self.required[*number as usize])
+                        .collect(),
+                );
             }
             self.branch(&placed, &enabled, &mut open);
         }
-        Verdict::Impossible { stuck: furthest.1, placed: furthest.0 }
+        Verdict::Impossible {
+            stuck: furthest.1,
+            placed: furthest.0,
+        }
     }
 
     /// Places all reads that fit the current state. Returns the required steps that may come next.
@@ -163,9 +187,12 @@ impl Search<'_> {
             let enabled = self.enabled(placed);
             let can_be_placed = |number: &u32| {
                 let step = self.required[*number as usize];
-                is_read_only(&self.steps[step]) && self.next(step, placed).any(|after| after == placed.state)
+                is_read_only(&self.steps[step])
+                    && self.next(step, placed).any(|after| after == placed.state)
             };
-            let Some(number) = enabled.iter().copied().find(can_be_placed) else { return enabled };
+            let Some(number) = enabled.iter().copied().find(can_be_placed) else {
+                return enabled;
+            };
             place(placed, number);
             placed.without = None;
         }
@@ -196,7 +223,11 @@ impl Search<'_> {
         self.steps[step]
             .alternatives
             .iter()
-            .filter_map(move |alternative| alternative.iter().try_fold(state, |state, action| apply(*action, state)))
+            .filter_map(move |alternative| {
+                alternative
+                    .iter()
+                    .try_fold(state, |state, action| apply(*action, state))
+            })
     }
 
     /// Returns the possible states after a step that is placed next.
@@ -206,44 +237,89 @@ impl Search<'_> {
 
     /// Returns the possible states after a step, except those that it would also reach
     /// from `without`.
-    fn after(&self, step: usize, state: State, without: Option<State>) -> impl Iterator<Item = State> {
-        let differs =
-            move |after: &State| without.is_none_or(|without| self.alternatives(step, without).all(|other| other != *after));
+    fn after(
+        &self,
+        step: usize,
+        state: State,
+        without: Option<State>,
+    ) -> impl Iterator<Item = State> {
+        let differs = move |after: &State| {
+            without.is_none_or(|without| {
+                self.alternatives(step, without)
+                    .all(|other| other != *after)
+            })
+        };
         self.alternatives(step, state).filter(differs)
     }
 
     /// Adds the possible next prefixes to `open`. The most likely one comes last and
     /// is tried first.
     fn branch(&self, placed: &Prefix, enabled: &[u32], open: &mut Vec<Prefix>) {
-        let first_end = enabled.iter().filter_map(|number| self.steps[self.required[*number as usize]].ended).min();
+        let first_end = enabled
+            .iter()
+            .filter_map(|number| self.steps[self.required[*number as usize]].ended)
+            .min();
         let in_time = |step: usize| first_end.is_none_or(|end| self.steps[step].begun <= end);
-        let unplaced = |at: &u32| placed.optional.binary_search(at).is_err() && in_time(self.optional[*at as usize]);
-        let required =
-            enabled.iter().map(|number| self.required[*number as usize]).filter(|number| depends_on_state(&self.steps[*number]));
-        let optional = self.dependent.iter().filter(|at| unplaced(at)).map(|at| self.optional[*at as usize]);
+        let unplaced = |at: &u32| {
+            placed.optional.binary_search(at).is_err() && in_time(self.optional[*at as usize])
+        };
+        let required = enabled
+            .iter()
+            .map(|number| self.required[*number as usize])
+            .filter(|number| depends_on_state(&self.steps[*number]));
+        let optional = self
+            .dependent
+            .iter()
+            .filter(|at| unplaced(at))
+            .map(|at| self.optional[*at as usize]);
         let dependent: Vec<usize> = required.chain(optional).collect();
-        let ends_of = |state: State| state.and_then(|(_, lease)| self.ends.get(&lease)).into_iter().flatten();
+        let ends_of = |state: State| {
+            state
+                .and_then(|(_, lease)| self.ends.get(&lease))
+                .into_iter()
+                .flatten()
+        };
         // Whether any step can follow an optional step.
         let matters = |state: State| {
-            let ends =
-                ends_of(state).chain(ends_of(placed.state)).filter(|at| unplaced(at)).map(|at| self.optional[*at as usize]);
+            let ends = ends_of(state)
+                .chain(ends_of(placed.state))
+                .filter(|at| unplaced(at))
+                .map(|at| self.optional[*at as usize]);
             let mut steps = dependent.iter().copied().chain(ends);
             steps.any(|step| self.after(step, state, Some(placed.state)).next().is_some())
         };
-        for (at, step) in (0..).zip(&self.optional).take_while(|(_, step)| in_time(**step)) {
-            let Err(place) = placed.optional.binary_search(&at) else { continue };
-            for state in self.next(*step, placed).filter(|state| *state != placed.state && matters(*state)) {
-                let mut next = Prefix { state, without: Some(placed.state), ..placed.clone() };
+        for (at, step) in (0..)
+            .zip(&self.optional)
+            .take_while(|(_, step)| in_time(**step))
+        {
+            let Err(place) = placed.optional.binary_search(&at) else {
+                continue;
+            };
+            for state in self
+                .next(*step, placed)
+                .filter(|state| *state != placed.state && matters(*state))
+            {
+                let mut next = Prefix {
+                    state,
+                    without: Some(placed.state),
+                    ..placed.clone()
+                };
                 next.optional.insert(place, at);
                 open.push(next);
             }
         }
         // The step that ended first is tried first.
         let mut by_end = enabled.to_vec();
-        by_end.sort_by_key(|number| std::cmp::Reverse(self.steps[self.required[*number as usize]].ended));
+        by_end.sort_by_key(|number| {
+            std::cmp::Reverse(self.steps[self.required[*number as usize]].ended)
+        });
         for number in by_end {
             for state in self.next(self.required[number as usize], placed) {
-                let mut next = Prefix { state, without: None, ..placed.clone() };
+                let mut next = Prefix {
+                    state,
+                    without: None,
+                    ..placed.clone()
+                };
                 place(&mut next, number);
                 open.push(next);
             }
@@ -254,20 +330,36 @@ impl Search<'_> {
 /// Whether a step never changes the key.
 fn is_read_only(step: &Step) -> bool {
     let changes = |action: &Action| {
-        matches!(action, Action::Put(..) | Action::PutValue(_) | Action::PutLease(_) | Action::Delete | Action::DeleteLeased(_))
+        matches!(
+            action,
+            Action::Put(..)
+                | Action::PutValue(_)
+                | Action::PutLease(_)
+                | Action::Delete
+                | Action::DeleteLeased(_)
+        )
     };
     !step.alternatives.iter().flatten().any(changes)
 }
 
 /// Whether the result of a step depends on the state of the key.
 fn depends_on_state(step: &Step) -> bool {
-    !step.alternatives.iter().flatten().all(|action| matches!(action, Action::Put(..) | Action::Delete))
+    !step
+        .alternatives
+        .iter()
+        .flatten()
+        .all(|action| matches!(action, Action::Put(..) | Action::Delete))
 }
 
 fn place(placed: &mut Prefix, number: u32) {
     let at = placed.beyond.partition_point(|done| *done < number);
     placed.beyond.insert(at, number);
-    let run = placed.beyond.iter().zip(placed.low..).take_while(|(done, next)| **done == *next).count();
+    let run = placed
+        .beyond
+        .iter()
+        .zip(placed.low..)
+        .take_while(|(done, next)| **done == *next)
+        .count();
     placed.beyond.drain(..run);
     placed.low += run as u32;
 }
@@ -277,11 +369,19 @@ mod tests {
     use super::*;
 
     fn step(begun: Moment, ended: Moment, actions: &[Action]) -> Step {
-        Step { begun, ended: Some(ended), alternatives: vec![actions.to_vec()] }
+        Step {
+            begun,
+            ended: Some(ended),
+            alternatives: vec![actions.to_vec()],
+        }
     }
 
     fn maybe(begun: Moment, actions: &[Action]) -> Step {
-        Step { begun, ended: None, alternatives: vec![actions.to_vec()] }
+        Step {
+            begun,
+            ended: None,
+            alternatives: vec![actions.to_vec()],
+        }
     }
 
     const STEPS: usize = 10_000;
@@ -299,7 +399,10 @@ mod tests {
         };
         assert_eq!(search(&reads(1, 1), STEPS), Verdict::Ordered);
         assert_eq!(search(&reads(2, 2), STEPS), Verdict::Ordered);
-        assert!(matches!(search(&reads(1, 2), STEPS), Verdict::Impossible { .. }));
+        assert!(matches!(
+            search(&reads(1, 2), STEPS),
+            Verdict::Impossible { .. }
+        ));
     }
 
     /// Regression test: a deletion that found nothing at first was placed there for good.
@@ -317,8 +420,17 @@ mod tests {
 
     #[test]
     fn ended_step_comes_before_a_later_one() {
-        let steps = [step(0, 1, &[Action::Put(1, 0)]), step(2, 3, &[Action::Absent])];
-        assert_eq!(search(&steps, STEPS), Verdict::Impossible { stuck: vec![1], placed: 1 });
+        let steps = [
+            step(0, 1, &[Action::Put(1, 0)]),
+            step(2, 3, &[Action::Absent]),
+        ];
+        assert_eq!(
+            search(&steps, STEPS),
+            Verdict::Impossible {
+                stuck: vec![1],
+                placed: 1
+            }
+        );
     }
 
     #[test]
@@ -331,18 +443,35 @@ mod tests {
         ];
         assert_eq!(search(&late, STEPS), Verdict::Ordered);
         assert_eq!(search(&late[..3], STEPS), Verdict::Ordered);
-        let again = [step(12, 13, &[Action::Put(3, 0)]), step(14, 15, &[Action::Value(2)])];
-        assert!(matches!(search(&[&late[..], &again[..]].concat(), STEPS), Verdict::Impossible { .. }));
-        let early = [step(0, 1, &[Action::Value(2)]), maybe(2, &[Action::Put(2, 0)])];
-        assert!(matches!(search(&early, STEPS), Verdict::Impossible { .. }), "not before it began");
+        let again = [
+            step(12, 13, &[Action::Put(3, 0)]),
+            step(14, 15, &[Action::Value(2)]),
+        ];
+        assert!(matches!(
+            search(&[&late[..], &again[..]].concat(), STEPS),
+            Verdict::Impossible { .. }
+        ));
+        let early = [
+            step(0, 1, &[Action::Value(2)]),
+            maybe(2, &[Action::Put(2, 0)]),
+        ];
+        assert!(
+            matches!(search(&early, STEPS), Verdict::Impossible { .. }),
+            "not before it began"
+        );
     }
 
     #[test]
     fn exceeded_step_limit_is_reported() {
         // Ten overlapping puts, and a read of a value that none of them wrote.
-        let mut steps: Vec<_> = (0..10).map(|value| step(0, 10, &[Action::Put(value, 0)])).collect();
+        let mut steps: Vec<_> = (0..10)
+            .map(|value| step(0, 10, &[Action::Put(value, 0)]))
+            .collect();
         steps.push(step(11, 12, &[Action::Value(99)]));
         assert_eq!(search(&steps, 50), Verdict::GaveUp);
-        assert!(matches!(search(&steps, 100_000), Verdict::Impossible { placed: 10, .. }));
+        assert!(matches!(
+            search(&steps, 100_000),
+            Verdict::Impossible { placed: 10, .. }
+        ));
     }
 }

@@ -39,7 +39,10 @@ fn run() -> Run {
 #[test]
 fn correct_history_has_an_order() {
     let registers = check(&run().history(), STEPS);
-    assert_eq!((registers.findings, registers.undecided, registers.keys), (vec![], vec![], 2));
+    assert_eq!(
+        (registers.findings, registers.undecided, registers.keys),
+        (vec![], vec![], 2)
+    );
 }
 
 #[test]
@@ -53,7 +56,9 @@ fn read_of_an_unwritten_value_is_found() {
 fn wrong_result_of_a_swap_is_found() {
     for at in [1, 2] {
         let mut history = run().history();
-        let Answer::Txn(answer) = history.answer_mut(at) else { panic!() };
+        let Answer::Txn(answer) = history.answer_mut(at) else {
+            panic!()
+        };
         answer.succeeded = !answer.succeeded;
         answer.responses.clear();
         assert_eq!(found(&history), 1);
@@ -64,7 +69,9 @@ fn wrong_result_of_a_swap_is_found() {
 fn lost_part_of_a_range_deletion_is_found() {
     let mut history = run().history();
     let seen = history.kvs_mut(3).clone();
-    let Answer::Range(read) = history.answer_mut(6) else { panic!() };
+    let Answer::Range(read) = history.answer_mut(6) else {
+        panic!()
+    };
     (read.kvs, read.count) = (seen, 1);
     assert_eq!(found(&history), 1);
 }
@@ -73,7 +80,9 @@ fn lost_part_of_a_range_deletion_is_found() {
 fn read_of_a_revoked_key_is_found() {
     let mut history = run().history();
     let seen = history.kvs_mut(10).clone();
-    let Answer::Range(read) = history.answer_mut(12) else { panic!() };
+    let Answer::Range(read) = history.answer_mut(12) else {
+        panic!()
+    };
     (read.kvs, read.count) = (seen, 1);
     assert_eq!(found(&history), 1);
 }
@@ -105,7 +114,13 @@ fn effect_of_a_refused_put_is_found() {
 
 #[test]
 fn existing_key_refused_as_missing_is_found() {
-    let keeping = |key| Call::Put(PutRequest { key: bytes(key), ignore_value: true, ..PutRequest::default() });
+    let keeping = |key| {
+        Call::Put(PutRequest {
+            key: bytes(key),
+            ignore_value: true,
+            ..PutRequest::default()
+        })
+    };
     let mut run = Run::default();
     run.ok(put("a", "1"));
     let refused = run.refused(keeping("b"));
@@ -121,16 +136,27 @@ fn too_many_alternatives_are_undecided() {
         let op = quorate_proto::etcdserverpb::RequestOp {
             request: Some(quorate_proto::etcdserverpb::request_op::Request::RequestTxn(txn)),
         };
-        let Call::Txn(outer) = swap("a", "1", "2") else { panic!() };
-        TxnRequest { compare: outer.compare, success: vec![op.clone()], failure: vec![op] }
+        let Call::Txn(outer) = swap("a", "1", "2") else {
+            panic!()
+        };
+        TxnRequest {
+            compare: outer.compare,
+            success: vec![op.clone()],
+            failure: vec![op],
+        }
     };
-    let Call::Txn(mut txn) = swap("a", "1", "2") else { panic!() };
+    let Call::Txn(mut txn) = swap("a", "1", "2") else {
+        panic!()
+    };
     for _ in 0..4 {
         txn = nest(txn);
     }
     let mut run = Run::default();
     run.dropped(Call::Txn(txn));
-    run.ok(Call::Put(PutRequest { key: bytes("a"), ..PutRequest::default() }));
+    run.ok(Call::Put(PutRequest {
+        key: bytes("a"),
+        ..PutRequest::default()
+    }));
     assert_eq!(check(&run.history(), STEPS).undecided.len(), 1);
 }
 
@@ -147,5 +173,8 @@ fn exceeded_step_limit_is_undecided() {
     let mut history = run.history();
     history.kvs_mut(read)[0].value = "x".into();
     let registers = check(&history, 100);
-    assert_eq!((registers.findings.len(), registers.undecided.len()), (0, 1));
+    assert_eq!(
+        (registers.findings.len(), registers.undecided.len()),
+        (0, 1)
+    );
 }

@@ -45,40 +45,71 @@ impl<'a> TokenAge<'a> {
         let mut used = BTreeMap::<_, Vec<_>>::new();
         for (index, shown) in &recorded.contexts {
             let operation = &history.operations[*index];
-            let shows = !matches!(operation.call, Call::Auth(AuthCall::Status | AuthCall::Authenticate(_)));
-            let calm = recorded.fault_free_since.is_some_and(|since| operation.begun >= since);
+            let shows = !matches!(
+                operation.call,
+                Call::Auth(AuthCall::Status | AuthCall::Authenticate(_))
+            );
+            let calm = recorded
+                .fault_free_since
+                .is_some_and(|since| operation.begun >= since);
             if let Some(token) = token_of(shown)
                 && matches!(operation.outcome, Outcome::Answered(_))
                 && (shows && calm)
             {
-                used.entry(token).or_default().push((operation.begun, operation.ended));
+                used.entry(token)
+                    .or_default()
+                    .push((operation.begun, operation.ended));
             }
         }
-        Self { recorded, timeline, lifetime, shortest, used }
+        Self {
+            recorded,
+            timeline,
+            lifetime,
+            shortest,
+            used,
+        }
     }
 
     /// Whether the token must have expired at the member that received the request.
     pub(crate) fn is_expired(&self, token: &Token, shown: &RequestContext) -> bool {
-        let since = self.recorded.token_clocks.get(shown.life).and_then(|counted| counted.since(token.renewed));
+        let since = self
+            .recorded
+            .token_clocks
+            .get(shown.life)
+            .and_then(|counted| counted.since(token.renewed));
         since.is_some_and(|since| shown.local >= since.saturating_add(self.lifetime))
     }
 
     /// Whether the token may have expired at any member at this time.
     pub(crate) fn may_be_expired(&self, renewed: u64, moment: Moment) -> bool {
-        let given = self.timeline.entry(renewed).map_or(0, |(entry, _)| entry.applied);
+        let given = self
+            .timeline
+            .entry(renewed)
+            .map_or(0, |(entry, _)| entry.applied);
         moment >= given.saturating_add(self.shortest)
     }
 
     /// Whether the token was used recently before this operation, so that it must have
     /// been renewed.
     pub(crate) fn was_in_use(&self, token: u64, begun: Moment, ended: Moment) -> bool {
-        let recent = self.recorded.token_ttl.min(self.shortest).saturating_sub(RENEWAL_DELAY_MAX);
-        let fits = |(from, until): &(Moment, Moment)| *until + RENEWAL_DELAY_MAX <= begun && ended < from.saturating_add(recent);
-        self.used.get(&token).is_some_and(|used| used.iter().any(fits))
+        let recent = self
+            .recorded
+            .token_ttl
+            .min(self.shortest)
+            .saturating_sub(RENEWAL_DELAY_MAX);
+        let fits = |(from, until): &(Moment, Moment)| {
+            *until + RENEWAL_DELAY_MAX <= begun && ended < from.saturating_add(recent)
+        };
+        self.used
+            .get(&token)
+            .is_some_and(|used| used.iter().any(fits))
     }
 }
 
 /// Returns the log entry that issued the token of a request.
 pub(crate) fn token_of(shown: &RequestContext) -> Option<u64> {
-    shown.token.as_deref().and_then(|token| token.split_once('.')?.1.parse().ok())
+    shown
+        .token
+        .as_deref()
+        .and_then(|token| token.split_once('.')?.1.parse().ok())
 }

@@ -24,7 +24,8 @@ pub(crate) const UNALLOWED: &str = "an applied command was permitted when it was
 pub(crate) const LOG: &str = "the ledger follows from the log";
 pub(crate) const SERVED: &str = "a response goes only to a user with permission";
 pub const DENIED: &str = "a permitted request is not refused";
-pub const TOKEN: &str = "a token is valid until its user changes, authentication is disabled or it expires";
+pub const TOKEN: &str =
+    "a token is valid until its user changes, authentication is disabled or it expires";
 pub(crate) const RENEWED: &str = "a token in use is renewed";
 pub(crate) const LOGIN: &str = "a login needs the correct password";
 pub(crate) const CHANGED: &str = "a response about users follows from the log";
@@ -40,7 +41,9 @@ pub struct Users {
 }
 
 pub fn check(history: &History, options: &Options) -> Users {
-    let Some(users) = &history.users else { return Users::default() };
+    let Some(users) = &history.users else {
+        return Users::default();
+    };
     let timeline = Timeline::of(history, users);
     let mut checker = Checker::new(history, users, &timeline, options);
     // After a mismatch, the timeline says nothing about later operations.
@@ -51,8 +54,15 @@ pub fn check(history: &History, options: &Options) -> Users {
     }
     let (mut findings, judged) = checker.finish();
     findings.extend(timeline.findings);
-    let undecided = users
-        .log_incomplete_since
-        .map(|from| format!("entries of the log are missing from {} on", super::finding::seconds(from)));
-    Users { findings, undecided, judged }
+    let undecided = users.log_incomplete_since.map(|from| {
+        format!(
+            "entries of the log are missing from {} on",
+            super::finding::seconds(from)
+        )
+    });
+    Users {
+        findings,
+        undecided,
+        judged,
+    }
 }

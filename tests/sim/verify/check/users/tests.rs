@@ -5,9 +5,9 @@ use std::collections::BTreeSet;
 use quorate_proto::{
     authpb::{Permission, permission::Type},
     etcdserverpb::{
-        AuthRoleAddRequest, AuthRoleGrantPermissionRequest, AuthRoleRevokePermissionRequest, AuthUserAddRequest,
-        AuthUserChangePasswordRequest, AuthUserDeleteRequest, AuthUserGetRequest, AuthUserGrantRoleRequest, AuthenticateRequest,
-        LeaseKeepAliveRequest,
+        AuthRoleAddRequest, AuthRoleGrantPermissionRequest, AuthRoleRevokePermissionRequest,
+        AuthUserAddRequest, AuthUserChangePasswordRequest, AuthUserDeleteRequest,
+        AuthUserGetRequest, AuthUserGrantRoleRequest, AuthenticateRequest, LeaseKeepAliveRequest,
     },
 };
 
@@ -20,8 +20,8 @@ use super::{
                 users::{Users, refusal},
             },
             users::{
-                AppliedEntry, AuthAnswer, AuthCall, AuthResult, EntryAuthor, LoggedCommand, ObservedUsers, RequestContext,
-                TokenClock, UsersHistory,
+                AppliedEntry, AuthAnswer, AuthCall, AuthResult, EntryAuthor, LoggedCommand,
+                ObservedUsers, RequestContext, TokenClock, UsersHistory,
             },
         },
         testing::{STEP, bytes, delete, get, grant, leased, put},
@@ -49,13 +49,26 @@ impl Scenario {
         let history = History::default();
         // A member that notices renewals at once.
         let token_clocks = vec![TokenClock::default()];
-        let recorded = UsersHistory { token_ttl: TTL, token_clocks, ..UsersHistory::default() };
-        let mut scenario =
-            Self { model: Model::default(), users: Users::default(), history, recorded, options: Options::default(), clock: 0 };
+        let recorded = UsersHistory {
+            token_ttl: TTL,
+            token_clocks,
+            ..UsersHistory::default()
+        };
+        let mut scenario = Self {
+            model: Model::default(),
+            users: Users::default(),
+            history,
+            recorded,
+            options: Options::default(),
+            clock: 0,
+        };
         scenario.change_users("", add("root", "secret"));
         scenario.change_users("", grant_role("root", "root"));
         scenario.change_users("", add("alice", "wonder"));
-        scenario.change_users("", AuthCall::RoleAdd(AuthRoleAddRequest { name: "r".into() }));
+        scenario.change_users(
+            "",
+            AuthCall::RoleAdd(AuthRoleAddRequest { name: "r".into() }),
+        );
         scenario.change_users("", grant_role("alice", "r"));
         scenario.change_users("", grant_permission(Type::Readwrite, "a", "c"));
         scenario.change_users("", AuthCall::Enable);
@@ -65,23 +78,53 @@ impl Scenario {
     }
 
     fn token(&self, user: &str) -> Option<String> {
-        self.users.tokens.iter().rfind(|(_, token)| token.user == user).map(|(index, _)| format!("letters.{index}"))
+        self.users
+            .tokens
+            .iter()
+            .rfind(|(_, token)| token.user == user)
+            .map(|(index, _)| format!("letters.{index}"))
     }
 
     /// Appends an entry to the log.
     fn append(&mut self, by: EntryAuthor, decision: LoggedCommand) -> u64 {
         let index = self.recorded.log.len() as u64 + 1;
-        self.recorded.log.push(AppliedEntry { index, applied: self.clock, by, decision });
+        self.recorded.log.push(AppliedEntry {
+            index,
+            applied: self.clock,
+            by,
+            decision,
+        });
         self.recorded.token_clocks[0].0.push((index, self.clock));
         index
     }
 
-    fn record(&mut self, token: Option<String>, applied: u64, call: Call, outcome: Outcome) -> usize {
+    fn record(
+        &mut self,
+        token: Option<String>,
+        applied: u64,
+        call: Call,
+        outcome: Outcome,
+    ) -> usize {
         let begun = self.clock - STEP;
         self.clock += STEP;
-        self.history.operations.push(Operation { client: 1, member: 1, call, begun, ended: self.clock, outcome });
+        self.history.operations.push(Operation {
+            client: 1,
+            member: 1,
+            call,
+            begun,
+            ended: self.clock,
+            outcome,
+        });
         let index = self.history.operations.len() - 1;
-        self.recorded.contexts.insert(index, RequestContext { token, applied, local: begun, life: 0 });
+        self.recorded.contexts.insert(
+            index,
+            RequestContext {
+                token,
+                applied,
+                local: begun,
+                life: 0,
+            },
+        );
         self.clock += STEP;
         index
     }
@@ -104,18 +147,28 @@ impl Scenario {
     }
 
     fn answer(&self, result: AuthResult) -> Answer {
-        let header = Some(quorate_proto::etcdserverpb::ResponseHeader { revision: self.model.revision(), ..Default::default() });
+        let header = Some(quorate_proto::etcdserverpb::ResponseHeader {
+            revision: self.model.revision(),
+            ..Default::default()
+        });
         Answer::Auth(AuthAnswer { header, result })
     }
 
     fn login(&mut self, user: &str, password: &str) -> usize {
         let applied = self.begin();
-        let call = Call::Auth(AuthCall::Authenticate(AuthenticateRequest { name: user.into(), password: password.into() }));
+        let call = Call::Auth(AuthCall::Authenticate(AuthenticateRequest {
+            name: user.into(),
+            password: password.into(),
+        }));
         let outcome = match self.users.password(user, password) {
             Err(text) => Outcome::Refused(text.into()),
             Ok(()) => {
                 let revision = self.users.revision;
-                let login = LoggedCommand::Login { user: user.into(), revision, over: Vec::new() };
+                let login = LoggedCommand::Login {
+                    user: user.into(),
+                    revision,
+                    over: Vec::new(),
+                };
                 let index = self.append(EntryAuthor::default(), login);
                 self.users.login(index, user, revision, &[]).unwrap();
                 Outcome::Answered(self.answer(AuthResult::Token(format!("letters.{index}"))))
@@ -128,7 +181,13 @@ impl Scenario {
     fn request(&mut self, user: &str, call: Call) -> usize {
         let (applied, token) = (self.begin(), self.token(user));
         let by = self.users.by(token.as_ref().map(|_| user));
-        let verdict = self.users.may(&by, &call, &|lease| if lease == 0 { Vec::new() } else { self.model.attached(lease) });
+        let verdict = self.users.may(&by, &call, &|lease| {
+            if lease == 0 {
+                Vec::new()
+            } else {
+                self.model.attached(lease)
+            }
+        });
         if !matches!(call, Call::Range(_) | Call::LeaseKeepAlive(_)) {
             self.append(by, LoggedCommand::Call(call.clone()));
         }
@@ -154,29 +213,55 @@ impl Scenario {
         self.history.users = Some(self.recorded);
         let checked = check(&self.history, &self.options);
         println!("{:?}", checked.findings);
-        checked.findings.iter().map(|finding| finding.rule).collect()
+        checked
+            .findings
+            .iter()
+            .map(|finding| finding.rule)
+            .collect()
     }
 }
 
 fn add(name: &str, password: &str) -> AuthCall {
-    AuthCall::UserAdd(AuthUserAddRequest { name: name.into(), password: password.into(), ..Default::default() })
+    AuthCall::UserAdd(AuthUserAddRequest {
+        name: name.into(),
+        password: password.into(),
+        ..Default::default()
+    })
 }
 
 fn grant_role(user: &str, role: &str) -> AuthCall {
-    AuthCall::UserGrantRole(AuthUserGrantRoleRequest { user: user.into(), role: role.into() })
+    AuthCall::UserGrantRole(AuthUserGrantRoleRequest {
+        user: user.into(),
+        role: role.into(),
+    })
 }
 
 fn grant_permission(kind: Type, key: &str, end: &str) -> AuthCall {
-    let perm = Some(Permission { perm_type: kind.into(), key: bytes(key), range_end: bytes(end) });
-    AuthCall::RoleGrantPermission(AuthRoleGrantPermissionRequest { name: "r".into(), perm })
+    let perm = Some(Permission {
+        perm_type: kind.into(),
+        key: bytes(key),
+        range_end: bytes(end),
+    });
+    AuthCall::RoleGrantPermission(AuthRoleGrantPermissionRequest {
+        name: "r".into(),
+        perm,
+    })
 }
 
 fn revoke() -> AuthCall {
-    AuthCall::RoleRevokePermission(AuthRoleRevokePermissionRequest { role: "r".into(), key: bytes("a"), range_end: bytes("c") })
+    AuthCall::RoleRevokePermission(AuthRoleRevokePermissionRequest {
+        role: "r".into(),
+        key: bytes("a"),
+        range_end: bytes("c"),
+    })
 }
 
 fn password(name: &str, password: &str) -> AuthCall {
-    let change = AuthUserChangePasswordRequest { name: name.into(), password: password.into(), ..Default::default() };
+    let change = AuthUserChangePasswordRequest {
+        name: name.into(),
+        password: password.into(),
+        ..Default::default()
+    };
     AuthCall::UserChangePassword(change)
 }
 
@@ -194,14 +279,22 @@ fn correct_history_has_no_findings() {
     scenario.request("anonymous", get("a", ""));
     scenario.request("alice", grant(7, 60));
     scenario.request("root", leased("z", "1", 7));
-    scenario.request("alice", Call::LeaseKeepAlive(LeaseKeepAliveRequest { id: 7 }));
+    scenario.request(
+        "alice",
+        Call::LeaseKeepAlive(LeaseKeepAliveRequest { id: 7 }),
+    );
     scenario.change_users("alice", add("mallory", "m"));
     scenario.login("alice", "guess");
     scenario.change_users("root", revoke());
     scenario.request("alice", get("a", ""));
     scenario.change_users("root", password("alice", "new"));
     scenario.login("alice", "new");
-    scenario.change_users("root", AuthCall::UserDelete(AuthUserDeleteRequest { name: "alice".into() }));
+    scenario.change_users(
+        "root",
+        AuthCall::UserDelete(AuthUserDeleteRequest {
+            name: "alice".into(),
+        }),
+    );
     scenario.change_users("root", AuthCall::Disable);
     scenario.request("anonymous", delete("a", "z"));
     assert_eq!(scenario.rules(), BTreeSet::new());
@@ -242,7 +335,10 @@ fn read_after_a_revocation_is_found() {
     let mut scenario = Scenario::new();
     scenario.request("alice", put("a", "1"));
     let read = scenario.request("alice", get("a", ""));
-    let (call, outcome) = (scenario.history.operations[read].call.clone(), scenario.history.operations[read].outcome.clone());
+    let (call, outcome) = (
+        scenario.history.operations[read].call.clone(),
+        scenario.history.operations[read].outcome.clone(),
+    );
     scenario.change_users("root", revoke());
     let token = scenario.token("alice");
     // The request arrives at a member that is behind. A linearizable read must not be answered from
@@ -255,8 +351,13 @@ fn read_after_a_revocation_is_found() {
     scenario.request("alice", put("a", "1"));
     scenario.change_users("root", revoke());
     let behind = scenario.begin() - 1;
-    let Call::Range(range) = get("a", "") else { unreachable!() };
-    let old = Call::Range(quorate_proto::etcdserverpb::RangeRequest { serializable: true, ..range });
+    let Call::Range(range) = get("a", "") else {
+        unreachable!()
+    };
+    let old = Call::Range(quorate_proto::etcdserverpb::RangeRequest {
+        serializable: true,
+        ..range
+    });
     let again = scenario.record(token, behind, old, outcome);
     assert_eq!((late, again), (late, late - 1));
     assert_eq!(scenario.rules(), BTreeSet::new(), "a serializable one may");
@@ -264,7 +365,11 @@ fn read_after_a_revocation_is_found() {
 
 #[test]
 fn a_refusal_without_reason_is_found() {
-    for text in [refusal::PERMISSION_DENIED, refusal::OLD_REVISION, refusal::USER_EMPTY] {
+    for text in [
+        refusal::PERMISSION_DENIED,
+        refusal::OLD_REVISION,
+        refusal::USER_EMPTY,
+    ] {
         let mut scenario = Scenario::new();
         scenario.refused("alice", put("a", "1"), text);
         assert_eq!(scenario.rules(), only(DENIED), "{text}");
@@ -274,7 +379,11 @@ fn a_refusal_without_reason_is_found() {
 #[test]
 fn refusal_that_reveals_the_store_is_found() {
     let mut scenario = Scenario::new();
-    scenario.refused("alice", get("x", ""), "etcdserver: mvcc: required revision has been compacted");
+    scenario.refused(
+        "alice",
+        get("x", ""),
+        "etcdserver: mvcc: required revision has been compacted",
+    );
     assert_eq!(scenario.rules(), only(DENIED));
 }
 
@@ -287,24 +396,47 @@ fn refusal_of_a_valid_token_is_found() {
     let token = scenario.token("alice");
     scenario.change_users("root", password("alice", "new"));
     let applied = scenario.begin();
-    scenario.record(token, applied, get("a", ""), Outcome::Refused(refusal::INVALID_TOKEN.into()));
-    assert_eq!(scenario.rules(), BTreeSet::new(), "the password was changed");
+    scenario.record(
+        token,
+        applied,
+        get("a", ""),
+        Outcome::Refused(refusal::INVALID_TOKEN.into()),
+    );
+    assert_eq!(
+        scenario.rules(),
+        BTreeSet::new(),
+        "the password was changed"
+    );
 }
 
 impl Scenario {
     fn renew(&mut self) {
         let tokens: Vec<u64> = self.users.tokens.keys().copied().collect();
         self.begin();
-        let index = self.append(EntryAuthor::default(), LoggedCommand::Renewal { tokens: tokens.clone() });
+        let index = self.append(
+            EntryAuthor::default(),
+            LoggedCommand::Renewal {
+                tokens: tokens.clone(),
+            },
+        );
         self.users.renew(index, &tokens);
     }
 
     /// Appends a login that names alice's token as expired.
     fn forget(&mut self) {
-        let (index, token) = self.users.tokens.iter().find(|(_, token)| token.user == "alice").unwrap();
+        let (index, token) = self
+            .users
+            .tokens
+            .iter()
+            .find(|(_, token)| token.user == "alice")
+            .unwrap();
         let (over, revision) = (vec![(*index, token.renewed)], self.users.revision);
         self.begin();
-        let login = LoggedCommand::Login { user: "root".into(), revision, over: over.clone() };
+        let login = LoggedCommand::Login {
+            user: "root".into(),
+            revision,
+            over: over.clone(),
+        };
         let index = self.append(EntryAuthor::default(), login);
         self.users.login(index, "root", revision, &over).unwrap();
     }
@@ -326,10 +458,18 @@ fn token_expires_after_its_lifetime() {
         };
         scenario.rules()
     };
-    let (before, after, refused) = (LIFETIME * 3 / 4, LIFETIME * 5 / 4, Some(refusal::INVALID_TOKEN));
+    let (before, after, refused) = (
+        LIFETIME * 3 / 4,
+        LIFETIME * 5 / 4,
+        Some(refusal::INVALID_TOKEN),
+    );
     assert_eq!(served(before, false, 0, None), BTreeSet::new());
     assert_eq!(served(before, false, 0, refused), only(TOKEN));
-    assert_eq!(served(before, false, 300, refused), BTreeSet::new(), "by a clock that is too fast");
+    assert_eq!(
+        served(before, false, 300, refused),
+        BTreeSet::new(),
+        "by a clock that is too fast"
+    );
     assert_eq!(served(after, false, 0, None), only(SERVED));
     assert_eq!(served(after, false, 0, refused), BTreeSet::new());
     assert_eq!(served(after, true, 0, None), BTreeSet::new());
@@ -341,7 +481,10 @@ fn token_age_counts_from_when_the_member_noticed_it() {
     let served = |looked: Option<Moment>| {
         let mut scenario = Scenario::new();
         let all = scenario.recorded.log.len() as u64;
-        scenario.recorded.token_clocks.push(TokenClock(looked.map(|at| (all, at)).into_iter().collect()));
+        scenario
+            .recorded
+            .token_clocks
+            .push(TokenClock(looked.map(|at| (all, at)).into_iter().collect()));
         scenario.clock = LIFETIME * 3 / 2;
         let read = scenario.request("alice", get("a", ""));
         scenario.recorded.contexts.get_mut(&read).unwrap().life = 1;
@@ -354,13 +497,21 @@ fn token_age_counts_from_when_the_member_noticed_it() {
 
 #[test]
 fn token_removed_too_early_is_found() {
-    for (at, due) in [(LIFETIME / 2, only(TOKEN)), (LIFETIME + TTL / 10, BTreeSet::new())] {
+    for (at, due) in [
+        (LIFETIME / 2, only(TOKEN)),
+        (LIFETIME + TTL / 10, BTreeSet::new()),
+    ] {
         let mut scenario = Scenario::new();
         let token = scenario.token("alice");
         scenario.clock = at;
         scenario.forget();
         let applied = scenario.begin();
-        scenario.record(token, applied, get("a", ""), Outcome::Refused(refusal::INVALID_TOKEN.into()));
+        scenario.record(
+            token,
+            applied,
+            get("a", ""),
+            Outcome::Refused(refusal::INVALID_TOKEN.into()),
+        );
         assert_eq!(scenario.rules(), due, "{at}");
     }
 }
@@ -399,11 +550,17 @@ fn login_with_an_old_password_is_found() {
     let mut scenario = Scenario::new();
     scenario.change_users("root", password("alice", "new"));
     let login = scenario.login("alice", "new");
-    let Call::Auth(AuthCall::Authenticate(request)) = &mut scenario.history.operations[login].call else { unreachable!() };
+    let Call::Auth(AuthCall::Authenticate(request)) = &mut scenario.history.operations[login].call
+    else {
+        unreachable!()
+    };
     request.password = "wonder".into();
     assert_eq!(scenario.rules(), only(LOGIN));
     let mut scenario = Scenario::new();
-    let name = AuthCall::Authenticate(AuthenticateRequest { name: "alice".into(), password: "wonder".into() });
+    let name = AuthCall::Authenticate(AuthenticateRequest {
+        name: "alice".into(),
+        password: "wonder".into(),
+    });
     scenario.refused("anonymous", Call::Auth(name), refusal::LOGIN_FAILED);
     assert_eq!(scenario.rules(), only(LOGIN), "the right one refused");
 }
@@ -413,7 +570,12 @@ fn confirmed_change_that_is_not_in_the_log_is_found() {
     let mut scenario = Scenario::new();
     let (applied, answer) = (scenario.begin(), scenario.answer(AuthResult::Done));
     let token = scenario.token("root");
-    scenario.record(token, applied, Call::Auth(revoke()), Outcome::Answered(answer));
+    scenario.record(
+        token,
+        applied,
+        Call::Auth(revoke()),
+        Outcome::Answered(answer),
+    );
     assert_eq!(scenario.rules(), only(CHANGED));
 }
 
@@ -422,10 +584,19 @@ fn wrong_answer_about_users_is_found() {
     for (names, wrong) in [(vec!["r".to_owned()], false), (vec![], true)] {
         let mut scenario = Scenario::new();
         let (applied, answer) = (scenario.begin(), scenario.answer(AuthResult::Names(names)));
-        let call = Call::Auth(AuthCall::UserGet(AuthUserGetRequest { name: "alice".into() }));
+        let call = Call::Auth(AuthCall::UserGet(AuthUserGetRequest {
+            name: "alice".into(),
+        }));
         let token = scenario.token("alice");
         scenario.record(token, applied, call, Outcome::Answered(answer));
-        assert_eq!(scenario.rules(), if wrong { only(CHANGED) } else { BTreeSet::new() });
+        assert_eq!(
+            scenario.rules(),
+            if wrong {
+                only(CHANGED)
+            } else {
+                BTreeSet::new()
+            }
+        );
     }
 }
 
@@ -434,7 +605,13 @@ fn member_with_different_users_is_found() {
     let scenario = Scenario::new();
     let timeline = Timeline::of(&scenario.history, &scenario.recorded);
     let applied = scenario.recorded.log.len() as u64;
-    let right = Checker::new(&scenario.history, &scenario.recorded, &timeline, &scenario.options).expected_users(1, applied);
+    let right = Checker::new(
+        &scenario.history,
+        &scenario.recorded,
+        &timeline,
+        &scenario.options,
+    )
+    .expected_users(1, applied);
     let mistakes: [fn(&mut ObservedUsers); 6] = [
         |_| {},
         |seen| seen.enabled = false,
@@ -448,6 +625,10 @@ fn member_with_different_users_is_found() {
         make_mistake(&mut seen);
         let mut scenario = Scenario::new();
         scenario.recorded.seen.push(seen);
-        assert_eq!(scenario.rules(), if at == 0 { BTreeSet::new() } else { only(SAME) }, "{at}");
+        assert_eq!(
+            scenario.rules(),
+            if at == 0 { BTreeSet::new() } else { only(SAME) },
+            "{at}"
+        );
     }
 }

@@ -51,7 +51,13 @@ pub(crate) struct StateAfter<'a> {
 impl<'a> Timeline<'a> {
     pub(crate) fn of(history: &'a History, recorded: &'a UsersHistory) -> Self {
         let (model, users) = (Model::default(), Users::default());
-        let mut replay = Replay { history, model, users, refused: Vec::new(), expired_tokens: Vec::new() };
+        let mut replay = Replay {
+            history,
+            model,
+            users,
+            refused: Vec::new(),
+            expired_tokens: Vec::new(),
+        };
         let mut timeline = Self {
             log: &recorded.log,
             users: vec![(0, Users::default())],
@@ -68,13 +74,17 @@ impl<'a> Timeline<'a> {
             timeline.verdicts.push(verdict);
             let changes_users = matches!(
                 entry.decision,
-                LoggedCommand::Login { .. } | LoggedCommand::Renewal { .. } | LoggedCommand::Call(Call::Auth(_))
+                LoggedCommand::Login { .. }
+                    | LoggedCommand::Renewal { .. }
+                    | LoggedCommand::Call(Call::Auth(_))
             );
             if verdict.is_ok() && changes_users {
                 timeline.users.push((entry.index, replay.users.clone()));
             }
             if replay.model.revision() > revision {
-                timeline.revisions.push((entry.index, replay.model.revision()));
+                timeline
+                    .revisions
+                    .push((entry.index, replay.model.revision()));
                 if !replay.matches_ledger() {
                     replay.report(entry, &mut findings);
                     break;
@@ -107,16 +117,31 @@ impl<'a> Timeline<'a> {
     }
 
     pub(crate) fn state_after(&self, index: u64) -> StateAfter<'_> {
-        let at = |count: usize| count.checked_sub(1).expect("there is one from the beginning");
+        let at = |count: usize| {
+            count
+                .checked_sub(1)
+                .expect("there is one from the beginning")
+        };
         let users = &self.users[at(self.users.partition_point(|(from, _)| *from <= index))].1;
-        let revision = self.revisions[at(self.revisions.partition_point(|(from, _)| *from <= index))].1;
-        StateAfter { index, users, revision }
+        let revision =
+            self.revisions[at(self.revisions.partition_point(|(from, _)| *from <= index))].1;
+        StateAfter {
+            index,
+            users,
+            revision,
+        }
     }
 
     /// Returns the first and the last entry after which the store was at this revision.
     pub(crate) fn window(&self, revision: i64) -> Option<(u64, u64)> {
-        let at = self.revisions.binary_search_by_key(&revision, |(_, revision)| *revision).ok()?;
-        let until = self.revisions.get(at + 1).map_or(self.log.len() as u64, |(next, _)| next - 1);
+        let at = self
+            .revisions
+            .binary_search_by_key(&revision, |(_, revision)| *revision)
+            .ok()?;
+        let until = self
+            .revisions
+            .get(at + 1)
+            .map_or(self.log.len() as u64, |(next, _)| next - 1);
         Some((self.revisions[at].0, until))
     }
 
@@ -125,7 +150,12 @@ impl<'a> Timeline<'a> {
         if lease == 0 {
             return Vec::new();
         }
-        self.model.past().at(revision).attached(lease).map(|kv| kv.key.clone()).collect()
+        self.model
+            .past()
+            .at(revision)
+            .attached(lease)
+            .map(|kv| kv.key.clone())
+            .collect()
     }
 }
 
@@ -143,10 +173,21 @@ impl Replay<'_> {
     fn entry(&mut self, entry: &AppliedEntry) -> Verdict {
         match &entry.decision {
             LoggedCommand::Nothing => Ok(()),
-            LoggedCommand::LeaseEnds(id) => self.model.apply(&Call::LeaseRevoke(LeaseRevokeRequest { id: *id })).map(drop),
-            LoggedCommand::Login { user, revision, over } => {
+            LoggedCommand::LeaseEnds(id) => self
+                .model
+                .apply(&Call::LeaseRevoke(LeaseRevokeRequest { id: *id }))
+                .map(drop),
+            LoggedCommand::Login {
+                user,
+                revision,
+                over,
+            } => {
                 let removed = self.users.login(entry.index, user, *revision, over)?;
-                let expired = |(token, Token { renewed, .. })| ExpiredToken { token, renewed, removed: entry.index };
+                let expired = |(token, Token { renewed, .. })| ExpiredToken {
+                    token,
+                    renewed,
+                    removed: entry.index,
+                };
                 self.expired_tokens.extend(removed.into_iter().map(expired));
                 Ok(())
             }
@@ -157,15 +198,26 @@ impl Replay<'_> {
             LoggedCommand::Call(Call::Auth(change)) => self.users.change(&entry.by, change),
             LoggedCommand::Call(call) => {
                 let model = &self.model;
-                let attached = |lease| if lease == 0 { Vec::new() } else { model.attached(lease) };
+                let attached = |lease| {
+                    if lease == 0 {
+                        Vec::new()
+                    } else {
+                        model.attached(lease)
+                    }
+                };
                 // Permission for these is checked when the request arrives, not when the
                 // entry is applied.
                 let checked_on_arrival = matches!(call, Call::Compact(_) | Call::LeaseGrant(_));
-                let verdict = if checked_on_arrival { Ok(()) } else { self.users.may(&entry.by, call, &attached) };
+                let verdict = if checked_on_arrival {
+                    Ok(())
+                } else {
+                    self.users.may(&entry.by, call, &attached)
+                };
                 match verdict {
                     Ok(()) => self.model.apply(call).map(drop),
                     Err(text) => {
-                        let changes = matches!(call, Call::Put(_) | Call::DeleteRange(_) | Call::Txn(_));
+                        let changes =
+                            matches!(call, Call::Put(_) | Call::DeleteRange(_) | Call::Txn(_));
                         if let Some(events) = changes.then(|| self.model.preview(call)).flatten() {
                             self.refused.push((entry.clone(), events));
                         }
@@ -183,19 +235,39 @@ impl Replay<'_> {
 
     fn ledger(&self, revision: i64) -> Option<&[Event]> {
         let at = usize::try_from(revision - 2).ok()?;
-        self.history.ledger.revisions.get(at).map(|revision| revision.events.as_slice())
+        self.history
+            .ledger
+            .revisions
+            .get(at)
+            .map(|revision| revision.events.as_slice())
     }
 
     fn report(&self, entry: &AppliedEntry, findings: &mut Findings) {
         let revision = self.model.revision();
         let has = self.ledger(revision);
-        if let Some((refused, _)) = self.refused.iter().find(|(_, events)| Some(events.as_slice()) == has) {
-            findings.add(UNALLOWED, || format!("{revision} was made by entry {}: {}", refused.index, show(refused)));
+        if let Some((refused, _)) = self
+            .refused
+            .iter()
+            .find(|(_, events)| Some(events.as_slice()) == has)
+        {
+            findings.add(UNALLOWED, || {
+                format!(
+                    "{revision} was made by entry {}: {}",
+                    refused.index,
+                    show(refused)
+                )
+            });
             return;
         }
         let due = finding::short(&format!("{:?}", self.model.past().events(revision)));
         let has = finding::short(&format!("{has:?}"));
-        findings.add(LOG, || format!("entry {} makes {revision}: {due}, the ledger has {has}; {}", entry.index, show(entry)));
+        findings.add(LOG, || {
+            format!(
+                "entry {} makes {revision}: {due}, the ledger has {has}; {}",
+                entry.index,
+                show(entry)
+            )
+        });
     }
 
     /// Checks that the ledger ends with the last revision made by the log.
@@ -203,8 +275,15 @@ impl Replay<'_> {
         let next = self.model.revision() + 1;
         let Some(has) = self.ledger(next) else { return };
         match self.refused.iter().find(|(_, events)| events == has) {
-            Some((refused, _)) => findings.add(UNALLOWED, || format!("{next} was made by {}", show(refused))),
-            None => findings.add(LOG, || format!("nothing in the log makes {next}: {}", finding::short(&format!("{has:?}")))),
+            Some((refused, _)) => findings.add(UNALLOWED, || {
+                format!("{next} was made by {}", show(refused))
+            }),
+            None => findings.add(LOG, || {
+                format!(
+                    "nothing in the log makes {next}: {}",
+                    finding::short(&format!("{has:?}"))
+                )
+            }),
         }
     }
 }
