@@ -103,12 +103,10 @@ fn put(index: u64, key: Bytes) -> Committed {
 
 #[divan::bench(args = KEYS, sample_size = 100)]
 fn apply_put(bencher: Bencher<'_, '_>, count: u64) {
-    let (mut store, mut entries) = (
-        Store::with_keys(count),
-        (count + 1..)
-            .zip(keys(count))
-            .map(|(index, key)| put(index, key)),
-    );
+    let mut store = Store::with_keys(count);
+    let mut entries = (count + 1..)
+        .zip(keys(count))
+        .map(|(index, key)| put(index, key));
     bencher.bench_local(|| {
         store
             .applier
@@ -119,16 +117,15 @@ fn apply_put(bencher: Bencher<'_, '_>, count: u64) {
 
 #[divan::bench(args = KEYS, sample_size = 1000)]
 fn index_get(bencher: Bencher<'_, '_>, count: u64) {
-    let (store, mut keys) = (Store::with_keys(count), keys(count));
+    let store = Store::with_keys(count);
+    let mut keys = keys(count);
     bencher.bench_local(|| store.view().get(&keys.next().unwrap()).unwrap().unwrap());
 }
 
 #[divan::bench(args = KEYS)]
 fn index_count(bencher: Bencher<'_, '_>, count: u64) {
-    let (store, folder) = (
-        Store::with_keys(count),
-        KeyRange::Between("/registry/pods/7/".into(), "/registry/pods/70".into()),
-    );
+    let store = Store::with_keys(count);
+    let folder = KeyRange::Between("/registry/pods/7/".into(), "/registry/pods/70".into());
     bencher.bench_local(|| store.view().count(&folder, &mut { usize::MAX }).unwrap());
 }
 

@@ -64,8 +64,10 @@ fn seeds() -> Vec<Vec<u8>> {
         vec![snapshot(high), entry(high + 1, 2)],
     ];
     let seed = |records: Vec<(u64, Vec<u8>)>| {
-        let (mut file, mut log) = (Vec::new(), EtcdLog::default());
-        (log.start.index, log.hard_state.commit) = (1, 1);
+        let mut file = Vec::new();
+        let mut log = EtcdLog::default();
+        log.start.index = 1;
+        log.hard_state.commit = 1;
         write_etcd_log(&log, &Default::default(), &mut file).unwrap();
         records
             .into_iter()
@@ -106,7 +108,8 @@ fn read(file: &[u8], applied: u64) -> bool {
 
 /// Corrects the checksums up to the first frame that cannot be decoded. The rest stays as it is.
 fn repaired(mut rest: &[u8]) -> Vec<u8> {
-    let (mut file, mut crc) = (Vec::new(), 0);
+    let mut file = Vec::new();
+    let mut crc = 0;
     while let Some(mut record) = take_record(&mut rest) {
         if record.kind != CRC {
             crc = crc32c::crc32c_append(crc, &record.data);

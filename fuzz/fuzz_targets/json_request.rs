@@ -71,8 +71,9 @@ fn check(input: &[u8]) -> bool {
         "etcdserverpb.{}",
         REQUESTS[usize::from(*number) % REQUESTS.len()].0
     ));
-    let (mut rest, mut scanner, mut is_valid) =
-        (body.trim_ascii_start(), ObjectScanner::default(), true);
+    let mut rest = body.trim_ascii_start();
+    let mut scanner = ObjectScanner::default();
+    let mut is_valid = true;
     while rest.starts_with(b"{") {
         let mut arrived = (0..rest.len())
             .step_by(usize::from(*piece_bytes) + 1)

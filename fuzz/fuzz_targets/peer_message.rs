@@ -164,14 +164,12 @@ impl Member {
             learners: vec![4],
             ..Configuration::default()
         };
-        let (log, applied) = (
-            Arc::new(MemoryLog::default()),
-            AppliedState {
+        let log = Arc::new(MemoryLog::default());
+        let applied = AppliedState {
                 index: START,
                 term: 1,
                 configuration,
-            },
-        );
+            };
         start_after_repair(&*log, &applied, 1).unwrap();
         Self {
             node: start(&log, &applied),
@@ -229,7 +227,8 @@ impl Member {
                 } else if let Ok(proposal) = Proposal::decode(entry.data) {
                     assert_eq!(Proposal::decode(proposal.encode()).unwrap(), proposal);
                 }
-                (self.applied.index, self.applied.term) = (entry.index, entry.term);
+                self.applied.index = entry.index;
+                self.applied.term = entry.term;
                 self.node.applied(entry.index);
             }
             if let Some(point) = effects.install_snapshot {

@@ -30,7 +30,9 @@ pub fn sample(puts: i64) -> Contents {
     };
     let record_key = |main, tombstone| Revision::new(main, 0).record_key(tombstone);
     for version in 1..=puts {
-        let (key, value, mod_revision) = ("key".into(), "value".into(), version + 1);
+        let key = "key".into();
+        let value = "value".into();
+        let mod_revision = version + 1;
         let kv = KeyValue {
             key,
             value,

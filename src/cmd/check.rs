@@ -267,7 +267,8 @@ impl<'a> Writer<'a> {
         }
         let mut global = context.global.clone();
         complete_password(&global.user, &mut global.password).map_err(general)?;
-        let (mut connections, mut rotated) = (Vec::new(), global.clone());
+        let mut connections = Vec::new();
+        let mut rotated = global.clone();
         for _ in 0..CONNECTIONS_MAX {
             let client = Client::new(&rotated)?;
             // This read also connects and logs in, which must not count as latency.
@@ -315,10 +316,8 @@ impl<'a> Writer<'a> {
                 value: value.clone(),
                 ..PutRequest::default()
             };
-            let (client, deadline) = (
-                &self.connections[n % CONNECTIONS_MAX],
-                Some(Instant::now() + PUT_TIMEOUT),
-            );
+            let client = &self.connections[n % CONNECTIONS_MAX];
+            let deadline = Some(Instant::now() + PUT_TIMEOUT);
             let put = call!(client, AtMostOnce, kv.put(request), until = deadline);
             put.await
                 .map(drop)
@@ -346,9 +345,8 @@ impl<'a> Writer<'a> {
     }
 
     async fn delete_and_shrink(&self, cleanup: &Cleanup) -> Result<(), CliError> {
-        let (client, until) = (&self.connections[0], || {
-            Some(Instant::now() + CLEANUP_TIMEOUT)
-        });
+        let client = &self.connections[0];
+        let until = || Some(Instant::now() + CLEANUP_TIMEOUT);
         client.connection(client.deadline()).await?;
         let request = requests::deletion(requests::with_prefix(self.prefix));
         let deleted = call!(
@@ -371,10 +369,8 @@ impl<'a> Writer<'a> {
                 .remark(&format!("Compacted with revision {revision}"))?;
         }
         for endpoint in self.global.endpoints.iter().filter(|_| cleanup.auto_defrag) {
-            let (member, name) = (
-                Client::for_endpoint(&self.global, endpoint)?,
-                quote(endpoint.as_bytes()),
-            );
+            let member = Client::for_endpoint(&self.global, endpoint)?;
+            let name = quote(endpoint.as_bytes());
             self.output.remark(&format!("Defragmenting {name}"))?;
             member.connection(member.deadline()).await?;
             call!(
@@ -411,8 +407,11 @@ async fn resident_bytes(
 
 /// Returns the output of `perf`, and whether the check has passed.
 fn perf_verdict(detail: &Detail, rate: f64) -> (String, bool) {
-    let (mut text, mut passed) = (error_lines(detail), detail.errors.is_empty());
-    let (reached, slowest, stddev) = (detail.per_second(), detail.slowest(), detail.stddev);
+    let mut text = error_lines(detail);
+    let mut passed = detail.errors.is_empty();
+    let reached = detail.per_second();
+    let slowest = detail.slowest();
+    let stddev = detail.stddev;
     let writes = format!("{} writes/s", reached as u64 + 1);
     for (is_good, good, bad, value) in [
         (

@@ -30,11 +30,13 @@ pub(crate) struct Args {
 
 impl Args {
     pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
-        let (output, has_rows) = (context.output()?, context.global.output.is_some());
+        let output = context.output()?;
+        let has_rows = context.global.output.is_some();
         if let Some(data_dir) = self.data_dir {
             return Offline { data_dir }.run(&output);
         }
-        let (mut failed, mut rows) = (false, Vec::new());
+        let mut failed = false;
+        let mut rows = Vec::new();
         for endpoint in endpoints(context, self.cluster).await? {
             let client = Client::for_endpoint(&context.global, &endpoint)?;
             let start = Instant::now();

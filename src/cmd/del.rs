@@ -57,7 +57,8 @@ pub(crate) struct Args {
 impl Args {
     pub(crate) async fn run(mut self, context: &Context) -> Result<(), CliError> {
         let ask = self.args.len() == 2 && !self.range;
-        let (condition, dry_run) = (self.if_mod_rev.take(), std::mem::take(&mut self.dry_run));
+        let condition = self.if_mod_rev.take();
+        let dry_run = std::mem::take(&mut self.dry_run);
         let request = self.request()?;
         if let Some(revision) = condition {
             return delete_if(&context.session()?, request, revision, dry_run).await;

@@ -67,12 +67,11 @@ impl Args {
             ),
         };
         let mut new_side = Scan::start(client, with_prefix(&prefix, self.to_rev)).await?;
-        let (bar, mut list, mut differs) = (
-            progress::bar("Comparing", Some(new_side.count)),
-            output.list(),
-            false,
-        );
-        let (mut next_old, mut next_new) = (old_side.next().await?, new_side.next().await?);
+        let bar = progress::bar("Comparing", Some(new_side.count));
+        let mut list = output.list();
+        let mut differs = false;
+        let mut next_old = old_side.next().await?;
+        let mut next_new = new_side.next().await?;
         while let Some(key) = next_old
             .iter()
             .chain(&next_new)

@@ -137,14 +137,12 @@ async fn save(
         console::colors_enabled_stderr(),
     );
     note(format_args!("The other change:\n{change}"));
-    let (key, verb) = (
-        quote(&old.key),
-        if now.mod_revision == 0 {
-            "deleted"
-        } else {
-            "changed"
-        },
-    );
+    let key = quote(&old.key);
+    let verb = if now.mod_revision == 0 {
+        "deleted"
+    } else {
+        "changed"
+    };
     // The suggested command must reach the same cluster. It gets no flag for endpoints if one of
     // these variables is set, because that would be an error.
     let is_in_environment = ["ETCDCTL_ENDPOINTS", "ETCDCTL_DISCOVERY_SRV"]

@@ -148,7 +148,8 @@ impl Args {
                 "the interrupted export is of another cluster, prefix or revision",
             ));
         }
-        (state.cluster_id, state.revision) = (scan.cluster_id, scan.revision());
+        state.cluster_id = scan.cluster_id;
+        state.revision = scan.revision();
         let tree = Tree::of_prefix(client, prefix, state.revision).await?;
         let mut file = open(&partial, state.bytes).map_err(CliError::of_file(&partial))?;
         if state.bytes == 0 {

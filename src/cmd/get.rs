@@ -101,8 +101,9 @@ pub(crate) struct Args {
 
 impl Args {
     pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
-        let (count_only, values_only, stream) =
-            (self.count_only, self.print_value_only, self.stream);
+        let count_only = self.count_only;
+        let values_only = self.print_value_only;
+        let stream = self.stream;
         let request = self.request()?;
         let session = context.session()?;
         let output = &session.output;
@@ -115,7 +116,8 @@ impl Args {
             || output.is_for_person() && !request.range_end.is_empty() && !values_only;
         let is_ours = context.personality == Personality::Quorate
             && (has_rows || output.format() == Format::Simple);
-        let (keys_only, mut list) = (request.keys_only, output.list());
+        let keys_only = request.keys_only;
+        let mut list = output.list();
         let mut print = |kvs: Vec<KeyValue>| {
             output.remember(|| kvs.first().map(|kv| columns(kv, keys_only, false)));
             if has_rows {
@@ -188,7 +190,8 @@ impl Args {
         }
         let (key, range_end) =
             key::range(self.args, usize::MAX, self.prefix, self.from_key, NEEDS)?;
-        let (order, target) = (sort_order(&self.order)?, sort_target(&self.sort_by)?);
+        let order = sort_order(&self.order)?;
+        let target = sort_target(&self.sort_by)?;
         let order = match (order, target) {
             // Keys are stored in ascending order, and a request with a sort order cannot be
             // streamed.

@@ -40,8 +40,11 @@ impl Args {
         let key = key::bytes(self.name);
         let (present, now) = requests::get(client, &key, 0).await?;
         let end = present.as_ref().map_or(now, |kv| kv.mod_revision);
-        let (mut watcher, mut list) = (Watcher::of_key(client, &key, 1), output.list());
-        let (mut last, mut reached, mut silences) = (KeyValue::default(), 1, 0);
+        let mut watcher = Watcher::of_key(client, &key, 1);
+        let mut list = output.list();
+        let mut last = KeyValue::default();
+        let mut reached = 1;
+        let mut silences = 0;
         while reached < end {
             let Ok((_, reply)) = timeout(SILENCE, watcher.next()).await else {
                 silences += 1;
@@ -76,7 +79,8 @@ impl Args {
             for kv in versions {
                 if kv.mod_revision > last.mod_revision {
                     list.push(version_row(&kv))?;
-                    (reached, silences) = (reached.max(kv.mod_revision), 0);
+                    reached = reached.max(kv.mod_revision);
+                    silences = 0;
                     last = kv;
                 }
             }

@@ -62,7 +62,8 @@ pub(crate) struct Args {
 
 impl Args {
     pub(crate) async fn run(mut self, context: &Context) -> Result<(), CliError> {
-        let (ttl, dry_run) = (self.ttl.take(), std::mem::take(&mut self.dry_run));
+        let ttl = self.ttl.take();
+        let dry_run = std::mem::take(&mut self.dry_run);
         let mut request = self.request(|| {
             let mut value = Vec::new();
             io::stdin().read_to_end(&mut value).map(|_| value)
@@ -148,8 +149,9 @@ impl Args {
         let lease = parse_int(&self.lease, 16).map_err(|error| {
             CliError::bad_args(format!("bad lease ID ({error}), expecting ID in Hex"))
         })?;
-        let (prev_kv, ignore_value, ignore_lease) =
-            (self.prev_kv, self.ignore_value, self.ignore_lease);
+        let prev_kv = self.prev_kv;
+        let ignore_value = self.ignore_value;
+        let ignore_lease = self.ignore_lease;
         Ok(PutRequest {
             key,
             value,

@@ -73,11 +73,10 @@ impl Args {
         mut collector: StatusCollector,
         first: View,
     ) -> Result<(), CliError> {
-        let (interval, is_page) = (
-            self.interval.max(INTERVAL_MIN),
-            !context.output()?.has_layout(),
-        );
-        let (mut latest, mut before) = (Ok::<_, CliError>(first), None::<(i64, Instant)>);
+        let interval = self.interval.max(INTERVAL_MIN);
+        let is_page = !context.output()?.has_layout();
+        let mut latest = Ok::<_, CliError>(first);
+        let mut before = None::<(i64, Instant)>;
         loop {
             if is_page {
                 if io::stdout().is_terminal() {

@@ -48,7 +48,8 @@ impl Args {
             let calls = clients
                 .iter()
                 .map(|client| call!(client, Idempotent, storage.activity(request)));
-            let (mut replies, mut errors) = (Vec::new(), Vec::new());
+            let mut replies = Vec::new();
+            let mut errors = Vec::new();
             for (endpoint, reply) in endpoints.iter().zip(join_all(calls).await) {
                 match reply {
                     Ok(reply) => replies.push(reply),

@@ -46,7 +46,8 @@ impl Args {
                 root.scan.count as i64,
             ))?;
         }
-        let (revision, mut list) = (root.scan.revision(), output.list());
+        let revision = root.scan.revision();
+        let mut list = output.list();
         let mut levels = vec![(root, String::new())];
         while let Some((level, indent)) = levels.last_mut() {
             let Some(child) = level.next().await? else {

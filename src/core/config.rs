@@ -286,10 +286,8 @@ impl ServerConfig {
             return Err(BootstrapError::SharedUrl { url: url.clone() });
         }
         if !self.join_existing && own.peer_urls != self.initial_advertise_peer_urls {
-            let (listed, advertised) = (
-                own.peer_urls.clone(),
-                self.initial_advertise_peer_urls.clone(),
-            );
+            let listed = own.peer_urls.clone();
+            let advertised = self.initial_advertise_peer_urls.clone();
             return Err(BootstrapError::OtherUrls { listed, advertised });
         }
         Ok(())

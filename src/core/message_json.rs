@@ -364,10 +364,8 @@ mod tests {
     #[test]
     fn recorded_replies_are_read_and_written_unchanged() {
         for (name, json) in REPLIES {
-            let (kind, mut encoded) = (
-                MessageType::named(&format!("etcdserverpb.{name}")),
-                Vec::new(),
-            );
+            let kind = MessageType::named(&format!("etcdserverpb.{name}"));
+            let mut encoded = Vec::new();
             kind.read(json.as_bytes(), &mut encoded).unwrap();
             let message = kind.decode(&*encoded, Style::Gateway).unwrap();
             assert_eq!(serde_json::to_string(&message).unwrap(), *json);

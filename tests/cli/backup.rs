@@ -59,10 +59,8 @@ async fn restore_member(backup: &Backup, member: &mut Member, args: &[&str]) {
 
 #[tokio::test]
 async fn each_revision_and_time_is_restored_exactly() {
-    let (cluster, backup) = (
-        Cluster::start(1, &["--enable-v2"]).await,
-        Backup::local().encrypted(),
-    );
+    let cluster = Cluster::start(1, &["--enable-v2"]).await;
+    let backup = Backup::local().encrypted();
     let mut clients = cluster.clients().await;
     let first = put(&mut clients, "early", "secret-value").await;
     let process = backup
@@ -149,10 +147,8 @@ async fn each_revision_and_time_is_restored_exactly() {
 
 #[tokio::test]
 async fn leases_users_and_compactions_are_restored() {
-    let (mut cluster, backup) = (
-        Cluster::start(1, &["--bcrypt-cost=4"]).await,
-        Backup::local(),
-    );
+    let mut cluster = Cluster::start(1, &["--bcrypt-cost=4"]).await;
+    let backup = Backup::local();
     let mut clients = cluster.clients().await;
     clients
         .lease
@@ -262,7 +258,8 @@ async fn past_moment(backup: &Backup, revision: i64) -> String {
 
 #[tokio::test]
 async fn key_of_a_lease_that_no_poll_has_seen_still_expires() {
-    let (mut cluster, backup) = (Cluster::single().await, Backup::local());
+    let mut cluster = Cluster::single().await;
+    let backup = Backup::local();
     let mut clients = cluster.clients().await;
     put(&mut clients, "a", "1").await;
     backup
@@ -308,7 +305,8 @@ async fn key_of_a_lease_that_no_poll_has_seen_still_expires() {
 
 #[tokio::test]
 async fn old_directories_of_the_http_keys_api_do_not_harm_newer_keys() {
-    let (mut cluster, backup) = (Cluster::start(1, &["--enable-v2"]).await, Backup::local());
+    let mut cluster = Cluster::start(1, &["--enable-v2"]).await;
+    let backup = Backup::local();
     let endpoint = cluster.endpoints().remove(0);
     let send = async |method: &str, path: &str| {
         let request = ::http::Request::builder()
@@ -360,7 +358,8 @@ async fn old_directories_of_the_http_keys_api_do_not_harm_newer_keys() {
 
 #[tokio::test]
 async fn revision_larger_than_any_request_is_restored() {
-    let (cluster, backup) = (Cluster::single().await, Backup::local());
+    let cluster = Cluster::single().await;
+    let backup = Backup::local();
     let mut clients = cluster.clients().await;
     let before = put_all(
         &clients,
@@ -398,7 +397,8 @@ async fn revision_larger_than_any_request_is_restored() {
 
 #[tokio::test]
 async fn restart_leaves_no_gap_unless_a_compaction_overtakes_it() {
-    let (cluster, backup) = (Cluster::single().await, Backup::local());
+    let cluster = Cluster::single().await;
+    let backup = Backup::local();
     let mut clients = cluster.clients().await;
     let process = backup.follow(&cluster.endpoints(), &[]).await;
     backup.reaches(put(&mut clients, "a", "1").await).await;
@@ -459,7 +459,8 @@ async fn restart_leaves_no_gap_unless_a_compaction_overtakes_it() {
 
 #[tokio::test]
 async fn restored_cluster_begins_another_history() {
-    let (mut cluster, backup) = (Cluster::single().await, Backup::local());
+    let mut cluster = Cluster::single().await;
+    let backup = Backup::local();
     let mut clients = cluster.clients().await;
     put(&mut clients, "a", "1").await;
     let mut process = backup.follow(&cluster.endpoints(), &[]).await;
@@ -588,11 +589,10 @@ async fn damage_is_named_with_the_nearest_moment() {
 
 #[tokio::test]
 async fn two_processes_that_prune_and_are_killed_keep_the_newest_moments() {
-    let (cluster, backup) = (Cluster::single().await, Backup::local());
-    let (mut clients, flags) = (
-        cluster.clients().await,
-        ["--keep=2s", "--snapshot-every=1s"],
-    );
+    let cluster = Cluster::single().await;
+    let backup = Backup::local();
+    let mut clients = cluster.clients().await;
+    let flags = ["--keep=2s", "--snapshot-every=1s"];
     // A new process can continue a history only if that has an event.
     put(&mut clients, "k", "first").await;
     let mut processes = [(); 2].map(|()| backup.start(&cluster.endpoints(), &flags));
@@ -624,7 +624,8 @@ async fn two_processes_that_prune_and_are_killed_keep_the_newest_moments() {
 
 #[tokio::test]
 async fn deleted_snapshot_is_noticed_and_replaced() {
-    let (cluster, backup) = (Cluster::single().await, Backup::local());
+    let cluster = Cluster::single().await;
+    let backup = Backup::local();
     let mut process = backup.follow(&cluster.endpoints(), &["--keep=2s"]).await;
     let snapshot = objects(&backup.url, "_snapshot_").remove(0);
     assert_eq!(snapshot.metadata().unwrap().mode() & 0o777, 0o600);
@@ -638,11 +639,9 @@ async fn deleted_snapshot_is_noticed_and_replaced() {
 
 #[tokio::test]
 async fn changes_wait_while_the_store_fails_and_metrics_show_it() {
-    let (cluster, backup, metrics) = (
-        Cluster::single().await,
-        Backup::local(),
-        format!("127.0.0.1:{}", free_ports(1)[0]),
-    );
+    let cluster = Cluster::single().await;
+    let backup = Backup::local();
+    let metrics = format!("127.0.0.1:{}", free_ports(1)[0]);
     let mut clients = cluster.clients().await;
     let mut process = backup
         .follow(&cluster.endpoints(), &["--metrics-addr", &metrics])
@@ -704,7 +703,8 @@ async fn changes_wait_while_the_store_fails_and_metrics_show_it() {
 
 #[tokio::test]
 async fn undo_writes_a_prefix_back_and_spares_keys_that_change_meanwhile() {
-    let (cluster, backup) = (Cluster::single().await, Backup::local());
+    let cluster = Cluster::single().await;
+    let backup = Backup::local();
     let mut clients = cluster.clients().await;
     put_all(
         &clients,
@@ -938,7 +938,8 @@ async fn mistakes_are_refused_before_any_work() {
 /// The drill is the only block of `bash` in the document.
 #[tokio::test]
 async fn drill_in_the_documentation_works() {
-    let (cluster, backup) = (Cluster::single().await, Backup::local().encrypted());
+    let cluster = Cluster::single().await;
+    let backup = Backup::local().encrypted();
     let process = backup.follow(&cluster.endpoints(), &[]).await;
     put(&mut cluster.clients().await, "a", "1").await;
     process.stop(&backup).await;

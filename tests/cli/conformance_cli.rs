@@ -262,7 +262,9 @@ fn unescape(text: &str) -> Vec<u8> {
 
 fn without_ids(mut reply: RangeResponse) -> RangeResponse {
     if let Some(header) = &mut reply.header {
-        (header.cluster_id, header.member_id, header.raft_term) = (0, 0, 0);
+        header.cluster_id = 0;
+        header.member_id = 0;
+        header.raft_term = 0;
     }
     reply
 }

@@ -106,10 +106,8 @@ async fn member_behind_the_log_receives_a_snapshot() {
                 })
                 .expect("the other member serves reads")
         );
-        let (one, other) = (
-            c.hash_kv(revision).await.unwrap(),
-            restarted.hash_kv(revision).await.unwrap(),
-        );
+        let one = c.hash_kv(revision).await.unwrap();
+        let other = restarted.hash_kv(revision).await.unwrap();
         assert_eq!(
             (one.hash, one.compact_revision),
             (other.hash, other.compact_revision)
@@ -156,7 +154,8 @@ async fn member_behind_the_log_receives_a_snapshot() {
             all.kvs.into_iter().map(|kv| kv.key).collect::<Vec<_>>()
         });
         let [one, other] = keys;
-        let (one, other) = (one.await, other.await);
+        let one = one.await;
+        let other = other.await;
         assert_eq!(one.len(), 21, "half of the 40 keys, and the key `quorum`");
         assert_eq!(one, other);
     }

@@ -76,7 +76,8 @@ async fn member_of_which_only_state_and_log_were_copied_is_not_called_empty() {
 /// Members also try the URLs that a moved member advertises. etcd does not.
 #[tokio::test]
 async fn wrong_advertised_url_does_not_condemn_other_members() {
-    let (mut cluster, stranger) = (Cluster::start(3, &[]).await, Cluster::single().await);
+    let mut cluster = Cluster::start(3, &[]).await;
+    let stranger = Cluster::single().await;
     let moved = format!("--listen-peer-urls=http://127.0.0.1:{}", free_ports(1)[0]);
     for (url, logger, line) in [
         (stranger.members[0].peer_url(), 1, "cluster id mismatch"),

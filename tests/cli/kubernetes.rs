@@ -137,7 +137,8 @@ fn prefix_end(prefix: &str) -> String {
 }
 
 fn list(prefix: &str, limit: i64, revision: i64) -> RangeRequest {
-    let (key, range_end) = (prefix.to_owned().into(), prefix_end(prefix).into());
+    let key = prefix.to_owned().into();
+    let range_end = prefix_end(prefix).into();
     RangeRequest {
         key,
         range_end,
@@ -308,7 +309,8 @@ async fn lists_are_paged_at_a_revision_with_exact_counts() {
 
     // Keys are deleted and created while the list is read page by page.
     let mut seen: Vec<_> = first.kvs.iter().map(|kv| kv.key.clone()).collect();
-    let (mut page, mut moves) = (first, 0);
+    let mut page = first;
+    let mut moves = 0;
     while page.more {
         let i = moves * 31 % OBJECTS;
         let object = format!("{prefix}{i:04}");
@@ -452,7 +454,8 @@ async fn range_stream_returns_the_same_as_range() {
             }
             Err(status) => panic!("{status}"),
         };
-        let (mut joined, mut chunks) = (Vec::new(), 0);
+        let mut joined = Vec::new();
+        let mut chunks = 0;
         let last = loop {
             let chunk = match stream.message().await {
                 Ok(chunk) => chunk
@@ -597,7 +600,9 @@ async fn watch_progress_never_precedes_events() {
             revisions.insert(key, header_revision(&done.header));
         }
     });
-    let (mut seen, mut progress, end) = (start, 0, start + WRITES);
+    let mut seen = start;
+    let mut progress = 0;
+    let end = start + WRITES;
     let mut asked = Instant::now();
     // The last progress response must include the last write.
     while seen < end || (reliable && progress < end) {
@@ -768,7 +773,8 @@ async fn one_of_three_compacting_servers_wins_each_round() {
     let mut last_seen = 0;
     for round in 0..ROUNDS {
         for i in 0..20 {
-            let (key, value) = (format!("/registry/busy/{round}-{i}"), "1");
+            let key = format!("/registry/busy/{round}-{i}");
+            let value = "1";
             assert!(create(&mut c, &key, value, 0).await.succeeded);
         }
         let mut servers = Vec::new();

@@ -33,7 +33,8 @@ async fn compare(script: impl AsyncFn(&mut RecordingClient), expected: &str) {
         let cluster = Cluster::start_with(&command, 1, &[]).await;
         let mut client = RecordingClient::new(&cluster.members[0].endpoint()).await;
         script(&mut client).await;
-        let (transcript, expected) = (client.transcript(), expected.trim_start());
+        let transcript = client.transcript();
+        let expected = expected.trim_start();
         assert!(
             transcript == expected,
             "{command:?} returned\n{transcript}\nexpected\n{expected}"
@@ -340,10 +341,8 @@ async fn broken_connection_cancels_waiting_requests() {
             .connect()
             .await
             .unwrap();
-        let (mut lock, mut election) = (
-            LockClient::new(channel.clone()),
-            ElectionClient::new(channel),
-        );
+        let mut lock = LockClient::new(channel.clone());
+        let mut election = ElectionClient::new(channel);
         let lock_request = LockRequest {
             name: "a".into(),
             lease: 0x22,

@@ -42,7 +42,8 @@ async fn output(endpoints: &[String], args: &[&str]) -> Output {
 /// Runs a command that must succeed. Returns its stdout and stderr.
 async fn expect_success(endpoints: &[String], args: &[&str]) -> (String, String) {
     let output = output(endpoints, args).await;
-    let (stdout, stderr) = (text(&output.stdout), text(&output.stderr));
+    let stdout = text(&output.stdout);
+    let stderr = text(&output.stderr);
     assert!(output.status.success(), "{args:?}: {stdout}{stderr}");
     (stdout, stderr)
 }
@@ -263,7 +264,8 @@ async fn removal_that_loses_quorum_is_refused() {
     let mut cluster = Cluster::start(3, &[]).await;
     let endpoints = cluster.endpoints();
     let members = all_healthy(&endpoints, 3).await;
-    let (dead, healthy) = (id_of(&members, "m3"), id_of(&members, "m2"));
+    let dead = id_of(&members, "m3");
+    let healthy = id_of(&members, "m2");
     cluster.members[2].kill();
     wait_for_details(&endpoints, "the others have a leader", |members| {
         members
@@ -370,10 +372,8 @@ async fn dry_run_prints_steps_and_changes_nothing() {
         .unwrap()
         .0
         .to_owned();
-    let (id, other) = (
-        id_of(&members, &leader),
-        id_of(&members, if leader == "m1" { "m2" } else { "m1" }),
-    );
+    let id = id_of(&members, &leader);
+    let other = id_of(&members, if leader == "m1" { "m2" } else { "m1" });
     let url = "--peer-urls=http://127.0.0.1:1";
     let before = expect_success(&endpoints, &["member", "list"]).await;
 

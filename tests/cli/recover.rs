@@ -127,7 +127,8 @@ struct LostCluster {
 async fn lose_two_of_three() -> LostCluster {
     let mut cluster = Cluster::start(3, &[]).await;
     let leader = cluster.leader().await;
-    let (survivor, missing) = ((leader + 1) % 3, (leader + 2) % 3);
+    let survivor = (leader + 1) % 3;
+    let missing = (leader + 2) % 3;
     let mut clients = Clients::to(&cluster.members[leader].endpoint()).await;
     clients
         .lease
@@ -149,10 +150,12 @@ async fn lose_two_of_three() -> LostCluster {
 
     let (sender, mut answers) = mpsc::channel(1024);
     for writer in 0..WRITERS {
-        let (mut clients, sender) = (clients.clone(), sender.clone());
+        let mut clients = clients.clone();
+        let sender = sender.clone();
         tokio::spawn(async move {
             for count in 0.. {
-                let (key, value) = (format!("k{writer}-{count}"), format!("v{count}"));
+                let key = format!("k{writer}-{count}");
+                let value = format!("v{count}");
                 let request = PutRequest {
                     key: key.clone().into(),
                     value: value.clone().into(),
@@ -337,12 +340,11 @@ async fn cluster_is_recovered_from_one_of_three_members() {
     let serve = made["serve"].as_str().unwrap();
     let recovered = made["dataDir"].as_str().unwrap();
     let member = &cluster.members[survivor];
-    let (endpoint, name) = (member.endpoint(), member.name.clone());
+    let endpoint = member.endpoint();
+    let name = member.name.clone();
     let peer = format!("http://127.0.0.1:{}", member.peer_port);
-    let (alone, token) = (
-        format!("{name}={peer}"),
-        made["token"].as_str().unwrap().to_owned(),
-    );
+    let alone = format!("{name}={peer}");
+    let token = made["token"].as_str().unwrap().to_owned();
     for flag in [recovered, alone.as_str(), token.as_str()] {
         assert!(serve.contains(flag), "{serve}");
     }
@@ -403,13 +405,12 @@ async fn members_join_recovered_cluster_with_empty_directories() {
         revision,
         ..
     } = lose_two_of_three().await;
-    let (member, late) = (&cluster.members[survivor], &cluster.members[leader]);
+    let member = &cluster.members[survivor];
+    let late = &cluster.members[leader];
     let to = cluster.dir().join("recovered");
     let peer = |member: &Member| format!("http://127.0.0.1:{}", member.peer_port);
-    let (name, urls) = (
-        format!("--name={}", member.name),
-        format!("--initial-advertise-peer-urls={}", peer(member)),
-    );
+    let name = format!("--name={}", member.name);
+    let urls = format!("--initial-advertise-peer-urls={}", peer(member));
     let args = [
         "recover",
         "apply",
@@ -423,10 +424,8 @@ async fn members_join_recovered_cluster_with_empty_directories() {
         "json",
     ];
     let made: Value = serde_json::from_str(&expect_stdout(&quorate(&args), 0)).unwrap();
-    let (alone, token) = (
-        format!("{}={}", member.name, peer(member)),
-        made["token"].as_str().unwrap(),
-    );
+    let alone = format!("{}={}", member.name, peer(member));
+    let token = made["token"].as_str().unwrap();
     let flags = with_flags(
         member,
         &[
@@ -503,10 +502,8 @@ async fn three_members_are_recovered_from_one_survivor() {
     let mut servers = Vec::new();
     for member in &cluster.members {
         let to = cluster.dir().join(format!("{}.new", member.name));
-        let (name, urls) = (
-            format!("--name={}", member.name),
-            format!("--initial-advertise-peer-urls={}", peer(member)),
-        );
+        let name = format!("--name={}", member.name);
+        let urls = format!("--initial-advertise-peer-urls={}", peer(member));
         let initial = format!("--initial-cluster={list}");
         let args = [
             "recover",
@@ -685,7 +682,8 @@ const LARGE_VALUE_BYTES: usize = 512 << 10;
 
 /// Returns every path below `root` with its modification time and content.
 fn contents(root: &Path) -> BTreeMap<PathBuf, (SystemTime, Vec<u8>)> {
-    let (mut found, mut open) = (BTreeMap::new(), vec![root.to_path_buf()]);
+    let mut found = BTreeMap::new();
+    let mut open = vec![root.to_path_buf()];
     while let Some(path) = open.pop() {
         let metadata = path.symlink_metadata().unwrap();
         if metadata.is_dir() {
@@ -743,20 +741,17 @@ async fn interrupted_recovery_can_be_repeated() {
         .await;
     }
     cluster.members[0].kill();
-    let (member, from) = (&cluster.members[0], cluster.members[0].data_dir.clone());
+    let member = &cluster.members[0];
+    let from = cluster.members[0].data_dir.clone();
     let before = contents(&from);
     let peer = format!("http://127.0.0.1:{}", member.peer_port);
-    let (name, urls) = (
-        format!("--name={}", member.name),
-        format!("--initial-advertise-peer-urls={peer}"),
-    );
+    let name = format!("--name={}", member.name);
+    let urls = format!("--initial-advertise-peer-urls={peer}");
 
     let mut recoveries = Vec::new();
     for (stage, is_reached) in STAGES {
-        let (to, log) = (
-            cluster.dir().join(stage),
-            cluster.dir().join(format!("{stage}-log")),
-        );
+        let to = cluster.dir().join(stage);
+        let log = cluster.dir().join(format!("{stage}-log"));
         let dirs = [
             "--from",
             path(&from),
@@ -836,10 +831,8 @@ async fn interrupted_recovery_can_be_repeated() {
     );
 
     let (stage, to, log, made) = &recoveries[1];
-    let (alone, token) = (
-        format!("{}={peer}", member.name),
-        made["token"].as_str().unwrap(),
-    );
+    let alone = format!("{}={peer}", member.name);
+    let token = made["token"].as_str().unwrap();
     let flags = with_flags(
         member,
         &[
@@ -869,7 +862,8 @@ async fn interrupted_recovery_can_be_repeated() {
 #[test]
 fn invalid_recovery_arguments_are_refused() {
     let root = tempfile::tempdir().unwrap();
-    let (from, to) = (root.path().join("from"), root.path().join("to"));
+    let from = root.path().join("from");
+    let to = root.path().join("to");
     let apply = |more: &[&str]| {
         let args = [
             &[

@@ -76,7 +76,8 @@ async fn write(
     let mut at = number;
     let mut clients: Option<Clients> = None;
     while !stop.load(Ordering::SeqCst) {
-        let (begun, mut failed) = (Instant::now(), String::new());
+        let begun = Instant::now();
+        let mut failed = String::new();
         loop {
             // Later attempts wait longer, so that a slow machine finishes too.
             let limit = REQUEST_TIMEOUT + begun.elapsed();

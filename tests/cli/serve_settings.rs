@@ -424,10 +424,8 @@ fn unsupported_flags_are_refused_by_name() {
         "--discovery=https://discovery.example/1",
         "--experimental-enable-v2v3=/v2",
     ] {
-        let (exit, name) = (
-            refused(&[flag, "--enable-v2"]),
-            flag.split('=').next().unwrap(),
-        );
+        let exit = refused(&[flag, "--enable-v2"]);
+        let name = flag.split('=').next().unwrap();
         assert!(
             exit.last_line()
                 .starts_with(&format!("Error: {name} is refused")),

@@ -412,13 +412,14 @@ impl Disk {
                 length: *end as usize,
             }),
             Call::Rename { from, to } => {
-                let ((dir, from), (to_dir, to)) =
-                    (self.split(from.to_bytes()), self.split(to.to_bytes()));
+                let (dir, from) = self.split(from.to_bytes());
+                let (to_dir, to) = self.split(to.to_bytes());
                 assert_eq!(dir, to_dir, "renaming across directories is not simulated");
                 inner.run_and_record(system, Event::Rename { dir, from, to })
             }
             Call::Link { to } => {
-                let (result, (dir, name)) = (system(0), self.split(to.to_bytes()));
+                let result = system(0);
+                let (dir, name) = self.split(to.to_bytes());
                 if result == 0 {
                     let file = inner.file(file_at(to).expect("the link was made"));
                     inner.events.push(Event::Link { dir, name, file });

@@ -84,7 +84,8 @@ fn must_be_reported(kind: Kind) -> bool {
 /// Lets each call of these kinds fail, once and permanently. In the permanent case, a write first
 /// writes half of its data. Prints how many failures were tested and how many the member tolerated.
 fn fail_each(kinds: &[Kind], stride: usize) {
-    let (steps, stride) = (30, if seeds().is_some() { 1 } else { stride });
+    let steps = 30;
+    let stride = if seeds().is_some() { 1 } else { stride };
     let mut tried = BTreeMap::<(Kind, bool), (usize, usize)>::new();
     for seed in seeds().unwrap_or(7..8) {
         let references = References::default();

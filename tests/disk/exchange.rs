@@ -106,8 +106,9 @@ fn cut_everywhere(root: &Path, work: impl FnOnce(), check: impl Fn(&Path, &str))
     let events = watch.disk().events();
     drop(watch);
     assert!(events.len() > 10);
-    let (mut power, mut rng, mut seen) =
-        (DiskModel::new(&base), StdRng::seed_from_u64(0), Vec::new());
+    let mut power = DiskModel::new(&base);
+    let mut rng = StdRng::seed_from_u64(0);
+    let mut seen = Vec::new();
     for event in &events {
         power.apply(event);
         for loss in [Loss::All, Loss::None, Loss::Random] {
@@ -125,13 +126,12 @@ fn cut_everywhere(root: &Path, work: impl FnOnce(), check: impl Fn(&Path, &str))
 #[test]
 fn conversion_leaves_etcds_directory_or_ours() {
     for has_wal_dir in [false, true] {
-        let (dir, reference) = (scratch(), scratch());
+        let dir = scratch();
+        let reference = scratch();
         let [own, other] = [&dir, &reference].map(|dir| paths(dir.path(), has_wal_dir));
         [&own, &other].into_iter().for_each(write_etcds_files);
-        let (database, expected) = (
-            fs::read(own.data_dir.join("member/snap/db")).unwrap(),
-            start(&other),
-        );
+        let database = fs::read(own.data_dir.join("member/snap/db")).unwrap();
+        let expected = start(&other);
         cut_everywhere(
             dir.path(),
             || drop(start(&own)),
@@ -166,7 +166,8 @@ fn export_leaves_our_directory_or_etcds() {
         dir.path(),
         || drop(export_in_place(&own).unwrap()),
         |left, when| {
-            let (paths, again) = (paths(left, true), scratch());
+            let paths = paths(left, true);
+            let again = scratch();
             Image::read(left).write(again.path());
             assert_eq!(start(&paths), expected, "{when}");
             let paths = self::paths(again.path(), true);
@@ -194,7 +195,8 @@ fn files_of_an_earlier_build_are_moved_without_loss() {
     let dir = scratch();
     let own = paths(dir.path(), false);
     write_etcds_files(&own);
-    let (expected, root) = (start(&own), &own.data_dir);
+    let expected = start(&own);
+    let root = &own.data_dir;
     fs::create_dir(root.join("state")).unwrap();
     fs::write(root.join("state/CURRENT"), "000003.mdb").unwrap();
     for (from, to) in [

@@ -50,7 +50,8 @@ impl LogModel {
                 .range(..=point.index)
                 .map(|(&index, entry)| (index, entry.clone()))
                 .collect();
-            (next.state.start, next.state.last) = (point, point);
+            next.state.start = point;
+            next.state.last = point;
         }
         if let (Some(first), Some(last)) = (write.entries.first(), write.entries.last()) {
             history.split_off(&first.index);
@@ -278,7 +279,8 @@ impl Member {
                 self.model.state
             ));
         }
-        let (old, new) = (before.state.hard_state, state.hard_state);
+        let old = before.state.hard_state;
+        let new = state.hard_state;
         if new.term < old.term
             || new.vote != old.vote
             || new.commit < old.commit.min(state.last.index)
@@ -421,10 +423,8 @@ impl Member {
     pub fn finish(&mut self, references: &References) -> Result<(), String> {
         self.apply(self.model.state.last.index)?;
         while self.flush()? {}
-        let (have, want) = (
-            self.machine.digest()?,
-            references.digest(&self.model.history, self.model.state.last.index),
-        );
+        let have = self.machine.digest()?;
+        let want = references.digest(&self.model.history, self.model.state.last.index);
         if have != want {
             return Err(format!(
                 "WRONG: the rows at {:?} are not those of a run without a crash",

@@ -52,7 +52,8 @@ fn repair_survives_a_power_cut() {
     let events = watch.disk().events();
     assert!(!events.is_empty());
 
-    let (mut power, mut rng) = (DiskModel::new(&base), StdRng::seed_from_u64(0));
+    let mut power = DiskModel::new(&base);
+    let mut rng = StdRng::seed_from_u64(0);
     for event in &events {
         power.apply(event);
         for loss in [Loss::All, Loss::None, Loss::Random, Loss::Random] {

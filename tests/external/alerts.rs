@@ -54,10 +54,8 @@ fn alerts() -> Vec<(&'static str, String)> {
     let handling =
         r#"grpc_server_handling_seconds_bucket{grpc_type="unary", grpc_method!="Defragment"}"#;
     let fsync = p99("etcd_disk_wal_fsync_duration_seconds_bucket", "10s");
-    let (size, in_use) = (
-        "etcd_mvcc_db_total_size_in_bytes",
-        "etcd_mvcc_db_total_size_in_use_in_bytes",
-    );
+    let size = "etcd_mvcc_db_total_size_in_bytes";
+    let in_use = "etcd_mvcc_db_total_size_in_use_in_bytes";
     let quota = "etcd_server_quota_backend_bytes";
     vec![
         // The mixin joins the first two in one alert.
@@ -111,10 +109,8 @@ async fn healthy_load_and_slow_disk() {
     programs::require("strace");
     on_both(async |server| {
         let cluster = Cluster::start_with(server, 1, &["--metrics=extensive"]).await;
-        let (alerts, clients) = (
-            Alerts::start(server, &cluster).await,
-            cluster.clients().await,
-        );
+        let alerts = Alerts::start(server, &cluster).await;
+        let clients = cluster.clients().await;
         let load = async {
             join(
                 write_values(clients.clone()),
@@ -176,10 +172,8 @@ async fn healthy_load_and_slow_disk() {
 async fn waiting_calls_that_reach_their_deadline_are_no_failures() {
     let server = ServerCommand::under_test();
     let cluster = Cluster::single().await;
-    let (alerts, mut clients) = (
-        Alerts::start(&server, &cluster).await,
-        cluster.clients().await,
-    );
+    let alerts = Alerts::start(&server, &cluster).await;
+    let mut clients = cluster.clients().await;
     let mut locks = LockClient::new(clients.channel.clone());
     let mut lock = async || LockRequest {
         name: "lock".into(),
@@ -307,10 +301,8 @@ async fn slow_links() {
 async fn full_and_fragmented_database() {
     on_both(async |server| {
         let cluster = Cluster::start_with(server, 1, &["--quota-backend-bytes=4000000"]).await;
-        let (alerts, mut clients) = (
-            Alerts::start(server, &cluster).await,
-            cluster.clients().await,
-        );
+        let alerts = Alerts::start(server, &cluster).await;
+        let mut clients = cluster.clients().await;
         // These keys take two thirds of the quota in etcd, and more than all of it in our file.
         for _ in 0..500 {
             put_keys(&mut clients, "a/", 20, 0).await.unwrap();
@@ -500,7 +492,8 @@ async fn real_etcd() -> ServerCommand {
 }
 
 async fn on_both(test: impl AsyncFn(&ServerCommand)) {
-    let (etcd, quorate) = (real_etcd().await, ServerCommand::under_test());
+    let etcd = real_etcd().await;
+    let quorate = ServerCommand::under_test();
     join(Box::pin(test(&etcd)), Box::pin(test(&quorate))).await;
 }
 
@@ -525,7 +518,8 @@ async fn put_keys(
     value_bytes: usize,
 ) -> Result<(), Status> {
     let put = |_| {
-        let (mut key, mut value) = (vec![0; 200], vec![0; value_bytes]);
+        let mut key = vec![0; 200];
+        let mut value = vec![0; value_bytes];
         rand::rng().fill_bytes(&mut key);
         rand::rng().fill_bytes(&mut value[..value_bytes / 2]);
         key[..prefix.len()].copy_from_slice(prefix.as_bytes());

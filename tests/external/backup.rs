@@ -53,10 +53,8 @@ async fn load(endpoints: &[String], stop: &AtomicBool) {
         else {
             continue;
         };
-        let (key, lease) = (
-            format!("k/{}", random.random_range(0..200)),
-            random.random_range(1..10),
-        );
+        let key = format!("k/{}", random.random_range(0..200));
+        let lease = random.random_range(1..10);
         let value = vec![random.random(); random.random_range(0..3000)];
         let writes = async {
             clients
@@ -126,15 +124,11 @@ async fn restores_have_the_hashes_of_the_cluster(
     mut store: ObjectServer,
     kills_store: bool,
 ) {
-    let (mut cluster, backup) = (
-        Cluster::start_with(&server, 3, &[]).await,
-        store.backup().encrypted(),
-    );
-    let (endpoints, stop, flags) = (
-        cluster.endpoints(),
-        AtomicBool::new(false),
-        ["--snapshot-after=1MB"],
-    );
+    let mut cluster = Cluster::start_with(&server, 3, &[]).await;
+    let backup = store.backup().encrypted();
+    let endpoints = cluster.endpoints();
+    let stop = AtomicBool::new(false);
+    let flags = ["--snapshot-after=1MB"];
     let mut clients = cluster.clients().await;
     write_randomly(&mut clients, 1, 300).await;
     let first = revision(&endpoints[0]).await;
@@ -142,7 +136,8 @@ async fn restores_have_the_hashes_of_the_cluster(
     backup.reaches(first).await;
     let faults = async {
         for round in 0..6 {
-            let (member, other) = (&mut cluster.members[round % 3], &endpoints[(round + 1) % 3]);
+            let member = &mut cluster.members[round % 3];
+            let other = &endpoints[(round + 1) % 3];
             member.kill();
             match round {
                 1 | 4 => {
@@ -290,12 +285,11 @@ async fn each_etcd_release_is_restored() {
 /// etcd sends the history in fragments that cut across revisions, with headers that run ahead.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn etcd_restores_a_moment_that_was_read_from_its_history() {
-    let (release, backup) = (ETCD_RELEASES[2], Backup::local());
+    let release = ETCD_RELEASES[2];
+    let backup = Backup::local();
     let mut cluster = Cluster::start_with(&etcd(release).await, 1, &["--bcrypt-cost=4"]).await;
-    let (mut clients, user) = (
-        cluster.clients().await,
-        format!("--user=root:{}", auth::PASSWORD),
-    );
+    let mut clients = cluster.clients().await;
+    let user = format!("--user=root:{}", auth::PASSWORD);
     put(&mut clients, "a", "1").await;
     backup
         .follow(&cluster.endpoints(), &[])
@@ -328,7 +322,8 @@ async fn etcd_restores_a_moment_that_was_read_from_its_history() {
     process.logs("the backup continues after revision 2").await;
     process.stop(&backup).await;
 
-    let (file, member) = (backup.snapshot(&[]).await.unwrap(), &mut cluster.members[0]);
+    let file = backup.snapshot(&[]).await.unwrap();
+    let member = &mut cluster.members[0];
     member.kill();
     fs::remove_dir_all(&member.data_dir).unwrap();
     let etcdutl = programs::etcd_release(release).await.join("etcdutl");
@@ -345,10 +340,8 @@ async fn etcd_restores_a_moment_that_was_read_from_its_history() {
 /// A member without a quorum still serves snapshots and progress notices.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn time_without_a_quorum_is_not_recorded() {
-    let (mut cluster, backup) = (
-        Cluster::start_with(&etcd(ETCD_RELEASES[2]).await, 2, &[]).await,
-        Backup::local(),
-    );
+    let mut cluster = Cluster::start_with(&etcd(ETCD_RELEASES[2]).await, 2, &[]).await;
+    let backup = Backup::local();
     let mut process = backup.follow(&cluster.endpoints()[..1], &[]).await;
     cluster.members[1].kill();
     process.logs("the connection has ended").await;
@@ -365,12 +358,11 @@ async fn time_without_a_quorum_is_not_recorded() {
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn half_written_objects_are_not_used_and_age_opens_the_others() {
-    let (cluster, mut store) = (Cluster::single().await, ObjectServer::rclone().await);
-    let (mut clients, mut backup, age) = (
-        cluster.clients().await,
-        store.backup(),
-        programs::age().await,
-    );
+    let cluster = Cluster::single().await;
+    let mut store = ObjectServer::rclone().await;
+    let mut clients = cluster.clients().await;
+    let mut backup = store.backup();
+    let age = programs::age().await;
     let key = backup.path("key.txt");
     command::stdout(
         Command::new(age.with_file_name("age-keygen"))
@@ -392,10 +384,8 @@ async fn half_written_objects_are_not_used_and_age_opens_the_others() {
     backup.reaches(put(&mut clients, "a", "1").await).await;
     process.stop(&backup).await;
 
-    let (plain, snapshot) = (
-        backup.path("plain.db"),
-        objects(store.folder(&backup), "_snapshot_").remove(0),
-    );
+    let plain = backup.path("plain.db");
+    let snapshot = objects(store.folder(&backup), "_snapshot_").remove(0);
     command::stdout(Command::new(age).args([
         "--decrypt",
         "-i",
@@ -431,8 +421,10 @@ async fn half_written_objects_are_not_used_and_age_opens_the_others() {
 /// With the defaults of `object_store`, a request ends after 30 s even if data flows.
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn snapshot_is_saved_to_a_url_in_parts_and_over_a_slow_link() {
-    let (cluster, store) = (Cluster::single().await, ObjectServer::rclone().await);
-    let (mut clients, mut backup) = (cluster.clients().await, store.backup());
+    let cluster = Cluster::single().await;
+    let store = ObjectServer::rclone().await;
+    let mut clients = cluster.clients().await;
+    let mut backup = store.backup();
     let snapshot = async |backup: &Backup, args: &[&str]| {
         let mut command = command::quorate(&cluster.endpoints(), &[&["snapshot"], args].concat());
         command::stdout(command.envs(&backup.env).current_dir(backup.path(""))).await
@@ -472,12 +464,10 @@ async fn slow_link(port: u16) -> String {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
     let url = format!("http://{}", listener.local_addr().unwrap());
     tokio::spawn(async move {
-        let (mut client, mut server) = (
-            listener.accept().await?.0,
-            TcpStream::connect(("127.0.0.1", port)).await?,
-        );
-        let ((mut requests, mut to_client), (mut answers, mut to_server)) =
-            (client.split(), server.split());
+        let mut client = listener.accept().await?.0;
+        let mut server = TcpStream::connect(("127.0.0.1", port)).await?;
+        let (mut requests, mut to_client) = client.split();
+        let (mut answers, mut to_server) = server.split();
         let slowly = async {
             let mut bytes = [0; 10_000];
             while let count @ 1.. = requests.read(&mut bytes).await? {

@@ -85,10 +85,8 @@ async fn full_disk_refuses_puts_until_keys_are_deleted() {
 #[tokio::test]
 async fn backup_is_restored_on_the_disk_that_its_member_ran_on() {
     let mut cluster = Cluster::prepare(&ServerCommand::under_test(), 1, &[]);
-    let (data_dir, backup) = (
-        cluster.members[0].data_dir.clone(),
-        cluster.dir().join("backup.db").display().to_string(),
-    );
+    let data_dir = cluster.members[0].data_dir.clone();
+    let backup = cluster.dir().join("backup.db").display().to_string();
     let disk = SmallDisks::mount(std::slice::from_ref(&data_dir), 96);
     cluster.members[0].wrap_command(disk.command_prefix());
     cluster.members[0].restart().await;

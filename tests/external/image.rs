@@ -26,10 +26,8 @@ struct Image {
 impl Image {
     async fn build() -> Self {
         require("unshare");
-        let (root, deploy) = (
-            tempfile::tempdir().unwrap(),
-            Path::new(env!("CARGO_MANIFEST_DIR")).join("deploy"),
-        );
+        let root = tempfile::tempdir().unwrap();
+        let deploy = Path::new(env!("CARGO_MANIFEST_DIR")).join("deploy");
         stdout(
             Command::new(deploy.join("image-files"))
                 .arg(env!("CARGO_BIN_EXE_quorate"))
@@ -59,11 +57,9 @@ impl Image {
             (None, None),
             "etcd's images have neither"
         );
-        let (root, dir, path) = (
-            self.root.path().display(),
-            self.setting("WORKDIR").unwrap(),
-            self.setting("ENV").unwrap(),
-        );
+        let root = self.root.path().display();
+        let dir = self.setting("WORKDIR").unwrap();
+        let path = self.setting("ENV").unwrap();
         ServerCommand::from_line(&format!(
             "env -i {path} unshare --mount-proc --root={root} --wd={dir} {words}"
         ))
@@ -104,11 +100,10 @@ async fn docker_lines_for_etcd_work() {
 
 #[tokio::test]
 async fn kubeadm_command_opens_files_that_only_root_may_read() {
-    let (image, kit) = (Image::build().await, Kit::new());
-    let (pki, data) = (
-        image.root.path().join("etc/kubernetes/pki/etcd"),
-        image.root.path().join("var/lib/etcd"),
-    );
+    let image = Image::build().await;
+    let kit = Kit::new();
+    let pki = image.root.path().join("etc/kubernetes/pki/etcd");
+    let data = image.root.path().join("var/lib/etcd");
     fs::DirBuilder::new()
         .mode(0o700)
         .recursive(true)
@@ -131,14 +126,10 @@ async fn kubeadm_command_opens_files_that_only_root_may_read() {
     );
 
     let mut cluster = Cluster::prepare(&image.command("etcd"), 1, &[]);
-    let (member, probes) = (
-        &mut cluster.members[0],
-        format!("127.0.0.1:{}", free_ports(1)[0]),
-    );
-    let (client, peer) = (
-        member.endpoint(),
-        member.peer_url().replace("http:", "https:"),
-    );
+    let member = &mut cluster.members[0];
+    let probes = format!("127.0.0.1:{}", free_ports(1)[0]);
+    let client = member.endpoint();
+    let peer = member.peer_url().replace("http:", "https:");
     let flags = format!(
         "--advertise-client-urls=https://{client} --cert-file=PKI/server.pem --client-cert-auth=true --data-dir=/var/lib/etcd \
          --experimental-initial-corrupt-check=true --experimental-watch-progress-notify-interval=5s \

@@ -139,10 +139,8 @@ async fn python_home() -> PathBuf {
     static LOCK: Mutex<()> = Mutex::const_new(());
     require("python3");
     let _guard = LOCK.lock().await;
-    let (home, pins) = (
-        install_dir("python"),
-        source_dir("python").join("requirements.txt"),
-    );
+    let home = install_dir("python");
+    let pins = source_dir("python").join("requirements.txt");
     let python = home.join("venv/bin/python");
     install_once(&home, &pins, async || {
         let mut make = Command::new("python3");
@@ -169,10 +167,8 @@ pub async fn node(script: &str) -> Command {
     static LOCK: Mutex<()> = Mutex::const_new(());
     ["node", "npm"].into_iter().for_each(require);
     let _guard = LOCK.lock().await;
-    let (home, pins) = (
-        install_dir("node"),
-        source_dir("node").join("package-lock.json"),
-    );
+    let home = install_dir("node");
+    let pins = source_dir("node").join("package-lock.json");
     install_once(&home, &pins, async || {
         for file in ["package.json", "package-lock.json"] {
             fs::copy(source_dir("node").join(file), home.join(file)).expect("a file can be copied");
@@ -211,8 +207,10 @@ pub async fn java(class: &str) -> Command {
 
 /// Downloads the packages of the Java programs and compiles all of them.
 async fn java_class_path() -> String {
-    let (home, pins) = (install_dir("java"), source_dir("java").join("pom.xml"));
-    let (packages, classes) = (home.join("packages"), home.join("classes"));
+    let home = install_dir("java");
+    let pins = source_dir("java").join("pom.xml");
+    let packages = home.join("packages");
+    let classes = home.join("classes");
     install_once(&home, &pins, async || {
         // Removes packages of earlier versions, which would be found too.
         if packages.exists() {
@@ -418,10 +416,8 @@ fn is_installed(program: &str) -> bool {
 
 /// Runs `work` unless it was done for the same `pins`.
 async fn install_once(home: &Path, pins: &Path, work: impl AsyncFnOnce()) {
-    let (stamp, pins) = (
-        home.join("installed"),
-        fs::read(pins).expect("the pinned packages are there"),
-    );
+    let stamp = home.join("installed");
+    let pins = fs::read(pins).expect("the pinned packages are there");
     if fs::read(&stamp).is_ok_and(|done| done == pins) {
         return;
     }
@@ -438,10 +434,8 @@ async fn install(mut command: Command) {
     .await;
     let output = output.unwrap_or_else(|_| panic!("not done in {INSTALL_WITHIN:?}: {description}"));
     let output = output.unwrap_or_else(|error| panic!("cannot run {description}: {error}"));
-    let (out, err) = (
-        String::from_utf8_lossy(&output.stdout),
-        String::from_utf8_lossy(&output.stderr),
-    );
+    let out = String::from_utf8_lossy(&output.stdout);
+    let err = String::from_utf8_lossy(&output.stderr);
     assert!(
         output.status.success(),
         "{description}: {}\n{out}{err}",

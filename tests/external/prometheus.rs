@@ -74,10 +74,8 @@ impl Prometheus {
     /// speed.
     async fn wait_for_alerts(&self, expected: &[&str]) {
         for name in ["MemberDown", "PeerUnreachable", "NoQuorum", "NoLeader"] {
-            let (alert, fires) = (
-                format!(r#"ALERTS{{alertname="Quorate{name}"}}"#),
-                expected.contains(&name),
-            );
+            let alert = format!(r#"ALERTS{{alertname="Quorate{name}"}}"#);
+            let fires = expected.contains(&name);
             wait_until(&format!("{name} fires: {fires}"), async || {
                 self.has_value(&alert).await == fires
             })
@@ -124,11 +122,9 @@ async fn real_prometheus_alerts_when_members_are_killed() {
 
 #[tokio::test]
 async fn real_prometheus_alerts_when_a_backup_is_old() {
-    let (mut cluster, backup, target) = (
-        Cluster::single().await,
-        Backup::local(),
-        format!("127.0.0.1:{}", free_ports(1)[0]),
-    );
+    let mut cluster = Cluster::single().await;
+    let backup = Backup::local();
+    let target = format!("127.0.0.1:{}", free_ports(1)[0]);
     let _process = backup
         .follow(&cluster.endpoints(), &["--metrics-addr", &target])
         .await;
@@ -136,10 +132,8 @@ async fn real_prometheus_alerts_when_a_backup_is_old() {
         .replace("for: 3m", "for: 0s")
         .replace("seconds > 120", "seconds > 5");
     let prometheus = Prometheus::scrape(cluster.dir(), "backup", &[target], &rules).await;
-    let (mut clients, alert) = (
-        cluster.clients().await,
-        r#"ALERTS{alertname=~"QuorateBackup.*"}"#,
-    );
+    let mut clients = cluster.clients().await;
+    let alert = r#"ALERTS{alertname=~"QuorateBackup.*"}"#;
     wait_until("no alert is active", async || {
         put(&mut clients, "key", "value").await;
         prometheus.has_value("quorate_backup_revision > 1").await

@@ -52,7 +52,9 @@ impl Administrator {
         keys: usize,
         number: usize,
     ) -> Self {
-        let (jobs, granted, uncertain) = (VecDeque::new(), Vec::new(), BTreeSet::new());
+        let jobs = VecDeque::new();
+        let granted = Vec::new();
+        let uncertain = BTreeSet::new();
         let mut administrator = Self {
             random,
             credentials,
@@ -82,7 +84,8 @@ impl Administrator {
                 .push_back(AuthCall::RoleAdd(AuthRoleAddRequest { name: role(number) }));
             let add = self.user_add(user(number));
             self.jobs.push_back(add);
-            let (user, role) = (user(number), role(number));
+            let user = user(number);
+            let role = role(number);
             self.jobs
                 .push_back(AuthCall::UserGrantRole(AuthUserGrantRoleRequest {
                     user,
@@ -178,10 +181,8 @@ impl Administrator {
     }
 
     fn change(&mut self) -> AuthCall {
-        let (some_user, some_role) = (
-            user(self.random.below(self.name_count)),
-            role(self.random.below(self.name_count)),
-        );
+        let some_user = user(self.random.below(self.name_count));
+        let some_role = role(self.random.below(self.name_count));
         let weights = [
             (26, 0),
             (14, 1),

@@ -15,7 +15,8 @@ use quorate_testing::MemoryStore;
 
 /// Checks that a restored backup of this state has the same history, leases and revision of users.
 pub(crate) fn check_backup(state: Arc<dyn Durable>) -> Result<(), Box<dyn Error>> {
-    let (disk, mut file) = (state.read()?, Vec::new());
+    let disk = state.read()?;
+    let mut file = Vec::new();
     let bytes = measure(|file| export(disk.as_ref(), file))?;
     write(&mut file, bytes, |file| export(disk.as_ref(), file))?;
     let restored = Arc::new(MemoryStore::default());
@@ -24,7 +25,8 @@ pub(crate) fn check_backup(state: Arc<dyn Durable>) -> Result<(), Box<dyn Error>
         restored.as_ref(),
         &mut |_| {},
     )?;
-    let (before, after) = (summary(state)?, summary(restored)?);
+    let before = summary(state)?;
+    let after = summary(restored)?;
     if before == after {
         Ok(())
     } else {

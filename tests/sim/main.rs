@@ -116,7 +116,8 @@ impl Cli {
         let processors = thread::available_parallelism().map_or(1, usize::from);
         let jobs = self.jobs.unwrap_or(processors).clamp(1, 256);
         let last = self.first_seed.saturating_add(self.seeds);
-        let (next, stop) = (AtomicU64::new(self.first_seed), AtomicBool::new(false));
+        let next = AtomicU64::new(self.first_seed);
+        let stop = AtomicBool::new(false);
         let limit = self.time.map(Duration::from_secs);
         let (reports, finished) = mpsc::sync_channel(jobs * 2);
         let bar = ProgressBar::new(self.seeds);
@@ -128,7 +129,9 @@ impl Cli {
         let mut bad = Vec::new();
         thread::scope(|scope| {
             for _ in 0..jobs {
-                let (reports, next, stop) = (reports.clone(), &next, &stop);
+                let reports = reports.clone();
+                let next = &next;
+                let stop = &stop;
                 scope.spawn(move || {
                     let simulator = Simulator::default();
                     while !stop.load(Ordering::Relaxed)

@@ -244,9 +244,12 @@ impl Member {
     /// If a process runs on this machine.
     pub(crate) fn join(&mut self, id: u64, seeds: Vec<(u64, Vec<String>)>) {
         assert!(self.process.is_none(), "a machine runs one member");
-        (self.id, self.state, self.seeds) = (id, MachineState::Member, seeds);
+        self.id = id;
+        self.state = MachineState::Member;
+        self.seeds = seeds;
         self.disk = Disk::new();
-        (self.defragmented, self.installed) = (None, None);
+        self.defragmented = None;
+        self.installed = None;
     }
 
     /// Destroys the disk.
@@ -408,11 +411,9 @@ impl Member {
     fn spawn_jobs(&self, server: &ServerHandle, serves_clients: &Rc<Cell<bool>>) -> Pool {
         let mut pool = Pool::new();
         pool.spawn(run_background_jobs(server.clone()));
-        let (server, name, serves_clients) = (
-            server.clone(),
-            format!("m{:x}", self.id),
-            Rc::clone(serves_clients),
-        );
+        let server = server.clone();
+        let name = format!("m{:x}", self.id);
+        let serves_clients = Rc::clone(serves_clients);
         pool.spawn(async move {
             publish(&server, name, Vec::new()).await;
             serves_clients.set(true);
@@ -613,11 +614,9 @@ impl Process {
 
     /// Serves an operator's request. Its outcome is added to `changes_done` under `number`.
     pub(crate) fn change(&mut self, number: u64, change: Change) {
-        let (server, cluster, done) = (
-            self.assembly.server.clone(),
-            self.cluster.clone(),
-            Rc::clone(&self.changes_done),
-        );
+        let server = self.assembly.server.clone();
+        let cluster = self.cluster.clone();
+        let done = Rc::clone(&self.changes_done);
         self.pool.spawn(async move {
             let changed = change.send(server, cluster).await;
             done.borrow_mut().push((number, changed));
@@ -627,11 +626,9 @@ impl Process {
     /// Serves a client's request with this token. Its outcome is added to `done` under `number`.
     pub(crate) fn serve(&mut self, number: usize, token: Option<String>, call: Call) {
         let done = Rc::clone(&self.done);
-        let (server, lease, auth) = (
-            self.assembly.server.clone(),
-            self.lease.clone(),
-            self.auth.clone(),
-        );
+        let server = self.assembly.server.clone();
+        let lease = self.lease.clone();
+        let auth = self.auth.clone();
         let services = Services {
             server,
             lease,

@@ -77,10 +77,8 @@ mod tests {
             clock: Clock::System,
             numbers: Box::new(move || last.fetch_add(1, Ordering::Relaxed)),
         };
-        let (one, other) = (
-            simulated.hash("a$b").unwrap(),
-            simulated.hash("a$b").unwrap(),
-        );
+        let one = simulated.hash("a$b").unwrap();
+        let other = simulated.hash("a$b").unwrap();
         assert_ne!(one, other);
         assert_eq!(
             (simulated_password(&one), simulated_password(&other)),

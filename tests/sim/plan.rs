@@ -228,14 +228,17 @@ impl Plan {
     /// Replaces the parameters that the options or their scenario set.
     fn apply_options(&mut self, options: &Options) {
         if let Some(scenario) = options.scenario {
-            (self.operators, self.users) = (0, 0);
+            self.operators = 0;
+            self.users = 0;
             scenario.apply_to(self);
         }
         if self.operators == 0 || options.without.contains(&Kind::Members) {
-            (self.operators, self.spare_machines) = (0, 0);
+            self.operators = 0;
+            self.spare_machines = 0;
         }
         if self.users == 0 || options.without.contains(&Kind::Users) {
-            (self.users, self.administrators) = (0, 0);
+            self.users = 0;
+            self.administrators = 0;
         }
         if let Some(members) = options.members {
             self.members = members;
@@ -260,7 +263,8 @@ impl Plan {
 
     /// Adds users to some runs without operators. Drawn last for the same reason.
     fn draw_users(&mut self, random: &mut Random) {
-        let (has_users, users) = (random.percent(35), random.within(2..6) as usize);
+        let has_users = random.percent(35);
+        let users = random.within(2..6) as usize;
         if has_users && self.operators == 0 {
             self.users = users;
         }

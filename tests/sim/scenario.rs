@@ -184,12 +184,10 @@ impl Scenario {
                     (2, Kind::Partition),
                     (1, Kind::Pause),
                 ];
-                (
-                    plan.begins_in_etcd_mode,
-                    plan.users,
-                    plan.administrators,
-                    plan.operators,
-                ) = (true, 0, 0, 0);
+                plan.begins_in_etcd_mode = true;
+                plan.users = 0;
+                plan.administrators = 0;
+                plan.operators = 0;
             }
             Self::Repairs => {
                 plan.members = plan.members.max(3);

@@ -164,10 +164,8 @@ impl Session {
             }),
             // Only administrators may do this.
             _ => {
-                let (name, password) = (
-                    user(self.random.below(self.user_count)),
-                    format!("own.{}", self.random.number()),
-                );
+                let name = user(self.random.below(self.user_count));
+                let password = format!("own.{}", self.random.number());
                 AuthCall::UserAdd(AuthUserAddRequest {
                     name,
                     password,

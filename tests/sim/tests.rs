@@ -56,7 +56,9 @@ fn assert_no_findings(seeds: Range<u64>, scenario: Option<Scenario>) {
     let simulator = Simulator::default();
     // Prints all events of the runs.
     let trace = std::env::var_os("QUORATE_SIM_TRACE").is_some();
-    let (mut undecided, mut found, runs) = (0, Vec::new(), seeds.end - seeds.start);
+    let mut undecided = 0;
+    let mut found = Vec::new();
+    let runs = seeds.end - seeds.start;
     for seed in seeds {
         let report = simulator.run(&Options {
             scenario,
@@ -189,7 +191,8 @@ fn runs_of_one_seed_are_identical() {
                 ..Options::seed(seed)
             })
         };
-        let (one, other) = (run(), run());
+        let one = run();
+        let other = run();
         assert_eq!(
             (one.trace_hash, one.events),
             (other.trace_hash, other.events),

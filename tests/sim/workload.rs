@@ -227,7 +227,8 @@ impl Client {
         match self.random.below(10) {
             0..=5 => (self.key(), Bytes::new()),
             6 => {
-                let (one, other) = (self.key(), self.key());
+                let one = self.key();
+                let other = self.key();
                 (one.clone().min(other.clone()), one.max(other))
             }
             7 => ("k/".into(), "k0".into()),
@@ -490,7 +491,8 @@ impl Client {
                     ..RangeRequest::default()
                 };
                 if self.random.percent(50) {
-                    (list.key, list.revision) = (key, self.past_revision());
+                    list.key = key;
+                    list.revision = self.past_revision();
                 }
                 Call::Range(list)
             }

@@ -12,10 +12,8 @@ type FlatRow = (Table, Vec<u8>, Vec<u8>);
 /// Returns all rows in order, with the flat rows of the index instead of its nodes, as a snapshot
 /// has them.
 pub fn flat_rows(disk: &dyn DurableRead) -> Result<Vec<FlatRow>> {
-    let (mut rows, compact) = (
-        Vec::new(),
-        meta::revision(disk, meta::COMPACT_REVISION)?.unwrap_or(-1),
-    );
+    let mut rows = Vec::new();
+    let compact = meta::revision(disk, meta::COMPACT_REVISION)?.unwrap_or(-1);
     for table in Table::ALL.into_iter().filter(|table| *table != Table::Node) {
         for row in disk.scan(table, &[])? {
             rows.push(row.map(|(key, value)| (table, key.to_vec(), value.to_vec()))?);

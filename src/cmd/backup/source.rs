@@ -31,11 +31,9 @@ impl Source {
         &self,
         work: impl AsyncFnOnce(Backup<'_>) -> Result<T, CliError>,
     ) -> Result<T, CliError> {
-        let (keys, store, bar) = (
-            SecretKeys::read(&self.identity)?,
-            open_store(&self.url, false)?,
-            progress_bar("Downloading"),
-        );
+        let keys = SecretKeys::read(&self.identity)?;
+        let store = open_store(&self.url, false)?;
+        let bar = progress_bar("Downloading");
         let warn = |text| bar.suspend(|| note(format_args!("Warning: {text}")));
         let progress = |bytes, total| {
             bar.set_length(total);

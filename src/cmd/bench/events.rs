@@ -185,7 +185,8 @@ impl Delays {
     }
 
     fn add(&self, revision: i64) {
-        let (writes, now) = (self.writes.borrow(), Instant::now());
+        let writes = self.writes.borrow();
+        let now = Instant::now();
         let oldest = writes
             .keys()
             .next()

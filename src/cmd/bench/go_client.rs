@@ -50,19 +50,16 @@ impl GoClient {
     /// Runs the tool with one connection to the first endpoint. Its own processor time is not
     /// measured.
     pub(crate) async fn run(&self, pool: &Pool, load: &Load) -> anyhow::Result<Report> {
-        let (total, url) = (
-            load.pace.total.unwrap_or(TOTAL_DEFAULT),
-            pool.endpoints()[0].url(load.tls.as_ref()),
-        );
-        let (name, mut command) = (self.program.display(), Command::new(&self.program));
+        let total = load.pace.total.unwrap_or(TOTAL_DEFAULT);
+        let url = pool.endpoints()[0].url(load.tls.as_ref());
+        let name = self.program.display();
+        let mut command = Command::new(&self.program);
         command
             .args(&self.arguments)
             .args(["--endpoints", &url, "--total", &total.to_string()])
             .kill_on_drop(true);
-        let (meter, limit) = (
-            Meter::start(pool, load).await?,
-            load.timeout + TIME_PER_REQUEST.mul_f64(total as f64),
-        );
+        let meter = Meter::start(pool, load).await?;
+        let limit = load.timeout + TIME_PER_REQUEST.mul_f64(total as f64);
         let output = timeout(limit, command.output())
             .await
             .with_context(|| format!("{name} has not ended after {limit:?}"))?;

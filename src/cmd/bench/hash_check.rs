@@ -38,10 +38,8 @@ impl HashCheck {
 
     pub(crate) fn text(&self) -> String {
         let HashCheck { hash, endpoint, .. } = self;
-        let (took, size) = (
-            format_duration(Duration::from_secs_f64(self.seconds)),
-            human_bytes(self.db_bytes),
-        );
+        let took = format_duration(Duration::from_secs_f64(self.seconds));
+        let size = human_bytes(self.db_bytes);
         format!(
             "HashKV Summary:\n\tHashKV: {hash}\n\tEndpoint: {endpoint}\n\tTime taken to get hashkv: {took}\n\tDB size: {size}\n"
         )

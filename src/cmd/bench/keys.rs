@@ -129,7 +129,8 @@ fn shuffle(number: u64, count: u64, seed: u64) -> u64 {
     let mask = (1u64 << half_bits) - 1;
     let mut walk = number;
     loop {
-        let (mut left, mut right) = (walk >> half_bits, walk & mask);
+        let mut left = walk >> half_bits;
+        let mut right = walk & mask;
         for round in 0..4 {
             let mixed = mix(right ^ seed.rotate_left(round * 16) ^ (u64::from(round) << 56));
             (left, right) = (right, left ^ (mixed & mask));

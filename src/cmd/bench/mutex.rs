@@ -114,7 +114,8 @@ impl<'a> Mutex<'a> {
     }
 
     async fn lock(&self, client: usize, key: Bytes) -> Result<(), Failure> {
-        let (pool, lease) = (self.pool, self.leases[client]);
+        let pool = self.pool;
+        let lease = self.leases[client];
         if self.uses_service {
             return pool
                 .send(

@@ -80,7 +80,9 @@ impl MvccArgs {
             .context("cannot create the store")?;
         let mut store = ScratchStore::create(directory.path())?;
 
-        let (mut tally, started, cpu) = (Tally::default(), Instant::now(), own_cpu());
+        let mut tally = Tally::default();
+        let started = Instant::now();
+        let cpu = own_cpu();
         let interrupted = tokio::select! {
             written = self.write(put, load, &mut store, &mut tally) => written.map(|()| false)?,
             () = interrupts.wait() => true,
@@ -112,7 +114,8 @@ impl MvccArgs {
         let ops = if put.txn { put.txn_ops } else { 1 };
         let mut seeds = (0..u64::MAX).map(|step| draw(load.seed, step));
         let started = Instant::now();
-        let (mut unflushed, mut flushed_at) = (0, started);
+        let mut unflushed = 0;
+        let mut flushed_at = started;
         for _ in 0..load.pace.total.unwrap_or(u64::MAX) {
             let pair = |seed: u64| {
                 (
@@ -128,7 +131,8 @@ impl MvccArgs {
                 || flushed_at.elapsed() >= Duration::from_millis(self.batch_interval)
             {
                 store.flush()?;
-                (unflushed, flushed_at) = (0, Instant::now());
+                unflushed = 0;
+                flushed_at = Instant::now();
             }
             let latency = begun.elapsed() / ops as u32;
             (0..ops).for_each(|_| tally.add_at(begun, latency, Ok(())));

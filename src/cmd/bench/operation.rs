@@ -68,7 +68,8 @@ impl OperationArgs {
             _ => {}
         }
         load.progress = Progress::on_terminal(title, &load.pace);
-        let (pool, load) = (&Box::pin(Pool::connect(endpoints, &load)).await?, &load);
+        let pool = &Box::pin(Pool::connect(endpoints, &load)).await?;
+        let load = &load;
         let run: LocalBoxFuture<'_, _> = match self {
             OperationArgs::Put(args) => Box::pin(args.run(pool, load)),
             OperationArgs::Load(args) => Box::pin(args.run(pool, load)),

@@ -147,7 +147,8 @@ impl StmArgs {
                     .map(|key| requests::get(requests::one_key(key.clone()))),
             );
         }
-        let (mut revision, mut seen) = (0, Vec::new());
+        let mut revision = 0;
+        let mut seen = Vec::new();
         loop {
             for key in keys.iter().skip(seen.len()) {
                 let request = RangeRequest {

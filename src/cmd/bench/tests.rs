@@ -450,14 +450,13 @@ async fn unreadable_metrics_are_noted_in_the_report() {
 
 #[tokio::test]
 async fn a_comparison_alternates_between_both_servers() {
-    let (a, b) = (
-        Fake::new(),
-        Fake {
-            read_time: Duration::from_millis(5),
-            ..Fake::new()
-        },
-    );
-    let (address_a, address_b) = (a.serve().await, b.serve().await);
+    let a = Fake::new();
+    let b = Fake {
+        read_time: Duration::from_millis(5),
+        ..Fake::new()
+    };
+    let address_a = a.serve().await;
+    let address_b = b.serve().await;
     let words = format!(
         "range k --consistency=s --total=20 --rounds=3 --pause=0 --vs={address_b} --server-pid={}",
         std::process::id()

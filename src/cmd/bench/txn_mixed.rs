@@ -61,10 +61,8 @@ impl MixedArgs {
         if !self.end_key.is_empty() && !load.as_benchmark {
             range.range_end = self.end_key.clone().into();
         }
-        let (reads, writes) = (
-            RefCell::new(Tally::default()),
-            RefCell::new(Tally::default()),
-        );
+        let reads = RefCell::new(Tally::default());
+        let writes = RefCell::new(Tally::default());
         let request = &async |client: usize, ticket: Ticket| {
             let (op, tally) =
                 if fraction(load.seed, ticket.step) < self.rw_ratio / (1.0 + self.rw_ratio) {

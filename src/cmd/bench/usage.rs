@@ -145,7 +145,8 @@ mod tests {
     #[test]
     fn busy_process_uses_cpu_time() {
         let read = || read_process(std::process::id()).unwrap();
-        let (before, until) = (read(), own_cpu() + Duration::from_millis(100));
+        let before = read();
+        let until = own_cpu() + Duration::from_millis(100);
         while own_cpu() < until {
             std::hint::black_box(do_some_work());
         }

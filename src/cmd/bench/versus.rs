@@ -65,7 +65,8 @@ pub(crate) async fn compare(
     operation: &OperationArgs,
 ) -> anyhow::Result<Comparison> {
     let others = shared.vs_endpoints()?;
-    let (mut a, mut b) = (Vec::new(), Vec::new());
+    let mut a = Vec::new();
+    let mut b = Vec::new();
     'rounds: for round in 0..shared.rounds {
         for (name, endpoints, pids, runs) in [
             ("A", &shared.endpoints, &shared.server_pid, &mut a),
@@ -98,7 +99,8 @@ pub(crate) async fn compare(
 
 impl Comparison {
     fn new(a: Vec<Report>, b: Vec<Report>) -> Comparison {
-        let (a, b) = (Side::new(a), Side::new(b));
+        let a = Side::new(a);
+        let b = Side::new(b);
         let ratio = Ratios {
             requests_per_second: ratio(a.median.requests_per_second, b.median.requests_per_second),
             p50: ratio(a.median.p50_us, b.median.p50_us),
@@ -144,7 +146,9 @@ impl Comparison {
             )
             .expect("a string takes all");
         }
-        let (a, b, ratio) = (&self.a.median, &self.b.median, &self.ratio);
+        let a = &self.a.median;
+        let b = &self.b.median;
+        let ratio = &self.ratio;
         writeln!(out, "\n{:<24}{:>12}{:>12}{:>8}", "", "A", "B", "A/B")
             .expect("a string takes all");
         for (name, a, b, ratio) in [

@@ -59,7 +59,9 @@ impl WatchGetArgs {
         });
 
         let meter = Meter::start(pool, load).await?;
-        let (mut run, started, is_done) = (Run::default(), Instant::now(), Cell::new(false));
+        let mut run = Run::default();
+        let started = Instant::now();
+        let is_done = Cell::new(false);
         let watch = async {
             let streams: FuturesUnordered<_> = (0..self.streams)
                 .map(|n| self.catch_up(pool, n, first))

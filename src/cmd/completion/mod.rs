@@ -65,10 +65,8 @@ pub(crate) fn respond(root: &clap::Command, text: &str) -> Result<(), CliError> 
     let [_program, before @ .., word] = &words[..] else {
         return Ok(());
     };
-    let (before, word) = (
-        before.iter().map(OsString::from).collect::<Vec<_>>(),
-        word.trim_end_matches('\0'),
-    );
+    let before = before.iter().map(OsString::from).collect::<Vec<_>>();
+    let word = word.trim_end_matches('\0');
     let names = match candidates::find(root, &before, word) {
         Candidates::Known(names) => names,
         // Wrong flags are reported when the line is run.

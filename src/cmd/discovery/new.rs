@@ -107,7 +107,8 @@ mod tests {
 
     #[test]
     fn random_tokens_are_tokens_and_differ() {
-        let (one, other) = (random_token(), random_token());
+        let one = random_token();
+        let other = random_token();
         assert!(
             registry::is_token(&one) && one.len() == 32 && one != other,
             "{one} {other}"

@@ -258,10 +258,8 @@ fn different_timeouts(members: &[Facts]) -> Option<Finding> {
             &member.name,
         ))
     });
-    let (shortest, (longest, name)) = (
-        timeouts.clone().min_by(|a, b| a.0.total_cmp(&b.0))?.0,
-        timeouts.max_by(|a, b| a.0.total_cmp(&b.0))?,
-    );
+    let shortest = timeouts.clone().min_by(|a, b| a.0.total_cmp(&b.0))?.0;
+    let (longest, name) = timeouts.max_by(|a, b| a.0.total_cmp(&b.0))?;
     let verdict = Verdict::ok(format!(
         "an election timeout of {longest} s, but another voter has {shortest} s"
     ))
@@ -434,10 +432,8 @@ fn clocks(members: &[Facts]) -> Verdict {
             .flat_map(|(_, (least, _))| clocks.iter().map(move |(_, (_, most))| least - most))
             .fold(0.0, f64::max)
     };
-    let (between, with_ours) = (
-        skew(&offsets),
-        skew(&[&offsets[..], &[("", (0.0, 0.0))]].concat()),
-    );
+    let between = skew(&offsets);
+    let with_ours = skew(&[&offsets[..], &[("", (0.0, 0.0))]].concat());
     if with_ours < SKEW_WARNING {
         return Verdict::ok(format!("no difference of {SKEW_WARNING} s or more"));
     }

@@ -218,7 +218,8 @@ async fn latencies(client: &Client, may_write: bool, facts: &mut Facts) -> anyho
         .connection(client.deadline())
         .await
         .map_err(anyhow::Error::msg)?;
-    let (mut maintenance, mut leases) = (connection.clone().maintenance(), connection.lease());
+    let mut maintenance = connection.clone().maintenance();
+    let mut leases = connection.lease();
     let end = Instant::now() + SAMPLING_TIME;
     loop {
         let sent = Instant::now();
@@ -254,7 +255,9 @@ async fn latencies(client: &Client, may_write: bool, facts: &mut Facts) -> anyho
 }
 
 async fn clock_offset(connector: &Connector, within: Duration) -> anyhow::Result<(f64, f64)> {
-    let (mut least, mut most, end) = (f64::MIN, f64::MAX, Instant::now() + SAMPLING_TIME);
+    let mut least = f64::MIN;
+    let mut most = f64::MAX;
+    let end = Instant::now() + SAMPLING_TIME;
     loop {
         let sent = now();
         let page = fetch_page(connector, "/version", within).await?;
@@ -265,7 +268,8 @@ async fn clock_offset(connector: &Connector, within: Duration) -> anyhow::Result
         let second = jiff::fmt::rfc2822::DateTimeParser::new()
             .parse_timestamp(date.as_bytes())?
             .as_second() as f64;
-        (least, most) = (least.max(second - now()), most.min(second + 1.0 - sent));
+        least = least.max(second - now());
+        most = most.min(second + 1.0 - sent);
         if Instant::now() >= end {
             // The bounds are in the wrong order if the server has sent a cached date.
             return Ok((least.min(most), most.max(least)));

@@ -47,7 +47,8 @@ fn space(
     }: &Facts,
 ) -> Option<Verdict> {
     let bytes = |bytes: f64| human_bytes(bytes as u64);
-    let (size, in_use) = (status.db_size as f64, status.db_size_in_use as f64);
+    let size = status.db_size as f64;
+    let in_use = status.db_size_in_use as f64;
     let quota = if status.quota == 0 {
         metrics.value("etcd_server_quota_backend_bytes")?
     } else {
@@ -120,7 +121,8 @@ fn disk(member: &Facts) -> Option<Verdict> {
 fn network(member: &Facts) -> Option<Verdict> {
     let from_here = median(&member.round_trips)?;
     let mut parts = vec![format!("from here {}", millis(from_here))];
-    let (peer, commit) = (links::slowest(member), median(&member.commits));
+    let peer = links::slowest(member);
+    let commit = median(&member.commits);
     parts.extend(peer.map(|(_, time)| format!("peers {}", millis(time))));
     parts.extend(commit.map(|time| format!("commit {}", millis(time))));
     let (slowest, time) = peer.unwrap_or_default();
@@ -153,7 +155,8 @@ fn timeouts(member: &Facts) -> Option<Verdict> {
     } else {
         " (defaults assumed)"
     };
-    let (heartbeat, election) = (heartbeat.unwrap_or(0.1), election.unwrap_or(1.0));
+    let heartbeat = heartbeat.unwrap_or(0.1);
+    let election = election.unwrap_or(1.0);
     let sync = sync_time(member)?.0;
     let latency = links::slowest(member).unwrap_or_default().1.max(sync);
     // etcd's round trips are old, and up to twice as long as the real ones.
@@ -203,10 +206,8 @@ fn certificates(member: &Facts) -> Option<Verdict> {
 }
 
 fn files(member: &Facts) -> Option<Verdict> {
-    let (open, limit) = (
-        member.metrics.value("process_open_fds")?,
-        member.metrics.value("process_max_fds")?,
-    );
+    let open = member.metrics.value("process_open_fds")?;
+    let limit = member.metrics.value("process_max_fds")?;
     let remedy = "Raise the limit of open files, with systemd by LimitNOFILE=65536.";
     let verdict = Verdict::ok(format!("{open} of {limit} open"));
     Some(

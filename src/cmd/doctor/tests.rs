@@ -151,7 +151,8 @@ fn link_works_if_one_side_can_connect() {
 
 #[test]
 fn link_of_quorate_needs_a_new_round_trip_within_the_election_timeout() {
-    let (mut silent, mut slow) = (quorate(3), quorate(3));
+    let mut silent = quorate(3);
+    let mut slow = quorate(3);
     for (at, peer) in [(1, 3), (2, 2)] {
         silent[at].earlier_metrics = Metrics(link(peer, 0.002));
         set(&mut slow[at], &link(peer, 3.0));
@@ -325,7 +326,8 @@ fn free_pages_count_for_the_space_quota_of_etcd_only() {
     let quorate = |in_use| {
         problems(|member| {
             member.metrics.0 += "\nquorate_heartbeat_interval_seconds 0.1";
-            (member.status.db_size, member.status.db_size_in_use) = (990_000_000, in_use);
+            member.status.db_size = 990_000_000;
+            member.status.db_size_in_use = in_use;
         })
     };
     assert_eq!(quorate(20_000), [("space", Note)]);
@@ -393,7 +395,8 @@ fn damaged_data_and_a_member_that_fails_during_the_run_are_reported() {
         [("hashes", Critical)]
     );
     let members = etcd(3);
-    let (mut first, mut later) = (view(&members), view(&members));
+    let mut first = view(&members);
+    let mut later = view(&members);
     let Answer::Status(status) = &mut later.members[2].answer else {
         unreachable!()
     };

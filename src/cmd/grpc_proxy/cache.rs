@@ -182,7 +182,8 @@ mod tests {
 
     #[test]
     fn read_that_overlaps_a_write_is_not_stored_and_entries_expire() {
-        let (mut cache, now) = (Cache::new(LIFETIME), Instant::now());
+        let mut cache = Cache::new(LIFETIME);
+        let now = Instant::now();
         let before = miss(&mut cache, 1, now);
         cache.invalidate(&keys(1));
         let after = miss(&mut cache, 1, now);
@@ -202,7 +203,8 @@ mod tests {
             (Bytes::new(), ENTRIES_MAX),
             (vec![0; BYTES_MAX / 64].into(), 64),
         ] {
-            let (mut cache, now) = (Cache::new(LIFETIME), Instant::now());
+            let mut cache = Cache::new(LIFETIME);
+            let now = Instant::now();
             for key in 0..2 * most {
                 let ticket = miss(&mut cache, key, now);
                 cache.fill(&name(key), ticket, &response);

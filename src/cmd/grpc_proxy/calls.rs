@@ -72,13 +72,11 @@ impl StreamingService<Bytes> for Method {
         for name in NOT_FORWARDED {
             metadata.remove(name);
         }
-        let (proxy, call) = (
-            Arc::clone(&self.proxy),
-            Call {
-                path: self.path.clone(),
-                metadata,
-            },
-        );
+        let proxy = Arc::clone(&self.proxy);
+        let call = Call {
+            path: self.path.clone(),
+            metadata,
+        };
         Box::pin(async move {
             let began = Instant::now();
             let responses = forward(&proxy, &call, requests).await;
@@ -125,7 +123,8 @@ async fn forward(
         .await?)])
         .boxed(),
     };
-    let (namespace, method) = (proxy.namespace.clone(), call.method().to_owned());
+    let namespace = proxy.namespace.clone();
+    let method = call.method().to_owned();
     Ok(responses
         .map(move |response| namespace.response(&method, response?))
         .boxed())
@@ -145,7 +144,8 @@ async fn only_request(
     let request = proxy
         .namespace
         .request(call.method(), only_message(requests).await?)?;
-    let (bytes, (limit, _)) = (request.len(), proxy.flags.message_limits());
+    let bytes = request.len();
+    let (limit, _) = proxy.flags.message_limits();
     if bytes > limit {
         return Err(Status::resource_exhausted(format!(
             "trying to send message larger than max ({bytes} vs. {limit})"

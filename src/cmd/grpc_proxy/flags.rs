@@ -284,7 +284,8 @@ impl Flags {
                 "--cert has the common name {name:?}, so all clients could act as that user; use one without"
             );
         }
-        let (ca, skip_verify) = (file(&self.cacert), self.insecure_skip_tls_verify);
+        let ca = file(&self.cacert);
+        let skip_verify = self.insecure_skip_tls_verify;
         Ok(Arc::new(ClientTls::new(&ClientTlsSettings {
             identity,
             ca,

@@ -28,10 +28,8 @@ pub(crate) async fn range(proxy: &Proxy, call: &Call, request: Bytes) -> Result<
     if !range.serializable {
         return forward(proxy, call, request).await;
     }
-    let (earlier, name) = (
-        proxy.revision.load(Ordering::Relaxed),
-        (call.caller(), request.clone()),
-    );
+    let earlier = proxy.revision.load(Ordering::Relaxed);
+    let name = (call.caller(), request.clone());
     let lookup = proxy.cache.lock().look_up(
         &name,
         Keys::new(&range.key, &range.range_end),

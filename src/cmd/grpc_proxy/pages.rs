@@ -132,10 +132,8 @@ fn metrics(proxy: &Proxy) -> String {
         let name = format!("etcd_grpc_proxy_{name}_total");
         text += &format!("# HELP {name} {help}\n# TYPE {name} {kind}\n{name} {value}\n");
     }
-    let (name, value) = (
-        "quorate_client_connections_closed_total",
-        proxy.violations.load(Ordering::Relaxed),
-    );
+    let name = "quorate_client_connections_closed_total";
+    let value = proxy.violations.load(Ordering::Relaxed);
     text += &format!("# HELP {name} Connections that the proxy closed\n# TYPE {name} counter\n");
     text + &format!("{name}{{reason=\"protocol\"}} {value}\n")
 }

@@ -63,7 +63,8 @@ impl Renewals {
     /// reached for [`DIAL_TIMEOUT`].
     async fn run(&mut self, proxy: &Proxy) -> Result<(), Status> {
         loop {
-            let (mut switches, member) = (proxy.upstream.switches(), proxy.upstream.current());
+            let mut switches = proxy.upstream.switches();
+            let member = proxy.upstream.current();
             let status = tokio::select! {
                 ended = self.forward(&member) => match ended {
                     Err(status) if rpc_error::is_connection_error(&status) => status,

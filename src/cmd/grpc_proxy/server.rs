@@ -65,11 +65,10 @@ impl Port {
             "unix".to_owned()
         };
         let (protocol, stream) = self.open(socket).await?;
-        let (flags, port) = (&self.proxy.flags, Arc::clone(&self));
-        let (io, service) = (
-            TokioIo::new(stream),
-            service_fn(move |request| port.answer(request)),
-        );
+        let flags = &self.proxy.flags;
+        let port = Arc::clone(&self);
+        let io = TokioIo::new(stream);
+        let service = service_fn(move |request| port.answer(request));
         let ended = match protocol {
             // Every page is answered within seconds, so a client that is gone need not be noticed.
             Protocol::Http1 => {

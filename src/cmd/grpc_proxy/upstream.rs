@@ -229,10 +229,8 @@ impl MemberConnections {
             Grpc::new(settings.connect_with_connector_lazy(connector.clone()))
                 .max_decoding_message_size(response_bytes_max)
         };
-        let (client, watch_clients) = (
-            connect(),
-            (0..WATCH_CONNECTIONS).map(|_| connect()).collect(),
-        );
+        let client = connect();
+        let watch_clients = (0..WATCH_CONNECTIONS).map(|_| connect()).collect();
         Ok(Arc::new(Self {
             url,
             connector,

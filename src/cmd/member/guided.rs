@@ -248,7 +248,8 @@ impl GuidedChange {
                     .goal
                     .new_member()
                     .expect("only a goal with a new member has this step");
-                let (name, urls) = (new.name.clone(), new.peer_urls.clone());
+                let name = new.name.clone();
+                let urls = new.peer_urls.clone();
                 let request = MemberAddRequest {
                     peer_ur_ls: urls,
                     is_learner: true,
@@ -312,7 +313,8 @@ impl GuidedChange {
             | Step::AwaitQuorum
             | Step::Done => return Ok(false),
         }
-        (self.printed, self.refusal) = (true, None);
+        self.printed = true;
+        self.refusal = None;
         Ok(true)
     }
 

@@ -319,7 +319,8 @@ fn removal(
     if member.is_learner {
         return Ok(Step::Remove(member.id));
     }
-    let (before, after) = (view.tally(), view.tally_without(member));
+    let before = view.tally();
+    let after = view.tally_without(member);
     if !even_if_quorum_is_lost {
         if after.voters == 0 {
             return Err(Obstacle::LastVoter {

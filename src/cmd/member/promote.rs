@@ -54,7 +54,8 @@ fn describe(view: &View, id: u64) -> Result<PlanStep, CliError> {
             format!("member {} votes already", member.title()),
         ));
     }
-    let (before, after) = (view.tally(), view.tally_with(member));
+    let before = view.tally();
+    let after = view.tally_with(member);
     let state = match (view.problem(member), view.lag(member)) {
         (Some(problem), _) => problem,
         (None, Some(lag)) => format!("{lag} entries behind the leader"),

@@ -57,7 +57,8 @@ impl Args {
                 wal_dir: self.from_wal_dir,
             });
         }
-        let (cluster, data_dir) = (self.member.cluster()?, self.member.data_dir());
+        let cluster = self.member.cluster()?;
+        let data_dir = self.member.data_dir();
         // This directory and the backup in it are removed when the command ends.
         let scratch;
         let from = if self.args.is_empty() {

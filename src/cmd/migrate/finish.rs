@@ -41,11 +41,9 @@ impl Args {
             global: context.global.clone().with_password("Password: ")?,
             ..context.clone()
         };
-        let (mut collector, began, mut reported) = (
-            StatusCollector::new(&context)?,
-            Instant::now(),
-            String::new(),
-        );
+        let mut collector = StatusCollector::new(&context)?;
+        let began = Instant::now();
+        let mut reported = String::new();
         loop {
             let members = match finish(&mut collector).await? {
                 Ok(true) => return output::line("The cluster has left etcd mode"),

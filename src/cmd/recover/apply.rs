@@ -87,7 +87,9 @@ pub(crate) struct Args {
 
 impl Args {
     pub(crate) fn run(self) -> Result<ExitCode, CliError> {
-        let (dry_run, format, layout) = (self.dry_run, self.write_out, self.output);
+        let dry_run = self.dry_run;
+        let format = self.write_out;
+        let layout = self.output;
         let wanted = self.wanted()?;
         let rebuilt = rebuild(&wanted, dry_run).map_err(failure)?;
         match format {

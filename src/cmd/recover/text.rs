@@ -36,10 +36,8 @@ pub(crate) fn plan(plan: &Plan) -> String {
     text += "The quorum is lost: these members cannot commit writes. If the others are permanently lost, recover from the directory that \
              has the newest data:\n\n";
     text += &format!("  {}\n\n", apply_command(&plan.found[best].place, facts));
-    let (place, token) = (
-        recovered_place(&plan.found[best].place),
-        plan.token.clone().unwrap_or_default(),
-    );
+    let place = recovered_place(&plan.found[best].place);
+    let token = plan.token.clone().unwrap_or_default();
     let (name, urls) = name_and_urls(facts);
     text += "That directory is not changed. Then start the new member, with its other flags unchanged (addresses to listen on, \
              TLS and so on):\n\n";
@@ -327,7 +325,8 @@ mod tests {
     }
     #[test]
     fn shell_patterns_are_quoted_in_commands() {
-        let (place, urls) = (DataPaths::of(Path::new("d")), "http://[::1]:1,http://a:1");
+        let place = DataPaths::of(Path::new("d"));
+        let urls = "http://[::1]:1,http://a:1";
         let apply = apply_words(&place, "a", urls);
         assert!(
             apply.ends_with("--name a --initial-advertise-peer-urls 'http://[::1]:1,http://a:1'"),

@@ -46,14 +46,10 @@ pub(crate) enum DiscoveryFlagError {
 
 /// The source of the initial member list.
 pub(crate) fn cluster_source(settings: &Settings) -> Result<ClusterSource, DiscoveryFlagError> {
-    let (domain, service_name) = (
-        settings.get(flags::DISCOVERY_SRV),
-        settings.get(flags::DISCOVERY_SRV_NAME),
-    );
-    let (token, endpoints) = (
-        settings.get(flags::DISCOVERY_TOKEN),
-        settings.get(flags::DISCOVERY_ENDPOINTS),
-    );
+    let domain = settings.get(flags::DISCOVERY_SRV);
+    let service_name = settings.get(flags::DISCOVERY_SRV_NAME);
+    let token = settings.get(flags::DISCOVERY_TOKEN);
+    let endpoints = settings.get(flags::DISCOVERY_ENDPOINTS);
     // Tools pass the default of this flag explicitly, so it does not count as given.
     let is_listed = !["", flags::INITIAL_CLUSTER.default]
         .contains(&settings.get(flags::INITIAL_CLUSTER).as_str());
@@ -134,10 +130,8 @@ fn service(
 }
 
 fn user(settings: &Settings) -> Result<Option<UserPassword>, DiscoveryFlagError> {
-    let (name, password) = (
-        settings.get(flags::DISCOVERY_USER),
-        settings.get(flags::DISCOVERY_PASSWORD),
-    );
+    let name = settings.get(flags::DISCOVERY_USER);
+    let password = settings.get(flags::DISCOVERY_PASSWORD);
     match (name.is_empty(), password.is_empty()) {
         (true, true) => Ok(None),
         (false, false) => Ok(Some(UserPassword { name, password })),
@@ -193,10 +187,8 @@ mod tests {
 
     #[test]
     fn two_discovery_methods_are_refused() {
-        let (cluster, srv) = (
-            "--initial-cluster=a=http://h:1",
-            "--discovery-srv=example.com",
-        );
+        let cluster = "--initial-cluster=a=http://h:1";
+        let srv = "--discovery-srv=example.com";
         let service = ["--discovery-endpoints=h:1", "--discovery-token=t"];
         assert_eq!(
             refusal(&[cluster, srv]),

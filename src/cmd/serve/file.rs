@@ -58,7 +58,8 @@ enum Problem {
 }
 
 fn parse(text: &str) -> Result<(Settings, Vec<String>), Problem> {
-    let (mut settings, mut warnings) = (Settings::default(), Vec::new());
+    let mut settings = Settings::default();
+    let mut warnings = Vec::new();
     let root = yaml::parse(text).map_err(|error| Problem::Syntax(error.to_string()))?;
     read_section(&root, "", &mut settings, &mut warnings)?;
     if yaml::has_second_document(text) {

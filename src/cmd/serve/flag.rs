@@ -328,7 +328,8 @@ impl Flag {
 
 /// Converts `DATA_DIR` to `data-dir`.
 pub(crate) const fn kebab_case<const N: usize>(constant: &str) -> [u8; N] {
-    let (mut name, mut at) = ([0; N], 0);
+    let mut name = [0; N];
+    let mut at = 0;
     while at < N {
         let byte = constant.as_bytes()[at];
         name[at] = if byte == b'_' {

@@ -151,10 +151,8 @@ pub(crate) fn pass_on(settings: &mut Settings) -> Vec<String> {
         let (Some(successor), Some(source)) = (flag.successor, settings.source(flag)) else {
             continue;
         };
-        let (value, is_on) = (
-            settings.value(flag),
-            settings.value(flag) == Value::Bool(true),
-        );
+        let value = settings.value(flag);
+        let is_on = settings.value(flag) == Value::Bool(true);
         let instead = match successor {
             Successor::Flag(new) => {
                 if settings.source(new).is_none() {

@@ -46,10 +46,8 @@ pub(crate) fn parse(text: &str) -> Result<Gates, ConfigError> {
             part: part.to_owned(),
         };
         let (name, value) = part.split_once('=').ok_or_else(malformed)?;
-        let (name, on) = (
-            name.trim(),
-            parse_bool(value.trim()).map_err(|_| malformed())?,
-        );
+        let name = name.trim();
+        let on = parse_bool(value.trim()).map_err(|_| malformed())?;
         if !GATES.contains(&name) {
             return Err(ConfigError::UnknownGate {
                 name: name.to_owned(),

@@ -178,10 +178,8 @@ fn port_settings(
     protocols: &Protocols,
     warnings: &mut Vec<String>,
 ) -> Result<TlsSettings, TlsFlagError> {
-    let (allowed_cns, mut allowed_hostnames) = (
-        settings.get(port.allowed_cn),
-        settings.get(port.allowed_hostname),
-    );
+    let allowed_cns = settings.get(port.allowed_cn);
+    let mut allowed_hostnames = settings.get(port.allowed_hostname);
     let is_secured = urls.iter().any(|url| url.tls);
     let mut warn_if_plain = |error: TlsFlagError| {
         if is_secured {
@@ -290,7 +288,9 @@ fn warn_of_plain_urls(
 ) {
     for url in urls.iter().filter(|url| !url.tls) {
         if tls.can_serve() {
-            let (url, cert, auto) = (&url.text, port.cert.name, port.auto.name);
+            let url = &url.text;
+            let cert = port.cert.name;
+            let auto = port.auto.name;
             warnings.push(format!("{url} is served without TLS, though --{cert} or --{auto} is set; https:// would use it"));
         }
         if tls.demands_certificates() {
@@ -312,11 +312,9 @@ fn warn_of_unused_names(
 ) {
     let has_names = !tls.allowed_cns.is_empty() || !tls.allowed_hostnames.is_empty();
     if has_names && tls.ca.is_none() && urls.iter().any(|url| url.tls) {
-        let (cn, hostname, ca) = (
-            port.allowed_cn.name,
-            port.allowed_hostname.name,
-            port.ca.name,
-        );
+        let cn = port.allowed_cn.name;
+        let hostname = port.allowed_hostname.name;
+        let ca = port.ca.name;
         warnings.push(format!(
             "--{cn} and --{hostname} have no effect without --{ca}: no certificate is required"
         ));

@@ -75,7 +75,10 @@ fn jwt<'a>(
     options: impl Iterator<Item = &'a str>,
     warnings: &mut Vec<String>,
 ) -> Result<JwtConfig, UserFlagError> {
-    let (mut sign_method, mut public_key, mut private_key, mut ttl) = (None, None, None, None);
+    let mut sign_method = None;
+    let mut public_key = None;
+    let mut private_key = None;
+    let mut ttl = None;
     for option in options {
         let wrong = || UserFlagError::Option(option.to_owned());
         let (name, value) = option

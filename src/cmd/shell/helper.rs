@@ -206,7 +206,9 @@ impl Highlighter for Helper {
         if self.is_secret {
             return " ".repeat(console::measure_text_width(line)).into();
         }
-        let (tokens, mut text, mut end) = (lexer::tokens(line), String::new(), 0);
+        let tokens = lexer::tokens(line);
+        let mut text = String::new();
+        let mut end = 0;
         for (at, token) in tokens.iter().enumerate() {
             text += &format!(
                 "{}{}",

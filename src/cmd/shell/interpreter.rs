@@ -129,8 +129,8 @@ impl Interpreter {
             ["cd"] => self.scope.prefix.clear(),
             ["cd", _] => self.scope.change_directory(&tokens[1])?,
             ["pwd"] => {
-                let (prefix, output) =
-                    (&self.scope.prefix, self.context(Line::default())?.output()?);
+                let prefix = &self.scope.prefix;
+                let output = self.context(Line::default())?.output()?;
                 output.result(
                     &printable(prefix),
                     row!["prefix" => Cell::Key(prefix.clone())],
@@ -183,10 +183,8 @@ impl Interpreter {
 
     async fn run_request(&mut self, tokens: &[Token<'_>]) -> Result<(), CliError> {
         if let [Token { text: "if", .. }, rest @ ..] = tokens {
-            let (request, output) = (
-                transaction::parse(&self.scope, rest)?,
-                self.context(Line::default())?.output()?,
-            );
+            let request = transaction::parse(&self.scope, rest)?;
+            let output = self.context(Line::default())?.output()?;
             return output.print(Reply::Txn(
                 &until_signal(requests::txn(&self.client, request)).await?,
             ));

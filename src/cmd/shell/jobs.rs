@@ -83,8 +83,9 @@ impl Jobs {
     pub(crate) fn start(&mut self, job: Job, context: &Context) -> Result<(), CliError> {
         self.check_capacity()?;
         self.started += 1;
-        let (number, printer, (stop, stopped)) =
-            (self.started, self.printer.clone(), oneshot::channel());
+        let number = self.started;
+        let printer = self.printer.clone();
+        let (stop, stopped) = oneshot::channel();
         let (context, client, runtime) = (
             Context {
                 shell: None,
@@ -190,7 +191,8 @@ fn events(number: u64, output: &Output, reply: &WatchResponse) -> Result<String,
         output.write(&mut text, Reply::Watch(reply))?;
         return Ok(String::from_utf8_lossy(&text).into_owned());
     }
-    let (mut text, decode) = (String::new(), output.decode());
+    let mut text = String::new();
+    let decode = output.decode();
     for (event, kv) in reply
         .events
         .iter()

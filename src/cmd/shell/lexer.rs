@@ -18,7 +18,9 @@ impl Token<'_> {
 
 /// Returns the tokens before a comment.
 pub(crate) fn tokens(line: &str) -> Vec<Token<'_>> {
-    let (mut tokens, mut rest, mut signs) = (Vec::new(), line.trim_ascii_start(), "");
+    let mut tokens = Vec::new();
+    let mut rest = line.trim_ascii_start();
+    let mut signs = "";
     while !rest.is_empty() && !rest.starts_with('#') {
         let (text, tail) = rest.split_at(token_length(rest, signs));
         if text != "\\" || !tail.starts_with(['\r', '\n']) {
@@ -70,7 +72,8 @@ pub(crate) fn opening_quote(text: &str) -> Option<usize> {
 
 /// The position of the quote that closes the one at `opening`.
 pub(crate) fn closing_quote(text: &str, opening: usize) -> Option<usize> {
-    let (bytes, mut at) = (text.as_bytes(), opening + 1);
+    let bytes = text.as_bytes();
+    let mut at = opening + 1;
     while *bytes.get(at)? != bytes[opening] {
         at += if bytes[at] == b'\\' && bytes[opening] == b'"' {
             2

@@ -120,7 +120,8 @@ async fn run_script(
 async fn read_statement(
     script: &mut BufReader<Box<dyn AsyncRead + Unpin>>,
 ) -> Result<String, CliError> {
-    let (mut text, mut script) = (String::new(), script.take(STATEMENT_BYTES_MAX as u64));
+    let mut text = String::new();
+    let mut script = script.take(STATEMENT_BYTES_MAX as u64);
     while text.is_empty() || lexer::is_continued(&text) {
         match script
             .read_line(&mut text)

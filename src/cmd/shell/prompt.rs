@@ -74,10 +74,8 @@ pub(crate) async fn run(context: Context) -> Result<(), CliError> {
         context.global.endpoints.join(", ")
     ));
 
-    let (mut terminate, settings) = (
-        signal(SignalKind::terminate())?,
-        tcgetattr(io::stdin()).map_err(io::Error::from)?,
-    );
+    let mut terminate = signal(SignalKind::terminate())?;
+    let settings = tcgetattr(io::stdin()).map_err(io::Error::from)?;
     while !shell.has_ended {
         editor
             .lock()

@@ -56,7 +56,8 @@ fn compare(scope: &Scope, tokens: &[Token<'_>]) -> Result<Compare, CliError> {
         let text: Vec<&str> = tokens.iter().map(|token| token.text).collect();
         return Err(invalid(format!("malformed comparison: {}", text.join(" "))).hint(EXAMPLE));
     };
-    let (key, value) = (quote(&scope.key_of(key)?), quote(&scope.word(value)?));
+    let key = quote(&scope.key_of(key)?);
+    let value = quote(&scope.word(value)?);
     script::compare(
         format!("{}({key}) {} {value}", target.text, operator.text),
         Personality::Quorate,

@@ -61,7 +61,8 @@ pub(crate) fn open_store(place: &str, create: bool) -> Result<Store, CliError> {
         .find(|(scheme, _)| place.starts_with(scheme));
     // The library does not name the variable that it cannot use.
     for (name, value) in std::env::vars_os() {
-        let (name, value) = (name.to_string_lossy(), value.to_string_lossy());
+        let name = name.to_string_lossy();
+        let value = value.to_string_lossy();
         let is_url = || {
             value
                 .parse::<http::Uri>()
@@ -111,7 +112,8 @@ pub(crate) async fn with_file<T>(
     let Some((store, name)) = object_at(&path)? else {
         return work(path);
     };
-    let (mut file, url) = (scratch_file()?, path.to_string_lossy());
+    let mut file = scratch_file()?;
+    let url = path.to_string_lossy();
     if !Box::pin(store.get(&name, &mut file, &|_| true)).await? {
         return Err(CliError::new(
             Kind::General,

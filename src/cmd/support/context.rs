@@ -74,11 +74,9 @@ impl Context {
     /// As [`Context::session`].
     pub(crate) fn output(&self) -> Result<Output, CliError> {
         self.global.refuse_empty_files(&self.line)?;
-        let (format, layout, decode) = (
-            self.global.format()?,
-            self.global.output,
-            self.global.decode,
-        );
+        let format = self.global.format()?;
+        let layout = self.global.output;
+        let decode = self.global.decode;
         if decode.is_some() && layout.is_none() && format != Format::Simple {
             return Err(CliError::bad_args(
                 "--decode does not apply to the formats of --write-out; use --output",

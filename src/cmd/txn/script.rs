@@ -42,7 +42,8 @@ pub(crate) fn compare(
     line: impl AsRef<[u8]>,
     personality: Personality,
 ) -> Result<Compare, CliError> {
-    let (bytes, line) = (line.as_ref(), String::from_utf8_lossy(line.as_ref()));
+    let bytes = line.as_ref();
+    let line = String::from_utf8_lossy(line.as_ref());
     let malformed = || CliError::new(Kind::InvalidInput, format!("malformed comparison: {line}"));
     let (target, rest) = split_once(bytes, |&byte| byte == b'(').ok_or_else(malformed)?;
     let (key, rest) = unquote(rest).ok_or_else(malformed)?;
@@ -59,10 +60,8 @@ pub(crate) fn compare(
             "Write one compare on each line",
         )?;
     }
-    let (target, operator) = (
-        &*String::from_utf8_lossy(target),
-        &*String::from_utf8_lossy(operator),
-    );
+    let target = &*String::from_utf8_lossy(target);
+    let operator = &*String::from_utf8_lossy(operator);
 
     let number = |base| {
         let text = String::from_utf8_lossy(&value);
@@ -132,7 +131,8 @@ pub(crate) fn operation(
     line: impl AsRef<[u8]>,
     personality: Personality,
 ) -> Result<RequestOp, CliError> {
-    let (bytes, line) = (line.as_ref(), String::from_utf8_lossy(line.as_ref()));
+    let bytes = line.as_ref();
+    let line = String::from_utf8_lossy(line.as_ref());
     let invalid = || CliError::new(Kind::InvalidInput, format!("invalid txn request: {line}"));
     let words = words(bytes, personality)?;
     if words.len() < 2 {

@@ -183,7 +183,8 @@ mod tests {
         reason = "compared with what parsing answers"
     )]
     fn expected(key: &str, end: &str, command: &str) -> Result<Watch, String> {
-        let (key, range_end) = (Bytes::from(key.to_owned()), Bytes::from(end.to_owned()));
+        let key = Bytes::from(key.to_owned());
+        let range_end = Bytes::from(end.to_owned());
         Ok(Watch {
             key,
             range_end,

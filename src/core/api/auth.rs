@@ -169,14 +169,12 @@ impl auth_server::Auth for AuthService {
             .audit()
             .map(|_| Change::login(&name))
             .unwrap_or_default();
-        let (server, login) = (
-            self.server.clone(),
-            Login {
-                name,
-                password,
-                source: credentials.source(),
-            },
-        );
+        let server = self.server.clone();
+        let login = Login {
+            name,
+            password,
+            source: credentials.source(),
+        };
         let logging_in = async move { authenticate(&server, login).await.map_err(Status::from) };
         let IssuedToken { token, revision } = audited::run(
             &self.server,

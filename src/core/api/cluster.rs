@@ -67,7 +67,8 @@ impl ClusterService {
             check_peer_urls(&request.peer_ur_ls).ok_or_else(|| ApiError::InvalidMemberUrls.into())
         };
         let urls = audited::check(&self.server, credentials, change, check).await?;
-        let (server, is_learner) = (self.server.clone(), request.is_learner);
+        let server = self.server.clone();
+        let is_learner = request.is_learner;
         let adding = async move {
             add_member(&server, urls, is_learner)
                 .await
@@ -134,7 +135,8 @@ impl ClusterService {
     ) -> Result<MemberPromoteResponse, Status> {
         let MemberPromoteRequest { id } = request;
         let change = || Change::of("member promote", format!("{id:x}"));
-        let (service, token) = (self.clone(), credentials.token().map(str::to_owned));
+        let service = self.clone();
+        let token = credentials.token().map(str::to_owned);
         let promoting = async move {
             let limit = service.server.limits.request_timeout;
             let promoted = service

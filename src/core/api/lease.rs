@@ -360,7 +360,9 @@ async fn count_permitted(
     if !server.state.auth.is_enabled() || server.state.auth.read().check_root(author).is_ok() {
         return Ok(ids.len());
     }
-    let (auth, author, ids) = (Arc::clone(&server.state.auth), author.clone(), ids.to_vec());
+    let auth = Arc::clone(&server.state.auth);
+    let author = author.clone();
+    let ids = ids.to_vec();
     let count = move |lessor: &Lessor| {
         // Others lock in the opposite order. That is safe, because only apply writes the two, and
         // never both at once.
@@ -464,7 +466,8 @@ fn list_leases(server: &ServerHandle, author: &Author) -> Result<Vec<LeaseStatus
     let mut ids: Vec<i64> = Vec::new();
     // The leases are listed in slices, since no command can be applied while the table is locked.
     loop {
-        let (auth, lessor) = (state.auth.read(), state.lessor.read());
+        let auth = state.auth.read();
+        let lessor = state.lessor.read();
         let known = ids.len();
         ids.extend(
             lessor
@@ -508,7 +511,8 @@ mod tests {
     /// Regression: they blocked all connections of their thread until the write had ended.
     #[tokio::test]
     async fn permission_checks_wait_for_a_write_without_blocking_their_thread() {
-        let (server, out) = (isolated_server_with_users(), Generation::default());
+        let server = isolated_server_with_users();
+        let out = Generation::default();
         let [root, other] = ["root", "other"].map(|user| Author {
             user: user.into(),
             revision: server.state.auth.revision(),

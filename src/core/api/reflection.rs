@@ -19,10 +19,8 @@ pub(crate) static REFLECTION: LazyLock<Serve> = LazyLock::new(|| {
             .register_encoded_file_descriptor_set(tonic_health::pb::FILE_DESCRIPTOR_SET)
     };
     const VALID: &str = "the descriptors were made by the compiler";
-    let (v1, v1alpha) = (
-        builder().build_v1().expect(VALID),
-        builder().build_v1alpha().expect(VALID),
-    );
+    let v1 = builder().build_v1().expect(VALID);
+    let v1alpha = builder().build_v1alpha().expect(VALID);
     Box::new(move |request| {
         let is_alpha = request
             .uri()

@@ -213,7 +213,8 @@ impl Catalog {
         successors(
             self.segment(snapshot.run.id, snapshot.number),
             move |segment| {
-                let (run, number) = (segment.run.id, segment.number + 1);
+                let run = segment.run.id;
+                let number = segment.number + 1;
                 let next = ancestry
                     .iter()
                     .find(|child| (child.parent, child.fork) == (run, number))
@@ -364,7 +365,8 @@ impl Catalog {
         );
         runs.flat_map(|run| snapshots.iter().map(move |snapshot| (*snapshot, run)))
             .find_map(|(snapshot, run)| {
-                let (mut revision, mut time) = (snapshot.last, snapshot.ended);
+                let mut revision = snapshot.last;
+                let mut time = snapshot.ended;
                 for (count, end) in [snapshot]
                     .into_iter()
                     .chain(self.chain_to(snapshot, run))
@@ -376,7 +378,8 @@ impl Catalog {
                     {
                         break;
                     }
-                    (revision, time) = (revision.max(end.last), time.max(end.ended));
+                    revision = revision.max(end.last);
+                    time = time.max(end.ended);
                     if revision >= goal.revision && time >= goal.time {
                         return Some(Plan {
                             snapshot: *snapshot,
@@ -542,7 +545,8 @@ impl Catalog {
 
     /// Returns the stretches that can be restored and those between them, oldest first.
     pub fn stretches(&self) -> Vec<Stretch> {
-        let (mut stretches, mut left) = (Vec::<Stretch>::new(), self.snapshots.clone());
+        let mut stretches = Vec::<Stretch>::new();
+        let mut left = self.snapshots.clone();
         let mut next = Successors::new();
         for segment in self
             .segments
@@ -566,7 +570,8 @@ impl Catalog {
                 .iter()
                 .max_by_key(|stretch| stretch.times[1])
                 .filter(|last| last.times[1] < next.ended)?;
-            let (revisions, times) = ([last.revisions[1], next.last], [last.times[1], next.ended]);
+            let revisions = [last.revisions[1], next.last];
+            let times = [last.times[1], next.ended];
             Some(Stretch {
                 kind: StretchKind::Gap,
                 revisions,
@@ -650,12 +655,11 @@ impl Catalog {
         };
         let mut passed = Vec::new();
         for (from, segment) in segments {
-            let (revision, time) = (
-                open.revisions[1].max(segment.last),
-                open.times[1].max(segment.ended),
-            );
+            let revision = open.revisions[1].max(segment.last);
+            let time = open.times[1].max(segment.ended);
             if from > open.times[1] {
-                let (revisions, times) = ([open.revisions[1], revision], [open.times[1], time]);
+                let revisions = [open.revisions[1], revision];
+                let times = [open.times[1], time];
                 stretches.extend([
                     open,
                     Stretch {
@@ -667,15 +671,18 @@ impl Catalog {
                 ]);
                 open = at(revision, time);
             }
-            (open.revisions[1], open.times[1]) = (revision, time);
-            (open.segments, open.bytes) = (open.segments + 1, open.bytes + segment.bytes);
+            open.revisions[1] = revision;
+            open.times[1] = time;
+            open.segments = open.segments + 1;
+            open.bytes = open.bytes + segment.bytes;
             passed.extend(left.extract_if(.., |other| {
                 (other.run.id, other.number) == (segment.run.id, segment.number)
             }));
             for other in
                 passed.extract_if(.., |other| other.last <= revision && other.ended <= time)
             {
-                (open.snapshots, open.bytes) = (open.snapshots + 1, open.bytes + other.bytes);
+                open.snapshots = open.snapshots + 1;
+                open.bytes = open.bytes + other.bytes;
             }
         }
         stretches.push(open);

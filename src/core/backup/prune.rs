@@ -105,7 +105,8 @@ impl Catalog {
         // For each run, the number from which its objects are needed.
         let mut floors: HashMap<u64, u64> = HashMap::new();
         for id in kept {
-            let (mut run, mut below) = (runs.get(&id), u64::MAX);
+            let mut run = runs.get(&id);
+            let mut below = u64::MAX;
             // The limit ends a circle of parents, which only forged names can have.
             for _ in 0..runs.len() {
                 let Some(Run {
@@ -126,7 +127,8 @@ impl Catalog {
                     .map(|snapshot| snapshot.number);
                 let floor = floors.entry(*id).or_insert(u64::MAX);
                 *floor = base.unwrap_or(0).min(*floor);
-                (run, below) = (runs.get(parent).filter(|_| base.is_none()), *fork);
+                run = runs.get(parent).filter(|_| base.is_none());
+                below = *fork;
             }
         }
         // A chain that is kept stays whole. Otherwise it would look as if a segment were lost.

@@ -246,12 +246,11 @@ impl<'a> Backup<'a> {
 
     /// Fails if the goal names different data.
     async fn check_unique(&self, goal: &Goal) -> Result<()> {
-        let (branches, mut digests) = (self.catalog.check_unique(goal)?, HashSet::new());
+        let branches = self.catalog.check_unique(goal)?;
+        let mut digests = HashSet::new();
         for branch in &branches {
-            let (mut segments, mut digest) = (
-                pin!(self.segments(branch.iter().copied())),
-                EventDigest::default(),
-            );
+            let mut segments = pin!(self.segments(branch.iter().copied()));
+            let mut digest = EventDigest::default();
             while let Some((segment, entries)) = segments.next().await {
                 for entry in entries? {
                     if let Some(Content::Event(event)) = entry?.content
@@ -350,7 +349,8 @@ impl<'a> Backup<'a> {
     async fn remove_unreadable(&mut self, object: &Object) -> Result<()> {
         self.catalog.remove(object);
         for snapshot in self.catalog.snapshots.clone() {
-            let (mut header, left) = (Vec::new(), Cell::new(HEADER_BYTES));
+            let mut header = Vec::new();
+            let left = Cell::new(HEADER_BYTES);
             let wants_more = |bytes| left.replace(left.get().saturating_sub(bytes)) > bytes;
             self.store
                 .get(&snapshot.to_string(), &mut header, &wants_more)

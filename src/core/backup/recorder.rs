@@ -193,8 +193,9 @@ impl Recorder {
 
     /// Notes that all events up to `revision` have arrived.
     pub fn complete(&mut self, revision: i64) -> Result<()> {
-        (self.open.last, self.digests[0], self.is_within_revision) =
-            (revision, self.digests[1], false);
+        self.open.last = revision;
+        self.digests[0] = self.digests[1];
+        self.is_within_revision = false;
         while let Some((time, poll)) = self
             .polls
             .pop_front_if(|(_, poll)| poll.revision <= revision)

@@ -177,7 +177,8 @@ impl Replay {
             Moment::Newest => false,
         };
         if !is_after {
-            (self.revision, self.time) = (self.revision.max(revision), self.time.max(time));
+            self.revision = self.revision.max(revision);
+            self.time = self.time.max(time);
         }
         !is_after
     }
@@ -337,7 +338,8 @@ impl Replay {
         if self.lacks_passwords() {
             warn("the passwords after the last change of users were not recorded; a changed one is the old one".into());
         }
-        let (users, exact) = (&mut self.state.users, std::mem::take(&mut self.passwords));
+        let users = &mut self.state.users;
+        let exact = std::mem::take(&mut self.passwords);
         if users.revision == exact.revision {
             *users = Users {
                 is_enabled: users.is_enabled,
@@ -392,10 +394,8 @@ fn records(mut events: &File, bytes: u64, add: &mut AddRecord<'_>) -> Result<(),
     let mut at = Revision::default();
     for event in frames::<Event>(events.take(bytes)) {
         let event = event?;
-        let (is_delete, kv) = (
-            event.r#type() == EventType::Delete,
-            event.kv.unwrap_or_default(),
-        );
+        let is_delete = event.r#type() == EventType::Delete;
+        let kv = event.kv.unwrap_or_default();
         at = Revision::new(
             kv.mod_revision,
             if kv.mod_revision == at.main {

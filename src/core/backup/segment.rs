@@ -140,7 +140,8 @@ pub(crate) fn unpack(
         &mut zstd::Decoder::new(keys.decrypt(&object, stored)?)?,
         &mut plain,
     )?;
-    let (expected, mut found) = (object.identity(), Vec::new());
+    let expected = object.identity();
+    let mut found = Vec::new();
     let end = plain
         .stream_position()?
         .saturating_sub(expected.len() as u64);
@@ -168,7 +169,8 @@ pub(crate) fn write_frame(to: &mut impl Write, message: &impl Message) -> io::Re
 pub(crate) fn frames<M: Message + Default>(
     from: io::Take<impl Read>,
 ) -> impl Iterator<Item = io::Result<M>> {
-    let (mut left, mut from) = (from.limit(), BufReader::with_capacity(1 << 16, from));
+    let mut left = from.limit();
+    let mut from = BufReader::with_capacity(1 << 16, from);
     let mut read = move |left: &mut u64| {
         let mut length = [0; 4];
         from.read_exact(&mut length)?;

@@ -204,7 +204,8 @@ impl Store {
 
     /// Uploads all of `contents` as the object `name`.
     pub async fn put(&self, name: &str, contents: &mut (impl Read + Seek + Send)) -> Result<()> {
-        let (path, bytes) = (self.path(name), contents.seek(io::SeekFrom::End(0))?);
+        let path = self.path(name);
+        let bytes = contents.seek(io::SeekFrom::End(0))?;
         contents.rewind()?;
         if bytes <= PART_BYTES {
             return self
@@ -311,7 +312,8 @@ fn remote(url: &Url, max_retries: usize) -> Option<object_store::Result<Arc<dyn 
     };
     // The library cannot remove its time limit without also dropping the other settings from the
     // environment.
-    let (timeout, never) = (ClientConfigKey::Timeout, "1year");
+    let timeout = ClientConfigKey::Timeout;
+    let never = "1year";
     macro_rules! build {
         ($builder:ty, $key:path) => {
             <$builder>::from_env()

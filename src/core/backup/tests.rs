@@ -34,14 +34,13 @@ fn is_restorable(catalog: &Catalog, time: Millis) -> bool {
 
 /// Processes that start, fork, take snapshots and die. The revision is the time.
 fn random_backup(random: &mut StdRng) -> Vec<Object> {
-    let (mut objects, mut tails) = (Vec::<Object>::new(), Vec::<Object>::new());
+    let mut objects = Vec::<Object>::new();
+    let mut tails = Vec::<Object>::new();
     for time in 1..100 {
         tails.retain(|_| random.random_ratio(14, 15));
         if tails.is_empty() || random.random_ratio(1, 15) {
-            let (id, newest) = (
-                time as u64,
-                objects.iter().rfind(|object| !object.is_snapshot),
-            );
+            let id = time as u64;
+            let newest = objects.iter().rfind(|object| !object.is_snapshot);
             tails.push(match newest.filter(|_| random.random_ratio(3, 4)) {
                 Some(tail) => Object {
                     run: Run {
@@ -89,7 +88,8 @@ fn prune_keeps_each_kept_moment_even_if_its_listing_misses_objects() {
     let mut deleted = 0;
     for seed in 0..300 {
         let mut random = StdRng::seed_from_u64(seed);
-        let (objects, cutoff) = (random_backup(&mut random), random.random_range(1..130));
+        let objects = random_backup(&mut random);
+        let cutoff = random.random_range(1..130);
         let listed = catalog(
             objects
                 .iter()
@@ -97,13 +97,11 @@ fn prune_keeps_each_kept_moment_even_if_its_listing_misses_objects() {
                 .filter(|_| seed % 2 == 0 || random.random_ratio(19, 20)),
         );
         let unneeded: Vec<_> = listed.unneeded(cutoff).copied().collect();
-        let (before, after) = (
-            catalog(objects.clone()),
-            catalog(
-                objects
-                    .into_iter()
-                    .filter(|object| !unneeded.contains(object)),
-            ),
+        let before = catalog(objects.clone());
+        let after = catalog(
+            objects
+                .into_iter()
+                .filter(|object| !unneeded.contains(object)),
         );
         for time in cutoff.min(99)..100 {
             assert_eq!(
@@ -319,14 +317,12 @@ fn revision_that_was_recorded_twice_is_ambiguous_even_after_damage() {
             .check_unique(&catalog.goal(Moment::Revision(revision)).unwrap())
             .is_ok_and(|rivals| rivals.is_empty())
     };
-    let (old, other) = (
-        run(first, &[(2, 10), (3, 20), (4, 30)]),
-        Run {
-            id: 2,
-            history: 2,
-            ..first
-        },
-    );
+    let old = run(first, &[(2, 10), (3, 20), (4, 30)]);
+    let other = Run {
+        id: 2,
+        history: 2,
+        ..first
+    };
     assert!(is_unique(
         &[old.clone(), run(other, &[(2, 11), (3, 21)])].concat(),
         3
@@ -370,17 +366,15 @@ fn kill_or_handover_around_a_snapshot_is_no_damage() {
         history: 1,
         ..Run::default()
     };
-    let (old, new) = (
-        run(first, &[(2, 10), (3, 20)]),
-        run(
-            Run {
-                id: 2,
-                parent: 1,
-                fork: 1,
-                ..first
-            },
-            &[(3, 21), (4, 30)],
-        ),
+    let old = run(first, &[(2, 10), (3, 20)]);
+    let new = run(
+        Run {
+            id: 2,
+            parent: 1,
+            fork: 1,
+            ..first
+        },
+        &[(3, 21), (4, 30)],
     );
     // The new process dies before its first snapshot is uploaded.
     assert!(is_restorable(&catalog([&old, &new[1..]].concat()), 30));
@@ -398,17 +392,15 @@ fn kill_or_handover_around_a_snapshot_is_no_damage() {
         [(StretchKind::Complete, [10, 30])]
     );
     // A third one begins later, and dies before its snapshot too.
-    let (longer, third) = (
-        run(first, &[(2, 10), (3, 20), (4, 32), (5, 40)]),
-        run(
-            Run {
-                id: 3,
-                parent: 1,
-                fork: 3,
-                ..first
-            },
-            &[(5, 41), (6, 50)],
-        ),
+    let longer = run(first, &[(2, 10), (3, 20), (4, 32), (5, 40)]);
+    let third = run(
+        Run {
+            id: 3,
+            parent: 1,
+            fork: 3,
+            ..first
+        },
+        &[(5, 41), (6, 50)],
     );
     assert!(is_restorable(
         &catalog([&longer, &new[1..], &third[1..]].concat()),
@@ -522,17 +514,15 @@ fn list_measures_the_pause_before_a_fork_from_its_own_predecessor() {
         history: 1,
         ..Run::default()
     };
-    let (old, new) = (
-        run(first, &[(2, 10), (3, 4000)]),
-        run(
-            Run {
-                id: 2,
-                parent: 1,
-                fork: 1,
-                ..first
-            },
-            &[(4, 7000)],
-        ),
+    let old = run(first, &[(2, 10), (3, 4000)]);
+    let new = run(
+        Run {
+            id: 2,
+            parent: 1,
+            fork: 1,
+            ..first
+        },
+        &[(4, 7000)],
     );
     let catalog = catalog([old, new].concat());
     assert!(!is_restorable(&catalog, 5000));
@@ -647,10 +637,11 @@ fn entries(
 
 #[test]
 fn late_events_get_the_time_of_the_poll_that_has_seen_them() {
-    let (keys, poll) = (PublicKeys::default(), |revision| Poll {
+    let keys = PublicKeys::default();
+    let poll = |revision| Poll {
         revision,
         ..Poll::default()
-    });
+    };
     let mut recorder = Recorder::begin(keys.clone(), 1, 1, 10);
     recorder.poll(poll(2), 20).unwrap();
     recorder.poll(poll(3), 30).unwrap();

@@ -120,7 +120,8 @@ pub(crate) async fn serve<G, GB, H>(
     GB: ByteBody,
     H: HttpHandler,
 {
-    let (tls, plain) = (listener.tls.clone(), listener.plain);
+    let tls = listener.tls.clone();
+    let plain = listener.plain;
     let server = ConnectionServer {
         serves,
         grpc,
@@ -302,15 +303,13 @@ async fn handle_requests<G, GB, H>(
     H: HttpHandler,
 {
     let info = Arc::clone(&handler.connection);
-    let (
-        ConnectionInfo {
-            limits,
-            metrics,
-            address,
-            ..
-        },
-        close,
-    ) = (&*info, &mut close_requested);
+    let ConnectionInfo {
+        limits,
+        metrics,
+        address,
+        ..
+    } = &*info;
+    let close = &mut close_requested;
     let ended = match info.calls.clone() {
         None => {
             let short_calls = io.allow_half_close();

@@ -127,7 +127,8 @@ impl Rewriter {
             Poll::Ready(Some(Ok(Frame::Headers(headers)))) if !headers.is_over_size() => headers,
             Poll::Ready(_) => return self.give_up(),
         };
-        let (stream, is_last) = (headers.stream_id(), headers.is_end_stream());
+        let stream = headers.stream_id();
+        let is_last = headers.is_end_stream();
         let (mut pseudo, fields) = headers.into_parts();
         if pseudo
             .authority
@@ -239,10 +240,8 @@ mod tests {
 
     /// Returns what the server gets if the bytes arrive in two parts.
     fn received(bytes: &[u8], split: usize) -> io::Result<Vec<u8>> {
-        let (mut read, parts) = (
-            Vec::new(),
-            AsyncReadExt::chain(&bytes[..split], &bytes[split..]),
-        );
+        let mut read = Vec::new();
+        let parts = AsyncReadExt::chain(&bytes[..split], &bytes[split..]);
         let (_, mut stream) = ClientStream::open(join(parts, tokio::io::sink()))
             .now_or_never()
             .unwrap()?;
@@ -308,13 +307,11 @@ mod tests {
         bytes.extend(
             (1..200).flat_map(|at| frame(Kind::Headers, END_HEADERS, 2 * at + 1, &[0xbe; 10])),
         );
-        let (mut rewriter, mut output) = (
-            Rewriter {
-                input: bytes[..].into(),
-                ..Rewriter::default()
-            },
-            BytesMut::new(),
-        );
+        let mut rewriter = Rewriter {
+            input: bytes[..].into(),
+            ..Rewriter::default()
+        };
+        let mut output = BytesMut::new();
         assert!(rewriter.run(&mut output).unwrap());
         assert!(
             (READ_BYTES..100_000).contains(&output.len()),

@@ -121,7 +121,8 @@ impl Listener {
                 continue;
             }
             let mut listener = Self::bind(url, flag, config)?;
-            (listener.plain, listener.tls) = (!url.tls, tls);
+            listener.plain = !url.tls;
+            listener.tls = tls;
             bound.push(listener);
         }
         Ok(bound)

@@ -169,10 +169,8 @@ impl Drop for Call {
         // earlier. Alerts take that for a failure of the server, so the call must also be slow.
         let is_late = !self.has_ended
             && self.timeout.is_some_and(|timeout| {
-                let (took, method) = (
-                    clock::now() - self.report.stages.start(),
-                    &self.connection.metrics.grpc.methods[self.method],
-                );
+                let took = clock::now() - self.report.stages.start();
+                let method = &self.connection.metrics.grpc.methods[self.method];
                 took >= timeout / 10 * 9 && self.connection.limits.reports.is_slow(method, took)
             });
         self.end(if is_late {
@@ -283,7 +281,8 @@ impl RequestBody {
 
     /// Decompresses the messages, each to at most `bytes_max`. They are counted as they arrive.
     pub(crate) fn decompressed(self, bytes_max: usize) -> Self {
-        let (connection, is_direct) = (Arc::clone(&self.connection), self.is_direct);
+        let connection = Arc::clone(&self.connection);
+        let is_direct = self.is_direct;
         let inner = Either::Right(Either::Right(
             Decompressed::new(self, bytes_max).boxed_unsync(),
         ));
@@ -489,7 +488,8 @@ mod tests {
             }
             Ok(taken)
         };
-        let (put, watch) = ("/etcdserverpb.KV/Put", "/etcdserverpb.Watch/Watch");
+        let put = "/etcdserverpb.KV/Put";
+        let watch = "/etcdserverpb.Watch/Watch";
         let message: &[u8] = &[0, 0, 0, 0, 2, 7, 7];
         assert_eq!(read(put, &[&message[..3], &message[3..]]), Ok(7));
         assert_eq!(

@@ -220,11 +220,9 @@ mod tests {
 
     #[tokio::test]
     async fn calls_run_beside_their_connection_and_end_with_it() {
-        let (queue, (end, ended), (left, cancelled)) = (
-            CallQueue::default(),
-            oneshot::channel(),
-            oneshot::channel::<()>(),
-        );
+        let queue = CallQueue::default();
+        let (end, ended) = oneshot::channel();
+        let (left, cancelled) = oneshot::channel::<()>();
         queue.add(async move {
             let _left = left;
             std::future::pending::<()>().await;
@@ -242,7 +240,8 @@ mod tests {
 
     #[tokio::test]
     async fn connection_that_always_has_work_lets_other_tasks_run() {
-        let (queue, (end, ended)) = (CallQueue::default(), oneshot::channel());
+        let queue = CallQueue::default();
+        let (end, ended) = oneshot::channel();
         queue.add(poll_fn(|cx| {
             cx.waker().wake_by_ref();
             Poll::Pending

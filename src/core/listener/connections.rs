@@ -380,7 +380,8 @@ mod tests {
         let unread = |at: usize, bytes| added[at].0.count_unread(Bytes::from(vec![7; bytes]));
         let _small = unread(0, 1_000_000);
         check(&connections, 100);
-        let (_large, mut steady) = (unread(1, 3_000_000), unread(2, 3_500_000));
+        let _large = unread(1, 3_000_000);
+        let mut steady = unread(2, 3_500_000);
         for _ in 0..SLOW_CHECKS_MIN {
             assert_eq!(close_reasons(&mut added), [None; 3]);
             steady.advance(6_000);
@@ -395,11 +396,9 @@ mod tests {
     #[test]
     fn greedy_clients_leave_calls_for_others() {
         let connections = Connections::with_calls_max(ResponseBudget::new(100), 9);
-        let (greedy, other, last) = (
-            connections.add().0,
-            connections.add().0,
-            connections.add().0,
-        );
+        let greedy = connections.add().0;
+        let other = connections.add().0;
+        let last = connections.add().0;
         let begin_all =
             |usage: &ConnectionUsage| from_fn(|| usage.begin_call()).collect::<Vec<_>>();
         let calls = [begin_all(&greedy), begin_all(&other), begin_all(&last)];

@@ -38,10 +38,8 @@ pub(crate) async fn answer(
     versions: Versions,
     status: impl Fn(&Request<Incoming>) -> StatusCode + Clone + Send + Sync + 'static,
 ) -> Infallible {
-    let (mut connections, handshakes) = (
-        JoinSet::new(),
-        Handshakes::new(CONNECTIONS_MAX, HANDSHAKE_TIMEOUT),
-    );
+    let mut connections = JoinSet::new();
+    let handshakes = Handshakes::new(CONNECTIONS_MAX, HANDSHAKE_TIMEOUT);
     while !listeners.is_empty() {
         if connections.len() >= CONNECTIONS_MAX {
             connections.join_next().await;
@@ -53,12 +51,10 @@ pub(crate) async fn answer(
             tokio::time::sleep(CONNECTION_TIME).await;
             continue;
         };
-        let (tls, plain, handshakes, status) = (
-            listeners[at].tls.clone(),
-            listeners[at].plain,
-            handshakes.clone(),
-            status.clone(),
-        );
+        let tls = listeners[at].tls.clone();
+        let plain = listeners[at].plain;
+        let handshakes = handshakes.clone();
+        let status = status.clone();
         connections.spawn(timeout(CONNECTION_TIME, async move {
             let stream = match tls {
                 None => Stream::Plain(accepted.socket),

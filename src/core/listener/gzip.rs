@@ -97,7 +97,8 @@ impl<B> Decompressed<B> {
         let Some(&[flag, ref length @ ..]) = self.buffer.first_chunk::<PREFIX_BYTES>() else {
             return Ok(None);
         };
-        let (length, max) = (u32::from_be_bytes(*length) as usize, self.bytes_max);
+        let length = u32::from_be_bytes(*length) as usize;
+        let max = self.bytes_max;
         if length > max {
             return Err(Status::resource_exhausted(format!(
                 "grpc: received message larger than max ({length} vs. {max})"

@@ -138,11 +138,9 @@ impl HttpService {
 
     /// Handles a request. Its body is ignored.
     pub(crate) async fn answer<B>(&self, request: &Request<B>) -> Response<Body> {
-        let (method, path, query) = (
-            request.method(),
-            &*unescaped_path(request.uri()),
-            request.uri().query().unwrap_or(""),
-        );
+        let method = request.method();
+        let path = &*unescaped_path(request.uri());
+        let query = request.uri().query().unwrap_or("");
         if path == "/metrics" {
             let _turn = self.scrape.lock().await;
             tokio::task::yield_now().await;

@@ -171,7 +171,8 @@ impl<IO: AsyncRead + Unpin> ClientStream<IO> {
     /// # Errors
     /// The connection broke, or ended before its first byte.
     pub async fn open(mut io: IO) -> io::Result<(Protocol, Self)> {
-        let (mut first, mut len) = ([0; PREFACE.len()], 0);
+        let mut first = [0; PREFACE.len()];
+        let mut len = 0;
         while len < first.len() && PREFACE.starts_with(&first[..len]) {
             match io.read(&mut first[len..]).await? {
                 0 if len == 0 => return Err(io::ErrorKind::UnexpectedEof.into()),
@@ -195,10 +196,8 @@ impl<IO> ClientStream<IO> {
     }
 
     fn new(io: IO, protocol: Protocol, first_bytes: &[u8]) -> Self {
-        let (output, last_read) = (
-            (protocol == Protocol::Http2).then(Output::default),
-            Arc::new(Mutex::new(clock::now())),
-        );
+        let output = (protocol == Protocol::Http2).then(Output::default);
+        let last_read = Arc::new(Mutex::new(clock::now()));
         Self {
             io,
             input: AnyAuthority::new(first_bytes),
@@ -393,10 +392,8 @@ mod tests {
 
     #[tokio::test]
     async fn flooded_connection_pauses_unless_it_sends_much() {
-        let ((mut client, server), (usage, _close)) = (
-            tokio::io::duplex(1 << 20),
-            Connections::new(ResponseBudget::new(1000), 0).add(),
-        );
+        let (mut client, server) = tokio::io::duplex(1 << 20);
+        let (usage, _close) = Connections::new(ResponseBudget::new(1000), 0).add();
         let mut stream = ClientStream {
             usage: Some(Arc::clone(&usage)),
             ..ClientStream::outgoing(server)

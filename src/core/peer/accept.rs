@@ -265,7 +265,8 @@ impl Stream for Incoming {
                         }
                         continue;
                     };
-                    let (opener, runtime) = (Arc::clone(&self.opener), tls_access.runtime.clone());
+                    let opener = Arc::clone(&self.opener);
+                    let runtime = tls_access.runtime.clone();
                     self.opening.spawn_on(
                         async move { opener.open(half_open, tls_access, socket, remote).await },
                         &runtime,

@@ -95,7 +95,8 @@ impl DialError {
 
     /// Converts the status of a failed call to `url`.
     pub(crate) fn from_status(url: &str, status: &Status) -> Self {
-        let (url, reason) = (url.to_owned(), causes(status));
+        let url = url.to_owned();
+        let reason = causes(status);
         if let Some(Removal { by_voter }) = Removal::from_status(status) {
             return Self::Removed { url, by_voter };
         }

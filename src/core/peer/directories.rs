@@ -225,7 +225,8 @@ mod tests {
     #[tokio::test]
     async fn directory_ids_of_members_are_learned_and_saved() {
         // Member 3 has lost its data since member 2 met it.
-        let ((one, saved), (two, _)) = (member(1, &[(1, 11)]), member(2, &[(2, 21), (3, 31)]));
+        let (one, saved) = member(1, &[(1, 11)]);
+        let (two, _) = member(2, &[(2, 21), (3, 31)]);
         assert_eq!(compare(&one, &two).await, Ok(()));
         assert_eq!(
             *saved.lock(),
@@ -250,7 +251,8 @@ mod tests {
 
     #[tokio::test]
     async fn both_sides_detect_a_changed_data_directory() {
-        let ((one, saved), (two, _)) = (member(1, &[(1, 13)]), member(2, &[(1, 11), (2, 21)]));
+        let (one, saved) = member(1, &[(1, 13)]);
+        let (two, _) = member(2, &[(1, 11), (2, 21)]);
         assert_eq!(
             compare(&one, &two).await,
             Err(DirectoryMismatch {
@@ -274,11 +276,9 @@ mod tests {
     /// Regression: two members that had never met took entries of different clusters for equal.
     #[tokio::test]
     async fn members_of_different_clusters_never_agree() {
-        let ((one, saved), (two, _), (three, _)) = (
-            member(1, &[(1, 11)]),
-            member(2, &[(2, 21)]),
-            member(3, &[(3, 31)]),
-        );
+        let (one, saved) = member(1, &[(1, 11)]);
+        let (two, _) = member(2, &[(2, 21)]);
+        let (three, _) = member(3, &[(3, 31)]);
         one.set_origin(77).await.unwrap();
         two.set_origin(78).await.unwrap();
         let mismatch = compare(&one, &two).await.unwrap_err();

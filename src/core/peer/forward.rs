@@ -77,7 +77,8 @@ impl LeaderLink for Outbox {
 
 impl HashLink for Outbox {
     fn revision_of_etcd(&self, member: u64) -> LeaderFuture<i64> {
-        let (etcd, cluster_id) = (self.etcd(member), self.dialer.ids.cluster_id);
+        let etcd = self.etcd(member);
+        let cluster_id = self.dialer.ids.cluster_id;
         Box::pin(async move {
             let etcd = etcd.ok_or_else(|| {
                 Status::unavailable("no member of etcd is connected with this id")
@@ -91,11 +92,9 @@ impl HashLink for Outbox {
     }
 
     fn hash(&self, member: u64, scope: HashScope) -> LeaderFuture<wire::HashReply> {
-        let (client, etcd, cluster_id) = (
-            self.client(member),
-            self.etcd(member),
-            self.dialer.ids.cluster_id,
-        );
+        let client = self.client(member);
+        let etcd = self.etcd(member);
+        let cluster_id = self.dialer.ids.cluster_id;
         Box::pin(async move {
             let call = async {
                 if let Some(etcd) = etcd {

@@ -108,7 +108,9 @@ pub(crate) struct Mismatch {
 /// Checks that a call is for this member of this cluster, and returns the id of the caller.
 pub(crate) fn check(metadata: &MetadataMap, ids: Ids) -> Result<u64, Mismatch> {
     let read = |name: &str| metadata.get(name)?.to_str().ok()?.parse::<u64>().ok();
-    let (cluster_id, from, to) = (read(CLUSTER_ID), read(FROM), read(TO));
+    let cluster_id = read(CLUSTER_ID);
+    let from = read(FROM);
+    let to = read(TO);
     let refuse = |reason| {
         Err(Mismatch {
             from: from.unwrap_or(0),

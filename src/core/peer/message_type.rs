@@ -155,7 +155,8 @@ mod tests {
             entries: vec![entry; 50],
             ..Default::default()
         };
-        let (weight, encoded) = (weight(&message), message.encoded_len());
+        let weight = weight(&message);
+        let encoded = message.encoded_len();
         assert!(
             weight >= encoded && weight < encoded * 2,
             "weight {weight}, encoded {encoded}"

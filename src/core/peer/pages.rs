@@ -68,7 +68,8 @@ impl<S: Service<Request<Body>, Response = Response<Body>>> Service<Request<Body>
 }
 
 async fn answer(etcd: EtcdService, request: Request<Body>) -> Response<Body> {
-    let (path, response) = (request.uri().path(), Response::builder());
+    let path = request.uri().path();
+    let response = Response::builder();
     let (response, body) = match (path, request.method(), etcd.inbound.etcd_mode()) {
         ("/version" | "/members", &Method::GET, mode) => {
             let cluster = etcd.inbound.cluster(0);

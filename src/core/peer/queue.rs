@@ -125,7 +125,8 @@ impl Queue {
         let (stream, earlier) = {
             let mut state = self.state.lock();
             state.stream += 1;
-            (state.taken, state.is_linked) = (false, true);
+            state.taken = false;
+            state.is_linked = true;
             (state.stream, state.waker.take())
         };
         earlier.into_iter().for_each(Waker::wake);
@@ -165,7 +166,8 @@ impl Queue {
         let (lost, wakers, dropped) = {
             let mut state = self.state.lock();
             state.stream += 1;
-            (state.is_linked, state.return_stream.link_has_failed) = (false, true);
+            state.is_linked = false;
+            state.return_stream.link_has_failed = true;
             let dropped = if state.return_stream.is_open {
                 VecDeque::new()
             } else {
@@ -186,7 +188,8 @@ impl Queue {
     pub(crate) fn close(&self) {
         {
             let mut state = self.state.lock();
-            (state.is_closed, state.return_stream.is_open) = (true, false);
+            state.is_closed = true;
+            state.return_stream.is_open = false;
         }
         self.detach();
     }
@@ -413,7 +416,8 @@ mod tests {
     #[test]
     fn return_stream_takes_messages_while_the_link_is_down() {
         let queue = Arc::new(Queue::new(100, 1000));
-        let (mut replaced, mut return_stream) = (queue.attach_return(), queue.attach_return());
+        let mut replaced = queue.attach_return();
+        let mut return_stream = queue.attach_return();
         queue.push(message(1, 1)).unwrap();
         assert_eq!(take(&mut replaced), Poll::Ready(None));
         drop(replaced);

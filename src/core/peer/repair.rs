@@ -139,10 +139,8 @@ async fn read_rows(
             .await
             .map_err(|error| error.to_string())
     };
-    let (mut reader, mut tally) = (
-        source.open(wire::Message::default())?.reader,
-        Tally::default(),
-    );
+    let mut reader = source.open(wire::Message::default())?.reader;
+    let mut tally = Tally::default();
     loop {
         source.may_stay_open()?;
         let table;
@@ -152,7 +150,8 @@ async fn read_rows(
         let Some(table) = table? else {
             return send(Part::Trailer(tally.into())).await;
         };
-        let (count, rows) = (block.rows(), block.seal(table));
+        let count = block.rows();
+        let rows = block.seal(table);
         tally.add(count, rows.crc32c);
         send(Part::Rows(rows)).await?;
     }

@@ -59,7 +59,8 @@ mod tests {
 
     #[test]
     fn repeated_warnings_are_limited_per_key_and_in_total() {
-        let (warnings, now) = (WarningLimiter::new(), clock::now());
+        let warnings = WarningLimiter::new();
+        let now = clock::now();
         assert!(warnings.is_due_at(0, now));
         assert!(!warnings.is_due_at(0, now));
         assert_eq!(

@@ -244,8 +244,10 @@ impl Peer for PeerService {
     ) -> Result<Response<Self::SnapshotStream>, Status> {
         let from = self.admit(request.metadata())?;
         let (answers, answered) = mpsc::channel(SNAPSHOT_REPORTS_QUEUED_MAX);
-        let (inbound, slot) = (Arc::clone(&self.inbound), Arc::clone(&self.slot));
-        let (ids, stopping) = (self.ids, self.stopping.clone());
+        let inbound = Arc::clone(&self.inbound);
+        let slot = Arc::clone(&self.slot);
+        let ids = self.ids;
+        let stopping = self.stopping.clone();
         spawn_task(async move {
             let received = tokio::select! {
                 received = receive::receive(&inbound, &slot, (ids, from), request.into_inner(), &answers) => received,

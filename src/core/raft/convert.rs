@@ -155,7 +155,8 @@ pub(super) fn from_wire(message: wire::Message, me: u64) -> Result<Message, Inva
         (None, _) => {}
     }
     let mut entries = Vec::with_capacity(count);
-    let (mut index, mut term) = (message.index, message.log_term);
+    let mut index = message.index;
+    let mut term = message.log_term;
     for entry in message.entries {
         let bad = InvalidMessage::Entry {
             index: entry.index,
@@ -264,7 +265,8 @@ pub(super) fn log_entry(entry: &Entry) -> LogEntry {
 
 /// Converts an entry for the state machine. Also returns the membership change, if it is one.
 pub(super) fn committed(entry: Entry) -> (Committed, Option<MembershipChange>) {
-    let (index, term) = (entry.index, entry.term);
+    let index = entry.index;
+    let term = entry.term;
     match log_kind(entry.get_entry_type()) {
         LogKind::Proposal => (
             Committed {
@@ -403,13 +405,11 @@ mod tests {
     fn append(entries: Vec<(u64, u64, usize)>) -> Message {
         let mut message = Message::default();
         message.set_msg_type(MessageType::MsgAppend);
-        (
-            message.from,
-            message.to,
-            message.term,
-            message.index,
-            message.log_term,
-        ) = (1, 2, 9, 10, 3);
+        message.from = 1;
+        message.to = 2;
+        message.term = 9;
+        message.index = 10;
+        message.log_term = 3;
         let entries: Vec<_> = entries
             .into_iter()
             .map(|(index, term, bytes)| {
@@ -533,7 +533,8 @@ mod tests {
     #[test]
     fn an_index_overflow_is_rejected() {
         let mut forged = wired(append(vec![(11, 3, 1)])).remove(0);
-        (forged.index, forged.entries[0].index) = (u64::MAX, 0);
+        forged.index = u64::MAX;
+        forged.entries[0].index = 0;
         assert!(matches!(
             from_wire(forged, 2),
             Err(InvalidMessage::Entry { .. })
@@ -566,7 +567,8 @@ mod tests {
                 ..Default::default()
             };
             good.push(message.encode_to_vec());
-            (message.entries, message.snapshot) = (Vec::new(), Some(wire::Snapshot::default()));
+            message.entries = Vec::new();
+            message.snapshot = Some(wire::Snapshot::default());
             good.push(message.encode_to_vec());
         }
         quorate_testing::mangle::never_panics(&good, |bytes| {

@@ -314,7 +314,8 @@ impl Node {
         if self.raw.raft.prs().get(message.from).is_some() {
             self.last_contact.record(message.from);
         }
-        let (own_term, last_index) = (self.raw.raft.term, self.raw.raft.raft_log.last_index());
+        let own_term = self.raw.raft.term;
+        let last_index = self.raw.raft.raft_log.last_index();
         let plausible = message_checks::check(&message, own_term, last_index, self.unix_millis);
         if plausible.is_ok() {
             message_checks::assert_log_is_complete(&message, own_term, last_index);

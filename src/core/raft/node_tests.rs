@@ -234,7 +234,8 @@ impl Cluster {
                     member.applied.state.configuration =
                         node.conf_change_applied(entry.index, true, &expected);
                 }
-                (member.applied.state.index, member.applied.state.term) = (entry.index, entry.term);
+                member.applied.state.index = entry.index;
+                member.applied.state.term = entry.term;
                 member
                     .applied
                     .history
@@ -251,7 +252,8 @@ impl Cluster {
                     machine.state.index > member.applied.state.index,
                     "seed {seed}: a state never goes back"
                 );
-                (member.applied, member.flushed) = (machine.clone(), machine);
+                member.applied = machine.clone();
+                member.flushed = machine;
                 self.installs += 1;
                 if self.random.random_bool(0.2) {
                     self.crash(at);
@@ -290,7 +292,8 @@ impl Cluster {
         self.network = later;
         let due: Vec<Packet> = due;
         for packet in due {
-            let (from, to) = (packet.message.from, packet.message.to);
+            let from = packet.message.from;
+            let to = packet.message.to;
             let lost = self.cut.contains(&(from, to)) || self.random.random_bool(self.loss);
             let is_snapshot = packet.message.r#type == SNAPSHOT_KIND;
             // Connections between members never duplicate a message, and the `raft` crate never
@@ -333,11 +336,9 @@ impl Cluster {
             let point = state.state.point();
             let mut snapshot = packet.message.snapshot.take().unwrap();
             assert!(snapshot.index <= point.index);
-            (snapshot.index, snapshot.term, snapshot.voters) = (
-                point.index,
-                point.term,
-                state.state.configuration.voters.clone(),
-            );
+            snapshot.index = point.index;
+            snapshot.term = point.term;
+            snapshot.voters = state.state.configuration.voters.clone();
             packet.message.snapshot = Some(snapshot);
             member.received = Some(state);
         }
@@ -702,7 +703,8 @@ fn a_second_membership_change_waits_until_the_first_is_applied() {
         cluster.node(1).campaign();
         cluster.node(1).status().decides_alone
     });
-    let (first, second) = (MembershipChange::Remove(2), MembershipChange::Remove(3));
+    let first = MembershipChange::Remove(2);
+    let second = MembershipChange::Remove(3);
     cluster
         .node(1)
         .propose_change(first, "first".into())
@@ -748,7 +750,8 @@ fn a_second_membership_change_waits_until_the_first_is_applied() {
 fn sim_safety_holds_through_faults_and_clusters_recover() {
     let factor: u64 = std::env::var("QUORATE_SIM_FACTOR").map_or(1, |text| text.parse().unwrap());
     let seeds = 25 * factor;
-    let (mut installs, mut reads) = (0, 0);
+    let mut installs = 0;
+    let mut reads = 0;
     for seed in 100..100 + seeds {
         let mut cluster = Cluster::new(if seed % 4 == 0 { 5 } else { 3 }, seed);
         cluster.loss = [0.0, 0.02, 0.2][seed as usize % 3];

@@ -120,7 +120,8 @@ impl RaftStorage {
     pub(crate) fn reset(&mut self, number: u64, point: LogPoint) {
         self.window.clear();
         self.window_bytes = 0;
-        (self.start, self.last) = (point, point);
+        self.start = point;
+        self.last = point;
         self.unwritten.push_back((number, point.index + 1));
     }
 

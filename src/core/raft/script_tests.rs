@@ -94,7 +94,8 @@ impl Member {
             ..NodeOptions::for_tests(id)
         };
         let node = Node::new(options, Arc::clone(&log) as _, &state, flushed.clone());
-        let (applied, received) = (flushed.clone(), AppliedState::default());
+        let applied = flushed.clone();
+        let received = AppliedState::default();
         Self {
             log,
             node,
@@ -308,7 +309,8 @@ impl Cluster {
         for entry in effects.committed {
             let text = String::from_utf8_lossy(&entry.data).into_owned();
             let member = self.member(id);
-            (member.applied.index, member.applied.term) = (entry.index, entry.term);
+            member.applied.index = entry.index;
+            member.applied.term = entry.term;
             if let Some(change) = member.node.change_at(entry.index) {
                 let expected = member.node.configuration().after(change);
                 member.applied.configuration =
@@ -328,7 +330,8 @@ impl Cluster {
                 point,
                 "the state came with its message"
             );
-            (member.applied, member.flushed) = (member.received.clone(), member.received.clone());
+            member.applied = member.received.clone();
+            member.flushed = member.received.clone();
             member.node.snapshot_installed(member.applied.clone());
             self.note(&format!("{id} installs the snapshot at {}", point.index));
         }
@@ -356,7 +359,8 @@ impl Cluster {
         let mut messages = std::mem::take(&mut self.messages);
         messages.sort_by_key(|(message, _)| (message.from, message.to));
         for (message, state) in messages {
-            let (from, to) = (message.from, message.to);
+            let from = message.from;
+            let to = message.to;
             let kind = KINDS
                 .into_iter()
                 .find(|kind| *kind as i32 == message.r#type)

@@ -222,7 +222,8 @@ impl Assembly {
             known_leader: 0,
             leader: 0,
         };
-        let (compressor, defragmenting) = (parts.compresses.then(Mutex::default), Mutex::default());
+        let compressor = parts.compresses.then(Mutex::default);
+        let defragmenting = Mutex::default();
         let flusher = Flusher {
             applier,
             backend,
@@ -261,7 +262,8 @@ fn wiring(
     metrics: &Arc<Metrics>,
 ) -> Wiring {
     let of_tasks = clock.clone();
-    let (pending_requests, received) = (Arc::clone(pending_requests), Arc::clone(received));
+    let pending_requests = Arc::clone(pending_requests);
+    let received = Arc::clone(received);
     Wiring {
         // Fails only after the apply thread has ended with a fault, which is reported already.
         apply: Box::new(move |task| drop(tasks.send((of_tasks.now(), task)))),

@@ -166,7 +166,8 @@ impl ServerHandle {
             return Ok(Err(Refusal::ReservedKey));
         }
         let cost = cost_of(&command, &self.state.store);
-        let (mut author, mut nested) = (author.clone(), None);
+        let mut author = author.clone();
+        let mut nested = None;
         if self.state.is_etcd_mode() {
             if let Command::MemberUpdate(update) = command {
                 let member = Member {
@@ -212,10 +213,8 @@ impl ServerHandle {
     ) -> Result<Result<Reply, Refusal>, Unavailable> {
         let is_etcd_mode = self.state.is_etcd_mode();
         // etcd checks the quorum only before it proposes a change.
-        (change.learners_max, change.strict) = (
-            self.limits.learners_max,
-            self.limits.strict_reconfig && !is_etcd_mode,
-        );
+        change.learners_max = self.limits.learners_max;
+        change.strict = self.limits.strict_reconfig && !is_etcd_mode;
         let queue = |id| {
             change.proposal = id;
             if is_etcd_mode {

@@ -178,7 +178,8 @@ pub(crate) async fn authenticate(
         password,
         source,
     } = login;
-    let (login_key, password) = (LoginKey::new(&name, source), LoginPassword::new(password));
+    let login_key = LoginKey::new(&name, source);
+    let password = LoginPassword::new(password);
     let (mut claimed, mut revision) = stored_password(server, &name)?;
     // The name is freed early, because clients may send long names and this call can wait long.
     drop(name);
@@ -213,7 +214,8 @@ pub(crate) async fn verify_password(
         password,
         source,
     } = login;
-    let (login_key, password) = (LoginKey::new(&name, source), LoginPassword::new(password));
+    let login_key = LoginKey::new(&name, source);
+    let password = LoginPassword::new(password);
     let (claimed, revision) = stored_password(server, &name)?;
     let is_right = with_hash_timeout(
         server,
@@ -280,7 +282,8 @@ async fn token_for(
         Provider::Simple => {
             let letters = server.auth.random_letters();
             let login = if server.state.is_etcd_mode() {
-                let (name, simple_token) = (name.to_owned(), letters.clone());
+                let name = name.to_owned();
+                let simple_token = letters.clone();
                 AuthCommand::Login(InternalAuthenticateRequest {
                     name,
                     simple_token,
@@ -372,7 +375,8 @@ mod tests {
     /// disabled meanwhile.
     #[tokio::test]
     async fn token_is_ignored_when_authentication_is_disabled_during_the_wait() {
-        let (server, out) = (isolated_server(), Generation::default());
+        let server = isolated_server();
+        let out = Generation::default();
         let state = server.state.clone();
         let change = |command: AuthCommand, user: &str| {
             let author = Author {
@@ -381,7 +385,8 @@ mod tests {
             };
             state.auth.apply(&command, &author, 1, false, &out).unwrap();
         };
-        let (name, options) = ("root".to_owned(), None);
+        let name = "root".to_owned();
+        let options = None;
         change(
             AuthCommand::UserAdd(AuthUserAddRequest {
                 name,

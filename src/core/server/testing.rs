@@ -74,10 +74,8 @@ pub(crate) fn isolated_parts(timeout: Duration, clock: Clock) -> ServerParts {
     ))
     .unwrap();
     let node = NodeHandle::disconnected();
-    let (flush, sweep) = (
-        FlushSignal::new(timeout).0,
-        Arc::new(SweepProgress::new(-1, -1)),
-    );
+    let flush = FlushSignal::new(timeout).0;
+    let sweep = Arc::new(SweepProgress::new(-1, -1));
     ServerParts {
         removed: Arc::default(),
         identity: Identity {

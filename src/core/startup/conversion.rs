@@ -35,7 +35,8 @@ pub(crate) async fn convert_directory(
 }
 
 async fn check_and_convert(config: &ServerConfig) -> Result<(), ServeError> {
-    let (source, began) = (Source::Member(paths_of(config)), now());
+    let source = Source::Member(paths_of(config));
+    let began = now();
     let etcd = run_blocking(move || EtcdMember::open(&source)).await?;
     // A forced new cluster has no other members.
     if !config.force_new_cluster {
@@ -47,7 +48,9 @@ async fn check_and_convert(config: &ServerConfig) -> Result<(), ServeError> {
         refuse_etcd_peers(config, &urls).await?;
     }
     tracing::info!(data_dir = %config.data_dir.display(), "converting the files of etcd");
-    let (paths, name, mut logged) = (paths_of(config), config.name.clone(), now());
+    let paths = paths_of(config);
+    let name = config.name.clone();
+    let mut logged = now();
     let mut progress = move |bytes, total| {
         if now() - logged >= PROGRESS_INTERVAL {
             tracing::info!(bytes, total, "converting the files of etcd");

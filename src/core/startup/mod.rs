@@ -306,7 +306,8 @@ async fn open_for_clients(
         return (server.on_fault)(fault);
     }
     let member_id = format!("{:x}", server.identity.member_id);
-    let (name, client_urls) = (&config.name, &config.advertise_client_urls);
+    let name = &config.name;
+    let client_urls = &config.advertise_client_urls;
     tracing::info!(
         member_id,
         name,

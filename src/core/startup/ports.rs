@@ -171,10 +171,8 @@ impl BoundPorts {
 
     /// Waits until another member calls this member or this cluster at a peer port.
     pub(crate) async fn called(&self, ids: peer::Ids) {
-        let (called, peers) = (
-            CancellationToken::new(),
-            self.peers.iter().collect::<Vec<_>>(),
-        );
+        let called = CancellationToken::new();
+        let peers = self.peers.iter().collect::<Vec<_>>();
         let report = called.clone();
         let status = move |request: &Request<_>| {
             if peer::is_call_for(request.headers(), ids) {
@@ -232,7 +230,9 @@ impl BoundPorts {
             origins: Arc::new(AllowedOrigins::new(&config.cors)),
         };
         let serve = |listener, serves, http: &HttpRouter| {
-            let (grpc, http, metrics) = (grpc.clone(), http.clone(), Arc::clone(metrics));
+            let grpc = grpc.clone();
+            let http = http.clone();
+            let metrics = Arc::clone(metrics);
             accept::serve(
                 listener,
                 serves,
@@ -263,8 +263,9 @@ impl BoundPorts {
             set_level: Arc::clone(set_log_level),
         });
         for (listener, serves) in self.clients {
-            let (service, mut ready, stop) =
-                (serve(listener, serves, &http), ready.clone(), stop.clone());
+            let service = serve(listener, serves, &http);
+            let mut ready = ready.clone();
+            let stop = stop.clone();
             let when_ready = async move {
                 tokio::select! {
                     () = stop.cancelled() => return,
@@ -276,11 +277,9 @@ impl BoundPorts {
             serving.clients.spawn_on(when_ready, jobs);
         }
         let (inbound, ids) = member.inbound();
-        let (inbound, outbox, close) = (
-            Arc::clone(inbound),
-            Arc::clone(member.outbox()),
-            serving.close_peers.clone(),
-        );
+        let inbound = Arc::clone(inbound);
+        let outbox = Arc::clone(member.outbox());
+        let close = serving.close_peers.clone();
         let listeners = self
             .peers
             .into_iter()

@@ -102,7 +102,8 @@ pub(crate) async fn repair_if_damaged(
         own: ids.member_id,
         is_allowed: config.auto_repair,
     };
-    let (mut answered, mut failure) = (now(), "no other member is known".to_owned());
+    let mut answered = now();
+    let mut failure = "no other member is known".to_owned();
     while now() - answered < FAILING_MAX {
         for peer in peers
             .iter()

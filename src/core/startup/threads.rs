@@ -58,7 +58,8 @@ impl RuntimeThreads {
             .event_interval(event_interval)
             .enable_all()
             .build()?;
-        let (handle, stop) = (runtime.handle().clone(), self.stop.clone());
+        let handle = runtime.handle().clone();
+        let stop = self.stop.clone();
         self.threads
             .push(thread::Builder::new().name(name.into()).spawn(move || {
                 runtime.block_on(async {

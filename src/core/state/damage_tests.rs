@@ -56,14 +56,12 @@ fn places(bytes: &[u8], text: &[u8]) -> Vec<usize> {
 
 /// Changes two bytes of a file that may be open.
 fn change(path: &Path, at: usize, new: impl FnOnce(u16) -> u16) {
-    let (file, mut old) = (
-        std::fs::File::options()
-            .read(true)
-            .write(true)
-            .open(path)
-            .unwrap(),
-        [0; 2],
-    );
+    let file = std::fs::File::options()
+        .read(true)
+        .write(true)
+        .open(path)
+        .unwrap();
+    let mut old = [0; 2];
     file.read_exact_at(&mut old, at as u64).unwrap();
     file.write_all_at(&new(u16::from_le_bytes(old)).to_le_bytes(), at as u64)
         .unwrap();
@@ -175,7 +173,8 @@ fn damaged_leaf_of_an_open_file_hides_no_rows() {
     let path = dir.path().join("state.mdb");
     make(&path);
     let disk = Lmdb::open(&path).unwrap().read().unwrap();
-    let (bytes, page_bytes) = (std::fs::read(&path).unwrap(), rustix::param::page_size());
+    let bytes = std::fs::read(&path).unwrap();
+    let page_bytes = rustix::param::page_size();
     hide_last_node(
         &path,
         places(&bytes, b"a value 0123")[0] / page_bytes * page_bytes,
@@ -204,7 +203,8 @@ fn damaged_branch_is_not_copied() {
     let path = dir.path().join("state.mdb");
     make(&path);
     let disk = Lmdb::open(&path).unwrap().read().unwrap();
-    let (bytes, page_bytes) = (std::fs::read(&path).unwrap(), rustix::param::page_size());
+    let bytes = std::fs::read(&path).unwrap();
+    let page_bytes = rustix::param::page_size();
     for branch in (0..bytes.len())
         .step_by(page_bytes)
         .filter(|page| bytes[page + 10] == 1)

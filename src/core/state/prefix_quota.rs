@@ -36,7 +36,8 @@ pub struct PrefixQuotaChange {
 impl PrefixQuotaChange {
     /// Counts the keys and bytes that a prefix quota covers in `view`.
     pub fn count(mut quota: Quota, view: &View) -> Result<Self> {
-        (quota.keys, quota.bytes) = (0, 0);
+        quota.keys = 0;
+        quota.bytes = 0;
         let mut scan = view.scan(&KeyRange::From(quota.prefix.clone()))?;
         while let Some((key, found)) = scan.next_key()?
             && key.starts_with(&quota.prefix)
@@ -227,10 +228,8 @@ impl PrefixQuotas {
             .collect();
         let mut changed = BTreeSet::new();
         for key in keys {
-            let (before, after) = (
-                size_at(&view, key, revision - 1)?,
-                size_at(&view, key, *revision)?,
-            );
+            let before = size_at(&view, key, revision - 1)?;
+            let after = size_at(&view, key, *revision)?;
             for quota in self
                 .0
                 .values_mut()

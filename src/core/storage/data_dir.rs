@@ -309,7 +309,8 @@ impl DataDir {
         } else {
             None
         };
-        let (member, log) = (member_dir(root), log_dir(root, wal_dir));
+        let member = member_dir(root);
+        let log = log_dir(root, wal_dir);
         [root, &member].into_iter().try_for_each(make_dir)?;
         File::options()
             .create(true)
@@ -539,7 +540,8 @@ mod tests {
         let root = tempfile::tempdir().unwrap();
         let dir = DataDir::open(root.path(), None).unwrap();
         drop(dir.open_state().unwrap());
-        let (next, unused) = (dir.new_state_path(), dir.new_state_path());
+        let next = dir.new_state_path();
+        let unused = dir.new_state_path();
         drop((Lmdb::open(&next).unwrap(), Lmdb::open(&unused).unwrap()));
         let inode = next.metadata().unwrap().ino();
         dir.install_state(&next).unwrap();
@@ -559,7 +561,8 @@ mod tests {
         let root = tempfile::tempdir().unwrap();
         let dir = DataDir::open(root.path(), None).unwrap();
         drop(dir.open_state().unwrap());
-        let (arriving, copy) = (dir.new_state_path(), dir.new_state_path());
+        let arriving = dir.new_state_path();
+        let copy = dir.new_state_path();
         drop((Lmdb::open(&arriving).unwrap(), Lmdb::open(&copy).unwrap()));
         dir.install_state(&copy).unwrap();
         assert!(arriving.exists());
@@ -572,7 +575,8 @@ mod tests {
 
     #[test]
     fn lost_and_found_does_not_make_a_log_directory_non_empty() {
-        let (root, log) = (tempfile::tempdir().unwrap(), tempfile::tempdir().unwrap());
+        let root = tempfile::tempdir().unwrap();
+        let log = tempfile::tempdir().unwrap();
         fs::create_dir(log.path().join("lost+found")).unwrap();
         drop(DataDir::begin_filling(root.path(), Some(log.path())).unwrap());
         fs::write(log.path().join("1.raftlog"), "").unwrap();
@@ -608,10 +612,8 @@ mod tests {
         let root = tempfile::tempdir().unwrap();
         let dir = DataDir::open(root.path(), None).unwrap();
         dir.set_identity(1, u64::MAX, "a name").unwrap();
-        let (path, written) = (
-            root.path().join("member/identity"),
-            dir.identity().unwrap().unwrap(),
-        );
+        let path = root.path().join("member/identity");
+        let written = dir.identity().unwrap().unwrap();
         let bytes = fs::read(&path).unwrap();
         quorate_testing::mangle::never_panics(&[bytes], |bytes| {
             if let Ok(identity) = parse_identity(&path, bytes) {

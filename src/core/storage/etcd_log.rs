@@ -394,7 +394,8 @@ impl Reading {
         match record.kind {
             METADATA => {
                 let ids = Metadata::decode(record.data.clone()).map_err(malformed)?;
-                (self.log.member_id, self.log.cluster_id) = (ids.member_id, ids.cluster_id);
+                self.log.member_id = ids.member_id;
+                self.log.cluster_id = ids.cluster_id;
             }
             HARD_STATE => {
                 let HardStateRecord { term, vote, commit } =
@@ -473,7 +474,8 @@ mod tests {
     }
 
     fn sample() -> Vec<u8> {
-        let (mut file, mut crc) = (Vec::new(), 0);
+        let mut file = Vec::new();
+        let mut crc = 0;
         push(&mut file, &mut crc, CRC, Vec::new());
         push(&mut file, &mut crc, SNAPSHOT, Vec::new());
         for index in 1..=9 {

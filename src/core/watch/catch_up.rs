@@ -107,7 +107,8 @@ impl WatchHub {
     /// Sends the events of the slice to each of its watchers whose next revision is in
     /// `[from, covered]`.
     fn serve(&mut self, slice: &Slice<'_>, from: i64, covered: i64) -> Result<(), WatchFault> {
-        let (mut events_made, mut bytes_made) = (0, 0);
+        let mut events_made = 0;
+        let mut bytes_made = 0;
         let mut share: Option<Share> = None;
         let mut full_stream = None;
         for index in self.next_to_serve(from, covered, slice.group) {
@@ -193,7 +194,8 @@ impl WatchHub {
     ) -> Result<Share, WatchFault> {
         let (group, format, from) = of;
         let mut encoded = BytesMut::new();
-        let (mut count, mut changes) = (0, 0);
+        let mut count = 0;
+        let mut changes = 0;
         for (revision, change) in slice.of_keys(&self.groups.get(group).keys) {
             changes += 1;
             if revision >= from && format.wants(change.kind) {

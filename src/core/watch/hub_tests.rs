@@ -143,7 +143,8 @@ fn the_watchers_of_a_stream_are_limited() {
         guaranteed_bytes: bytes_of(1),
     };
     let mut rig = Rig::within(bounds);
-    let (full, other) = (rig.open(1000), rig.open(1000));
+    let full = rig.open(1000);
+    let other = rig.open(1000);
     (0..3).for_each(|_| rig.hub.create(full, on("a")));
     assert_eq!(
         rig.sent(full),
@@ -176,7 +177,8 @@ fn above_the_total_limit_each_stream_may_have_a_few_watchers() {
         guaranteed_bytes: bytes_of(2),
     };
     let mut rig = Rig::within(bounds);
-    let (many, few) = (rig.open(1000), rig.open(1000));
+    let many = rig.open(1000);
+    let few = rig.open(1000);
     (0..11).for_each(|_| rig.hub.create(many, on("a")));
     assert_eq!(
         rig.sent(many).pop().unwrap(),

@@ -39,7 +39,8 @@ fn watchers_of_a_closed_stream_are_removed_in_steps() {
 fn a_full_outlet_refuses_an_event_once_for_all_watchers() {
     const COUNT: usize = 10_000;
     let mut rig = Rig::new();
-    let (stream, other) = (rig.open(100), rig.open(100));
+    let stream = rig.open(100);
+    let other = rig.open(100);
     (0..COUNT).for_each(|at| rig.hub.create(stream, range(&format!("a{at:05}"), "c")));
     rig.hub.create(other, on("b"));
     rig.sent(stream);
@@ -148,7 +149,8 @@ fn only_as_many_blocked_watchers_try_as_may_fit() {
 fn wide_revision_reaches_overlapping_ranges_in_slices() {
     const COUNT: usize = 800;
     let mut rig = Rig::new();
-    let (stream, other) = (rig.open(2 * COUNT), rig.open(100));
+    let stream = rig.open(2 * COUNT);
+    let other = rig.open(100);
     (0..COUNT).for_each(|at| rig.hub.create(stream, range(&format!("a{at:05}"), "c")));
     rig.hub.create(other, on("b799"));
     rig.sent(stream);

@@ -174,8 +174,10 @@ impl<T: Copy> RangeIndex<T> {
     /// Adds a node to a subtree. Returns the new root of the subtree, as do the functions below.
     fn insert_below(&mut self, root: Link, new: usize) -> usize {
         let Some(at) = root else { return new };
-        let (node, added) = (&self.nodes[at], &self.nodes[new]);
-        let (left, right) = (node.left, node.right);
+        let node = &self.nodes[at];
+        let added = &self.nodes[new];
+        let left = node.left;
+        let right = node.right;
         match (&added.start, &added.end).cmp(&(&node.start, &node.end)) {
             Ordering::Less => self.nodes[at].left = Some(self.insert_below(left, new)),
             Ordering::Greater => self.nodes[at].right = Some(self.insert_below(right, new)),
@@ -187,7 +189,8 @@ impl<T: Copy> RangeIndex<T> {
     fn remove_below(&mut self, root: Link, start: &Bytes, end: &End) -> Link {
         let at = root?;
         let node = &self.nodes[at];
-        let (left, right) = (node.left, node.right);
+        let left = node.left;
+        let right = node.right;
         match (start, end).cmp(&(&node.start, &node.end)) {
             Ordering::Less => self.nodes[at].left = self.remove_below(left, start, end),
             Ordering::Greater => self.nodes[at].right = self.remove_below(right, start, end),
@@ -196,7 +199,8 @@ impl<T: Copy> RangeIndex<T> {
                 let Some(right) = right else { return left };
                 // The next range replaces it.
                 let (next, rest) = self.take_first(right);
-                (self.nodes[next].left, self.nodes[next].right) = (left, rest);
+                self.nodes[next].left = left;
+                self.nodes[next].right = rest;
                 return Some(self.balanced(next));
             }
         }
@@ -215,7 +219,8 @@ impl<T: Copy> RangeIndex<T> {
 
     /// Rebalances a subtree after the height of one side has changed by one.
     fn balanced(&mut self, at: usize) -> usize {
-        let (left, right) = (self.nodes[at].left, self.nodes[at].right);
+        let left = self.nodes[at].left;
+        let right = self.nodes[at].right;
         if self.height(left) > self.height(right) + 1 {
             let left = left.expect("it is the higher one");
             if self.height(self.nodes[left].left) < self.height(self.nodes[left].right) {
@@ -269,7 +274,8 @@ impl<T: Copy> RangeIndex<T> {
                 last
             }
         });
-        (self.nodes[at].height, self.nodes[at].last) = (height, last);
+        self.nodes[at].height = height;
+        self.nodes[at].last = last;
     }
 }
 

@@ -197,10 +197,8 @@ async fn invalid_requests_are_audited() {
     let (cluster, _dir, path) = start_with_audit_log(&["--quota-backend-bytes=1"], &[]).await;
     let mut clients = cluster.clients().await;
     let root = log_in(&mut clients, "root").await;
-    let (no_key, duplicate) = (
-        "etcdserver: key is not provided",
-        "etcdserver: duplicate key given in txn request",
-    );
+    let no_key = "etcdserver: key is not provided";
+    let duplicate = "etcdserver: duplicate key given in txn request";
     assert_eq!(
         refused(clients.kv.put(with_token(&root, put(""))).await),
         no_key
@@ -420,7 +418,9 @@ async fn writes_of_disconnected_clients_are_audited() {
     let alice = log_in(&mut clients, "alice").await;
     // The limit grows until writes are answered. So on any machine, some are cancelled while they
     // are applied.
-    let (mut limit, mut number, mut answered) = (Duration::from_micros(100), 0, 0);
+    let mut limit = Duration::from_micros(100);
+    let mut number = 0;
+    let mut answered = 0;
     while answered < 20 {
         number += 1;
         match timeout(

@@ -135,14 +135,13 @@ async fn unauthorized_floods_do_not_disturb_the_cluster() {
     )
     .await;
     let mut alice = cluster.clients().await;
-    let (root, token) = (
-        log_in(&mut alice, "root").await,
-        log_in(&mut alice, "alice").await,
-    );
+    let root = log_in(&mut alice, "root").await;
+    let token = log_in(&mut alice, "alice").await;
     let leader_index = leader(&cluster, &root).await;
     let before = status(&cluster, leader_index, &root).await;
 
-    let (stop, sent) = (Arc::<AtomicBool>::default(), Arc::<AtomicU64>::default());
+    let stop = Arc::<AtomicBool>::default();
+    let sent = Arc::<AtomicU64>::default();
     let mut floods = JoinSet::new();
     for endpoint in cluster.endpoints() {
         for _ in 0..CONNECTIONS {
@@ -158,7 +157,8 @@ async fn unauthorized_floods_do_not_disturb_the_cluster() {
         }
         floods.spawn(open_connections(endpoint, Arc::clone(&stop)));
     }
-    let (mut writes, began) = (0, Instant::now());
+    let mut writes = 0;
+    let began = Instant::now();
     while writes < WRITES_MIN
         || sent.load(Ordering::Relaxed) < REFUSED_MIN
         || began.elapsed() < FLOOD_MIN

@@ -68,10 +68,8 @@ async fn tokens_end_when_idle_or_after_a_password_change() {
     )
     .await;
     let mut clients = cluster.clients().await;
-    let (alice, bob) = (
-        log_in(&mut clients, "alice").await,
-        log_in(&mut clients, "bob").await,
-    );
+    let alice = log_in(&mut clients, "alice").await;
+    let bob = log_in(&mut clients, "bob").await;
     // A token in use is renewed beyond its TTL. Asking whether the other token has expired renews
     // it, so each time it stays idle for twice as long.
     let mut idle = Duration::from_secs(2 * SHORT_TTL_SECS as u64);
@@ -127,7 +125,8 @@ async fn tokens_end_when_idle_or_after_a_password_change() {
 async fn repeated_logins_do_not_hash_the_password() {
     const LOGINS: u64 = 100;
     let cluster = cluster(1, &["--bcrypt-cost=10"], &[]).await;
-    let (member, mut clients) = (&cluster.members[0], cluster.clients().await);
+    let member = &cluster.members[0];
+    let mut clients = cluster.clients().await;
     log_in(&mut clients, "alice").await;
     let began = member.cpu_ticks();
     refused(
@@ -142,7 +141,8 @@ async fn repeated_logins_do_not_hash_the_password() {
     let hashed = member.cpu_ticks();
     let logins = (0..LOGINS).map(async |_| log_in(&mut clients.clone(), "alice").await);
     join_all(logins).await;
-    let (one_hash, all_logins) = (hashed - began, member.cpu_ticks() - hashed);
+    let one_hash = hashed - began;
+    let all_logins = member.cpu_ticks() - hashed;
     assert!(
         all_logins < LOGINS / 3 * one_hash,
         "{all_logins} ticks for the logins, {one_hash} for one hash"
@@ -154,7 +154,8 @@ async fn password_guessing_is_limited_per_user() {
     let cluster = cluster(1, &[], &[]).await;
     let mut clients = cluster.clients().await;
     log_in(&mut clients, "alice").await;
-    let (mut guesses, began) = (JoinSet::new(), Instant::now());
+    let mut guesses = JoinSet::new();
+    let began = Instant::now();
     for number in 0..40 {
         let mut clients = clients.clone();
         guesses.spawn(async move {
@@ -194,10 +195,8 @@ async fn jwt_of_older_auth_revision_is_refused() {
     );
     let cluster = cluster(1, &[&flag], &[(Type::Readwrite, "a", "b")]).await;
     let mut clients = cluster.clients().await;
-    let (root, alice) = (
-        log_in(&mut clients, "root").await,
-        log_in(&mut clients, "alice").await,
-    );
+    let root = log_in(&mut clients, "root").await;
+    let alice = log_in(&mut clients, "alice").await;
     assert_eq!(alice.split('.').count(), 3);
     clients.kv.put(with_token(&alice, put("a"))).await.unwrap();
     assert_eq!(
@@ -234,15 +233,12 @@ async fn leases_accept_jwt_of_other_auth_revisions() {
         "--auth-token=jwt,sign-method=ES256,priv-key={},ttl=5m",
         keys.join("p256.pem").display()
     );
-    let (here, ahead) = (
-        cluster(1, &[&flag], &[]).await,
-        cluster(1, &[&flag], &[]).await,
-    );
-    let (mut clients, mut ahead) = (here.clients().await, ahead.clients().await);
-    let (root, alice) = (
-        log_in(&mut clients, "root").await,
-        log_in(&mut clients, "alice").await,
-    );
+    let here = cluster(1, &[&flag], &[]).await;
+    let ahead = cluster(1, &[&flag], &[]).await;
+    let mut clients = here.clients().await;
+    let mut ahead = ahead.clients().await;
+    let root = log_in(&mut clients, "root").await;
+    let alice = log_in(&mut clients, "alice").await;
     for id in [7, 8] {
         clients
             .lease
@@ -269,10 +265,8 @@ async fn leases_accept_jwt_of_other_auth_revisions() {
         .role_add(with_token(&now, AuthRoleAddRequest { name: "t".into() }))
         .await
         .unwrap();
-    let (ahead_root, ahead_alice) = (
-        log_in(&mut ahead, "root").await,
-        log_in(&mut ahead, "alice").await,
-    );
+    let ahead_root = log_in(&mut ahead, "root").await;
+    let ahead_alice = log_in(&mut ahead, "alice").await;
     let old = "etcdserver: revision of auth store is old";
     assert_eq!(
         refused(clients.kv.range(with_token(&root, range("z", ""))).await),

@@ -104,7 +104,8 @@ fn txn(request: request_op::Request) -> TxnRequest {
 }
 
 fn watch(key: &str, range_end: &str) -> WatchRequest {
-    let (key, range_end) = (key.to_owned().into(), range_end.to_owned().into());
+    let key = key.to_owned().into();
+    let range_end = range_end.to_owned().into();
     let create = WatchCreateRequest {
         key,
         range_end,

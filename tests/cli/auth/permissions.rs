@@ -27,7 +27,8 @@ async fn first_watch_response(
     key: &str,
     range_end: &str,
 ) -> WatchResponse {
-    let (key, range_end) = (key.to_owned().into(), range_end.to_owned().into());
+    let key = key.to_owned().into();
+    let range_end = range_end.to_owned().into();
     let create = WatchCreateRequest {
         key,
         range_end,
@@ -158,10 +159,8 @@ async fn nested_put_with_prev_kv_needs_read_permission() {
 async fn nested_put_with_lease_needs_permission_for_its_keys() {
     let cluster = cluster(1, &[], &[(Type::Readwrite, "a", "b")]).await;
     let mut clients = cluster.clients().await;
-    let (root, alice) = (
-        log_in(&mut clients, "root").await,
-        log_in(&mut clients, "alice").await,
-    );
+    let root = log_in(&mut clients, "root").await;
+    let alice = log_in(&mut clients, "alice").await;
     clients
         .lease
         .lease_grant(with_token(&root, LeaseGrantRequest { id: 7, ttl: 600 }))
@@ -359,10 +358,8 @@ async fn snapshot_contains_users_and_permissions() {
     cluster.members[stopped].kill();
     let mut clients = Clients::to(&cluster.members[running].endpoint()).await;
     enable(&mut clients, &[(Type::Readwrite, "a", "b")]).await;
-    let (root, alice) = (
-        log_in(&mut clients, "root").await,
-        log_in(&mut clients, "alice").await,
-    );
+    let root = log_in(&mut clients, "root").await;
+    let alice = log_in(&mut clients, "alice").await;
     let value = vec![b'x'; 8 * 1024];
     for number in 0..300 {
         let put = PutRequest {
@@ -425,10 +422,8 @@ async fn forwarded_promotion_keeps_its_callers_permissions() {
     let root = log_in(&mut cluster.clients().await, "root").await;
     let follower = (leader(&cluster, &root).await + 1) % 3;
     let mut clients = Clients::to(&cluster.members[follower].endpoint()).await;
-    let (root, alice) = (
-        log_in(&mut clients, "root").await,
-        log_in(&mut clients, "alice").await,
-    );
+    let root = log_in(&mut clients, "root").await;
+    let alice = log_in(&mut clients, "alice").await;
     let promote = MemberPromoteRequest { id: 404 };
     assert_eq!(
         refused(

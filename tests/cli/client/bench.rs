@@ -107,7 +107,8 @@ async fn kubernetes_objects_compress_moderately_and_are_never_overwritten() {
         let mut packer =
             flate2::write::DeflateEncoder::new(Vec::new(), flate2::Compression::default());
         packer.write_all(&pod.value).unwrap();
-        let (size, packed) = (pod.value.len(), packer.finish().unwrap().len());
+        let size = pod.value.len();
+        let packed = packer.finish().unwrap().len();
         assert!(
             pod.value.starts_with(b"k8s\0")
                 && size > 2500
@@ -295,7 +296,8 @@ async fn suite_starts_both_servers_and_leaves_only_its_report() {
 /// Under the name `benchmark`, Quorate has the flags and the output of etcd's tool.
 #[tokio::test]
 async fn suite_reads_the_figures_of_the_go_client() {
-    let (directory, program) = (tempfile::tempdir().unwrap(), env!("CARGO_BIN_EXE_quorate"));
+    let directory = tempfile::tempdir().unwrap();
+    let program = env!("CARGO_BIN_EXE_quorate");
     std::os::unix::fs::symlink(program, directory.path().join("benchmark")).unwrap();
     let suite = |flag: &str| {
         let mut command = quorate(

@@ -126,10 +126,8 @@ async fn health_is_reported_for_each_endpoint() {
 async fn endpoints_of_two_clusters_are_not_mixed() {
     let secured = || Box::pin(auth::cluster(1, &[], &[]));
     let user = format!("--user=root:{}", auth::PASSWORD);
-    let (plain, secured) = (
-        tokio::join!(Cluster::single(), Cluster::single()),
-        tokio::join!(secured(), secured()),
-    );
+    let plain = tokio::join!(Cluster::single(), Cluster::single());
+    let secured = tokio::join!(secured(), secured());
     tokio::join!(
         check_not_mixed(plain.into(), "--debug=false"),
         check_not_mixed(secured.into(), &user)

@@ -150,10 +150,8 @@ async fn users_share_neither_cached_reads_nor_watches() {
     let cluster = auth::cluster(1, &[], &[(Type::Read, "k", "l")]).await;
     let proxy = start(&cluster.endpoints(), &["--cache-ttl=1h"]).await;
     let mut clients = proxy.clients().await;
-    let (alice, bob) = (
-        auth::log_in(&mut clients, "alice").await,
-        auth::log_in(&mut clients, "bob").await,
-    );
+    let alice = auth::log_in(&mut clients, "alice").await;
+    let bob = auth::log_in(&mut clients, "bob").await;
     cached(&mut clients, &alice).await.unwrap();
     assert_eq!(
         auth::refused(cached(&mut clients, &bob).await),
@@ -175,10 +173,8 @@ async fn users_share_neither_cached_reads_nor_watches() {
 #[tokio::test]
 async fn watches_are_merged_without_gaps_or_repetitions() {
     let cluster = Cluster::single().await;
-    let (proxy, mut clients) = (
-        start(&cluster.endpoints(), &[]).await,
-        cluster.clients().await,
-    );
+    let proxy = start(&cluster.endpoints(), &[]).await;
+    let mut clients = cluster.clients().await;
     let mut watches = Vec::new();
     for start in [0, 0, 2, 8, 0, 3, 0, 2, 0, 0] {
         let ((watch, created), _) =
@@ -241,14 +237,10 @@ async fn watches_are_merged_without_gaps_or_repetitions() {
 #[tokio::test]
 async fn stalled_client_delays_no_other_and_misses_nothing() {
     let cluster = Cluster::single().await;
-    let (proxy, mut clients) = (
-        start(&cluster.endpoints(), &[]).await,
-        cluster.clients().await,
-    );
-    let ((mut stalled, _), (mut reading, _)) = (
-        Watch::open(&proxy, "", 0).await,
-        Watch::open(&proxy, "", 0).await,
-    );
+    let proxy = start(&cluster.endpoints(), &[]).await;
+    let mut clients = cluster.clients().await;
+    let (mut stalled, _) = Watch::open(&proxy, "", 0).await;
+    let (mut reading, _) = Watch::open(&proxy, "", 0).await;
     let mut last = 0;
     for _ in 0..80 {
         last = put(&mut clients, "k", vec![0; 256 * 1024]).await;
@@ -388,10 +380,8 @@ async fn watches_at_the_stream_limit_block_no_writes() {
 #[tokio::test]
 async fn namespace_confines_keys_watches_and_locks() {
     let cluster = Cluster::single().await;
-    let (proxy, mut direct) = (
-        start(&cluster.endpoints(), &["--namespace=n/"]).await,
-        cluster.clients().await,
-    );
+    let proxy = start(&cluster.endpoints(), &["--namespace=n/"]).await;
+    let mut direct = cluster.clients().await;
     let run = async |args: &[&str]| stdout(&mut etcdctl(&proxy.endpoints(), args)).await;
     put(&mut direct, "a", "outside").await;
     put(&mut direct, "z", "outside").await;
@@ -448,7 +438,8 @@ async fn proxies_list_each_other_while_they_run() {
         )
         .await
     };
-    let (first, second) = (register("a:1").await, register("b:1").await);
+    let first = register("a:1").await;
+    let second = register("b:1").await;
     let listed = async || {
         let list = first
             .clients()

@@ -316,7 +316,8 @@ async fn fenced_lock_refuses_writes_after_it_is_lost() {
     let cluster = Cluster::single().await;
     let endpoints = cluster.endpoints();
     let dir = tempfile::tempdir().unwrap();
-    let (started_file, continue_file) = (dir.path().join("began"), dir.path().join("continue"));
+    let started_file = dir.path().join("began");
+    let continue_file = dir.path().join("continue");
     let write = format!(
         "printf '%s\\n\\nput state %s\\n\\n\\n' \"$QUORATE_LOCK_GUARD\" $1 | {} txn",
         env!("CARGO_BIN_EXE_quorate")

@@ -115,7 +115,8 @@ async fn serve(listener: TcpListener, writes: Writes) {
         tokio::spawn(async move {
             let written = Arc::new(Notify::new());
             let service = service_fn(|request: http::Request<Incoming>| {
-                let (writes, written) = (Arc::clone(&writes), Arc::clone(&written));
+                let writes = Arc::clone(&writes);
+                let written = Arc::clone(&written);
                 async move {
                     let method = request
                         .uri()

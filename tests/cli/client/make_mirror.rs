@@ -18,7 +18,8 @@ async fn keys_and_changes_are_copied_across_a_restart_of_the_source() {
         Cluster::start(1, &["--max-txn-ops=2000"]),
         Cluster::single()
     );
-    let (mut from, mut to) = (source.clients().await, destination.clients().await);
+    let mut from = source.clients().await;
+    let mut to = destination.clients().await;
     // More than one page of the first copy, and more than one transaction at the destination.
     let success = (0..1100)
         .map(|n| RequestOp {

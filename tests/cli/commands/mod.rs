@@ -61,11 +61,9 @@ transcripts!(
 async fn replay(name: &str) {
     let path = Path::new(env!("CARGO_MANIFEST_DIR"))
         .join(format!("tests/cli/commands/transcripts/{name}.txt"));
-    let (cluster, expected, mut actual) = (
-        Cluster::single().await,
-        fs::read_to_string(&path).unwrap(),
-        String::new(),
-    );
+    let cluster = Cluster::single().await;
+    let expected = fs::read_to_string(&path).unwrap();
+    let mut actual = String::new();
     let random =
         regex::Regex::new(r"\b[0-9a-f]{13,16}\b|/\S+/quorate-edit-\w+|127.0.0.1:\d{5}").unwrap();
     for line in expected.lines().filter_map(|line| line.strip_prefix("$ ")) {

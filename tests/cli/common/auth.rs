@@ -65,10 +65,8 @@ pub async fn enable(clients: &mut Clients, grants: &[(Type, &str, &str)]) {
 }
 
 pub fn grant(role: &str, kind: Type, key: &str, range_end: &str) -> AuthRoleGrantPermissionRequest {
-    let (key, range_end) = (
-        Bytes::from(key.to_owned()),
-        Bytes::from(range_end.to_owned()),
-    );
+    let key = Bytes::from(key.to_owned());
+    let range_end = Bytes::from(range_end.to_owned());
     AuthRoleGrantPermissionRequest {
         name: role.into(),
         perm: Some(Permission {

@@ -41,7 +41,8 @@ pub async fn check_log_lines(server: &ServerCommand) {
         wait_for_log(member, CONNECTED).await;
         assert_data_is_kept(member);
     }
-    let (first, dir) = (cluster.members[0].endpoint(), cluster.dir().to_owned());
+    let first = cluster.members[0].endpoint();
+    let dir = cluster.dir().to_owned();
     let (_, status) = call(
         &cluster.members[2].endpoint(),
         "/v3/maintenance/status",
@@ -97,7 +98,8 @@ pub async fn check_log_lines(server: &ServerCommand) {
 /// of the peer port before and after.
 pub async fn check_learner_and_peer_pages(server: &ServerCommand) {
     let cluster = Cluster::start_with(server, 1, &[]).await;
-    let (mut joining, first) = (Cluster::unjoined(server, 1, &[]), &cluster.members[0]);
+    let mut joining = Cluster::unjoined(server, 1, &[]);
+    let first = &cluster.members[0];
     let learner = &mut joining.members[0];
     let add = json!({"peerURLs": [learner.peer_url()], "isLearner": true});
     let added = wait_for("the learner is added", async || {

@@ -111,10 +111,8 @@ impl Member {
             peer: peer_port,
             advertised_peer_port,
         } = ports;
-        let (client, peer) = (
-            format!("http://127.0.0.1:{client_port}"),
-            format!("http://127.0.0.1:{peer_port}"),
-        );
+        let client = format!("http://127.0.0.1:{client_port}");
+        let peer = format!("http://127.0.0.1:{peer_port}");
         let mut flags = vec![
             format!("--name={name}"),
             format!("--data-dir={}", data_dir.display()),

@@ -55,10 +55,8 @@ pub async fn refusal(kind: &str, flags: &[&str]) -> String {
 
 impl Proxy {
     pub async fn start(command: &mut Command) -> Self {
-        let (address, log) = (
-            format!("127.0.0.1:{}", free_ports(1)[0]),
-            NamedTempFile::new().unwrap(),
-        );
+        let address = format!("127.0.0.1:{}", free_ports(1)[0]);
+        let log = NamedTempFile::new().unwrap();
         let child = command
             .arg(format!("--listen-addr={address}"))
             .stderr(log.reopen().unwrap())

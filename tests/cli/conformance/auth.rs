@@ -192,7 +192,8 @@ impl Driver {
                 );
             }
             _ => {
-                let (user, role) = (self.user(), self.role());
+                let user = self.user();
+                let role = self.role();
                 send!(
                     self,
                     "UserGrantRole",
@@ -207,7 +208,8 @@ impl Driver {
     async fn role_step(&mut self, n: i64) {
         match n {
             32..35 => {
-                let (name, role) = (self.user(), self.role());
+                let name = self.user();
+                let role = self.role();
                 let request = AuthUserRevokeRoleRequest { name, role };
                 send!(
                     self,

@@ -42,7 +42,8 @@ impl Draw {
             b"k5",
         ];
         let mut keys: Vec<Vec<u8>> = short.iter().map(|key| key.to_vec()).collect();
-        let (long, longer) = (vec![b'L'; 600], vec![b'M'; 3000]);
+        let long = vec![b'L'; 600];
+        let longer = vec![b'M'; 3000];
         keys.extend([
             long.clone(),
             [&long[..], b"x"].concat(),
@@ -159,7 +160,9 @@ impl Draw {
     }
 
     pub fn put(&mut self) -> PutRequest {
-        let (key, value, lease) = (self.key(), self.value(), self.lease_id());
+        let key = self.key();
+        let value = self.value();
+        let lease = self.lease_id();
         let mut request = PutRequest {
             key,
             value,
@@ -229,7 +232,8 @@ impl Draw {
     pub fn txn(&mut self, depth: u32) -> TxnRequest {
         let compares = self.random.int(3);
         let compare = (0..compares).map(|_| self.compare()).collect();
-        let (mut success, failure) = (self.operations(depth), self.operations(depth));
+        let mut success = self.operations(depth);
+        let failure = self.operations(depth);
         if self.percent(1) {
             let get = RangeRequest {
                 key: Bytes::from_static(b"a"),

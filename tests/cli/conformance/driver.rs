@@ -65,9 +65,13 @@ const SHOWN_DIFFERENCES: usize = 10;
 
 impl Driver {
     pub async fn new(seed: i64, member: &Member, recorded: Option<Vec<Step>>) -> Self {
-        let (clients, endpoint) = (Clients::to(&member.endpoint()).await, member.endpoint());
-        let (assigned_leases, steps, differences) = (AssignedLeases::new(), Vec::new(), Vec::new());
-        let (token, sorts_leases) = (None, false);
+        let clients = Clients::to(&member.endpoint()).await;
+        let endpoint = member.endpoint();
+        let assigned_leases = AssignedLeases::new();
+        let steps = Vec::new();
+        let differences = Vec::new();
+        let token = None;
+        let sorts_leases = false;
         Self {
             draw: Draw::new(seed),
             clients,
@@ -383,7 +387,9 @@ impl Driver {
                 };
                 all.kvs.extend(chunk.kvs);
                 if chunk.header.is_some() {
-                    (all.header, all.more, all.count) = (chunk.header, chunk.more, chunk.count);
+                    all.header = chunk.header;
+                    all.more = chunk.more;
+                    all.count = chunk.count;
                 }
             }
             Ok(Response::new(all))
@@ -406,7 +412,9 @@ fn difference(n: usize, step: &Step, expected: &Value) -> String {
             .take(SHOWN_CHARS)
             .collect::<String>()
     };
-    let (request, actual, expected) = (clip(&step.req), clip(&step.ans), clip(expected));
+    let request = clip(&step.req);
+    let actual = clip(&step.ans);
+    let expected = clip(expected);
     format!(
         "step {n} {}\n  request  {request}\n  got      {actual}\n  expected {expected}",
         step.op

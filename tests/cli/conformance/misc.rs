@@ -49,10 +49,8 @@ impl Driver {
             }
             1 => send!(self, maintenance, "Status", status, StatusRequest {}),
             2 => {
-                let (action, alarm) = (
-                    self.draw.random.int(3) as i32,
-                    self.draw.random.int(2) as i32,
-                );
+                let action = self.draw.random.int(3) as i32;
+                let alarm = self.draw.random.int(2) as i32;
                 send!(
                     self,
                     maintenance,
@@ -64,7 +62,8 @@ impl Driver {
                         member_id: 0
                     }
                 );
-                let (action, alarm) = (AlarmAction::Deactivate.into(), AlarmType::Nospace.into());
+                let action = AlarmAction::Deactivate.into();
+                let alarm = AlarmType::Nospace.into();
                 send!(
                     self,
                     maintenance,

@@ -199,7 +199,8 @@ impl Driver {
         assert!(open.len() < MARKER_WATCH_ID as usize);
         self.wait_for_watchers().await;
         // All streams are read at the same time, because each ends with a pause.
-        let (revision, first) = (self.draw.revision, self.steps.len());
+        let revision = self.draw.revision;
+        let first = self.steps.len();
         let reading: Vec<_> = (open.into_iter().enumerate())
             .map(|(n, stream)| {
                 let expected = self.expected_at(first + n).cloned();

@@ -110,7 +110,8 @@ fn normalize_time_to_live(value: &mut Value) {
             .and_then(|text| text.parse::<i64>().ok())
             .unwrap_or(0)
     };
-    let (left, granted) = (number("TTL"), number("grantedTTL"));
+    let left = number("TTL");
+    let granted = number("grantedTTL");
     // The grant may be some time ago on a slow machine.
     if left > 1 && (granted - left < 30 || left > granted / 10 * 9) {
         value["TTL"] = json!("about granted");

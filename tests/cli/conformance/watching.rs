@@ -94,8 +94,9 @@ impl WatchStream {
         let received = self.received_by_watch.entry(answer.watch_id).or_default();
         if answer.created || answer.canceled || answer.compact_revision != 0 {
             let reason = normal::quote(answer.cancel_reason.as_bytes(), usize::MAX);
-            let (created, canceled, compact) =
-                (answer.created, answer.canceled, answer.compact_revision);
+            let created = answer.created;
+            let canceled = answer.canceled;
+            let compact = answer.compact_revision;
             received.control.push(format!(
                 "created={created} canceled={canceled} compact={compact} reason={reason}"
             ));

@@ -344,10 +344,8 @@ async fn ranges_over_deleted(client: &mut LoadClient) {
         .unwrap();
     let mut in_flight = FuturesUnordered::new();
     for _ in 0..200 {
-        let (mut kv, request) = (
-            client.clients.kv.clone(),
-            with_token(&client.token, get("d", "e")),
-        );
+        let mut kv = client.clients.kv.clone();
+        let request = with_token(&client.token, get("d", "e"));
         in_flight.push(async move {
             kv.range(request)
                 .await
@@ -404,10 +402,8 @@ async fn txns_over_deleted(client: &mut LoadClient) {
     };
     let mut in_flight = FuturesUnordered::new();
     for _ in 0..64 {
-        let (mut kv, request) = (
-            client.clients.kv.clone(),
-            with_token(&client.token, request.clone()),
-        );
+        let mut kv = client.clients.kv.clone();
+        let request = with_token(&client.token, request.clone());
         in_flight.push(async move { kv.txn(request).await.unwrap().into_inner().succeeded });
     }
     while let Some(succeeded) = in_flight.next().await {
@@ -525,7 +521,8 @@ async fn previous_values(client: &mut LoadClient) {
             prev_kv: true,
             ..put(LARGE, "")
         };
-        let (mut kv, request) = (client.clients.kv.clone(), with_token(&client.token, again));
+        let mut kv = client.clients.kv.clone();
+        let request = with_token(&client.token, again);
         in_flight.push(async move {
             kv.put(request)
                 .await

@@ -84,10 +84,8 @@ async fn expensive_requests_do_not_block_other_clients() {
     let mut clients = cluster.clients().await;
     let permissions = ops / 60;
     give_permissions(&mut clients, permissions).await;
-    let (token, bob) = (
-        auth::log_in(&mut clients, "alice").await,
-        auth::log_in(&mut clients, "bob").await,
-    );
+    let token = auth::log_in(&mut clients, "alice").await;
+    let bob = auth::log_in(&mut clients, "bob").await;
     let other_client = OtherClient::start(cluster.clients().await, token.clone());
     let mut client = LoadClient {
         clients,

@@ -29,8 +29,8 @@ pub struct OtherClient {
 impl OtherClient {
     pub fn start(clients: Clients, token: String) -> Self {
         let (round, rounds) = watch::channel(0);
-        let (slowest_micros, must_stop) =
-            (Arc::<AtomicU64>::default(), Arc::<AtomicBool>::default());
+        let slowest_micros = Arc::<AtomicU64>::default();
+        let must_stop = Arc::<AtomicBool>::default();
         let mut other_client = OtherClientTask {
             clients,
             token,

@@ -127,7 +127,9 @@ impl MeasuredServer {
         } = self;
         for (what, times) in [("put", puts), ("leader", leaders)] {
             times.sort_unstable();
-            let (min, median, max) = (times[0], times[times.len() / 2], times[times.len() - 1]);
+            let min = times[0];
+            let median = times[times.len() / 2];
+            let max = times[times.len() - 1];
             let mean =
                 times.iter().sum::<Duration>() / u32::try_from(times.len()).expect("few kills");
             println!(
@@ -154,12 +156,10 @@ async fn first_put(survivors: &[Clients], killed_at: Instant) -> Option<(Duratio
         loop {
             ticks.tick().await;
             for clients in survivors {
-                let (mut kv, answered, done, errors) = (
-                    clients.kv.clone(),
-                    answered.clone(),
-                    done.clone(),
-                    errors.clone(),
-                );
+                let mut kv = clients.kv.clone();
+                let answered = answered.clone();
+                let done = done.clone();
+                let errors = errors.clone();
                 sends.spawn(async move {
                     let request = PutRequest {
                         key: "failover".into(),

@@ -113,7 +113,8 @@ async fn only_listed_origins_and_hosts_are_allowed() {
             .map(|origin| origin.to_str().unwrap().to_owned());
         (response.status().as_u16(), allowed)
     };
-    let (good, bad) = ("https://a.example", "https://b.example");
+    let good = "https://a.example";
+    let bad = "https://b.example";
     assert_eq!(
         ask("OPTIONS", "localhost", good, "").await,
         (200, Some(good.to_owned()))

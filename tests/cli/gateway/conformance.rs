@@ -46,7 +46,8 @@ async fn responses_match_the_recording() {
     };
     let decided = async || read(send(&endpoint, ask_version()).await).await.1["storage"] == "3.7.0";
     wait_until("the cluster has decided on a version", decided).await;
-    let (mut token, mut differences) = (String::new(), Vec::new());
+    let mut token = String::new();
+    let mut differences = Vec::new();
     for line in RECORDING.lines() {
         let case: Case = serde_json::from_str(line).expect("a recorded case is JSON");
         let response = ask(&endpoint, &case, &mut token).await;
@@ -68,7 +69,9 @@ async fn responses_match_the_recording() {
 
 async fn ask(endpoint: &str, case: &Case, token: &mut String) -> (u16, String, String) {
     let field = |at: usize| case.case.get(at).cloned().flatten().unwrap_or_default();
-    let (method, path, authorization) = (field(0), field(1), field(3).replace("TOKEN", token));
+    let method = field(0);
+    let path = field(1);
+    let authorization = field(3).replace("TOKEN", token);
     let mut request = Request::builder()
         .method(&*method)
         .uri(&path)
@@ -93,17 +96,16 @@ async fn ask(endpoint: &str, case: &Case, token: &mut String) -> (u16, String, S
         };
     }
     let response = sent.await;
-    let (status, content_type) = (
-        response.status().as_u16(),
-        response.headers().get(CONTENT_TYPE).cloned(),
-    );
+    let status = response.status().as_u16();
+    let content_type = response.headers().get(CONTENT_TYPE).cloned();
     let content_type = content_type.map_or(String::new(), |kind| {
         kind.to_str().expect("ASCII").to_owned()
     });
     // Streams stay open after the expected responses.
     let messages = serde_json::from_str::<Vec<Value>>(&case.body)
         .map_or(usize::MAX, |messages| messages.len());
-    let (mut text, mut body) = (String::new(), response.into_body());
+    let mut text = String::new();
+    let mut body = response.into_body();
     let is_stream = ["/v3/watch", "/v3/election/observe"].contains(&&*path);
     while !is_stream || text.lines().count() < messages {
         let Some(frame) = timeout(DEADLINE, body.frame())

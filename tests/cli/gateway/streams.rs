@@ -451,15 +451,14 @@ async fn large_and_small_events_keep_their_order() {
         next_line(&mut events).await.unwrap()["result"]["created"],
         true
     );
-    let (mut clients, values) = (
-        cluster.clients().await,
-        [vec![1; 100_000], vec![2], vec![3; 100_000]],
-    );
+    let mut clients = cluster.clients().await;
+    let values = [vec![1; 100_000], vec![2], vec![3; 100_000]];
     for value in &values {
         put(&mut clients, "a", value.clone()).await;
     }
     // The client returns a large chunk in pieces.
-    let (mut line, mut received) = (Vec::new(), Vec::new());
+    let mut line = Vec::new();
+    let mut received = Vec::new();
     while received.len() < values.len() {
         line.extend(
             timeout(DEADLINE, events.body_mut().frame())

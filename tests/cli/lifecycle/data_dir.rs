@@ -40,7 +40,8 @@ pub(super) fn on_etcds_files(flags: &[&str]) -> Cluster {
         (include_bytes!("../data/etcd/plain-killed-wal.gz"), WAL),
     ];
     for (packed, name) in files {
-        let (mut bytes, path) = (Vec::new(), cluster.members[0].data_dir.join(name));
+        let mut bytes = Vec::new();
+        let path = cluster.members[0].data_dir.join(name);
         GzDecoder::new(packed).read_to_end(&mut bytes).unwrap();
         fs::create_dir_all(path.parent().unwrap()).unwrap();
         fs::write(path, bytes).unwrap();
@@ -61,10 +62,8 @@ async fn run(cluster: &Cluster, args: &[&str]) -> String {
 #[tokio::test]
 async fn etcd_mode_refuses_what_etcd_lacks_until_it_is_finished() {
     let mut cluster = on_etcds_files(&[]);
-    let (data, endpoint) = (
-        cluster.members[0].data_dir.clone(),
-        cluster.members[0].endpoint(),
-    );
+    let data = cluster.members[0].data_dir.clone();
+    let endpoint = cluster.members[0].endpoint();
     fs::write(data.join("member/snap/backup.db"), "a file of the operator").unwrap();
     cluster.members[0].restart().await;
     let kept = data.join("member/etcd-backup");
@@ -180,10 +179,8 @@ async fn flat_index_of_an_earlier_build_is_converted() {
     let mut cluster = on_etcds_files(&[]);
     cluster.members[0].restart().await;
     let read = async |cluster: &Cluster| {
-        let (all, old) = (
-            ["get", "", "--prefix", "--hex"],
-            ["get", "", "--prefix", "--hex", "--rev", "97"],
-        );
+        let all = ["get", "", "--prefix", "--hex"];
+        let old = ["get", "", "--prefix", "--hex", "--rev", "97"];
         [
             run(cluster, &all).await,
             run(cluster, &old).await,
@@ -252,15 +249,13 @@ async fn export_leaves_no_entry_to_an_etcd_that_misreads_it() {
             .commit(&mut |batch| batch.put(Table::Meta, meta::CLUSTER_VERSION, version.as_bytes()))
             .unwrap();
         let log = EngineLog::open(dir.log()).unwrap();
-        let (last, data) = (
-            log.state().unwrap().last,
-            Proposal {
-                id: 1,
-                author: Default::default(),
-                command,
-            }
-            .encode(),
-        );
+        let last = log.state().unwrap().last;
+        let data = Proposal {
+            id: 1,
+            author: Default::default(),
+            command,
+        }
+        .encode();
         let entry = LogEntry {
             index: last.index + 1,
             term: last.term,
@@ -448,10 +443,8 @@ async fn interrupted_first_start_begins_anew_with_other_flags() {
 #[tokio::test]
 async fn emptied_first_member_does_not_begin_a_second_cluster() {
     let mut cluster = Cluster::single().await;
-    let (first, second) = (
-        cluster.members[0].peer_url(),
-        cluster.add_extra_member("m2").peer_url(),
-    );
+    let first = cluster.members[0].peer_url();
+    let second = cluster.add_extra_member("m2").peer_url();
     let add = MemberAddRequest {
         peer_ur_ls: vec![second.clone()],
         is_learner: true,

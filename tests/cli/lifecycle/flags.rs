@@ -47,7 +47,8 @@ async fn kubeadm_flags_start_a_member() {
         },
     );
     let mut cluster = Cluster::prepare(&ServerCommand::under_test(), 1, &[]);
-    let (client, peer) = (cluster.members[0].client_port, cluster.members[0].peer_port);
+    let client = cluster.members[0].client_port;
+    let peer = cluster.members[0].peer_port;
     let metrics = format!("127.0.0.1:{}", free_ports(1)[0]);
     let both = |port: u16| format!("https://127.0.0.1:{port},https://127.0.0.2:{port}");
     let file = |flag: &str, name: &str| format!("--{flag}={}", kit.text(name));
@@ -147,7 +148,8 @@ tls-max-version: 'TLS1.3'
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn etcd_sample_configuration_starts_a_member() {
     let mut cluster = Cluster::prepare(&ServerCommand::under_test(), 1, &[]);
-    let (client, peer) = (cluster.members[0].client_port, cluster.members[0].peer_port);
+    let client = cluster.members[0].client_port;
+    let peer = cluster.members[0].peer_port;
     let own = format!(
         "name: 'default'\ndata-dir: {}\nlisten-client-urls: http://localhost:{client}\nadvertise-client-urls: http://localhost:{client}\n\
          listen-peer-urls: http://localhost:{peer}\ninitial-advertise-peer-urls: http://localhost:{peer}\n",

@@ -46,11 +46,9 @@ impl Load {
         let stop = Arc::<AtomicBool>::default();
         let mut writers = JoinSet::new();
         for (number, endpoint) in endpoints.iter().enumerate() {
-            let (endpoint, stop, acknowledged) = (
-                endpoint.clone(),
-                Arc::clone(&stop),
-                Arc::clone(acknowledged),
-            );
+            let endpoint = endpoint.clone();
+            let stop = Arc::clone(&stop);
+            let acknowledged = Arc::clone(acknowledged);
             writers.spawn(async move {
                 let mut clients = Clients::try_to(&endpoint).await.expect("the member serves");
                 while !stop.load(Ordering::SeqCst) {

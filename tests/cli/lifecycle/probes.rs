@@ -157,10 +157,8 @@ async fn probe(shared: Arc<Shared>, kind: Kind, at: usize) {
         };
         while !shared.stop.load(Ordering::SeqCst) {
             // Read both before the request is sent: the response may lack later writes.
-            let (floor, acknowledged) = (
-                shared.floor.load(Ordering::SeqCst),
-                shared.acknowledged.load(Ordering::SeqCst),
-            );
+            let floor = shared.floor.load(Ordering::SeqCst);
+            let acknowledged = shared.acknowledged.load(Ordering::SeqCst);
             match timeout(limit, send_request(&mut clients, kind)).await {
                 Ok(Ok(revision)) => {
                     let least = if kind.is_linearizable() {
@@ -400,14 +398,13 @@ pub struct UnauthenticatedReader {
 
 impl UnauthenticatedReader {
     pub fn start_reading(key: &'static str, endpoint: &str) -> Self {
-        let (stop, refusals) = (Arc::<AtomicBool>::default(), Arc::<AtomicU64>::default());
+        let stop = Arc::<AtomicBool>::default();
+        let refusals = Arc::<AtomicU64>::default();
         let mut tasks = JoinSet::new();
         for _ in 0..4 {
-            let (endpoint, stop, refusals) = (
-                endpoint.to_owned(),
-                Arc::clone(&stop),
-                Arc::clone(&refusals),
-            );
+            let endpoint = endpoint.to_owned();
+            let stop = Arc::clone(&stop);
+            let refusals = Arc::clone(&refusals);
             tasks.spawn(async move {
                 while !stop.load(Ordering::SeqCst) {
                     let Some(mut clients) = Clients::try_to(&endpoint).await else {

@@ -64,10 +64,8 @@ impl Drop for Observer {
 impl RecordingClient {
     pub async fn new(endpoint: &str) -> Self {
         let channel = connect(endpoint).await;
-        let (lock, election) = (
-            LockClient::new(channel.clone()),
-            ElectionClient::new(channel.clone()),
-        );
+        let lock = LockClient::new(channel.clone());
+        let election = ElectionClient::new(channel.clone());
         Self {
             clients: Clients::over(channel),
             lock,
@@ -148,7 +146,8 @@ impl RecordingClient {
 
     /// Requests a lock that is held. Returns when the request is in the queue.
     pub async fn waiting_lock(&mut self, name: &str, lease: i64) -> PendingRequest {
-        let (mut lock, request) = (self.lock.clone(), lock_request(name, lease));
+        let mut lock = self.lock.clone();
+        let request = lock_request(name, lease);
         let task = tokio::spawn(async move {
             lock.lock(request)
                 .await
@@ -220,7 +219,8 @@ impl RecordingClient {
         lease: i64,
         value: &str,
     ) -> PendingRequest {
-        let (mut election, request) = (self.election.clone(), campaign_request(name, lease, value));
+        let mut election = self.election.clone();
+        let request = campaign_request(name, lease, value);
         let task = tokio::spawn(async move {
             election
                 .campaign(request)
@@ -264,7 +264,8 @@ impl RecordingClient {
     /// Observes the leaders of an election.
     pub fn observe(&mut self, name: &str) -> Observer {
         let (sender, receiver) = mpsc::channel(100);
-        let (mut election, request) = (self.election.clone(), leader_request(name));
+        let mut election = self.election.clone();
+        let request = leader_request(name);
         let task = tokio::spawn(async move {
             let mut leaders = match election.observe(request).await {
                 Ok(leaders) => leaders.into_inner(),
@@ -344,10 +345,8 @@ fn won(answer: &CampaignResponse) -> String {
         .leader
         .clone()
         .expect("an answer has the leader's key");
-    let (name, key) = (
-        String::from_utf8_lossy(&name),
-        String::from_utf8_lossy(&key),
-    );
+    let name = String::from_utf8_lossy(&name);
+    let key = String::from_utf8_lossy(&key);
     format!(
         "{name} {key} created at {rev}, lease {lease:x}, {}",
         at(&answer.header)

@@ -60,7 +60,8 @@ async fn slow_request_is_logged_with_its_stage_when_the_client_gives_up() {
 #[tokio::test]
 async fn root_can_change_the_log_level() {
     let cluster = Cluster::single().await;
-    let (member, endpoint) = (&cluster.members[0], cluster.members[0].endpoint());
+    let member = &cluster.members[0];
+    let endpoint = cluster.members[0].endpoint();
     let set = async |token: &str, body: &'static str| {
         let request = Request::put("/config/local/log")
             .header("host", "localhost")

@@ -28,7 +28,8 @@ async fn full_member_refuses_writes_but_accepts_commands_with_priority() {
     follower.pause();
     let mut writes = JoinSet::new();
     for number in 0..1000 {
-        let (mut kv, key) = (clients.kv.clone(), format!("k{number}").into());
+        let mut kv = clients.kv.clone();
+        let key = format!("k{number}").into();
         writes.spawn(async move {
             kv.put(PutRequest {
                 key,

@@ -23,7 +23,8 @@ async fn assert_memory_returns<T>(part: f64, burst: impl AsyncFnOnce(&Cluster) -
 #[tokio::test]
 async fn closed_watchers_free_their_memory() {
     assert_memory_returns(0.4, async |cluster| {
-        let (mut clients, mut streams) = (cluster.clients().await, Vec::new());
+        let mut clients = cluster.clients().await;
+        let mut streams = Vec::new();
         for folder in 0..100 {
             let creates = stream::iter(0..1000).map(move |n| {
                 let range_end = if n % 8 == 0 { "z" } else { "" }.into();

@@ -69,7 +69,8 @@ fn headers(stream: u32, authority: &str) -> Vec<u8> {
 
 /// Sends `before` and then a put on a new connection, in one write. Waits until the key exists.
 async fn put_after(endpoint: &str, before: &[u8], authority: &str) {
-    let (key, stream) = (Bytes::from(format!("{endpoint} {authority}")), 100_001);
+    let key = Bytes::from(format!("{endpoint} {authority}"));
+    let stream = 100_001;
     let message = PutRequest {
         key: key.clone(),
         ..PutRequest::default()
@@ -148,7 +149,8 @@ fn late_data(count: u32) -> Vec<u8> {
 
 #[tokio::test]
 async fn late_data_of_ended_calls_does_not_close_the_connection() {
-    let ((_cluster, _proxy, endpoints), late) = (member_and_proxy().await, late_data(3000));
+    let (_cluster, _proxy, endpoints) = member_and_proxy().await;
+    let late = late_data(3000);
     join_all(
         endpoints
             .iter()
@@ -160,7 +162,8 @@ async fn late_data_of_ended_calls_does_not_close_the_connection() {
 /// Sends bytes, closes the sending side if that is asked for, and returns all that the server
 /// sends.
 async fn exchange(endpoint: &str, bytes: &[u8], half_close: bool) -> String {
-    let (mut connection, mut received) = (TcpStream::connect(endpoint).await.unwrap(), Vec::new());
+    let mut connection = TcpStream::connect(endpoint).await.unwrap();
+    let mut received = Vec::new();
     let (mut reader, mut writer) = connection.split();
     // The server may reset the connection.
     let write = async {

@@ -84,7 +84,8 @@ async fn large_range_is_complete_although_its_keys_change_and_history_is_compact
         "a physical compaction waits for the sweep"
     );
 
-    let (mut answer, mut bytes) = (answer.into_body(), BytesMut::new());
+    let mut answer = answer.into_body();
+    let mut bytes = BytesMut::new();
     while let Some(data) = timeout(DEADLINE, answer.data())
         .await
         .expect("the response continues")

@@ -182,8 +182,11 @@ async fn unread_ranges_leave_memory_and_turns_for_others() {
         }
     }
 
-    let (mut unread, mut refused, mut peak) = (Vec::new(), 0, 0);
-    let (mut slowest, mut slowest_list) = (Duration::ZERO, Duration::ZERO);
+    let mut unread = Vec::new();
+    let mut refused = 0;
+    let mut peak = 0;
+    let mut slowest = Duration::ZERO;
+    let mut slowest_list = Duration::ZERO;
     let began = Instant::now();
     while !answers.is_empty() {
         assert!(
@@ -285,7 +288,8 @@ async fn unfinished_requests_use_bounded_memory() {
         ..Default::default()
     });
     let part = whole.slice(..whole.len() - 1);
-    let (mut answers, mut bodies) = (FuturesUnordered::new(), BTreeMap::new());
+    let mut answers = FuturesUnordered::new();
+    let mut bodies = BTreeMap::new();
     for at in 0..REQUESTS {
         let (response, mut body) = call(&connection, "Put").await;
         body.reserve_capacity(part.len());
@@ -349,7 +353,8 @@ async fn burst_of_lease_renewals_is_answered_completely() {
     requests.send_data(Bytes::new(), true).unwrap();
     let answered = async {
         let mut answers = response.await.unwrap().into_body();
-        let (mut bytes, mut one) = (0, 0);
+        let mut bytes = 0;
+        let mut one = 0;
         while let Some(data) = answers.data().await {
             let data =
                 data.unwrap_or_else(|error| panic!("after {bytes} bytes of answers: {error}"));

@@ -57,10 +57,8 @@ async fn compressed_member_answers_like_a_plain_one() {
         let size = clients.status().await.unwrap().db_size;
         assert!(size < before, "{before} bytes before, {size} after");
 
-        let (file, hash) = (
-            cluster.dir().join("backup.db"),
-            clients.hash_kv(0).await.unwrap().hash,
-        );
+        let file = cluster.dir().join("backup.db");
+        let hash = clients.hash_kv(0).await.unwrap().hash;
         run(&cluster, &format!("snapshot save {}", file.display()))
             .await
             .unwrap();

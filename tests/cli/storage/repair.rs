@@ -100,10 +100,8 @@ async fn repair_after_alarm(cluster: &Cluster, at: usize, id: u64) {
 async fn flipped_bit_in_the_leaders_state_is_found_without_a_read() {
     let cluster = Cluster::start(3, &[OFTEN]).await;
     let at = cluster.leader().await;
-    let (id, mut clients) = (
-        member_id(&cluster, at).await,
-        Clients::to(&cluster.members[at].endpoint()).await,
-    );
+    let id = member_id(&cluster, at).await;
+    let mut clients = Clients::to(&cluster.members[at].endpoint()).await;
     put(&mut clients, "key", VALUE).await;
     compact_all(&mut clients).await;
     assert!(flip_bit(
@@ -139,7 +137,8 @@ async fn flipped_bit_in_the_log_is_repaired_automatically() {
 #[tokio::test]
 async fn different_data_with_valid_checksums_is_found_after_a_compaction() {
     let mut cluster = Cluster::start(3, &[OFTEN]).await;
-    let (id, mut clients) = (member_id(&cluster, 0).await, cluster.clients().await);
+    let id = member_id(&cluster, 0).await;
+    let mut clients = cluster.clients().await;
     put(&mut clients, "key", VALUE).await;
     compact_all(&mut clients).await;
     cluster.members[0].terminate().await;

@@ -108,18 +108,19 @@ fn command(index: u64, revision: i64, random: &mut StdRng) -> Command {
 impl Written {
     /// Writes a state with compressed and large records, and with deleted rows in its free pages.
     fn new() -> Self {
-        let (root, mut random) = (tempfile::tempdir().unwrap(), StdRng::seed_from_u64(1));
+        let root = tempfile::tempdir().unwrap();
+        let mut random = StdRng::seed_from_u64(1);
         let data = root.path().join("data");
         let dir = DataDir::open(&data, None).unwrap();
-        let (lmdb, log) = (
-            dir.open_state().unwrap(),
-            EngineLog::open(dir.log()).unwrap(),
-        );
+        let lmdb = dir.open_state().unwrap();
+        let log = EngineLog::open(dir.log()).unwrap();
         let backend = Arc::new(Backend::open(lmdb.clone()).unwrap());
         let state = SharedState::load(backend.clone()).unwrap();
-        let (mut applier, mut compressor) =
-            (Applier::open(state.clone()).unwrap(), Compressor::default());
-        let (mut history, mut entries, mut readers) = (BTreeMap::new(), Vec::new(), Vec::new());
+        let mut applier = Applier::open(state.clone()).unwrap();
+        let mut compressor = Compressor::default();
+        let mut history = BTreeMap::new();
+        let mut entries = Vec::new();
+        let mut readers = Vec::new();
         for index in 1..=ENTRIES {
             let command = command(index, state.store.current_revision(), &mut random);
             let change = match &command {
@@ -159,10 +160,8 @@ impl Written {
             );
             applier.end_batch();
             if index.is_multiple_of(100) {
-                let (closed, compact) = (
-                    applier.close_generation().unwrap(),
-                    state.store.compact_revision(),
-                );
+                let closed = applier.close_generation().unwrap();
+                let compact = state.store.compact_revision();
                 let disk = lmdb.read().unwrap();
                 let sweep = || {
                     SweepPlan::new(&*disk, compact, usize::MAX)
@@ -238,7 +237,8 @@ impl Written {
     /// Salvages the directory with this state file. Checks that each difference is reported.
     fn salvage(&self, state: &[u8], case: &str) -> Vec<String> {
         fs::write(self.data.join("member/snap/db"), state).unwrap();
-        let (file, before) = (self.root.path().join("backup"), files(&self.data));
+        let file = self.root.path().join("backup");
+        let before = files(&self.data);
         let Salvaged { revision, losses } =
             backup::salvage(&DataPaths::of(&self.data), &file).expect(case);
         assert!(
@@ -252,10 +252,8 @@ impl Written {
             revision,
             "{case}"
         );
-        let (database, mut found) = (
-            Database::open(fs::File::open(&file).unwrap()).unwrap(),
-            BTreeMap::new(),
-        );
+        let database = Database::open(fs::File::open(&file).unwrap()).unwrap();
+        let mut found = BTreeMap::new();
         let rows = |bucket: &str| {
             let mut rows = database.bucket(bucket.as_bytes()).unwrap().unwrap();
             std::iter::from_fn(move || {
@@ -437,10 +435,8 @@ fn lost_value_is_named_and_the_log_is_applied() {
 #[test]
 fn changed_key_does_not_move_a_row_to_another_table() {
     let written = Written::new();
-    let (mut state, row) = (
-        written.state.clone(),
-        [LEASE.to_be_bytes(), 600_i64.to_le_bytes()].concat(),
-    );
+    let mut state = written.state.clone();
+    let row = [LEASE.to_be_bytes(), 600_i64.to_le_bytes()].concat();
     for (at, _) in written
         .state
         .windows(row.len())
@@ -460,10 +456,8 @@ fn changed_key_does_not_move_a_row_to_another_table() {
 #[test]
 fn table_whose_description_is_zeroed_is_not_taken_for_empty() {
     let written = Written::new();
-    let (mut state, start) = (
-        written.state.clone(),
-        written.roots()[1] * written.page_bytes,
-    );
+    let mut state = written.state.clone();
+    let start = written.roots()[1] * written.page_bytes;
     let name = state[start..]
         .windows(5)
         .position(|window| window == b"lease")
@@ -512,14 +506,13 @@ fn other_files_may_be_damaged() {
 /// `QUORATE_TEST_DAMAGES` sets the number of damaged files.
 #[test]
 fn random_damage_is_mended_or_reported() {
-    let (written, mut complete) = (Written::new(), 0);
+    let written = Written::new();
+    let mut complete = 0;
     let seeds = std::env::var("QUORATE_TEST_DAMAGES").map_or(60, |seeds| seeds.parse().unwrap());
     for seed in 0..seeds {
-        let (mut random, mut state, size) = (
-            StdRng::seed_from_u64(seed),
-            written.state.clone(),
-            written.page_bytes,
-        );
+        let mut random = StdRng::seed_from_u64(seed);
+        let mut state = written.state.clone();
+        let size = written.page_bytes;
         let pages = state.len() / size;
         let structure: Vec<_> = written
             .pages()
@@ -533,10 +526,8 @@ fn random_damage_is_mended_or_reported() {
                 3..6 => structure[random.random_range(0..structure.len())],
                 _ => random.random_range(0..pages),
             };
-            let (start, sector) = (
-                page * size,
-                page * size + 512 * random.random_range(0..size / 512),
-            );
+            let start = page * size;
+            let sector = page * size + 512 * random.random_range(0..size / 512);
             match random.random_range(0..7) {
                 0 => state[start + random.random_range(0..160)] ^= 1 << random.random_range(0..8),
                 1 => {

@@ -98,7 +98,8 @@ async fn gaps_of_compacted_records_are_reused() {
 #[tokio::test]
 async fn quota_holds_as_many_small_keys_as_in_etcd() {
     // etcd 3.7.5 needs 188 bytes for each of these keys.
-    let (quota, in_etcd) = (2_000_000, 2_000_000 / 188);
+    let quota = 2_000_000;
+    let in_etcd = 2_000_000 / 188;
     let cluster = Cluster::start(
         1,
         &[
@@ -107,7 +108,8 @@ async fn quota_holds_as_many_small_keys_as_in_etcd() {
         ],
     )
     .await;
-    let (mut clients, mut keys) = (cluster.clients().await, 0);
+    let mut clients = cluster.clients().await;
+    let mut keys = 0;
     let pair = |number: u32| put_op(format!("/{:08x}{:062}", number.reverse_bits(), 0), [1; 50]);
     while keys < 2 * in_etcd && txn(&mut clients, (keys..keys + 50).map(pair)).await.is_ok() {
         keys += 50;

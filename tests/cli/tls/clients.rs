@@ -72,10 +72,8 @@ async fn rejected_certificates_are_reported_to_client_and_log() {
     let stranger = Authority::new("stranger");
     kit.files()
         .put("stranger", &stranger.issue(&Leaf::default()));
-    let (cert, key) = (
-        format!("--cert={}", kit.text("stranger.pem")),
-        format!("--key={}", kit.text("stranger.key")),
-    );
+    let cert = format!("--cert={}", kit.text("stranger.pem"));
+    let key = format!("--key={}", kit.text("stranger.key"));
     kit.files().write("other.pem", &stranger.pem);
     let other = format!("--cacert={}", kit.text("other.pem"));
     // Each command retries until its timeout, so they run at the same time.
@@ -213,19 +211,15 @@ async fn http_and_https_share_one_address() {
     let kit = Kit::new();
     let mut cluster = Cluster::prepare(&ServerCommand::under_test(), 1, &[]);
     let endpoint = cluster.members[0].endpoint();
-    let (plain, secure) = (
-        cluster.dir().join("plain.sock"),
-        cluster.dir().join("secure.sock"),
-    );
+    let plain = cluster.dir().join("plain.sock");
+    let secure = cluster.dir().join("secure.sock");
     let urls = format!(
         "http://{endpoint},https://{endpoint},unix://{},unixs://{}",
         plain.display(),
         secure.display()
     );
-    let (cert, key) = (
-        format!("--cert-file={}", kit.text("server.pem")),
-        format!("--key-file={}", kit.text("server.key")),
-    );
+    let cert = format!("--cert-file={}", kit.text("server.pem"));
+    let key = format!("--key-file={}", kit.text("server.key"));
     cluster.members[0].add_flags(&[&format!("--listen-client-urls={urls}"), &cert, &key]);
     cluster.members[0].start();
     cluster

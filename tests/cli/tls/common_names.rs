@@ -194,10 +194,8 @@ async fn certificate_common_name_is_the_user() {
             DENIED
         );
 
-        let (mut lock, mut election) = (
-            LockClient::new(world.channel(name).await),
-            ElectionClient::new(world.channel(name).await),
-        );
+        let mut lock = LockClient::new(world.channel(name).await);
+        let mut election = ElectionClient::new(world.channel(name).await);
         lock.lock(LockRequest {
             name: format!("app/lock/{name}").into(),
             lease: 0,

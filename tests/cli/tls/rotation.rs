@@ -188,10 +188,8 @@ async fn tls_files_are_replaced_without_failed_requests() {
             .log_text()
             .contains("certificate serial 16 revoked")
     );
-    let (requests, connections) = (
-        progress.requests.load(Ordering::SeqCst),
-        progress.connections.load(Ordering::SeqCst),
-    );
+    let requests = progress.requests.load(Ordering::SeqCst);
+    let connections = progress.connections.load(Ordering::SeqCst);
     println!("{requests} requests, {connections} of them over new connections, none failed");
 }
 

@@ -328,7 +328,8 @@ impl World {
             }));
             mount
         };
-        let (clients, probe) = (caller("clients"), caller("probe"));
+        let clients = caller("clients");
+        let probe = caller("probe");
         let progress = Arc::new(Progress {
             connections: ports.iter().map(|_| AtomicU64::new(0)).collect(),
             ..Default::default()
@@ -558,10 +559,8 @@ impl World {
 
 /// Returns the flags for mutual TLS on both ports, with all files from one mount.
 fn flags(member: &Member, mount: &Mount) -> Vec<String> {
-    let (client, peer) = (
-        format!("https://{}", member.endpoint()),
-        member.peer_url().replace("http://", "https://"),
-    );
+    let client = format!("https://{}", member.endpoint());
+    let peer = member.peer_url().replace("http://", "https://");
     let mut flags = vec![
         format!("--listen-client-urls={client}"),
         format!("--advertise-client-urls={client}"),

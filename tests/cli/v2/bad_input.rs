@@ -58,7 +58,8 @@ async fn errors_say_what_is_wrong() {
 #[tokio::test]
 async fn huge_listing_is_refused() {
     let cluster = Cluster::single().await;
-    let (client, mut v3) = (Client::of(&cluster.members[0]), cluster.clients().await);
+    let client = Client::of(&cluster.members[0]);
+    let mut v3 = cluster.clients().await;
     for at in 0..12 {
         // Each zero takes 6 bytes of JSON.
         put(&mut v3, format!("/big/{}/{at}", at / 3), vec![0; 1_000_000]).await;

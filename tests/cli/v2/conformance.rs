@@ -29,7 +29,8 @@ async fn responses_match_the_recording() {
         client: Client::of(&cluster.members[0]),
         base: 0,
     };
-    let (mut section, mut differences) = (Value::Null, Vec::new());
+    let mut section = Value::Null;
+    let mut differences = Vec::new();
     for line in RECORDING.lines() {
         let mut expected: Value = serde_json::from_str(line).unwrap();
         if section != expected["section"] {
@@ -65,7 +66,8 @@ struct Replay {
 impl Replay {
     /// Runs a recorded case. Returns it with the response of this server.
     async fn run(&self, recorded: &Value) -> Value {
-        let (case, mut actual) = (&recorded["case"], recorded.clone());
+        let case = &recorded["case"];
+        let mut actual = recorded.clone();
         let repeats = stream::iter(1..case[3]["times"].as_u64().unwrap_or(1));
         repeats
             .for_each_concurrent(32, async |_| drop(self.send(case).await))

@@ -16,7 +16,8 @@ use crate::common::{
 #[tokio::test]
 async fn v3_keys_form_a_tree() {
     let cluster = Cluster::single().await;
-    let (client, mut v3) = (Client::of(&cluster.members[0]), cluster.clients().await);
+    let client = Client::of(&cluster.members[0]);
+    let mut v3 = cluster.clients().await;
     let keys = [
         "/a/b", "/a/b.c", "/a/b/c", "/a/d/e", "/a//x", "/a/", "/a/..", "plain",
     ];
@@ -61,16 +62,15 @@ async fn v3_keys_form_a_tree() {
 #[tokio::test]
 async fn waits_report_all_v3_changes_or_an_error() {
     let cluster = Cluster::single().await;
-    let (client, mut v3) = (Client::of(&cluster.members[0]), cluster.clients().await);
+    let client = Client::of(&cluster.members[0]);
+    let mut v3 = cluster.clients().await;
     let wait = client.wait("/a/1", "").await;
     let first = put(&mut v3, "/a/1", "x").await;
     assert_eq!(summary(&event(wait).await), "set /a/1");
 
     let second = put(&mut v3, "/a/2", "x").await;
-    let (all, one) = (
-        client.wait("/a", "recursive=true").await,
-        client.wait("/a/2", "").await,
-    );
+    let all = client.wait("/a", "recursive=true").await;
+    let one = client.wait("/a/2", "").await;
     v3.kv
         .delete_range(DeleteRangeRequest {
             key: "/a/".into(),
@@ -110,7 +110,8 @@ async fn waits_report_all_v3_changes_or_an_error() {
 #[tokio::test]
 async fn later_write_replaces_the_ttl() {
     let cluster = Cluster::single().await;
-    let (client, mut v3) = (Client::of(&cluster.members[0]), cluster.clients().await);
+    let client = Client::of(&cluster.members[0]);
+    let mut v3 = cluster.clients().await;
     for key in ["/longer", "/permanent", "/v3"] {
         client.put(key, "ttl=1").await;
     }

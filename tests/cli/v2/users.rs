@@ -70,7 +70,8 @@ async fn user_works_in_a_prefix_and_learns_nothing_else() {
 #[tokio::test]
 async fn enabling_users_in_v3_admits_no_guests() {
     let cluster = Cluster::start(1, &["--bcrypt-cost=4"]).await;
-    let (guest, mut v3) = (Client::of(&cluster.members[0]), cluster.clients().await);
+    let guest = Client::of(&cluster.members[0]);
+    let mut v3 = cluster.clients().await;
     let wait = guest.wait("/a", "").await;
     v3.auth
         .role_add(AuthRoleAddRequest {

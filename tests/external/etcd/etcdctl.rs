@@ -44,10 +44,8 @@ fn outcome(output: Output) -> (Option<i32>, String, Option<String>) {
 #[tokio::test]
 async fn every_command_and_flag_in_the_real_help_is_accepted() {
     let real = real_programs().await;
-    let (listed, flag) = (
-        Regex::new(r"(?m)^\t([a-z][a-z -]*)\t").unwrap(),
-        Regex::new(r"(?m)^ +(?:-\w, )?(--[a-z-]+)").unwrap(),
-    );
+    let listed = Regex::new(r"(?m)^\t([a-z][a-z -]*)\t").unwrap();
+    let flag = Regex::new(r"(?m)^ +(?:-\w, )?(--[a-z-]+)").unwrap();
     let help = stdout(&mut real(&["etcdctl", "--help"])).await;
     let mut commands: Vec<_> = listed
         .captures_iter(&help)
@@ -133,11 +131,9 @@ async fn real_client_gets_the_same_answers_from_both_proxies() {
 async fn mirrors_write_the_same_keys_and_refuse_the_same_arguments() {
     let real = real_programs().await;
     let (source, destination) = tokio::join!(real_etcd(), Cluster::single());
-    let (from, to, mut clients) = (
-        source.endpoints(),
-        destination.members[0].endpoint(),
-        destination.clients().await,
-    );
+    let from = source.endpoints();
+    let to = destination.members[0].endpoint();
+    let mut clients = destination.clients().await;
     put(&mut source.clients().await, "a/a/k", "v").await;
     let both = |args: &[&str]| {
         [

@@ -25,7 +25,8 @@ async fn objects_and_watches_of_an_apiserver_continue() {
     let program = programs::kube_apiserver().await;
     let etcd = mixed::etcd(ETCD_RELEASES[1]).await;
     let mut cluster = Cluster::start_with(&etcd, 3, &[]).await;
-    let (dir, port) = (cluster.dir().to_owned(), free_ports(1)[0]);
+    let dir = cluster.dir().to_owned();
+    let port = free_ports(1)[0];
     run(
         Path::new("openssl"),
         &["genrsa", "-out", text(&dir.join("key")), "2048"],

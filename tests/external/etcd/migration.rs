@@ -62,10 +62,8 @@ async fn check(
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn real_etcd_gets_back_the_data_that_it_gave() {
     let programs: PathBuf = programs::etcd().await;
-    let (etcd, etcdutl) = (
-        ServerCommand::from_line(text(&programs.join("etcd"))),
-        programs.join("etcdutl"),
-    );
+    let etcd = ServerCommand::from_line(text(&programs.join("etcd")));
+    let etcdutl = programs.join("etcdutl");
     let mut source = Cluster::start_with(&etcd, 1, &["--bcrypt-cost=4"]).await;
     fill(&mut source.clients().await, 1).await;
     let mut expected = facts(&source.members[0].endpoint()).await;
@@ -90,7 +88,8 @@ async fn real_etcd_gets_back_the_data_that_it_gave() {
     .await;
 
     // A snapshot, restored by etcd's own tool.
-    let (snapshot, endpoint) = (ours.dir().join("snapshot.db"), ours.members[0].endpoint());
+    let snapshot = ours.dir().join("snapshot.db");
+    let endpoint = ours.members[0].endpoint();
     let log_in = format!("--user=root:{}", auth::PASSWORD);
     quorate(&[
         "snapshot",

@@ -132,10 +132,8 @@ async fn id_of(member: &Member) -> u64 {
 }
 
 async fn lead(cluster: &Cluster, target: usize) {
-    let (target_id, token) = (
-        id_of(&cluster.members[target]).await,
-        as_root(&cluster.members[target]).await.1,
-    );
+    let target_id = id_of(&cluster.members[target]).await;
+    let token = as_root(&cluster.members[target]).await.1;
     retry("the leadership moves", async || {
         let mut leader =
             Clients::to(&cluster.members[auth::leader(cluster, &token).await].endpoint()).await;
@@ -216,7 +214,8 @@ async fn migrate(member: &Member, args: &[&str]) -> (i32, String) {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn operator_is_guided_through_a_cluster_with_tls_and_users() {
     for release in ETCD_RELEASES {
-        let (etcd, kit) = (etcd(release).await, Kit::new());
+        let etcd = etcd(release).await;
+        let kit = Kit::new();
         let mut cluster = Cluster::prepare(&etcd, 3, &FLAGS);
         let url = |member: &Member| member.peer_url().replace("http", "https");
         let all: Vec<_> = cluster
@@ -382,10 +381,8 @@ async fn each_kind_joins_by_a_snapshot_of_the_other_and_is_removed() {
 
         for (leader, removed) in [(1, 3), (0, 2)] {
             lead(&cluster, leader).await;
-            let (id, (mut clients, token)) = (
-                id_of(&cluster.members[removed]).await,
-                as_root(&cluster.members[leader]).await,
-            );
+            let id = id_of(&cluster.members[removed]).await;
+            let (mut clients, token) = as_root(&cluster.members[leader]).await;
             clients
                 .cluster
                 .member_remove(with_token(&token, MemberRemoveRequest { id }))
@@ -443,7 +440,8 @@ async fn converted_member_knows_the_name_of_a_member_that_joined_as_quorate() {
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn converted_member_keeps_learners_that_a_newer_etcd_has_allowed() {
     let mut cluster = one_beside_two(ETCD_RELEASES[0]).await;
-    let (newer, flag) = (etcd(ETCD_RELEASES[1]).await, ["--max-learners=2"]);
+    let newer = etcd(ETCD_RELEASES[1]).await;
+    let flag = ["--max-learners=2"];
     for (member, program) in cluster
         .members
         .iter_mut()
@@ -718,10 +716,8 @@ async fn unusual_requests_have_the_same_effect_on_both_kinds() {
         .await;
 
         // Reversed ranges, with grants that give etcd's tree many shapes.
-        let (mut random, letters) = (
-            StdRng::seed_from_u64(seed),
-            ('b'..='z').map(String::from).collect::<Vec<_>>(),
-        );
+        let mut random = StdRng::seed_from_u64(seed);
+        let letters = ('b'..='z').map(String::from).collect::<Vec<_>>();
         auth::enable(&mut clients, &[(Type::Write, "a", "")]).await;
         let root = auth::log_in(&mut clients, "root").await;
         let mut outcomes = std::collections::BTreeSet::new();
@@ -815,10 +811,8 @@ async fn member_that_is_ahead_stops_itself_without_an_alarm() {
     let member = &mut cluster.members[0];
     as_root(member).await;
     member.terminate().await;
-    let (etcd, path) = (
-        etcd(ETCD_RELEASES[2]).await,
-        member.data_dir.join("member/snap/db"),
-    );
+    let etcd = etcd(ETCD_RELEASES[2]).await;
+    let path = member.data_dir.join("member/snap/db");
     member.swap(&etcd, &quorate());
     let database = std::fs::read(&path).unwrap();
     std::fs::write(
@@ -830,10 +824,8 @@ async fn member_that_is_ahead_stops_itself_without_an_alarm() {
     .unwrap();
     member.set_command(quorate().and(&["--compact-hash-check-time=1s"]));
     member.restart().await;
-    let (alice, root) = (
-        auth::log_in(&mut clients, "alice").await,
-        auth::log_in(&mut clients, "root").await,
-    );
+    let alice = auth::log_in(&mut clients, "alice").await;
+    let root = auth::log_in(&mut clients, "root").await;
     assert_eq!(
         auth::refused(
             clients

@@ -16,7 +16,8 @@ async fn patroni_does_not_fail_over() {
     programs::require("unshare");
     let (patroni, programs) = programs::patroni().await;
     let mut cluster = Cluster::start_with(&mixed::etcd(ETCD_RELEASES[0]).await, 3, &[]).await;
-    let (dir, endpoints) = (cluster.dir().to_owned(), cluster.endpoints());
+    let dir = cluster.dir().to_owned();
+    let endpoints = cluster.endpoints();
     let value_of = async |key: &str| {
         let found = Clients::to(&endpoints[0])
             .await
@@ -41,10 +42,8 @@ async fn patroni_does_not_fail_over() {
                 "authentication": {"superuser": {"username": "admin"}, "replication": {"username": "copy"}},
             },
         });
-        let (file, log) = (
-            dir.join(format!("{name}.yml")),
-            dir.join(format!("{name}.log")),
-        );
+        let file = dir.join(format!("{name}.yml"));
+        let log = dir.join(format!("{name}.log"));
         fs::write(&file, settings.to_string()).unwrap();
         // PostgreSQL does not run as root. Its processes end with the namespace.
         let mut node = Command::new("unshare");

@@ -15,7 +15,8 @@ const REQUESTS: &str = "1000";
 async fn generated_requests_are_served_as_by_etcd() {
     programs::require("python3");
     let etcd = programs::etcd_release(ETCD_RELEASES[2]).await.join("etcd");
-    let (kit, mut servers) = (Kit::new(), Vec::new());
+    let kit = Kit::new();
+    let mut servers = Vec::new();
     for command in [
         ServerCommand::from_line(etcd.to_str().unwrap()),
         ServerCommand::under_test(),

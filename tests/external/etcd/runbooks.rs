@@ -155,10 +155,8 @@ pub(super) async fn state(members: &[Member]) -> State {
             .await
             .unwrap()
             .into_inner();
-        let (data, cluster_id) = (
-            facts(&member.endpoint()).await,
-            list.header.unwrap().cluster_id,
-        );
+        let data = facts(&member.endpoint()).await;
+        let cluster_id = list.header.unwrap().cluster_id;
         found.push(State {
             data,
             cluster_id,
@@ -426,16 +424,12 @@ fn restore(program: &Path, file: &Path, member: &Member, to: &Path, flags: &[&st
 async fn restore_in_place_and_by_copying() {
     each_run(async |programs| {
         let mut cluster = programs.filled_etcd(1).await;
-        let (snapshot, copy, other) = (
-            cluster.dir().join("snapshot"),
-            cluster.dir().join("copy"),
-            cluster.dir().join("other"),
-        );
+        let snapshot = cluster.dir().join("snapshot");
+        let copy = cluster.dir().join("copy");
+        let other = cluster.dir().join("other");
         let members = &mut cluster.members;
-        let (data, folder) = (
-            members[0].data_dir.clone(),
-            members[0].data_dir.join("member"),
-        );
+        let data = members[0].data_dir.clone();
+        let folder = members[0].data_dir.join("member");
         members[0].kill();
         start(members, &programs.server).await;
         let saved = state(members).await.data;

@@ -132,7 +132,8 @@ async fn generated_files_mean_the_same_as_in_etcd() {
             lines += &format!("{key}: {}\n", values[number % values.len()]);
         }
         let mut cluster = Cluster::prepare(&release(version).await, 1, &[]);
-        let (file, member) = (cluster.dir().join("etcd.yaml"), &cluster.members[0]);
+        let file = cluster.dir().join("etcd.yaml");
+        let member = &cluster.members[0];
         for flag in member
             .flags()
             .iter()

@@ -138,7 +138,8 @@ fn members_follow_changed_dns_answers() {
 
 pub fn changed_dns_answers(network: &TestNetwork) {
     network.run(async || {
-        let (names, hosts) = (names(), hosts());
+        let names = names();
+        let hosts = hosts();
         let server = serve_names(hosts.clone()).await;
         let mut scenario = Scenario::start(network, &[], &names).await;
         for i in 0..3 {

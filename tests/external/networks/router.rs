@@ -174,7 +174,9 @@ pub fn start(
     let (delayed, receiver) = channel();
     let mut threads: Vec<_> = (0..devices.len())
         .map(|from| {
-            let (devices, links, delayed) = (devices.clone(), links.clone(), delayed.clone());
+            let devices = devices.clone();
+            let links = links.clone();
+            let delayed = delayed.clone();
             thread::spawn(move || forward(from, &devices, &links, receiver_of, &delayed))
         })
         .collect();

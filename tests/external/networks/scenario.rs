@@ -160,7 +160,8 @@ impl<'a> Scenario<'a> {
         let end = begun + DEADLINE;
         let (served, mut serving) = mpsc::unbounded_channel();
         for &i in members {
-            let (context, served) = (self.context.clone(), served.clone());
+            let context = self.context.clone();
+            let served = served.clone();
             self.attempts.spawn(async move {
                 while Instant::now() < end {
                     if write(&context, i, WRITE_TIMEOUT + begun.elapsed() / 4)

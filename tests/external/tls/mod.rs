@@ -16,11 +16,9 @@ async fn curl_connects_with_tls() {
     let kit = Kit::new();
     let cluster = kit.serve(&[]).await;
     let endpoint = cluster.members[0].endpoint();
-    let (ca, cert, key) = (
-        kit.text("ca.pem"),
-        kit.text("client.pem"),
-        kit.text("client.key"),
-    );
+    let ca = kit.text("ca.pem");
+    let cert = kit.text("client.pem");
+    let key = kit.text("client.key");
     for version in ["--http1.1", "--http2"] {
         let mut curl = tokio::process::Command::new("curl");
         curl.args([
@@ -81,11 +79,9 @@ async fn s_client(endpoint: &str, ca: &str, more: &[&str]) -> Result<String, Str
 async fn only_configured_tls_versions_and_suites_are_accepted() {
     require("openssl");
     let kit = Kit::new();
-    let (ca, cert, key) = (
-        kit.text("ca.pem"),
-        kit.text("client.pem"),
-        kit.text("client.key"),
-    );
+    let ca = kit.text("ca.pem");
+    let cert = kit.text("client.pem");
+    let key = kit.text("client.key");
     let identity = ["-cert", &cert, "-key", &key];
     let cluster = kit.serve(&[]).await;
     let endpoint = cluster.members[0].endpoint();
@@ -123,7 +119,8 @@ async fn only_configured_tls_versions_and_suites_are_accepted() {
     let stranger = Authority::new("stranger");
     kit.files()
         .put("stranger", &stranger.issue(&Leaf::default()));
-    let (cert, key) = (kit.text("stranger.pem"), kit.text("stranger.key"));
+    let cert = kit.text("stranger.pem");
+    let key = kit.text("stranger.key");
     let foreign = s_client(&endpoint, &ca, &["-cert", &cert, "-key", &key, "-tls1_2"])
         .await
         .unwrap_err();

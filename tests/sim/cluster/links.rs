@@ -176,7 +176,8 @@ impl Cluster {
                     .as_ref()
                     .filter(|_| receiver.id == message.to)
                 {
-                    let (id, sender) = (receiver.id, message.from);
+                    let id = receiver.id;
+                    let sender = message.from;
                     let is_removed = process.assembly.inbound.is_removed(sender);
                     process.transport.add_caller(sender);
                     process.assembly.inbound.deliver(vec![*message]);
@@ -264,7 +265,8 @@ impl Cluster {
     }
 
     fn schedule_part(&mut self, number: u64) {
-        let (from, to) = (self.transfers[&number].from, self.transfers[&number].to);
+        let from = self.transfers[&number].from;
+        let to = self.transfers[&number].to;
         match self.network.passage(from, to, &mut self.random) {
             Some(delay) => self.schedule_after(delay, Event::Link(LinkEvent::SnapshotPart(number))),
             None => self.transfer_interrupted(number),
@@ -318,7 +320,8 @@ impl Cluster {
             .is_some_and(|(incarnation, _)| *incarnation != receiver.incarnation)
         {
             // The receiver has restarted and lost what it had stored.
-            (transfer.receiving, transfer.part) = (None, None);
+            transfer.receiving = None;
+            transfer.part = None;
         }
         if receiver.process.is_none() || self.network.is_cut(from, to) {
             return self.transfer_interrupted(number);
@@ -353,7 +356,8 @@ impl Cluster {
 
     /// Begins an attempt: the receiver reports how much it has stored.
     fn begin_attempt(&mut self, number: u64) {
-        let (from, to) = (self.transfers[&number].from, self.transfers[&number].to);
+        let from = self.transfers[&number].from;
+        let to = self.transfers[&number].to;
         // A receiver takes one snapshot at a time. This one replaces an interrupted one, and one of
         // the same sender.
         for other in self

@@ -108,10 +108,8 @@ impl Cluster {
             .and_then(|member| member.process.as_ref());
         let by_voter = notifier.is_some_and(|notifier| notifier.assembly.inbound.votes());
         let inbound = Arc::clone(&process.assembly.inbound);
-        let (incarnation, reply) = (
-            self.members[at].incarnation,
-            Box::new(move || inbound.removal_reported(by, by_voter)),
-        );
+        let incarnation = self.members[at].incarnation;
+        let reply = Box::new(move || inbound.removal_reported(by, by_voter));
         self.schedule_after(
             MILLIS,
             Event::Link(LinkEvent::Reply {

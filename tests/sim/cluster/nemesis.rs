@@ -268,7 +268,8 @@ impl Cluster {
     fn partition(&mut self, at: usize) -> String {
         let all = self.in_use();
         let others: Vec<usize> = all.iter().copied().filter(|&other| other != at).collect();
-        let (member, lasts) = (at + 1, self.network_lasts());
+        let member = at + 1;
+        let lasts = self.network_lasts();
         let text = match self.fault_random.below(6) {
             0 | 1 => {
                 self.network.separate(&[at], &others);

@@ -330,10 +330,8 @@ impl Cluster {
         if asks.random.percent(30) || !in_use.contains(&asks.member) {
             asks.member = asks.random.pick(&in_use);
         }
-        let (member, timeout) = (
-            asks.member,
-            asks.random.pick(&[SECONDS, 3 * SECONDS, 9 * SECONDS]),
-        );
+        let member = asks.member;
+        let timeout = asks.random.pick(&[SECONDS, 3 * SECONDS, 9 * SECONDS]);
         let number = self.next_change;
         self.next_change += 1;
         asks.waits_for = Some(number);

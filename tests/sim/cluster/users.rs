@@ -76,10 +76,8 @@ impl Cluster {
             .as_deref()
             .and_then(|token| self.token_issuers.get(token))
             .is_some_and(|issuer| *issuer != member);
-        let (local, life) = (
-            self.members[member].local(self.now),
-            self.token_tracking[member].place,
-        );
+        let local = self.members[member].local(self.now);
+        let life = self.token_tracking[member].place;
         users.contexts.insert(
             number,
             RequestContext {
@@ -112,10 +110,8 @@ impl Cluster {
             };
             users.token_clocks.push(TokenClock::default());
         }
-        let (local, applied) = (
-            member.local(self.now),
-            process.assembly.server.progress.index(),
-        );
+        let local = member.local(self.now);
+        let applied = process.assembly.server.progress.index();
         if applied > tracking.applied {
             tracking.applied = applied;
             tracking.unseen.push_back((applied, local));
@@ -157,7 +153,8 @@ impl Cluster {
 
     /// Copies the recorded data about users into the history.
     pub(super) fn export_user_history(&mut self) {
-        let (fault_free_since, token_ttl) = (self.healed_since(), self.token_ttl());
+        let fault_free_since = self.healed_since();
+        let token_ttl = self.token_ttl();
         let (Some(users), Some(applied_log)) =
             (&mut self.history.users, self.recorder.applied_log.take())
         else {

@@ -135,10 +135,8 @@ impl Cluster {
     fn connect(&mut self, at: usize) {
         let member = self.random.pick(&self.in_use());
         let incarnation = self.members[member].incarnation;
-        let (id, paused) = (
-            self.members[member].id,
-            self.members[member].paused_until > self.now,
-        );
+        let id = self.members[member].id;
+        let paused = self.members[member].paused_until > self.now;
         // Learners serve no watches.
         let serves = |process: &&mut Process| {
             !paused && process.serves_clients() && !process.assembly.server.is_learner()
@@ -283,7 +281,8 @@ impl Cluster {
         self.history.streams[open.at].ended = Some(self.now);
         self.watchers[at].streams += 1;
         drop(open.responses);
-        let (member, incarnation) = (open.member, open.incarnation);
+        let member = open.member;
+        let incarnation = open.incarnation;
         if self.members[member].incarnation == incarnation {
             self.settle(member);
         }

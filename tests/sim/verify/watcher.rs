@@ -124,7 +124,8 @@ mod tests {
     }
 
     fn received(request: &WatchCreateRequest, current: i64) -> Vec<(i64, Bytes)> {
-        let (model, watcher) = (store(), Watcher::new(request, current));
+        let model = store();
+        let watcher = Watcher::new(request, current);
         let events =
             (watcher.from()..=5).flat_map(|revision| watcher.events(model.past(), revision));
         events

@@ -88,7 +88,8 @@ impl Follower<'_> {
     /// # Errors
     /// If the first connection fails, or a temporary file does.
     pub(super) async fn run(&mut self) -> Result<bool, CliError> {
-        let (mut has_followed, mut pause) = (false, RECONNECT_PAUSE);
+        let mut has_followed = false;
+        let mut pause = RECONNECT_PAUSE;
         loop {
             let began = Instant::now();
             let Err(end) = self.follow(&mut has_followed).await else {
@@ -161,17 +162,21 @@ impl Follower<'_> {
         } = Box::pin(self.connect(&first)).await?;
         changes.tree = Some(TreeFeed::new(self.client, recorded, is_quorate));
         *has_followed = true;
-        let (mut hashes, mut downloading) =
-            (pin!(hashes(&connection).fuse()), pin!(Fuse::terminated()));
-        let (mut ticks, mut pace) = (interval(TICK), Pace::new());
+        let mut hashes = pin!(hashes(&connection).fuse());
+        let mut downloading = pin!(Fuse::terminated());
+        let mut ticks = interval(TICK);
+        let mut pace = Pace::new();
         // The revision that was complete when the next poll began, and the time at which the last
         // poll began.
-        let (mut known, mut polled_at, mut downloaded_at) = (first.poll.revision, first.began, 0);
+        let mut known = first.poll.revision;
+        let mut polled_at = first.began;
+        let mut downloaded_at = 0;
         let mut silence_max = SILENCE_MAX;
         self.record_poll(first, &mut pace)?;
         loop {
             let recorder = self.recorder.as_mut().expect("a connection has a history");
-            let (last, is_behind) = (recorder.place().last, recorder.waiting_polls() > 0);
+            let last = recorder.place().last;
+            let is_behind = recorder.waiting_polls() > 0;
             // The watch comes first. So a snapshot or a hash counts only while the watch has not
             // ended.
             tokio::select! {
@@ -195,7 +200,8 @@ impl Follower<'_> {
                     if polled.cluster != recorder.cluster() || polled.poll.revision < known {
                         return Err(End::History("another cluster has answered".into()));
                     }
-                    (known, polled_at) = (last.max(polled.poll.revision), if polled.has_listed_leases { polled.began } else { polled_at });
+                    known = last.max(polled.poll.revision);
+                    polled_at = if polled.has_listed_leases { polled.began } else { polled_at };
                     self.record_poll(polled, &mut pace)?;
                 }
                 hash = hashes.select_next_some(), if is_quorate => recorder.hash(hash)?,
@@ -204,7 +210,8 @@ impl Follower<'_> {
                         self.schedule.succeeded(&downloaded);
                         downloaded.upload.into_iter().for_each(|upload| self.uploads.add_snapshot(upload));
                         recorder.passwords(downloaded.users)?;
-                        (pace.has_news, downloaded_at) = (true, now());
+                        pace.has_news = true;
+                        downloaded_at = now();
                     }
                     Err(error) => {
                         self.uploads.metrics.failed(format_args!("cannot download a snapshot: {error}"));
@@ -217,7 +224,8 @@ impl Follower<'_> {
                         changes.ask_progress();
                     }
                     if !is_behind {
-                        (pace.caught_up, silence_max) = (Instant::now(), STALL_MAX);
+                        pace.caught_up = Instant::now();
+                        silence_max = STALL_MAX;
                     } else if changes.last_reply.max(pace.caught_up).elapsed() > silence_max {
                         return Err(Status::unavailable("the watch has stalled").into());
                     }
@@ -472,7 +480,9 @@ impl Pace {
         } else {
             IDLE_PAUSE_MAX.min(self.began.elapsed() * 2)
         };
-        (self.has_news, self.polled, self.began) = (false, None, Instant::now());
+        self.has_news = false;
+        self.polled = None;
+        self.began = Instant::now();
     }
 }
 

@@ -109,7 +109,8 @@ impl Args {
             self.snapshot_every,
             self.snapshot_after.map(|size| size.as_u64()),
         );
-        let (mut signals, stop_at) = (Signals::listen()?, Cell::new(None));
+        let mut signals = Signals::listen()?;
+        let stop_at = Cell::new(None);
         let mut follower = Follower {
             client: &client,
             keys,

@@ -165,7 +165,8 @@ impl Poller<'_> {
             Err(error) if error.to_string().ends_with("has been compacted") => Ok(true),
             answer => answer.map(|_| false),
         };
-        let (mut compacted, mut readable) = (self.compact_revision.max(1), current);
+        let mut compacted = self.compact_revision.max(1);
+        let mut readable = current;
         if compacted < current && is_compacted(compacted).await? {
             while readable - compacted > 1 {
                 let middle = compacted.midpoint(readable);
@@ -191,7 +192,8 @@ impl Poller<'_> {
         if listed.len() > FEW_LEASES {
             self.list_leases_at = began + LEASE_PAUSE_MAX.min(began.elapsed() * LEASE_PAUSE_FACTOR);
         }
-        (poll.has_all_leases, poll.is_partial) = (self.leases.is_none(), false);
+        poll.has_all_leases = self.leases.is_none();
+        poll.is_partial = false;
         let known = self.leases.take().unwrap_or_default();
         poll.ended_leases = known.difference(&listed).copied().collect();
         poll.leases = listed

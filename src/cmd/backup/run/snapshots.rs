@@ -76,10 +76,8 @@ impl Schedule {
                 || self.changed_bytes > self.after_bytes.unwrap_or(bytes.max(CHANGE_BYTES_MIN))
         };
         let uploads = can_upload && self.last.is_none_or(is_old);
-        let (is_paused, lacks_passwords) = (
-            Instant::now() < self.paused_until,
-            self.users_revision != self.passwords_revision,
-        );
+        let is_paused = Instant::now() < self.paused_until;
+        let lacks_passwords = self.users_revision != self.passwords_revision;
         let is_urgent = is_stopping && lacks_passwords && !self.has_failed;
         (is_urgent || (!is_paused && (uploads || lacks_passwords))).then_some(uploads)
     }
@@ -92,18 +90,18 @@ impl Schedule {
             began,
         }: &Downloaded,
     ) {
-        (self.passwords_revision, self.paused_until) = (
-            users.revision,
-            Instant::now() + began.elapsed() * PAUSE_FACTOR,
-        );
+        self.passwords_revision = users.revision;
+        self.paused_until = Instant::now() + began.elapsed() * PAUSE_FACTOR;
         self.has_failed = false;
         if let Some(upload) = upload {
-            (self.last, self.changed_bytes) = (Some((*began, upload.object.bytes)), 0);
+            self.last = Some((*began, upload.object.bytes));
+            self.changed_bytes = 0;
         }
     }
 
     pub(super) fn failed(&mut self) {
-        (self.paused_until, self.has_failed) = (Instant::now() + PAUSE_AFTER_FAILURE, true);
+        self.paused_until = Instant::now() + PAUSE_AFTER_FAILURE;
+        self.has_failed = true;
     }
 }
 
@@ -123,7 +121,9 @@ pub(super) async fn download(
             format!("the server has sent nothing for {SILENCE_MAX:?}"),
         )
     };
-    let (began, mut file, mut time) = (Instant::now(), scratch_file()?, None);
+    let began = Instant::now();
+    let mut file = scratch_file()?;
+    let mut time = None;
     let pieces = timeout(
         SILENCE_MAX,
         connection.maintenance().snapshot(SnapshotRequest {}),

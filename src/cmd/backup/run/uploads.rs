@@ -62,7 +62,8 @@ struct Progress {
 
 impl Uploads {
     pub(super) fn start(store: Store, keep: Duration) -> Self {
-        let (metrics, mut tasks) = (Arc::<Metrics>::default(), JoinSet::new());
+        let metrics = Arc::<Metrics>::default();
+        let mut tasks = JoinSet::new();
         // Segments have their own queue, so that they do not wait for a snapshot.
         let [segments, snapshots] = [QUEUED_SEGMENTS_MAX, 1].map(|capacity| {
             let (sender, queue) = mpsc::channel(capacity);
@@ -292,14 +293,12 @@ impl Metrics {
             ),
         ];
         let lines = rows.map(|(name, help, value)| {
-            let (kind, name) = (
-                if name.ends_with("_total") {
-                    "counter"
-                } else {
-                    "gauge"
-                },
-                format!("quorate_backup_{name}"),
-            );
+            let kind = if name.ends_with("_total") {
+                "counter"
+            } else {
+                "gauge"
+            };
+            let name = format!("quorate_backup_{name}");
             format!("# HELP {name} {help}\n# TYPE {name} {kind}\n{name} {value}\n")
         });
         lines.concat()

@@ -163,10 +163,8 @@ fn parts(section: &Section<'_>) -> String {
     let mut out = String::new();
     for (n, part) in section.sides[0].runs[0].parts.iter().enumerate() {
         let values = |run: &Report| {
-            let (rate, latency) = (
-                run.parts[n].figures.requests_per_second,
-                run.parts[n].figures.latency_us,
-            );
+            let rate = run.parts[n].figures.requests_per_second;
+            let latency = run.parts[n].figures.latency_us;
             [
                 rate,
                 latency.p50 / 1e3,

@@ -233,13 +233,13 @@ impl Cluster<'_> {
     }
 
     async fn list_and_watch(&self) -> Result<(Vec<WatchStream>, Part), Failure> {
-        let (mut streams, mut lists, started) = (Vec::new(), Tally::default(), Instant::now());
+        let mut streams = Vec::new();
+        let mut lists = Tally::default();
+        let started = Instant::now();
         for server in 0..self.args.api_servers {
             for kind in ["pods", "leases"] {
-                let (range, sent) = (
-                    requests::with_prefix(&format!("{}{kind}/", self.args.prefix)),
-                    Instant::now(),
-                );
+                let range = requests::with_prefix(&format!("{}{kind}/", self.args.prefix));
+                let sent = Instant::now();
                 let start_revision =
                     requests::list(self.pool, server, range.clone(), requests::CACHE_PAGE_KEYS)
                         .await?
@@ -349,7 +349,8 @@ impl Cluster<'_> {
         lease: i64,
         known: &mut i64,
     ) -> Result<i64, Failure> {
-        let (key, is_put) = (self.key(path), value.is_some());
+        let key = self.key(path);
+        let is_put = value.is_some();
         let txn = TxnRequest {
             compare: vec![requests::modified(
                 key.clone(),

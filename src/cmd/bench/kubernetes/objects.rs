@@ -124,12 +124,10 @@ impl Pod {
 
     /// Returns the path and the value of an event about this pod.
     pub(crate) fn event(&self, seed: u64) -> (String, Bytes) {
-        let (namespace, pod, node, time) = (
-            self.namespace(),
-            self.name(),
-            node_name(self.node()),
-            now().as_secs(),
-        );
+        let namespace = self.namespace();
+        let pod = self.name();
+        let node = node_name(self.node());
+        let time = now().as_secs();
         let container = &self.template().containers[0];
         let name = format!("{pod}.{seed:016x}");
         let (reason, message) = match self.stage {
@@ -352,7 +350,8 @@ impl Pod {
             );
         }
         if self.stage >= Stage::Running {
-            let (host, own) = (node_address(self.node()), address(self.own));
+            let host = node_address(self.node());
+            let own = address(self.own);
             status = status.with(5, &host).with(6, &own).time(7, self.created);
             status = containers.iter().fold(status, |status, container| {
                 status.with(8, container.status(self))
@@ -368,7 +367,9 @@ impl Pod {
 /// Returns the path and the value of a node's lease, renewed now.
 pub(crate) fn node_lease(node: u64) -> (String, Bytes) {
     const API_VERSION: &str = "coordination.k8s.io/v1";
-    let (name, node_uid, seed) = (node_name(node), uid(draw(node, 1)), draw(node, 2));
+    let name = node_name(node);
+    let node_uid = uid(draw(node, 1));
+    let seed = draw(node, 2);
     let owned = format!(
         r#""f:metadata":{{"f:ownerReferences":{{{}}}}},"f:spec":{{{}}}"#,
         list_item("uid", &node_uid, &field_set("name")),

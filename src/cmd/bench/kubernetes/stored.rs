@@ -109,7 +109,8 @@ impl StoredArgs {
     }
 
     pub(crate) async fn run(&self, pool: &Pool, load: &Load) -> anyhow::Result<Report> {
-        let (objects, operation) = (self.objects, self.operation);
+        let objects = self.objects;
+        let operation = self.operation;
         check("--objects", objects.count, OBJECTS_MAX)?;
         check("--versions", objects.versions, OBJECTS_MAX)?;
         check_sizes(PREFIX.len(), objects.object_size)?;
@@ -145,14 +146,12 @@ impl StoredArgs {
                 .await;
             }
         };
-        let (meter, pace) = (
-            Meter::start(pool, load).await?,
-            Pace {
-                total: Some(total),
-                duration: None,
-                ..load.pace
-            },
-        );
+        let meter = Meter::start(pool, load).await?;
+        let pace = Pace {
+            total: Some(total),
+            duration: None,
+            ..load.pace
+        };
         let run = drive_steps(pace, load.clients, &load.progress, &|n, at| {
             Box::pin(self.send(pool, n, at.step as usize))
         })
@@ -163,7 +162,8 @@ impl StoredArgs {
 
     /// Sends request number `step`.
     async fn send(&self, pool: &Pool, client: usize, step: usize) -> Result<(), Failure> {
-        let (objects, all) = (self.objects, requests::with_prefix(PREFIX));
+        let objects = self.objects;
+        let all = requests::with_prefix(PREFIX);
         let get = async |request: RangeRequest| {
             pool.call::<RangeResponse>(client, method::RANGE, &request)
                 .await

@@ -31,14 +31,10 @@ impl Credentials {
         let mut ca = CertificateParams::default();
         ca.distinguished_name
             .push(DnType::CommonName, "CA of quorate bench");
-        (ca.is_ca, ca.key_usages) = (
-            IsCa::Ca(BasicConstraints::Unconstrained),
-            vec![KeyUsagePurpose::KeyCertSign],
-        );
-        let (ca, key) = (
-            CertifiedIssuer::self_signed(ca, KeyPair::generate()?)?,
-            KeyPair::generate()?,
-        );
+        ca.is_ca = IsCa::Ca(BasicConstraints::Unconstrained);
+        ca.key_usages = vec![KeyUsagePurpose::KeyCertSign];
+        let ca = CertifiedIssuer::self_signed(ca, KeyPair::generate()?)?;
+        let key = KeyPair::generate()?;
         let mut own = CertificateParams::new(["127.0.0.1".to_owned()])?;
         own.distinguished_name.push(DnType::CommonName, USER);
         let certificate = own.signed_by(&key, &ca)?;

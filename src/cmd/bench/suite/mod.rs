@@ -166,12 +166,11 @@ impl SuiteArgs {
             can_run(name) && (self.only.is_empty() || self.only.iter().any(|only| only == name))
         };
         let loads: Vec<_> = LOADS.iter().filter(|(name, _)| is_wanted(name)).collect();
-        let (credentials, mut kept) = (
-            self.secure
-                .then(|| Credentials::create(&self.dir))
-                .transpose()?,
-            None,
-        );
+        let credentials = self
+            .secure
+            .then(|| Credentials::create(&self.dir))
+            .transpose()?;
+        let mut kept = None;
         for (n, &&(name, arguments)) in loads.iter().enumerate() {
             note(format_args!("Load {} of {}: {name}", n + 1, loads.len()));
             let compared = tokio::select! {

@@ -149,7 +149,9 @@ impl Servers {
     }
 
     async fn wait_until_ready(&mut self, tls: Option<&Arc<ClientTls>>) -> anyhow::Result<()> {
-        let (started, mut ready, mut leader) = (Instant::now(), 0, 0);
+        let started = Instant::now();
+        let mut ready = 0;
+        let mut leader = 0;
         while ready < self.members.len() {
             for member in &mut self.members {
                 if let Some(status) = member.process.try_wait()? {

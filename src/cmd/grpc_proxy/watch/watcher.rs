@@ -153,7 +153,8 @@ impl ProxyWatcher {
     }
 
     async fn deliver(&mut self, from: &WatchResponse) -> Result<(), Status> {
-        let (next, last) = (self.request.start_revision, last_revision(from));
+        let next = self.request.start_revision;
+        let last = last_revision(from);
         let is_old = if from.events.is_empty() {
             last + 1 < next
         } else {
@@ -162,7 +163,8 @@ impl ProxyWatcher {
         if is_old || (from.watch_id == NO_WATCH && !std::mem::take(&mut self.awaits_progress)) {
             return Ok(());
         }
-        (self.header, self.request.start_revision) = (from.header, last + 1);
+        self.header = from.header;
+        self.request.start_revision = last + 1;
         let mut response = WatchResponse {
             header: from.header,
             watch_id: self.request.watch_id,

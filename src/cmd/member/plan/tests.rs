@@ -279,7 +279,8 @@ fn walk(model: &mut Model, goal: &Goal, events: &[(usize, Event)]) -> Result<Vec
         }
         match event {
             Event::Restart => {
-                (leader_moves, model.failed_checks) = (0, 0);
+                leader_moves = 0;
+                model.failed_checks = 0;
                 goal = after_restart(&model.clone().view(), &goal);
             }
             Event::LeaderMoves => model.elect(|_| true),
@@ -693,7 +694,8 @@ fn foreseen_steps_match_executed_steps() {
 #[test]
 fn old_member_stays_if_another_learner_may_block_the_new_one() {
     let mut model = Model::new(4, &[1]);
-    (model.members[1].is_learner, model.failed_checks) = (true, DOWN_AFTER_CHECKS);
+    model.members[1].is_learner = true;
+    model.failed_checks = DOWN_AFTER_CHECKS;
     let goal = Goal::Replace {
         old: 1,
         new: NewMember {

@@ -59,10 +59,8 @@ impl Client {
 
     /// Explains that the command's timeout has passed.
     pub(super) fn timeout_advice(&self) -> Advice {
-        let (state, limit) = (
-            self.state.lock(),
-            format_duration(self.global.command_timeout),
-        );
+        let state = self.state.lock();
+        let limit = format_duration(self.global.command_timeout);
         let reason = state
             .last_error
             .as_ref()

@@ -44,7 +44,9 @@ impl Client {
             state.next = at + 1;
             return None;
         };
-        (state.next, state.open, state.login_error) = (at, Some(connection.clone()), login_error);
+        state.next = at;
+        state.open = Some(connection.clone());
+        state.login_error = login_error;
         Some(connection)
     }
 
@@ -87,7 +89,8 @@ impl Client {
     }
 
     async fn choose_endpoint(&self) -> Option<(usize, Connection)> {
-        let (first, count) = (self.state.lock().next, self.endpoints.len());
+        let first = self.state.lock().next;
+        let count = self.endpoints.len();
         let mut untried = (first..first + count).map(|at| at % count);
         let mut attempts = FuturesUnordered::new();
         let mut leaderless = None;

@@ -145,7 +145,8 @@ mod tests {
 
     #[test]
     fn users_of_certificates_repeat_after_a_change_of_roles() {
-        let (login, old) = (Login::default(), Status::invalid_argument(OLD_REVISION));
+        let login = Login::default();
+        let old = Status::invalid_argument(OLD_REVISION);
         assert!(login.was_overtaken(&old));
         *login.token.write() = Some("token".parse().unwrap());
         assert!(!login.was_overtaken(&old));

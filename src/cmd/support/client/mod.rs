@@ -255,7 +255,8 @@ impl Client {
         retry: Retry,
         rpc: &(dyn Fn(Connection, Request<()>) -> BoxFuture<'a, Result<(), Status>> + Sync),
     ) -> Result<(), RpcError> {
-        let (mut attempt, mut logins) = (0, 0);
+        let mut attempt = 0;
+        let mut logins = 0;
         loop {
             attempt += 1;
             let connect_by = deadline.unwrap_or_else(|| self.deadline());
@@ -426,7 +427,8 @@ pub(crate) fn require_leader<T>(request: &mut Request<T>) {
 
 /// The text of a failed call. tonic's own text is vague, so the root cause is added.
 fn failure_text(status: &Status) -> String {
-    let (text, cause) = (rpc_error::text(status), root_cause(status).to_string());
+    let text = rpc_error::text(status);
+    let cause = root_cause(status).to_string();
     if rpc_error::is_connection_error(status) && !text.contains(&cause) {
         format!("{text}: {cause}")
     } else {

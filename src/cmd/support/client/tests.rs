@@ -206,10 +206,8 @@ async fn refused_read_is_not_repeated() {
 #[tokio::test]
 async fn request_refused_by_learner_goes_to_next_endpoint() {
     let refusal = Status::failed_precondition("etcdserver: rpc not supported for learner");
-    let (learner, voter) = (
-        Fake::start(vec![refusal.clone()]).await,
-        Fake::start(Vec::new()).await,
-    );
+    let learner = Fake::start(vec![refusal.clone()]).await;
+    let voter = Fake::start(Vec::new()).await;
     put(&client(&[&learner, &voter], &[])).await.unwrap();
     assert_eq!((learner.requests(), voter.requests()), (1, 1));
 
@@ -222,7 +220,8 @@ async fn request_refused_by_learner_goes_to_next_endpoint() {
 
 #[tokio::test]
 async fn unreachable_endpoint_is_skipped() {
-    let (stopped, fake) = (Fake::stopped().await, Fake::start(Vec::new()).await);
+    let stopped = Fake::stopped().await;
+    let fake = Fake::start(Vec::new()).await;
     put(&client(&[&stopped, &fake], &[])).await.unwrap();
     get(&client(&[&stopped, &fake], &[])).await.unwrap();
     assert_eq!(fake.requests(), 2);
@@ -230,7 +229,8 @@ async fn unreachable_endpoint_is_skipped() {
 
 #[tokio::test]
 async fn write_goes_to_the_next_endpoint_if_its_connection_cannot_be_restored() {
-    let (stopped, fake) = (Fake::stopped().await, Fake::start(Vec::new()).await);
+    let stopped = Fake::stopped().await;
+    let fake = Fake::start(Vec::new()).await;
     let client = client(&[&stopped, &fake], &[]);
     // Like a channel whose member has stopped: it connects again at the next request.
     let channel = Endpoint::try_from(format!("http://{}", stopped.endpoint))
@@ -311,10 +311,8 @@ async fn too_large_request_is_not_sent() {
 /// arrived, and forwards later connections.
 async fn closing_proxy(fake: &Fake, last_frame: &'static [u8]) -> (String, JoinHandle<()>) {
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let (address, behind) = (
-        listener.local_addr().unwrap().to_string(),
-        fake.endpoint.clone(),
-    );
+    let address = listener.local_addr().unwrap().to_string();
+    let behind = fake.endpoint.clone();
     let task = tokio::spawn(async move {
         let (mut first, _) = listener.accept().await.unwrap();
         first.write_all(SETTINGS).await.unwrap();

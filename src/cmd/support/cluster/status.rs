@@ -115,7 +115,8 @@ impl StatusCollector {
         let deadline = self.client.deadline();
         let mut probes = JoinSet::new();
         for (at, member) in reply.members.iter().enumerate() {
-            let (global, member) = (self.global.clone(), member.clone());
+            let global = self.global.clone();
+            let member = member.clone();
             probes.spawn(async move { (at, probe(&global, &member, cluster, deadline).await) });
         }
         let mut answers = probes.join_all().await;
@@ -197,7 +198,8 @@ impl StatusCollector {
                 ..self.global.clone()
             })
         {
-            (self.client, self.endpoints) = (client, endpoints);
+            self.client = client;
+            self.endpoints = endpoints;
         }
     }
 
@@ -253,7 +255,9 @@ async fn probe(global: &Global, member: &Member, cluster: u64, deadline: Instant
     }
     let mut requests = JoinSet::new();
     for url in &member.client_ur_ls {
-        let (global, url, is_learner) = (global.clone(), url.clone(), member.is_learner);
+        let global = global.clone();
+        let url = url.clone();
+        let is_learner = member.is_learner;
         requests.spawn(async move { fetch_status(&global, &url, is_learner, deadline).await });
     }
     let mut reasons = Vec::new();
@@ -291,7 +295,8 @@ async fn fetch_status(
             .last_error()
             .unwrap_or_else(|| format!("{url}: no answer in time")));
     }
-    let (is_etcd_mode, is_quorate) = (AtomicBool::new(false), AtomicBool::new(false));
+    let is_etcd_mode = AtomicBool::new(false);
+    let is_quorate = AtomicBool::new(false);
     // Not repeated: each fetch sends one request.
     let status = client
         .call_until(

@@ -34,10 +34,8 @@ pub(crate) fn from_nanos(nanos: i64) -> Duration {
 /// Go's text for what is wrong.
 pub(crate) fn parse_nanos(text: &str) -> Result<i64, String> {
     let invalid = || format!("time: invalid duration {}", quote(text.as_bytes()));
-    let (negative, mut rest) = (
-        text.starts_with('-'),
-        text.strip_prefix(['-', '+']).unwrap_or(text),
-    );
+    let negative = text.starts_with('-');
+    let mut rest = text.strip_prefix(['-', '+']).unwrap_or(text);
     if rest == "0" {
         return Ok(0);
     }

@@ -31,10 +31,8 @@ pub(crate) fn parse_int(text: &str, base: u32) -> Result<i64, NumberError> {
         input: text.to_owned(),
         reason,
     };
-    let (negative, digits) = (
-        text.starts_with('-'),
-        text.strip_prefix(['-', '+']).unwrap_or(text),
-    );
+    let negative = text.starts_with('-');
+    let digits = text.strip_prefix(['-', '+']).unwrap_or(text);
     let magnitude = magnitude(digits, base).map_err(fail)?;
     let value = i128::from(magnitude) * if negative { -1 } else { 1 };
     i64::try_from(value).map_err(|_| fail(RANGE))

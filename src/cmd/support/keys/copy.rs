@@ -212,7 +212,8 @@ impl CopyJob<'_> {
     }
 
     async fn next_batch(&self, scan: &mut Scan<'_>) -> Result<Option<Batch>, CliError> {
-        let (mut batch, mut bytes) = (Batch::new(), 0);
+        let mut batch = Batch::new();
+        let mut bytes = 0;
         while let Some(kv) = scan.peek().await? {
             let target = self.renamed(&kv.key);
             bytes += 2 * (kv.key.len() + target.len()) + kv.value.len();
@@ -254,7 +255,9 @@ impl CopyJob<'_> {
         tree.create_targets(self.client).await?;
         let bar = progress::bar("Writing", Some(scan.count));
         while let Some(batch) = self.next_batch(&mut scan).await? {
-            let (mut compares, mut writes, count) = (Vec::new(), Vec::new(), batch.len() as u64);
+            let mut compares = Vec::new();
+            let mut writes = Vec::new();
+            let count = batch.len() as u64;
             let entries = tree.entries_for(&batch)?;
             for (kv, target) in batch {
                 if !self.overwrite {

@@ -83,7 +83,8 @@ impl<'c> Scan<'c> {
         let count = self.buffer.partition_point(|kv| kv.key < end);
         self.buffer.drain(..count);
         if self.needs_request() {
-            (self.request.key, self.request.limit) = (end, FIRST_PAGE_KEYS);
+            self.request.key = end;
+            self.request.limit = FIRST_PAGE_KEYS;
             return None;
         }
         Some(count)
@@ -134,7 +135,8 @@ impl<'c> Scan<'c> {
         if self.request.revision <= 0 {
             self.request.revision = header.revision;
         }
-        (self.count, self.cluster_id) = (self.count.max(reply.count as u64), header.cluster_id);
+        self.count = self.count.max(reply.count as u64);
+        self.cluster_id = header.cluster_id;
         match reply.kvs.last().filter(|_| reply.more) {
             Some(last) => {
                 let fitting = (PAGE_BYTES * reply.kvs.len() / reply.encoded_len()) as i64;

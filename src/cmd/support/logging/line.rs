@@ -112,7 +112,9 @@ impl LogLine {
         } else {
             [""; 3]
         };
-        let (time, level, fields) = (stamp.time_of_day(), level(metadata), &self.fields.rest);
+        let time = stamp.time_of_day();
+        let level = level(metadata);
+        let fields = &self.fields.rest;
         let message = self.fields.message.replace(char::is_control, " ");
         push(
             &mut self.text,

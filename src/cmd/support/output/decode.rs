@@ -67,7 +67,9 @@ impl Decode {
 /// Returns the number of fields and the long numbers of a JSON text. Parsing can lose either, so
 /// they are compared before and after.
 fn outline(json: &[u8]) -> (usize, Vec<String>) {
-    let (mut bytes, mut in_string, mut syntax) = (json.iter(), false, String::new());
+    let mut bytes = json.iter();
+    let mut in_string = false;
+    let mut syntax = String::new();
     while let Some(&byte) = bytes.next() {
         match byte {
             b'"' => in_string = !in_string,

@@ -42,7 +42,8 @@ impl RowWriter {
             if layout == Layout::Csv {
                 write_csv(out, &names)?;
             }
-            (self.names, self.table) = (names, PagedTable::default());
+            self.names = names;
+            self.table = PagedTable::default();
         }
         if layout == Layout::Table {
             let width = console::Term::stdout()
@@ -51,7 +52,8 @@ impl RowWriter {
             return self.table.write(out, rows, decode, width);
         }
         for row in rows {
-            let (object, cells) = (Object(row, decode), row.iter().map(|(_, cell)| cell));
+            let object = Object(row, decode);
+            let cells = row.iter().map(|(_, cell)| cell);
             match layout {
                 Layout::Json => {
                     write!(

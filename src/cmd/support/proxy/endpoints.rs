@@ -112,7 +112,8 @@ impl EndpointFlags {
     }
 
     async fn discover(&self, ca: Option<PathBuf>) -> anyhow::Result<Vec<MemberAddress>> {
-        let (domain, service_name) = (self.discovery_srv.clone(), self.discovery_srv_name.clone());
+        let domain = self.discovery_srv.clone();
+        let service_name = self.discovery_srv_name.clone();
         let mut targets = Vec::new();
         for (url, record) in discovery::client_records(&SrvDiscovery {
             domain,

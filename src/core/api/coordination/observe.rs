@@ -143,7 +143,8 @@ async fn follow_leader(
     kv: KeyValue,
     sender: &LeaderSender,
 ) -> Result<(), End> {
-    let (key, from) = (kv.key.clone(), header.revision + 1);
+    let key = kv.key.clone();
+    let from = header.revision + 1;
     send_leader(sender, header, kv).await?;
     let mut watch = match client
         .watch(key, Bytes::new(), from, Filters::default())

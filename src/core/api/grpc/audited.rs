@@ -133,7 +133,8 @@ pub(crate) async fn run<T: Send + 'static>(
     if server.auth.audit().is_none() {
         return work.await;
     }
-    let (server, change) = (server.clone(), change());
+    let server = server.clone();
+    let change = change();
     let working = async move {
         let done = work.await;
         if let Some(audit) = server.auth.audit() {

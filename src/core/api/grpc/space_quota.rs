@@ -53,10 +53,8 @@ fn space_for(server: &ServerHandle, cost: usize, uncounted: usize) -> Space {
     if cost == 0 {
         return Space::Enough;
     }
-    let (cost, in_memory) = (
-        cost as u64,
-        server.state.store.backend().unflushed_bytes() as u64,
-    );
+    let cost = cost as u64;
+    let in_memory = server.state.store.backend().unflushed_bytes() as u64;
     let of_quota = server.limits.space_quota().saturating_sub(
         server
             .flush
@@ -81,10 +79,8 @@ async fn check_short_space(server: &ServerHandle, cost: usize) -> Result<(), Sta
     let uncounted = uncounted_bytes(server)
         .await
         .map_err(|error| read_fault(server, error))?;
-    let (own, deadline) = (
-        server.identity.member_id,
-        server.clock.now() + server.limits.request_timeout,
-    );
+    let own = server.identity.member_id;
+    let deadline = server.clock.now() + server.limits.request_timeout;
     while server.clock.now() < deadline {
         match space_for(server, cost, uncounted) {
             Space::Enough => return Ok(()),

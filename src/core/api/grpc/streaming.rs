@@ -112,7 +112,8 @@ impl<M: StreamMessage, S: Stream<Item = Result<M, Status>> + Unpin> Body for Res
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
-        let (mut ready, mut bytes) = (Vec::new(), 0);
+        let mut ready = Vec::new();
+        let mut bytes = 0;
         while bytes < JOINED_BYTES
             && let Some(Poll::Ready(next)) = self
                 .messages

@@ -138,10 +138,8 @@ where
     B: Body<Data = Bytes, Error: Into<StdError>> + Unpin,
 {
     check_encoding(headers)?;
-    let (mut first, mut buffer) = (
-        next_data(&mut body).await?.unwrap_or_default(),
-        BytesMut::new(),
-    );
+    let mut first = next_data(&mut body).await?.unwrap_or_default();
+    let mut buffer = BytesMut::new();
     let mut length = announced_length(&first, bytes_max)?;
     while let Some(data) = next_data(&mut body).await? {
         buffer.put(std::mem::take(&mut first));

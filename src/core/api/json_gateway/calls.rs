@@ -242,7 +242,8 @@ impl JsonGateway {
             // The connection can serve the next request only after the last chunk.
             messages.finish(json.len()).await?;
         }
-        let (kind, is_large) = (route.method.request.clone(), json.len() > NESTED_BYTES_MAX);
+        let kind = route.method.request.clone();
+        let is_large = json.len() > NESTED_BYTES_MAX;
         let encode = move || requests::encode(&kind, &json).map_err(requests::malformed);
         if is_large {
             decode_blocking(encode).await

@@ -99,12 +99,14 @@ impl Level {
                 .map_err(undecodable)?;
             return Ok(Some(Self::new(kind, message)));
         }
-        let (mut end, mut last) = (length, number);
+        let mut end = length;
+        let mut last = number;
         while end < PIECE_BYTES
             && let Some((number, length)) = field_at(&self.buffer[end..])
             && length <= PIECE_BYTES
         {
-            (last, end) = (number, end + length);
+            last = number;
+            end = end + length;
         }
         let fields = self
             .kind
@@ -279,7 +281,8 @@ mod tests {
             .collect();
         let body = StreamBody::new(tokio_stream::iter(parts));
         let mut response = LargeResponse::new(MessageType::named(name), Bytes::new(), body, None);
-        let (mut count, mut json) = (0, Vec::new());
+        let mut count = 0;
+        let mut json = Vec::new();
         while let Some(piece) = response.frame().await {
             json.extend(
                 piece

@@ -31,7 +31,8 @@ impl<B: Body<Data = Bytes, Error = Status> + Unpin> UnaryResponse<B> {
         if let Some(status) = error_in(response.headers()) {
             return Err(status);
         }
-        let (mut first, mut rest) = (Bytes::new(), response.into_body());
+        let mut first = Bytes::new();
+        let mut rest = response.into_body();
         while first.len() < PREFIX_BYTES {
             let data = poll_fn(|cx| poll_data(&mut rest, cx)).await.transpose()?;
             first = join(

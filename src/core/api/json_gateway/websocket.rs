@@ -129,10 +129,8 @@ impl JsonGateway {
             head.headers.insert(AUTHORIZATION, token);
         }
         head.method = Method::POST;
-        let (usage, remote) = (
-            Arc::clone(&connection.usage),
-            Arc::clone(&connection.address),
-        );
+        let usage = Arc::clone(&connection.usage);
+        let remote = Arc::clone(&connection.address);
         connection.after_upgrade.set(async move {
             if let (Ok(upgraded), Some(_call)) = (upgrade.await, usage.begin_call())
                 && let Err(error) = self.clone().serve_websocket(upgraded, head, &usage).await
@@ -166,10 +164,8 @@ impl JsonGateway {
         let count: CountBytes =
             Box::new(move |data| _ = counter.fetch_add(data.len(), Ordering::Relaxed));
         let (reader, writer) = tokio::io::split(TokioIo::new(upgraded));
-        let (reader, writer) = (
-            tokio::io::join(InspectReader::new(reader, count), tokio::io::sink()),
-            Mutex::new(writer),
-        );
+        let reader = tokio::io::join(InspectReader::new(reader, count), tokio::io::sink());
+        let writer = Mutex::new(writer);
         let source = Reader::from_raw_socket(
             reader,
             Role::Server,
@@ -198,7 +194,8 @@ impl JsonGateway {
         );
         let read = async {
             // The buffer keeps the size of the largest message.
-            let (mut buffer_bytes, mut _buffer) = (FREE_BUFFER_BYTES, None);
+            let mut buffer_bytes = FREE_BUFFER_BYTES;
+            let mut _buffer = None;
             // Also reads when the call needs no more requests: to answer pings, and to notice the
             // end.
             while let Some(message) = poll_fn(|cx| messages.poll_next(cx)).await.transpose()? {
@@ -280,7 +277,8 @@ async fn send_lines(
     writer: &Writer,
     usage: &Arc<ConnectionUsage>,
 ) -> Result<(), BoxError> {
-    let (mut kind, mut pieces) = (Data::Text, Vec::new());
+    let mut kind = Data::Text;
+    let mut pieces = Vec::new();
     while let Some(frame) = body.frame().await {
         let Ok(mut data) = frame?.into_data() else {
             continue;
@@ -320,7 +318,8 @@ async fn send(
     is_final: bool,
     pieces: Vec<UnreadData>,
 ) -> io::Result<()> {
-    let (mut header, bytes) = (Vec::new(), pieces.iter().map(Buf::remaining).sum::<usize>());
+    let mut header = Vec::new();
+    let bytes = pieces.iter().map(Buf::remaining).sum::<usize>();
     FrameHeader {
         is_final,
         opcode,
@@ -328,7 +327,8 @@ async fn send(
     }
     .format(bytes as u64, &mut header)
     .map_err(io::Error::other)?;
-    let (mut header, mut writer) = (Bytes::from(header), writer.lock().await);
+    let mut header = Bytes::from(header);
+    let mut writer = writer.lock().await;
     for piece in pieces {
         writer
             .write_all_buf(&mut mem::take(&mut header).chain(piece))
@@ -369,10 +369,8 @@ mod tests {
                 .collect();
             token(&headers).map(|token| token.to_str().unwrap().to_owned())
         };
-        let (protocol, cookie) = (
-            ("sec-websocket-protocol", "Bearer, a.1"),
-            ("cookie", "x=y; token=b.2"),
-        );
+        let protocol = ("sec-websocket-protocol", "Bearer, a.1");
+        let cookie = ("cookie", "x=y; token=b.2");
         assert_eq!(token(&[protocol]).as_deref(), Some("Bearer a.1"));
         assert_eq!(token(&[protocol, cookie]).as_deref(), Some("Bearer b.2"));
         assert_eq!(

@@ -171,7 +171,8 @@ impl Earliest {
     /// Records a delete at `place` for the puts `start..end`.
     fn lower(&mut self, start: usize, end: usize, place: usize) {
         let puts = self.tree.len() / 2;
-        let (mut start, mut end) = (start + puts, end + puts);
+        let mut start = start + puts;
+        let mut end = end + puts;
         while start < end {
             if start % 2 == 1 {
                 self.tree[start] = self.tree[start].min(place);
@@ -286,7 +287,8 @@ mod tests {
 
     /// etcd's algorithm: collects the puts and deletes of each list and compares all pairs.
     fn written(ops: &[RequestOp]) -> Option<(BTreeSet<Bytes>, Vec<DeleteRangeRequest>)> {
-        let (mut puts, mut deletes) = (BTreeSet::new(), Vec::new());
+        let mut puts = BTreeSet::new();
+        let mut deletes = Vec::new();
         let hit = |deletes: &[DeleteRangeRequest], key: &Bytes| {
             deletes
                 .iter()
@@ -299,8 +301,10 @@ mod tests {
         }
         for op in ops {
             if let Some(Request::RequestTxn(nested)) = &op.request {
-                let (success, failure) = (written(&nested.success)?, written(&nested.failure)?);
-                let (taken, both) = (puts.clone(), success.0.union(&failure.0));
+                let success = written(&nested.success)?;
+                let failure = written(&nested.failure)?;
+                let taken = puts.clone();
+                let both = success.0.union(&failure.0);
                 for key in both {
                     if taken.contains(key) || hit(&deletes, key) {
                         return None;
@@ -354,7 +358,8 @@ mod tests {
         let mut draw = Draw(7);
         let mut refused = 0;
         for _ in 0..20_000 {
-            let (depth, keys) = (draw.below(4), 3 + draw.below(60));
+            let depth = draw.below(4);
+            let keys = 3 + draw.below(60);
             let request = TxnRequest {
                 compare: vec![],
                 success: draw.ops(depth, keys),

@@ -67,10 +67,8 @@ impl RangeResponse {
 
     /// Returns the encoded message in three pieces, without copying the records.
     pub(crate) fn into_pieces(self) -> [Bytes; 3] {
-        let (before, behind) = (
-            self.fields_before_kvs().encode_to_vec(),
-            self.fields_after_kvs().encode_to_vec(),
-        );
+        let before = self.fields_before_kvs().encode_to_vec();
+        let behind = self.fields_after_kvs().encode_to_vec();
         [before.into(), self.kvs.into_frames().into(), behind.into()]
     }
 }

@@ -159,9 +159,11 @@ fn read(
 ) -> Result<Option<Found>, Status> {
     let mut options = range_options(request);
     options.keys_have_leases = options.keys_only && server.state.keys_have_leases();
-    let (store, large_bytes) = (&server.state.store, server.response_budget.large_bytes());
+    let store = &server.state.store;
+    let large_bytes = server.response_budget.large_bytes();
     let (found, revision) = read_at(server, request.revision, |view| {
-        let (mut left, mut bytes) = (budget, 0);
+        let mut left = budget;
+        let mut bytes = 0;
         let mut admit = |size| match size {
             ResultSize::Exactly(exact) if may_split && exact > large_bytes => {
                 bytes = exact;

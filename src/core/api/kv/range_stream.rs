@@ -264,7 +264,8 @@ fn read_chunk(
     keys: usize,
     is_last: bool,
 ) -> Result<Chunk, BackendError> {
-    let (mut scan, mut kvs) = (view.scan(&options.range)?, KvList::default());
+    let mut scan = view.scan(&options.range)?;
+    let mut kvs = KvList::default();
     while let Some((key, found)) = scan.next_key()? {
         if kvs.len() == keys {
             let next = Bytes::copy_from_slice(key);

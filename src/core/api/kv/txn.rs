@@ -147,13 +147,11 @@ async fn run_within_limits(
         move |budget| read_result(&on_thread, run_read_txn(&on_thread.state, &request, budget));
     let run_long = async |bytes_max| {
         let _turn = admit_long_read(server, credentials).await?;
-        let (run, budget) = (
-            run.clone(),
-            RangeBudget {
-                keys_max: limits::READ_TXN_KEYS_MAX,
-                bytes_max,
-            },
-        );
+        let run = run.clone();
+        let budget = RangeBudget {
+            keys_max: limits::READ_TXN_KEYS_MAX,
+            bytes_max,
+        };
         run_blocking(move || run(budget)).await
     };
     let mut reservation = server.response_budget.reservation();

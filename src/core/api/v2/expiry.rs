@@ -65,7 +65,8 @@ fn may_expire(server: &ServerHandle) -> bool {
 
 /// Returns the commands for the first nodes that have expired.
 fn due(server: &ServerHandle) -> Vec<TreeWrite> {
-    let (records, now_millis) = (server.state.tree.records.read(), server.clock.unix_millis());
+    let records = server.state.tree.records.read();
+    let now_millis = server.clock.unix_millis();
     let due = records
         .deadlines()
         .take_while(|(at, _)| at.saturating_add(GRACE_MILLIS) <= now_millis)

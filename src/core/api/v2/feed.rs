@@ -113,7 +113,8 @@ impl Feed {
     }
 
     async fn run(self: Arc<Self>, mut next: i64) {
-        let (store, progress) = (&self.server.state.store, &self.server.progress);
+        let store = &self.server.state.store;
+        let progress = &self.server.progress;
         while self.continues() {
             let applied = progress.index();
             if store.current_revision() < next {
@@ -158,7 +159,8 @@ impl Feed {
             return Ok(false);
         }
         // The keys of a revision often have the same directory. Its waits are notified once.
-        let (mut last_main, mut last_directory) = (0, (0, Bytes::new()));
+        let mut last_main = 0;
+        let mut last_directory = (0, Bytes::new());
         tree.view
             .records(Revision::new(next, 0), |revision, _, record| {
                 let key = key_in(record).unwrap_or_default();
@@ -168,7 +170,8 @@ impl Feed {
                     self.table.lock().notify_of_write(&write, revision.main);
                 }
                 if path::is_valid(key) {
-                    let (file, mut table) = (Bytes::copy_from_slice(key), self.table.lock());
+                    let file = Bytes::copy_from_slice(key);
+                    let mut table = self.table.lock();
                     let directory = (
                         revision.main,
                         path::parents(&file).last().unwrap_or_default(),

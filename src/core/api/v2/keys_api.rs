@@ -22,10 +22,8 @@ impl KeysApi {
         unfinished: Arc<UnfinishedRequests>,
         stop: CancellationToken,
     ) -> Arc<Self> {
-        let (feed, stats) = (
-            Feed::new(server.clone()),
-            Stats::new(server.clock.unix_millis()),
-        );
+        let feed = Feed::new(server.clone());
+        let stats = Stats::new(server.clock.unix_millis());
         Arc::new(Self {
             server,
             unfinished,

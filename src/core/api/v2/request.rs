@@ -34,7 +34,8 @@ pub(crate) async fn read_body(
     unfinished: &Arc<UnfinishedRequests>,
 ) -> Result<Bytes, Error> {
     let bytes_max = FORM_EXPANSION_MAX * request_bytes_max;
-    let (mut buffer, mut waiting) = (Vec::new(), None);
+    let mut buffer = Vec::new();
+    let mut waiting = None;
     poll_fn(|cx| {
         while buffer.len() <= bytes_max {
             match Pin::new(&mut body).poll_frame(cx) {

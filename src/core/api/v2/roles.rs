@@ -90,11 +90,9 @@ pub(crate) async fn put(admin: Admin<'_>, name: &str, change: RoleChange) -> Ans
         return Err(Invalid::Field.because("Role JSON name does not match the name in the URL"));
     }
     check_changeable(name)?;
-    let (initial, granted, revoked) = (
-        parse(change.permissions)?,
-        parse(change.grant)?,
-        parse(change.revoke)?,
-    );
+    let initial = parse(change.permissions)?;
+    let granted = parse(change.grant)?;
+    let revoked = parse(change.revoke)?;
     let creates = granted.is_empty() && revoked.is_empty();
     let (status, commands) = match admin.read(|auth| held_by(auth, name)) {
         None if creates => (StatusCode::CREATED, add(stored_name(name), &initial)),

@@ -80,10 +80,8 @@ impl Stats {
     }
 
     fn of_member(&self, server: &ServerHandle) -> Value {
-        let (id, since) = (
-            server.identity.member_id,
-            self.leader_since_millis.load(Ordering::Relaxed),
-        );
+        let id = server.identity.member_id;
+        let since = self.leader_since_millis.load(Ordering::Relaxed);
         let name = server
             .state
             .members

@@ -184,7 +184,8 @@ impl Wait {
             return Ok(None);
         }
         let turn = admit_long_read(&self.server, &self.credentials).await?;
-        let (server, filter) = (self.server.clone(), self.filter.clone());
+        let server = self.server.clone();
+        let filter = self.filter.clone();
         let repeats_delete = self.is_stream && last > self.subscription.began_at;
         let searching = run_blocking(move || {
             let _turn = turn;

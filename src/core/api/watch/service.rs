@@ -82,7 +82,8 @@ async fn serve_requests(
     progress_interval: Duration,
 ) {
     let mut progress = ticks(jittered(progress_interval));
-    let (mut client_sends, mut wants_progress) = (true, false);
+    let mut client_sends = true;
+    let mut wants_progress = false;
     loop {
         let message = tokio::select! {
             message = incoming.next(), if client_sends => message,

@@ -97,7 +97,8 @@ async fn start(serves: Serves) -> TestServer {
 
 async fn start_with(serves: Serves, config: &ServerConfig) -> TestServer {
     let listener = Listener::bind(&local(0), "listen-client-urls", config).unwrap();
-    let (address, url) = (listener.local_addr().unwrap(), listener.url().to_owned());
+    let address = listener.local_addr().unwrap();
+    let url = listener.url().to_owned();
     let metrics = Arc::new(Metrics::new(&call_metrics::methods(), false));
     let stop = CancellationToken::new();
     let http = HttpService::new(Arc::new(Healthy), metrics.clone(), &[]);
@@ -327,7 +328,8 @@ async fn handler_panic_closes_only_its_connection() {
     }
     let listener =
         Listener::bind(&local(0), "listen-client-urls", &ServerConfig::default()).unwrap();
-    let (address, url) = (listener.local_addr().unwrap(), listener.url().to_owned());
+    let address = listener.local_addr().unwrap();
+    let url = listener.url().to_owned();
     let metrics = Arc::new(Metrics::new(&[], false));
     let limits = ConnectionLimits::new(&ServerConfig::default(), ResponseBudget::new(1 << 20), 0);
     tokio::spawn(serve(
@@ -409,7 +411,8 @@ async fn stale_unix_socket_is_replaced_and_live_one_refused() {
 async fn idle_connection_is_closed_for_a_new_one() {
     let listener =
         Listener::bind(&local(0), "listen-client-urls", &ServerConfig::default()).unwrap();
-    let (address, url) = (listener.local_addr().unwrap(), listener.url().to_owned());
+    let address = listener.local_addr().unwrap();
+    let url = listener.url().to_owned();
     let metrics = Arc::new(Metrics::new(&call_metrics::methods(), false));
     let http = HttpService::new(Arc::new(Healthy), metrics.clone(), &[]);
     let limits =

@@ -36,7 +36,8 @@ impl HttpHandler for WhoAmI {
 
 async fn who_am_i(client_cert_auth: bool) -> String {
     let dir = tempfile::tempdir().unwrap();
-    let (files, authority) = (Files(dir.path()), Authority::new("authority"));
+    let files = Files(dir.path());
+    let authority = Authority::new("authority");
     let ca = files.write("ca.pem", &authority.pem);
     let identity = |name: &str| {
         let (cert, key) = files.put(
@@ -78,11 +79,9 @@ async fn who_am_i(client_cert_auth: bool) -> String {
     .unwrap();
     let listener = bound.remove(0);
     let url = listener.url().to_owned();
-    let (metrics, limits, stop) = (
-        Arc::new(Metrics::new(&[], false)),
-        ConnectionLimits::new(&config, ResponseBudget::new(1 << 20), 0),
-        CancellationToken::new(),
-    );
+    let metrics = Arc::new(Metrics::new(&[], false));
+    let limits = ConnectionLimits::new(&config, ResponseBudget::new(1 << 20), 0);
+    let stop = CancellationToken::new();
     let grpc = tonic_health::server::health_reporter().1;
     tokio::spawn(serve(
         listener,

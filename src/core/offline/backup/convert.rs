@@ -35,11 +35,9 @@ const ENTRIES_PER_WRITE: usize = 256;
 ///
 /// A database without data and without a log is removed. etcd leaves one if its first start fails.
 pub fn needs_conversion(paths: &DataPaths) -> Result<bool, BackupError> {
-    let (root, wal_dir, database) = (
-        &paths.data_dir,
-        paths.wal_dir.as_deref(),
-        state_file(&paths.data_dir),
-    );
+    let root = &paths.data_dir;
+    let wal_dir = paths.wal_dir.as_deref();
+    let database = state_file(&paths.data_dir);
     if !has_etcd_files(root, wal_dir)? {
         return Ok(false);
     }
@@ -90,7 +88,8 @@ fn write_state(
     quota_bytes: Option<u64>,
     progress: &mut dyn FnMut(u64, u64),
 ) -> Result<PathBuf, BackupError> {
-    let (path, total) = (dir.new_state_path(), etcd.database.bytes());
+    let path = dir.new_state_path();
+    let total = etcd.database.bytes();
     let state: Arc<dyn Durable> = Arc::new(Lmdb::open_unsynced(&path)?);
     let file = File::open(&path).map_err(io_at(&path))?;
     import_member(
@@ -112,11 +111,9 @@ fn write_state(
 }
 
 fn write_log(etcd: &EtcdMember, dir: &DataDir) -> Result<(), BackupError> {
-    let (log, start, old) = (
-        EngineLog::open(dir.log())?,
-        etcd.log.start,
-        etcd.log.hard_state,
-    );
+    let log = EngineLog::open(dir.log())?;
+    let start = etcd.log.start;
+    let old = etcd.log.hard_state;
     log.write(&[LogWrite {
         reset: Some(start),
         ..LogWrite::default()

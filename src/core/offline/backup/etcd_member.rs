@@ -87,7 +87,8 @@ impl EtcdMember {
     }
 
     fn open_dir(root: &Path, wal_dir: Option<&Path>) -> Result<Self, BackupError> {
-        let (mut path, mut replaced) = (state_file(root), None);
+        let mut path = state_file(root);
+        let mut replaced = None;
         if !path.exists() {
             return Err(BackupError::NoEtcdMember {
                 path: root.display().to_string(),
@@ -96,10 +97,8 @@ impl EtcdMember {
         let no_log = || BackupError::NoEtcdLog {
             path: log_dir(root, wal_dir).display().to_string(),
         };
-        let (wal, mut database) = (
-            etcd_log_dir(root, wal_dir).ok_or_else(no_log)?,
-            open(&path, false)?,
-        );
+        let wal = etcd_log_dir(root, wal_dir).ok_or_else(no_log)?;
+        let mut database = open(&path, false)?;
         let applied = applied_index(&database).map_err(at(&path))?;
         let log = read_etcd_log(&wal, applied)?;
         if log.snapshot.index > applied {

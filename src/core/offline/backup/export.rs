@@ -168,7 +168,8 @@ pub enum Exported {
 /// If the directory is in use, damaged or not in etcd mode, or the disk lacks space. It is
 /// unchanged then. After a crash it is ours or etcd's, and complete.
 pub fn export_in_place(paths: &DataPaths) -> Result<Exported, BackupError> {
-    let (root, wal_dir) = (&paths.data_dir, paths.wal_dir.as_deref());
+    let root = &paths.data_dir;
+    let wal_dir = paths.wal_dir.as_deref();
     check_owner(root)?;
     if etcd_files::settle(root, wal_dir)? {
         return Ok(Exported::Already);
@@ -181,11 +182,9 @@ pub fn export_in_place(paths: &DataPaths) -> Result<Exported, BackupError> {
         Err(RecoveryError::Nothing { .. }) => return Err(nothing_received()),
         opened => opened?,
     };
-    let (disk, start, last) = (
-        member.state.read()?,
-        member.applied.point(),
-        member.log_state.last.index,
-    );
+    let disk = member.state.read()?;
+    let start = member.applied.point();
+    let last = member.log_state.last.index;
     if last == 0 && member.hard_state.vote == 0 {
         return Err(nothing_received());
     }
@@ -232,7 +231,8 @@ pub fn export_in_place(paths: &DataPaths) -> Result<Exported, BackupError> {
         ..EtcdLog::default()
     };
     let fill = |file: &mut dyn Buckets| export_member(disk.as_ref(), file);
-    let (bytes, wal) = (measure(fill).map_err(at(root))?, log_dir(root, wal_dir));
+    let bytes = measure(fill).map_err(at(root))?;
+    let wal = log_dir(root, wal_dir);
     disk_space::check_files(&[(&state_dir(root), bytes), (&wal, log_bytes)])?;
     etcd_files::export(root, &wal, |database| {
         create_file(database, |file| write(file, bytes, fill))?;

@@ -107,7 +107,8 @@ pub fn salvage(from: &DataPaths, path: &Path) -> Result<Salvaged, BackupError> {
         losses.push("state: this member's data has differed from that of the other members, so it may be wrong".into());
     }
 
-    let (disk, part) = (state.read()?, scratch.path().join("backup"));
+    let disk = state.read()?;
+    let part = scratch.path().join("backup");
     let bytes = measure(|file| export(disk.as_ref(), file)).map_err(at(&from.data_dir))?;
     disk_space::check_file(folder, bytes)?;
     create_file(&part, |file| {
@@ -280,7 +281,8 @@ fn check_keys(
         disk.get(Table::Lease, &table::lease_key(id))
             .map(|lease| lease.is_none() && rows.incomplete.contains_key(&Table::Lease))
     };
-    let (mut previous, mut older_lost) = (None::<(Vec<u8>, Revision)>, 0);
+    let mut previous = None::<(Vec<u8>, Revision)>;
+    let mut older_lost = 0;
     for found in FlatVersions::after(disk, &[])? {
         let (
             key,

@@ -48,7 +48,8 @@ pub fn set_storage_version(
     if data_dir::is_used(dir) && !data_dir::etcd_files::has_etcd_files(dir, None)? {
         return Ok(VersionChange::NotNeeded);
     }
-    let (folder, path) = (dir.join("member/snap"), dir.join("member/snap/db"));
+    let folder = dir.join("member/snap");
+    let path = dir.join("member/snap/db");
     let database = open(&path, false)?;
     let mut meta = meta_rows(&database).map_err(at(&path))?;
     let old = meta.remove(VERSION);
@@ -85,12 +86,10 @@ pub fn set_storage_version(
 }
 
 fn meta_rows(database: &Database<File>) -> Result<Rows, EtcdFileError> {
-    let (mut rows, mut cursor) = (
-        Rows::new(),
-        database
-            .bucket(META)?
-            .ok_or(EtcdFileError::NoBucket("meta"))?,
-    );
+    let mut rows = Rows::new();
+    let mut cursor = database
+        .bucket(META)?
+        .ok_or(EtcdFileError::NoBucket("meta"))?;
     while let Some((key, value)) = cursor.next()? {
         rows.insert(key.to_vec(), value.to_vec());
     }

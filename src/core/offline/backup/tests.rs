@@ -324,10 +324,8 @@ fn killed_etcd_members_move_to_quorate_and_back() {
 fn interrupted_export_begins_anew() {
     let root = tempfile::tempdir().unwrap();
     let from = Export::Backup(snapshot(root.path()));
-    let (cluster, to) = (
-        of_three(root.path(), "m1").cluster,
-        root.path().join("etcd"),
-    );
+    let cluster = of_three(root.path(), "m1").cluster;
+    let to = root.path().join("etcd");
     export(&Export::Backup(root.path().join("missing")), &cluster, &to).unwrap_err();
     assert!(to.join("member").is_file(), "etcd cannot start on it");
     unpack(KILLED[0].0, &to.join("member.part/snap/db"));

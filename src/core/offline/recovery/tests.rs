@@ -64,10 +64,8 @@ fn command(index: u64) -> Command {
         }),
         index => {
             let lease = if index == 5 { 77 } else { 0 };
-            let (key, value) = (
-                Bytes::from(format!("k{index}")),
-                Bytes::from(format!("v{index}")),
-            );
+            let key = Bytes::from(format!("k{index}"));
+            let value = Bytes::from(format!("v{index}"));
             Command::Put(PutRequest {
                 key,
                 value,

@@ -60,10 +60,8 @@ impl HttpPeer {
     }
 
     pub(super) fn request(&self, method: Method, path: &str) -> request::Builder {
-        let (scheme, host) = (
-            self.uri.scheme_str().unwrap_or_default(),
-            self.uri.authority().map_or("", |host| host.as_str()),
-        );
+        let scheme = self.uri.scheme_str().unwrap_or_default();
+        let host = self.uri.authority().map_or("", |host| host.as_str());
         Request::builder()
             .method(method)
             .uri(format!("{scheme}://{host}{path}"))

@@ -195,10 +195,8 @@ impl RaftMessage {
     ) -> Result<(wire::Message, AppliedState, Vec<u8>), String> {
         let found = snapshot::decode_message(&self.snapshot).filter(|_| self.kind == SNAPSHOT);
         let (applied, v2_store) = found.ok_or("the message has no snapshot")?;
-        let (voters, learners) = (
-            applied.configuration.voters.clone(),
-            applied.configuration.learners.clone(),
-        );
+        let voters = applied.configuration.voters.clone();
+        let learners = applied.configuration.learners.clone();
         let snapshot = Some(wire::Snapshot {
             index: applied.index,
             term: applied.term,
@@ -338,7 +336,8 @@ impl StreamDecoder {
 
     fn take(&mut self, message: RaftMessage) -> Result<wire::Message, String> {
         let next = &mut self.next_append;
-        (next.term, next.log_term) = (message.term, message.term);
+        next.term = message.term;
+        next.log_term = message.term;
         next.index = message
             .entries
             .last()
@@ -364,10 +363,8 @@ impl StreamDecoder {
                 let entries = (0..count)
                     .map(|_| with_length(rest))
                     .collect::<Result<Vec<_>, _>>()?;
-                let (commit, entries) = (
-                    number(rest)?,
-                    entries.into_iter().map(decode).collect::<Result<_, _>>()?,
-                );
+                let commit = number(rest)?;
+                let entries = entries.into_iter().map(decode).collect::<Result<_, _>>()?;
                 Ok(Some(RaftMessage {
                     entries,
                     commit,
@@ -459,7 +456,8 @@ mod tests {
     fn appends() -> Vec<u8> {
         let [first, second] =
             [append(7, 5), append(8, 6)].map(|message| RaftMessage::of(message).unwrap());
-        let (number, entry) = (u64::to_be_bytes, second.entries[0].encode_to_vec());
+        let number = u64::to_be_bytes;
+        let entry = second.entries[0].encode_to_vec();
         [
             &StreamKind::Append.frames([&first])[..],
             &[0, 1],

@@ -102,7 +102,8 @@ impl Streams {
 /// # Errors
 /// No URL of the peer answers, or it runs an etcd of an unsupported version.
 pub(in crate::peer) async fn identify(peer: &Peer) -> Result<Option<HttpPeer>, DialError> {
-    let (dialer, mut last) = (&peer.dialer, DialError::NoUrl);
+    let dialer = &peer.dialer;
+    let mut last = DialError::NoUrl;
     for url in peer.urls() {
         let connector = match Connector::new(&url, dialer.tls.as_ref()) {
             Ok(connector) => connector
@@ -155,10 +156,8 @@ impl EtcdLink<'_> {
 
     /// Begins a request below `/raft`.
     pub(super) fn request(&self, method: Method, path: &str) -> Result<request::Builder, String> {
-        let (ids, mode) = (
-            self.peer.dialer.ids,
-            self.inbound.etcd_mode().ok_or("etcd mode has ended")?,
-        );
+        let ids = self.peer.dialer.ids;
+        let mode = self.inbound.etcd_mode().ok_or("etcd mode has ended")?;
         let headers = [
             ("x-server-from", format!("{:x}", ids.member_id)),
             ("x-server-version", mode.version),
@@ -174,13 +173,15 @@ impl EtcdLink<'_> {
     }
 
     async fn receive(&self, route: Route) -> Result<Infallible, String> {
-        let (own, id) = (self.peer.dialer.ids.member_id, self.peer.id);
+        let own = self.peer.dialer.ids.member_id;
+        let id = self.peer.id;
         let kind = if route == Route::Control {
             StreamKind::Message
         } else {
             StreamKind::Append
         };
-        let (mut body, mut decoder) = (self.open(kind).await?, StreamDecoder::new(kind, id, own));
+        let mut body = self.open(kind).await?;
+        let mut decoder = StreamDecoder::new(kind, id, own);
         if self.peer.connectivity.link_up(route, Side::Own) {
             info!(peer = %format_args!("{id:x}"), direction = "outbound", runs = "etcd", "{CONNECTED}");
         }

@@ -102,12 +102,11 @@ impl EtcdService {
                 Ok((StatusCode::NO_CONTENT, Body::empty()))
             }
             (&Method::POST, "/raft/snapshot") => {
-                let (from, _busy) = (
-                    self.admit(head, StatusCode::FORBIDDEN)?,
-                    head.extensions
-                        .get::<LongRequests>()
-                        .map(LongRequests::begin),
-                );
+                let from = self.admit(head, StatusCode::FORBIDDEN)?;
+                let _busy = head
+                    .extensions
+                    .get::<LongRequests>()
+                    .map(LongRequests::begin);
                 snapshot::receive(&self.inbound, (from, self.ids.member_id), body)
                     .await
                     .map(|()| (StatusCode::NO_CONTENT, Body::empty()))
@@ -252,12 +251,10 @@ impl EtcdService {
             return Err(unknown_lease());
         }
         // The caller fills the header in, and needs it for that.
-        let (header, id, ttl, granted_ttl) = (
-            Some(ResponseHeader::default()),
-            request.id,
-            found.ttl_secs,
-            found.granted_ttl_secs,
-        );
+        let header = Some(ResponseHeader::default());
+        let id = request.id;
+        let ttl = found.ttl_secs;
+        let granted_ttl = found.granted_ttl_secs;
         Ok(TimeToLiveResponse {
             response: LeaseTimeToLiveResponse {
                 header,
@@ -301,7 +298,8 @@ impl EtcdService {
         })?;
         // etcd raises an alarm if the revision in the header is above its own. That of its request
         // never is.
-        let (hash, compact_revision) = (found.hash, found.compact_revision);
+        let hash = found.hash;
+        let compact_revision = found.compact_revision;
         Ok(HashResponse {
             header: Revision { revision },
             hash,

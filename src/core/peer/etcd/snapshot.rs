@@ -62,13 +62,12 @@ pub(in crate::peer) async fn send(
     message: wire::Message,
     report: Report,
 ) {
-    let (metrics, id) = (
-        TransferMetrics::sending(Arc::clone(&report.inbound), peer.id),
-        peer.id,
-    );
-    let ((chunks, body), (began, beginning)) =
-        (mpsc::channel(CHUNKS_QUEUED_MAX), oneshot::channel());
-    let (is_sending, runtime) = (Arc::clone(&peer.is_sending_snapshot), Handle::current());
+    let metrics = TransferMetrics::sending(Arc::clone(&report.inbound), peer.id);
+    let id = peer.id;
+    let (chunks, body) = mpsc::channel(CHUNKS_QUEUED_MAX);
+    let (began, beginning) = oneshot::channel();
+    let is_sending = Arc::clone(&peer.is_sending_snapshot);
+    let runtime = Handle::current();
     let writing = spawn_blocking(move || {
         scopeguard::defer!(is_sending.store(false, Ordering::Release));
         let out = BufWriter::with_capacity(
@@ -191,10 +190,8 @@ pub(super) async fn receive(
         SNAPSHOT_STALL_TIMEOUT,
     );
     let mut body = SyncIoBridge::new(StreamReader::new(Box::pin(chunks.map(|chunk| chunk?))));
-    let (metrics, inbound) = (
-        TransferMetrics::receiving(Arc::clone(inbound), from),
-        Arc::clone(inbound),
-    );
+    let metrics = TransferMetrics::receiving(Arc::clone(inbound), from);
+    let inbound = Arc::clone(inbound);
     let received = spawn_blocking(move || {
         let (header, applied, v2_store) = read_message(&mut body)
             .map_err(|error| error.to_string())?
@@ -221,7 +218,8 @@ pub(super) async fn receive(
 }
 
 fn read_message(body: &mut impl Read) -> io::Result<RaftMessage> {
-    let (mut length, mut message) = ([0; 8], Vec::new());
+    let mut length = [0; 8];
+    let mut message = Vec::new();
     body.read_exact(&mut length)?;
     let length = (&length[..]).get_u64();
     if length > RECEIVE_BYTES_MAX as u64

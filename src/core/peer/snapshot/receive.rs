@@ -115,7 +115,8 @@ async fn receive_parts(
         last: Mutex::new(None),
     });
     let storing = {
-        let (inbound, reports) = (Arc::clone(inbound), Arc::clone(&reports));
+        let inbound = Arc::clone(inbound);
+        let reports = Arc::clone(&reports);
         move || {
             let begun = resume_or_begin(inbound.as_ref(), from, &header, previous);
             let outcome = begun.map_or_else(StoreResult::Rejected, |receiving| {
@@ -295,7 +296,9 @@ fn store(
     while let Some(part) = parts.blocking_recv() {
         match part {
             Part::Header(_) => {
-                return StoreResult::Rejected(Status::invalid_argument("a snapshot has one header"));
+                return StoreResult::Rejected(Status::invalid_argument(
+                    "a snapshot has one header",
+                ));
             }
             Part::Rows(chunk) => {
                 if let Err(status) = receiving.take(&chunk) {

@@ -180,8 +180,9 @@ impl SlotGuard {
     /// Keeps the stored chunks for the next attempt. Must be called on a runtime with a timer.
     pub(crate) fn keep_partial(self, receiving: SnapshotReceiver) {
         self.slot.current.lock().stage = Stage::Interrupted(receiving);
-        let (slot, number, keep_for) =
-            (Arc::downgrade(&self.slot), self.number, self.slot.keep_for);
+        let slot = Arc::downgrade(&self.slot);
+        let number = self.number;
+        let keep_for = self.slot.keep_for;
         // Holds no strong reference. So when the member stops, the snapshot is dropped with the
         // service.
         background::spawn_task(async move {

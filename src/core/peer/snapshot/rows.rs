@@ -116,7 +116,8 @@ impl PackedRows {
                 expected: chunk.crc32c,
             });
         }
-        let (mut rest, mut count) = (&chunk.rows[..], 0);
+        let mut rest = &chunk.rows[..];
+        let mut count = 0;
         while !rest.is_empty() {
             rest = split_row(rest).ok_or(ChunkError::Malformed)?.1;
             count += 1;

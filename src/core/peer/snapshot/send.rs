@@ -204,7 +204,8 @@ async fn transfer(peer: &Peer, source: Arc<dyn SnapshotSource>, message: wire::M
         };
         info!(peer = %format_args!("{:x}", peer.id), %error, chunks = reading.confirmed, "a snapshot transfer was interrupted; retrying");
         if reading.has_progressed {
-            (reading.has_progressed, pause) = (false, RETRY_PAUSE_MIN);
+            reading.has_progressed = false;
+            pause = RETRY_PAUSE_MIN;
         }
         client = loop {
             if reading.last_progress.elapsed() >= SNAPSHOT_RESUME_TIMEOUT {
@@ -277,7 +278,8 @@ impl ReaderThread {
             }
         };
         background::spawn_background("state-read", reading).map_err(SendError::Thread)?;
-        let (opened, last_progress) = (Some(opened), clock::now());
+        let opened = Some(opened);
+        let last_progress = clock::now();
         Ok(Self {
             requests,
             opened,
@@ -330,8 +332,9 @@ impl ReaderThread {
                 Answer::Result(result) => return Ok(result.applied_index),
                 Answer::Stored(stored) => {
                     if stored.chunks > self.confirmed {
-                        (self.confirmed, self.last_progress, self.has_progressed) =
-                            (stored.chunks, clock::now(), true);
+                        self.confirmed = stored.chunks;
+                        self.last_progress = clock::now();
+                        self.has_progressed = true;
                         self.shared
                             .confirmed
                             .store(stored.chunks, Ordering::Relaxed);

@@ -51,7 +51,8 @@ impl TransferMetrics {
 
 impl Drop for TransferMetrics {
     fn drop(&mut self) {
-        let (ok, took) = (self.ok, self.began.elapsed());
+        let ok = self.ok;
+        let took = self.began.elapsed();
         let event = if self.is_sent {
             SnapshotTransferEvent::SendEnded { ok, took }
         } else {

@@ -53,7 +53,8 @@ async fn connection_without_http2_preface_times_out() {
 
 #[tokio::test]
 async fn silent_connections_evict_the_oldest_and_never_block_a_member() {
-    let (one, two) = (Member::start(1).await, Member::start(2).await);
+    let one = Member::start(1).await;
+    let two = Member::start(2).await;
     let mut silent = Vec::new();
     for _ in 0..=LIMITS.half_open_max {
         silent.push(connect(&one, b"").await);
@@ -80,7 +81,8 @@ async fn silent_connections_evict_the_oldest_and_never_block_a_member() {
 
 #[tokio::test]
 async fn established_connections_are_limited_and_their_slots_reused() {
-    let (one, two) = (Member::start(1).await, Member::start(2).await);
+    let one = Member::start(1).await;
+    let two = Member::start(2).await;
     let mut open = Vec::new();
     for _ in 0..LIMITS.connections_max {
         let mut stream = connect(&one, PREFACE).await;

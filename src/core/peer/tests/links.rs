@@ -33,7 +33,8 @@ async fn three_members_exchange_messages_in_order_each_way() {
             let peers = members.iter().filter(|peer| peer.id() != member.id());
             // As Raft does: appends and heartbeats for several peers in one call.
             let messages = peers.flat_map(|peer| {
-                let (from, to) = (member.id(), peer.id());
+                let from = member.id();
+                let to = peer.id();
                 [
                     append(from, to, 2 * round, 10),
                     append(from, to, 2 * round + 1, 10),
@@ -68,11 +69,13 @@ async fn three_members_exchange_messages_in_order_each_way() {
 
 #[tokio::test]
 async fn burst_of_messages_spawns_no_task_per_message() {
-    let (one, two) = (Member::start(1).await, Member::start(2).await);
+    let one = Member::start(1).await;
+    let two = Member::start(2).await;
     introduce(&[&one, &two]);
     one.connected_to(2).await;
     let runtime = Handle::current();
-    let (mut sent, mut tasks_max) = (0, 0);
+    let mut sent = 0;
+    let mut tasks_max = 0;
     while sent < 50_000 {
         one.outbox.send(
             (sent..sent + 50)
@@ -99,7 +102,8 @@ async fn burst_of_messages_spawns_no_task_per_message() {
 
 #[tokio::test]
 async fn append_of_40_mib_arrives_complete() {
-    let (one, two) = (Member::start(1).await, Member::start(2).await);
+    let one = Member::start(1).await;
+    let two = Member::start(2).await;
     introduce(&[&one, &two]);
     one.connected_to(2).await;
     let large = append(1, 2, 7, 40 << 20);
@@ -155,12 +159,14 @@ async fn heartbeats_pass_a_full_append_queue() {
 
 #[tokio::test]
 async fn restarted_peer_is_reconnected() {
-    let (one, two) = (Member::start(1).await, Member::start(2).await);
+    let one = Member::start(1).await;
+    let two = Member::start(2).await;
     introduce(&[&one, &two]);
     one.connected_to(2).await;
     two.connected_to(1).await;
     let since = one.outbox.active_since(2).unwrap();
-    let (ids, address) = (two.ids, two.address);
+    let ids = two.ids;
+    let address = two.address;
 
     two.stop().await;
     until("the loss is noticed", || {
@@ -190,7 +196,8 @@ async fn restarted_peer_is_reconnected() {
 
 #[tokio::test]
 async fn messages_sent_during_the_first_connection_attempt_are_kept() {
-    let (one, two) = (Member::start(1).await, Member::start(2).await);
+    let one = Member::start(1).await;
+    let two = Member::start(2).await;
     introduce(&[&one, &two]);
     one.outbox
         .send(vec![message(kind::REQUEST_PRE_VOTE, 1, 2, 5)]);
@@ -282,7 +289,8 @@ async fn wrong_cluster_id_and_wrong_member_id_are_refused() {
 
 #[tokio::test]
 async fn removed_member_is_notified_and_its_messages_are_dropped() {
-    let (one, two) = (Member::start(1).await, Member::start(2).await);
+    let one = Member::start(1).await;
+    let two = Member::start(2).await;
     introduce(&[&one, &two]);
     two.connected_to(1).await;
     two.outbox.send(vec![append(2, 1, 1, 1)]);
@@ -317,7 +325,8 @@ async fn removed_member_is_notified_and_its_messages_are_dropped() {
 /// never notified and continued to serve old data.
 #[tokio::test]
 async fn removed_member_that_sends_nothing_is_notified() {
-    let (one, two) = (Member::start(1).await, Member::start(2).await);
+    let one = Member::start(1).await;
+    let two = Member::start(2).await;
     introduce(&[&one, &two]);
     two.connected_to(1).await;
     one.recorded.0.lock().is_learner = true;
@@ -332,7 +341,8 @@ async fn removed_member_that_sends_nothing_is_notified() {
 /// happened when the leader had joined while the member was away, and when the member was new.
 #[tokio::test]
 async fn unknown_caller_is_reached_at_its_advertised_url() {
-    let (one, two) = (Member::start(1).await, Member::start(2).await);
+    let one = Member::start(1).await;
+    let two = Member::start(2).await;
     two.outbox
         .set_peers(vec![(1, vec![one.url()]), (2, vec![two.url()])]);
     one.connected_to(2).await;
@@ -346,7 +356,8 @@ async fn unknown_caller_is_reached_at_its_advertised_url() {
 
 #[tokio::test]
 async fn promote_request_reaches_the_leader() {
-    let (one, two) = (Member::start(1).await, Member::start(2).await);
+    let one = Member::start(1).await;
+    let two = Member::start(2).await;
     introduce(&[&one, &two]);
     two.connected_to(1).await;
     assert_eq!(
@@ -399,7 +410,8 @@ async fn misdirected_message_ends_the_stream() {
 
 #[tokio::test]
 async fn all_urls_of_a_peer_are_tried() {
-    let (one, two) = (Member::start(1).await, Member::start(2).await);
+    let one = Member::start(1).await;
+    let two = Member::start(2).await;
     let closed = "http://127.0.0.1:1".to_owned();
     // The first URL is closed, the second cannot be used, and the third belongs to another member.
     one.outbox.set_peers(vec![(
@@ -413,13 +425,11 @@ async fn all_urls_of_a_peer_are_tried() {
 async fn members_reach_each_other_through_a_unix_socket() {
     let folder = tempfile::tempdir().unwrap();
     let path = folder.path().join("peer");
-    let (ids, recorded) = (
-        Ids {
-            cluster_id: CLUSTER,
-            member_id: 2,
-        },
-        Recorder::default(),
-    );
+    let ids = Ids {
+        cluster_id: CLUSTER,
+        member_id: 2,
+    };
+    let recorded = Recorder::default();
     let listener = UnixListener::bind(&path).unwrap();
     let serving = serve(
         vec![listener.into()],
@@ -440,7 +450,8 @@ async fn members_reach_each_other_through_a_unix_socket() {
 
 #[tokio::test]
 async fn removed_peer_is_disconnected_and_gets_no_messages() {
-    let (one, two) = (Member::start(1).await, Member::start(2).await);
+    let one = Member::start(1).await;
+    let two = Member::start(2).await;
     introduce(&[&one, &two]);
     two.connected_to(1).await;
     one.connected_to(2).await;
@@ -457,7 +468,8 @@ async fn removed_peer_is_disconnected_and_gets_no_messages() {
 
 #[tokio::test]
 async fn dropped_links_close_their_connections() {
-    let (one, two) = (Member::start(1).await, Member::start(2).await);
+    let one = Member::start(1).await;
+    let two = Member::start(2).await;
     let runtime = Handle::current();
     until("both are listening", || {
         runtime.metrics().num_alive_tasks() == 2
@@ -477,7 +489,8 @@ async fn dropped_links_close_their_connections() {
 
 #[tokio::test]
 async fn lease_calls_return_the_leaders_response_or_refusal() {
-    let (one, two) = (Member::start(1).await, Member::start(2).await);
+    let one = Member::start(1).await;
+    let two = Member::start(2).await;
     let status = one.outbox.lease_keep_alive(2, vec![7]).await.unwrap_err();
     assert_eq!(
         (status.code(), status.message()),
@@ -504,9 +517,11 @@ async fn lease_calls_return_the_leaders_response_or_refusal() {
 /// Regression test: etcd's Go client got `Unknown` and did not try again.
 #[tokio::test]
 async fn lease_call_returns_unavailable_when_its_connection_breaks() {
-    let (one, two) = (Member::start(1).await, Member::start(2).await);
+    let one = Member::start(1).await;
+    let two = Member::start(2).await;
     let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-    let (between, target) = (listener.local_addr().unwrap(), two.address);
+    let between = listener.local_addr().unwrap();
+    let target = two.address;
     let carrying = tokio::spawn(async move {
         let mut carried = JoinSet::new();
         loop {
@@ -536,7 +551,8 @@ async fn freezing_proxy(target: SocketAddr, is_frozen: watch::Receiver<bool>) ->
     tokio::spawn(async move {
         while let Ok((near, _)) = listener.accept().await {
             let far = TcpStream::connect(target).await.unwrap();
-            let ((near_in, near_out), (far_in, far_out)) = (near.into_split(), far.into_split());
+            let (near_in, near_out) = near.into_split();
+            let (far_in, far_out) = far.into_split();
             for (mut input, mut output) in [(near_in, far_out), (far_in, near_out)] {
                 let mut is_frozen = is_frozen.clone();
                 tokio::spawn(async move {
@@ -556,7 +572,8 @@ async fn freezing_proxy(target: SocketAddr, is_frozen: watch::Receiver<bool>) ->
 
 #[tokio::test]
 async fn frozen_connection_is_detected_and_replaced() {
-    let (one, two) = (Member::start(1).await, Member::start(2).await);
+    let one = Member::start(1).await;
+    let two = Member::start(2).await;
     let (freeze, is_frozen) = watch::channel(false);
     let proxy = freezing_proxy(two.address, is_frozen).await;
     one.outbox
@@ -589,13 +606,11 @@ async fn member_that_cannot_connect_sends_over_the_connections_of_its_peer() {
     let one = Member::start(1).await;
     let closed = "http://127.0.0.1:1".to_owned();
     // The URL that it advertises does not work either.
-    let (ids, recorded) = (
-        Ids {
-            cluster_id: CLUSTER,
-            member_id: 3,
-        },
-        Recorder::default(),
-    );
+    let ids = Ids {
+        cluster_id: CLUSTER,
+        member_id: 3,
+    };
+    let recorded = Recorder::default();
     let hidden = Outbox::new(
         ids,
         Arc::new(recorded.clone()),
@@ -630,7 +645,8 @@ async fn member_that_cannot_connect_sends_over_the_connections_of_its_peer() {
 
 #[tokio::test]
 async fn moved_member_is_reached_at_its_advertised_url() {
-    let (one, two) = (Member::start(1).await, Member::start(2).await);
+    let one = Member::start(1).await;
+    let two = Member::start(2).await;
     one.outbox.set_peers(vec![
         (1, vec![one.url()]),
         (2, vec!["http://127.0.0.1:1".into()]),
@@ -649,11 +665,9 @@ async fn moved_member_is_reached_at_its_advertised_url() {
 /// Regression: both only knew the other's old URL, until an operator updated the cluster.
 #[tokio::test]
 async fn two_moved_members_find_each_other_through_a_third() {
-    let (one, two, three) = (
-        Member::start(1).await,
-        Member::start(2).await,
-        Member::start(3).await,
-    );
+    let one = Member::start(1).await;
+    let two = Member::start(2).await;
+    let three = Member::start(3).await;
     let nowhere = || vec!["http://127.0.0.1:1".to_owned()];
     for member in [&one, &two, &three] {
         member

@@ -392,7 +392,8 @@ impl Member {
             cluster_id: CLUSTER,
             member_id,
         };
-        let (address, nowhere) = ("127.0.0.1:0".parse().unwrap(), Some("http://127.0.0.1:1"));
+        let address = "127.0.0.1:0".parse().unwrap();
+        let nowhere = Some("http://127.0.0.1:1");
         Self::start_on(
             ids,
             address,

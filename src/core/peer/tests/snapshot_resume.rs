@@ -157,8 +157,10 @@ impl CuttingProxy {
     async fn start(to: SocketAddr, cuts: usize, bytes: usize, shuts: bool) -> Self {
         let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
         let url = format!("http://{}", listener.local_addr().unwrap());
-        let (made, passed) = (Arc::new(AtomicUsize::new(0)), Arc::new(AtomicUsize::new(0)));
-        let (count, all) = (Arc::clone(&made), Arc::clone(&passed));
+        let made = Arc::new(AtomicUsize::new(0));
+        let passed = Arc::new(AtomicUsize::new(0));
+        let count = Arc::clone(&made);
+        let all = Arc::clone(&passed);
         tokio::spawn(async move {
             while let Ok((near, _)) = listener.accept().await {
                 if !shuts || count.load(Ordering::Relaxed) < cuts {
@@ -185,10 +187,11 @@ impl CuttingProxy {
         made: Arc<AtomicUsize>,
         all: Arc<AtomicUsize>,
     ) {
-        let ((mut near_in, mut near_out), (mut far_in, mut far_out)) =
-            (near.into_split(), far.into_split());
+        let (mut near_in, mut near_out) = near.into_split();
+        let (mut far_in, mut far_out) = far.into_split();
         let back = tokio::spawn(async move { tokio::io::copy(&mut far_in, &mut near_out).await });
-        let (mut passed, mut buffer) = (0, vec![0; 16 * 1024]);
+        let mut passed = 0;
+        let mut buffer = vec![0; 16 * 1024];
         while let Ok(count @ 1..) = near_in.read(&mut buffer).await {
             passed += count;
             if passed > bytes && made.load(Ordering::Relaxed) < cuts {
@@ -239,15 +242,14 @@ async fn snapshot_survives_repeated_disconnects_without_resending_or_reporting()
     // Chunks in flight when a connection breaks are sent twice, and queued ones are read twice.
     // Windows and queues limit both. Without resuming, half of the snapshot would be sent again
     // each time.
-    let (passed, bytes) = (
-        proxy.passed.load(Ordering::Relaxed),
-        source.rows.len() * 1000,
-    );
+    let passed = proxy.passed.load(Ordering::Relaxed);
+    let bytes = source.rows.len() * 1000;
     assert!(
         (bytes..bytes * 3 / 2).contains(&passed),
         "{passed} bytes were sent for {bytes}"
     );
-    let (read, rows) = (*source.read.lock(), source.rows.len());
+    let read = *source.read.lock();
+    let rows = source.rows.len();
     assert!(
         read < rows + CUTS * (CHUNKS_QUEUED_MAX + 8) * CHUNK_BYTES / 1000,
         "{read} rows were read to send {rows}"
@@ -366,7 +368,8 @@ impl Attempt {
 #[tokio::test]
 async fn interrupted_snapshot_resumes_after_the_last_stored_chunk() {
     let two = Member::start(2).await;
-    let (first, second) = (chunk("kv", 10), chunk("lease", 20));
+    let first = chunk("kv", 10);
+    let second = chunk("lease", 20);
     let (mut attempt, stored) = Attempt::begin(&two, header(1, 2, 7)).await.unwrap();
     assert_eq!(stored, wire::SnapshotTally::default());
     attempt.store(&first).await;
@@ -394,7 +397,8 @@ async fn interrupted_snapshot_resumes_after_the_last_stored_chunk() {
 #[tokio::test]
 async fn trailer_must_cover_all_attempts() {
     let two = Member::start(2).await;
-    let (first, second) = (chunk("kv", 10), chunk("lease", 20));
+    let first = chunk("kv", 10);
+    let second = chunk("lease", 20);
     let (mut attempt, _) = Attempt::begin(&two, header(1, 2, 7)).await.unwrap();
     attempt.store(&first).await;
     drop(attempt);
@@ -418,7 +422,8 @@ async fn trailer_must_cover_all_attempts() {
 #[tokio::test]
 async fn new_attempt_replaces_one_on_a_dead_connection() {
     let two = Member::start(2).await;
-    let (first, second) = (chunk("kv", 10), chunk("lease", 20));
+    let first = chunk("kv", 10);
+    let second = chunk("lease", 20);
     let (mut dead, _) = Attempt::begin(&two, header(1, 2, 7)).await.unwrap();
     dead.store(&first).await;
     let (mut attempt, stored) = Attempt::begin(&two, header(1, 2, 7)).await.unwrap();

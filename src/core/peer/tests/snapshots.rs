@@ -55,10 +55,8 @@ async fn pair(source: Source) -> (Member, Member) {
         cluster_id: CLUSTER,
         member_id: 1,
     };
-    let (one, two) = (
-        Member::start_with(ids, "127.0.0.1:0".parse().unwrap(), source).await,
-        Member::start(2).await,
-    );
+    let one = Member::start_with(ids, "127.0.0.1:0".parse().unwrap(), source).await;
+    let two = Member::start(2).await;
     introduce(&[&one, &two]);
     one.connected_to(2).await;
     (one, two)
@@ -288,7 +286,8 @@ pub(crate) fn trailer(chunks: &[&wire::Rows]) -> Part {
 async fn malformed_snapshots_are_refused_and_discarded() {
     let two = Member::start(2).await;
     let header = || header(1, 2, 7);
-    let (first, second) = (chunk("kv", 10), chunk("kv", 20));
+    let first = chunk("kv", 10);
+    let second = chunk("kv", 20);
     let corrupt = {
         let mut rows = first.clone();
         let mut bytes = rows.rows.to_vec();
@@ -302,7 +301,8 @@ async fn malformed_snapshots_are_refused_and_discarded() {
         rows.crc32c = checksum(&rows);
         rows
     };
-    let (a, b) = (|| Part::Rows(first.clone()), || Part::Rows(second.clone()));
+    let a = || Part::Rows(first.clone());
+    let b = || Part::Rows(second.clone());
     let cases = [
         (
             "a byte changed",

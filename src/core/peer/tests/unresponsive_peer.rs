@@ -56,7 +56,8 @@ impl Peer for UnresponsivePeer {
         &self,
         request: Request<Streaming<wire::Batch>>,
     ) -> Result<Response<Self::ControlStream>, Status> {
-        let (recorded, mut batches) = (self.recorded.clone(), request.into_inner());
+        let recorded = self.recorded.clone();
+        let mut batches = request.into_inner();
         tokio::spawn(async move {
             while let Ok(Some(batch)) = batches.message().await {
                 recorded.deliver(batch.messages);

@@ -288,10 +288,8 @@ impl Change {
             self.more_ranges += 1;
             return;
         }
-        let (key, range_end) = (
-            key.escape_ascii().to_string(),
-            range_end.escape_ascii().to_string(),
-        );
+        let key = key.escape_ascii().to_string();
+        let range_end = range_end.escape_ascii().to_string();
         self.ranges.push(Range {
             operation,
             key,

@@ -52,7 +52,9 @@ impl AuditFile {
             Ok(None) => self.error_logged_at = None,
             Ok(Some((file, inode))) => {
                 tracing::info!(path = %self.path.display(), "the audit log continues in a new file");
-                (self.lines, self.inode, self.error_logged_at) = (Lines::new(file), inode, None);
+                self.lines = Lines::new(file);
+                self.inode = inode;
+                self.error_logged_at = None;
             }
             Err(error) => {
                 if self.error_logged_at.is_none_or(|error_logged_at| {

@@ -72,10 +72,8 @@ fn is_name_of(name: &str, host: &str) -> bool {
         !part.is_empty() && !part.starts_with('-') && part.chars().all(is_allowed)
     };
     let is_host = |name: &str| name.split('.').all(fits);
-    let (short, pattern) = (
-        host.strip_suffix('.').unwrap_or(host),
-        name.strip_prefix("*."),
-    );
+    let short = host.strip_suffix('.').unwrap_or(host);
+    let pattern = name.strip_prefix("*.");
     if !is_host(short) || !is_host(pattern.unwrap_or(name)) {
         return !name.is_empty() && name != "." && name.eq_ignore_ascii_case(host);
     }
@@ -146,7 +144,8 @@ pub(crate) fn common_name(name: &X509Name<'_>) -> String {
 
 /// Returns the subject alternative names and addresses.
 pub(crate) fn alternative_names(certificate: &X509Certificate<'_>) -> (Vec<String>, Vec<IpAddr>) {
-    let (mut names, mut addresses) = (Vec::new(), Vec::new());
+    let mut names = Vec::new();
+    let mut addresses = Vec::new();
     let Ok(Some(found)) = certificate.subject_alternative_name() else {
         return (names, addresses);
     };

@@ -137,10 +137,8 @@ impl Search<'_> {
             .signatures_left
             .checked_sub(1)
             .ok_or(Error::MaximumSignatureChecksExceeded)?;
-        let (algorithm, message) = (
-            &certificate.signature_algorithm,
-            certificate.tbs_certificate.as_ref(),
-        );
+        let algorithm = &certificate.signature_algorithm;
+        let message = certificate.tbs_certificate.as_ref();
         if has_signed(
             issuer.public_key(),
             algorithm,
@@ -178,7 +176,8 @@ impl Search<'_> {
         if !certificate.iter_extensions().all(is_understood) {
             return Err(Error::UnsupportedCriticalExtension);
         }
-        let (validity, time) = (certificate.validity(), self.now);
+        let validity = certificate.validity();
+        let time = self.now;
         let now = i64::try_from(time.as_secs()).map_err(|_| Error::BadDerTime)?;
         if validity_period == ValidityPeriod::Enforced && now < validity.not_before.timestamp() {
             return Err(Error::CertNotValidYet {

@@ -431,7 +431,8 @@ fn check_chain(
 ) -> Result<(), Error> {
     let provider = Protocols::default().provider();
     let algorithms = provider.signature_verification_algorithms.all;
-    let (leaf, above) = (&chain[0], &chain[1..]);
+    let leaf = &chain[0];
+    let above = &chain[1..];
     let now = unix_secs.cast_signed();
     for (purpose, what, usage) in required_purposes(request) {
         let verify_chain = |at, validity_period| {
@@ -451,7 +452,8 @@ fn check_chain(
         let at = time_when_all_are_valid(chain, now);
         match verify_chain(at, ValidityPeriod::Ignored) {
             Ok(()) if at == now => {
-                let (path, ca) = (path.display(), ca.display());
+                let path = path.display();
+                let ca = ca.display();
                 let text = format!(
                     "the certificate in {path} leads to an authority in {ca} that has expired or is not valid yet"
                 );
@@ -474,7 +476,8 @@ fn report_rejection(
     (what, usage): (&str, &str),
     reason: &Error,
 ) {
-    let (file, bundle) = (path.display(), ca.display());
+    let file = path.display();
+    let bundle = ca.display();
     let Error::InvalidCertificate(reason) = reason else {
         return report.error(
             "chain",
@@ -634,7 +637,8 @@ fn check_dates(
         let Some(warning) = expiry.warning(unix_secs) else {
             continue;
         };
-        let (what, file) = (expiry.kind.name(), expiry.path.display());
+        let what = expiry.kind.name();
+        let file = expiry.path.display();
         let is_error = match expiry.kind {
             _ if warning == "expires soon" => false,
             ExpiryKind::Certificate => !chain_is_valid,

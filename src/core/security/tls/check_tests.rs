@@ -41,7 +41,8 @@ fn of_server(pki: &TestPki) -> CheckRequest {
 fn check_reports_all_problems_at_once() {
     let pki = TestPki::new();
     let now = clock::unix_millis() / 1000;
-    let (request, client) = (of_server(&pki), pki.identity("client"));
+    let request = of_server(&pki);
+    let client = pki.identity("client");
     let found = problems;
     assert_eq!(found(&request, 0), [""; 0]);
     assert_eq!(found(&request, 280), ["expires-soon", "expires-soon"]);
@@ -104,7 +105,8 @@ fn check_reports_all_problems_at_once() {
         [""; 0]
     );
 
-    let (stranger, namesake) = (Authority::new("stranger"), Authority::new("authority"));
+    let stranger = Authority::new("stranger");
+    let namesake = Authority::new("authority");
     pki.files().write("stranger.pem", &stranger.pem);
     pki.files().write("namesake.pem", &namesake.pem);
     let by = |name: &str| {
@@ -413,7 +415,8 @@ fn mixed_up_files_are_identified() {
             .remove(0)
             .text
     };
-    let (cert, key) = (pki.path("server.pem"), pki.path("server.key"));
+    let cert = pki.path("server.pem");
+    let key = pki.path("server.key");
     let of_cert = |cert| {
         text(&CheckRequest {
             cert: Some(cert),

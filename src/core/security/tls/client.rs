@@ -107,10 +107,8 @@ impl ClientTls {
         skip_verify: bool,
     ) -> Result<Self, TlsError> {
         let settings = settings.clone();
-        let (files, server_name) = (
-            settings.files(settings.client_identity.as_ref()),
-            settings.server_name.clone(),
-        );
+        let files = settings.files(settings.client_identity.as_ref());
+        let server_name = settings.server_name.clone();
         let make = Box::new(move |contents: &Contents| make(contents, &settings, skip_verify));
         Ok(Self {
             setup: Arc::new(Reloading::new(name, files, make)?),

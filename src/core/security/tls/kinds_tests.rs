@@ -89,7 +89,8 @@ fn certificates_of_every_kind_get_the_same_verdict_as_in_go() {
         .all;
     let der =
         |at: &usize| CertificateDer::from(BASE64_STANDARD.decode(&certificates[*at]).unwrap());
-    let (mut refused, mut accepted) = (BTreeSet::new(), BTreeSet::new());
+    let mut refused = BTreeSet::new();
+    let mut accepted = BTreeSet::new();
     for kind in &kinds {
         let pem = |at: &usize| {
             format!(

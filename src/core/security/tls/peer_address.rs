@@ -39,7 +39,8 @@ async fn check_address_by(
     remote: IpAddr,
     resolver: impl FnOnce() -> Result<TokioResolver, NetError>,
 ) -> Result<(), String> {
-    let (names, addresses) = (&certificate.dns_names, &certificate.ip_addresses);
+    let names = &certificate.dns_names;
+    let addresses = &certificate.ip_addresses;
     let remote = remote.to_canonical();
     if (names.is_empty() && addresses.is_empty())
         || addresses
@@ -119,7 +120,8 @@ async fn names_of(
 /// Compares a name in a certificate with a host name. As in etcd, `*` may replace several labels
 /// here.
 fn is_named(name: &str, found: &str) -> bool {
-    let (name, found) = (name.to_ascii_lowercase(), found.to_ascii_lowercase());
+    let name = name.to_ascii_lowercase();
+    let found = found.to_ascii_lowercase();
     name.strip_prefix('*')
         .filter(|domain| domain.starts_with('.'))
         .map_or(name == found, |domain| found.ends_with(domain))

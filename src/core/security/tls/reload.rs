@@ -154,8 +154,9 @@ impl<T: Send + Sync> Reloading<T> {
                 if let Some(callback) = &state.callback {
                     callback(&expiries);
                 }
-                (state.expiries, state.problem, state.logged_warnings) =
-                    (expiries, None, Vec::new());
+                state.expiries = expiries;
+                state.problem = None;
+                state.logged_warnings = Vec::new();
             }
             Err(error) => state.note_problem(now, &error),
         }
@@ -289,7 +290,8 @@ mod tests {
         };
         let taken = || Contents::clone(&reloading.current.load());
         let read = || Contents::read(&reloading.files).unwrap();
-        let (old, still) = (read(), i64::try_from(QUIET_PERIOD.as_millis()).unwrap());
+        let old = read();
+        let still = i64::try_from(QUIET_PERIOD.as_millis()).unwrap();
         let mut file = fs::File::create(&path).unwrap();
         for piece in ["first", "second", "third"] {
             file.write_all(piece.as_bytes()).unwrap();

@@ -82,7 +82,9 @@ impl Revoked {
             .iter()
             .filter(|authority| authority.subject() == list.issuer())
             .collect();
-        let (path, ca, issuer) = (path.to_owned(), ca.to_owned(), list.issuer().to_string());
+        let path = path.to_owned();
+        let ca = ca.to_owned();
+        let issuer = list.issuer().to_string();
         if named.is_empty() {
             return Err(TlsError::ForeignRevocationList { path, issuer, ca });
         }
@@ -126,11 +128,9 @@ impl Revoked {
 /// SHA-1 is accepted here, unlike in certificates: old authorities still use it, and the list is
 /// not sent by a client but configured.
 fn is_signed_by(list: &CertificateRevocationList<'_>, authority: &X509Certificate<'_>) -> bool {
-    let (key, algorithm, message) = (
-        authority.public_key(),
-        &list.signature_algorithm,
-        list.tbs_cert_list.as_ref(),
-    );
+    let key = authority.public_key();
+    let algorithm = &list.signature_algorithm;
+    let message = list.tbs_cert_list.as_ref();
     if [OID_PKCS1_SHA1WITHRSA, OID_SHA1_WITH_RSA].contains(&algorithm.algorithm) {
         let key = UnparsedPublicKey::new(
             &RSA_PKCS1_1024_8192_SHA1_FOR_LEGACY_USE_ONLY,

@@ -164,10 +164,8 @@ pub(crate) fn rules(
             .as_deref()
             .and_then(|crl| Expiry::of_revoked(crl, &revoked)),
     );
-    let (allowed_cns, allowed_hostnames) = (
-        settings.allowed_cns.clone(),
-        settings.allowed_hostnames.clone(),
-    );
+    let allowed_cns = settings.allowed_cns.clone();
+    let allowed_hostnames = settings.allowed_hostnames.clone();
     Ok(Rules {
         allowed_cns,
         allowed_hostnames,

@@ -113,14 +113,16 @@ impl Authority {
     }
 
     pub(crate) fn of(leaf: &Leaf<'_>) -> Self {
-        let (params, key) = (params(leaf, now()), KeyPair::generate().unwrap());
+        let params = params(leaf, now());
+        let key = KeyPair::generate().unwrap();
         let pem = params.self_signed(&key).unwrap().pem();
         Self { params, key, pem }
     }
 
     /// Creates an authority that another one has signed.
     pub(crate) fn below(above: &Self, leaf: &Leaf<'_>) -> Self {
-        let (params, key) = (params(leaf, now()), KeyPair::generate().unwrap());
+        let params = params(leaf, now());
+        let key = KeyPair::generate().unwrap();
         let pem = params
             .signed_by(&key, &Issuer::from_params(&above.params, &above.key))
             .unwrap()
@@ -198,7 +200,8 @@ impl Files<'_> {
     }
 
     pub(crate) fn write(&self, name: &str, text: &str) -> PathBuf {
-        let (path, new) = (self.0.join(name), self.0.join(format!("{name}.new")));
+        let path = self.0.join(name);
+        let new = self.0.join(format!("{name}.new"));
         fs::write(&new, text).unwrap();
         fs::rename(&new, &path).unwrap();
         path

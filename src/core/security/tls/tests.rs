@@ -174,7 +174,8 @@ async fn clients_without_a_valid_certificate_are_refused() {
 
     let foreign = Authority::new("authority");
     let refusal = |issued| {
-        let (pki, server) = (&pki, &server);
+        let pki = &pki;
+        let server = &server;
         async move { pki.verdict(server, &issued).await.unwrap_err() }
     };
     assert!(
@@ -211,18 +212,16 @@ async fn clients_without_a_valid_certificate_are_refused() {
 #[tokio::test]
 async fn names_that_are_not_allowed_are_refused() {
     let pki = TestPki::new();
-    let (alice, bob) = (
-        pki.authority.issue(&Leaf {
-            common_name: "alice",
-            names: &["a.example"],
-            ..Leaf::default()
-        }),
-        pki.authority.issue(&Leaf {
-            common_name: "bob",
-            names: &["b.example"],
-            ..Leaf::default()
-        }),
-    );
+    let alice = pki.authority.issue(&Leaf {
+        common_name: "alice",
+        names: &["a.example"],
+        ..Leaf::default()
+    });
+    let bob = pki.authority.issue(&Leaf {
+        common_name: "bob",
+        names: &["b.example"],
+        ..Leaf::default()
+    });
     let by_cn =
         pki.server_with(|settings| settings.allowed_cns = vec!["alice".into(), "carol".into()]);
     pki.verdict(&by_cn, &alice).await.unwrap();
@@ -434,7 +433,8 @@ async fn expired_authorities_are_ignored() {
         );
 
         let errors = |cert: &str, ca: &str| {
-            let (cert, ca) = (Some(pki.path(cert)), Some(pki.path(ca)));
+            let cert = Some(pki.path(cert));
+            let ca = Some(pki.path(ca));
             let report = check(
                 &CheckRequest {
                     cert,
@@ -466,10 +466,8 @@ async fn expired_authorities_are_ignored() {
 async fn renewed_authority_with_the_same_name_works_beside_the_old_one() {
     let pki = TestPki::new();
     let next = Authority::new("authority");
-    let (old, new) = (
-        pki.authority.issue(&Leaf::default()),
-        next.issue(&Leaf::default()),
-    );
+    let old = pki.authority.issue(&Leaf::default());
+    let new = next.issue(&Leaf::default());
     pki.files().write(
         "both.pem",
         &format!("{}{}{}", pki.authority.pem, next.pem, next.pem),
@@ -516,10 +514,8 @@ async fn certificate_in_the_bundle_must_permit_the_purpose() {
             ..Leaf::default()
         })
     };
-    let (serving, calling) = (
-        of(&[ExtendedKeyUsagePurpose::ServerAuth]),
-        of(&[ExtendedKeyUsagePurpose::ClientAuth]),
-    );
+    let serving = of(&[ExtendedKeyUsagePurpose::ServerAuth]);
+    let calling = of(&[ExtendedKeyUsagePurpose::ClientAuth]);
     pki.files().write(
         "ca.pem",
         &format!("{}{}{}", pki.authority.pem, serving.cert, calling.cert),
@@ -734,7 +730,8 @@ fn errors_name_the_unusable_file() {
         .write("foreign.crl", &Authority::new("stranger").revoke(&[]));
     pki.files()
         .write("forged.crl", &Authority::new("authority").revoke(&[]));
-    let (server, client) = (pki.identity("server"), pki.identity("client"));
+    let server = pki.identity("server");
+    let client = pki.identity("client");
     let with = |cert: &Path, key: &Path| {
         let identity = IdentityFiles {
             cert: cert.to_owned(),
@@ -816,7 +813,8 @@ fn version_1_certificates_with_sha1_signatures_are_refused() {
 #[test]
 fn revocation_lists_may_be_signed_with_sha1() {
     let path = Path::new(env!("CARGO_MANIFEST_DIR")).join("security/tls/testdata/sha1");
-    let (ca, crl) = (path.join("ca.pem"), path.join("crl.pem"));
+    let ca = path.join("ca.pem");
+    let crl = path.join("crl.pem");
     let file = |path: &Path| Contents::of_file(path, &fs::read(path).unwrap());
     let authorities = file(&ca).certificates(&ca, AUTHORITIES).unwrap();
     Revoked::read(&file(&crl), &crl, &ca, &authorities).unwrap();
@@ -914,13 +912,11 @@ async fn rsa_keys_of_unusual_length_work() {
             .join("security/tls/testdata/rsa3000")
             .join(name)
     };
-    let (identity, ca) = (
-        Some(IdentityFiles {
-            cert: file("server.pem"),
-            key: file("server.key"),
-        }),
-        Some(file("server.pem")),
-    );
+    let identity = Some(IdentityFiles {
+        cert: file("server.pem"),
+        key: file("server.key"),
+    });
+    let ca = Some(file("server.pem"));
     let settings = TlsSettings {
         identity: identity.clone(),
         ca: ca.clone(),
@@ -996,7 +992,8 @@ async fn too_many_half_open_connections_close_the_oldest() {
     for _ in 0..4 {
         let (ours, theirs) = UnixStream::pair().unwrap();
         silent.push(theirs);
-        let (handshakes, server) = (Arc::clone(&handshakes), Arc::clone(&server));
+        let handshakes = Arc::clone(&handshakes);
+        let server = Arc::clone(&server);
         let mut half_open = handshakes.begin();
         tasks.push(tokio::spawn(async move {
             handshakes

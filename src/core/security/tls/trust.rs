@@ -80,7 +80,9 @@ impl Trust {
     }
 
     fn of(certificates: Vec<CertificateDer<'static>>) -> Self {
-        let (mut authorities, mut limits, mut subjects) = (Vec::new(), Vec::new(), Vec::new());
+        let mut authorities = Vec::new();
+        let mut limits = Vec::new();
+        let mut subjects = Vec::new();
         for certificate in &certificates {
             let (Ok(anchor), Some(parsed)) =
                 (anchor_from_trusted_cert(certificate), parse(certificate))

@@ -217,7 +217,8 @@ impl ServerCertVerifier for ServerVerifier {
                 return Err(CertificateError::NotValidForName.into());
             }
             None if !certificate.is_valid_for(&name.to_str()) => {
-                let (expected, presented) = (name.to_owned(), certificate.hosts());
+                let expected = name.to_owned();
+                let presented = certificate.hosts();
                 return Err(CertificateError::NotValidForNameContext {
                     expected,
                     presented,

@@ -126,7 +126,8 @@ mod tests {
 
     #[test]
     fn after_ten_failed_logins_one_per_second_is_allowed() {
-        let (failed, now) = (FailedLogins::default(), clock::now());
+        let failed = FailedLogins::default();
+        let now = clock::now();
         assert_eq!(use_up(&failed, "u", HERE, now), 10);
         assert_eq!(use_up(&failed, "u", HERE, now + SHARED.interval), 1);
         assert_eq!(use_up(&failed, "u", HERE, now + 3 * SHARED.interval), 2);
@@ -140,7 +141,8 @@ mod tests {
 
     #[test]
     fn failures_of_other_sources_leave_a_source_its_own_attempts() {
-        let (failed, now) = (FailedLogins::default(), clock::now());
+        let failed = FailedLogins::default();
+        let now = clock::now();
         let of_others: u32 = (100..200)
             .map(|source| use_up(&failed, "u", Source::V4(source), now))
             .sum();
@@ -151,7 +153,8 @@ mod tests {
     /// Logins that are checked at the same time may all fail.
     #[test]
     fn failures_beyond_the_limit_are_counted() {
-        let (failed, now) = (FailedLogins::default(), clock::now());
+        let failed = FailedLogins::default();
+        let now = clock::now();
         use_up(&failed, "u", HERE, now);
         for _ in 0..5 {
             failed.add(&LoginKey::new("u", HERE), now);
@@ -162,7 +165,8 @@ mod tests {
 
     #[test]
     fn memory_is_bounded() {
-        let (failed, now) = (FailedLogins::default(), clock::now());
+        let failed = FailedLogins::default();
+        let now = clock::now();
         for name in 0..ENTRIES_MAX + 100 {
             failed.add(&LoginKey::new(&name.to_string(), HERE), now);
         }

@@ -153,7 +153,8 @@ impl JwtKeys {
         match Keys::of(&texts, &self.config, self.algorithm) {
             Ok(keys) => {
                 tracing::info!("read the changed keys of signed tokens");
-                (current.keys, current.logged_error) = (Arc::new(keys), None);
+                current.keys = Arc::new(keys);
+                current.logged_error = None;
             }
             Err(error) => current.log_error(error),
         }

@@ -199,10 +199,8 @@ impl Passwords {
                     Some(slot) => slot,
                     None => self.slots.take(source).await,
                 };
-                let (sent, hash) = (
-                    password.clone(),
-                    claimed.as_ref().map(|claimed| claimed.hash.clone()),
-                );
+                let sent = password.clone();
+                let hash = claimed.as_ref().map(|claimed| claimed.hash.clone());
                 self.compute(slot, move |hashing| {
                     hashing.is_right(&sent.0, hash.as_deref())
                 })
@@ -264,7 +262,8 @@ impl Passwords {
         let entry = known
             .get(&claimed.name)
             .filter(|entry| entry.hash == claimed.hash)?;
-        let (tag, has_logged_in) = (entry.password, entry.sources.contains(&source));
+        let tag = entry.password;
+        let has_logged_in = entry.sources.contains(&source);
         drop(known);
         Some(Comparison {
             is_equal: hmac::verify(&self.key, &password.0, tag.as_ref()).is_ok(),

@@ -280,7 +280,8 @@ impl Reservation {
 
     /// Ends the turn. Reserved memory is kept.
     pub(crate) fn end_turn(&mut self) {
-        (self.turn, self.large_turn) = (None, None);
+        self.turn = None;
+        self.large_turn = None;
     }
 
     /// Checks whether a read may continue with a result of this size. If not, the caller must
@@ -484,11 +485,9 @@ mod tests {
     fn large_responses_wait_for_memory_and_nothing_waits_for_them() {
         const MIB: usize = 1 << 20;
         let budget = ResponseBudget::new(512 * MIB);
-        let (mut first, mut second, mut small) = (
-            budget.reservation(),
-            budget.reservation(),
-            budget.reservation(),
-        );
+        let mut first = budget.reservation();
+        let mut second = budget.reservation();
+        let mut small = budget.reservation();
         assert!(
             first.try_reserve(300 * MIB),
             "one response may exceed the part for large ones"
@@ -551,7 +550,8 @@ mod tests {
     #[test]
     fn concurrent_long_reads_are_limited() {
         let budget = ResponseBudget::new(100);
-        let (greedy, other) = (ReadShare::default(), ReadShare::default());
+        let greedy = ReadShare::default();
+        let other = ReadShare::default();
         let run_all = |share, count: usize| -> Vec<_> {
             let turns = (0..count).map(|_| poll(pin!(budget.wait_for_long_read(share))));
             turns.filter(Poll::is_ready).collect()

@@ -119,10 +119,8 @@ impl WriteQueue {
     pub(crate) async fn delay_refusal(&self, clock: &Clock) {
         let others = self.refused.fetch_add(1, Relaxed) as u32;
         scopeguard::defer! { self.refused.fetch_sub(1, Relaxed); }
-        let (now, delay) = (
-            clock.unix_millis(),
-            REFUSAL_DELAY_MAX.min(WAIT_MAX + DELAY_PER_REFUSAL * others),
-        );
+        let now = clock.unix_millis();
+        let delay = REFUSAL_DELAY_MAX.min(WAIT_MAX + DELAY_PER_REFUSAL * others);
         self.last_refusal.store(now, Relaxed);
         clock
             .sleep(Duration::from_millis(
@@ -303,10 +301,8 @@ impl StoreReads {
             .0
             .iter()
             .all(|range| fits_in_budget(&view, range, &mut left).unwrap_or(false));
-        let (keys, bytes) = (
-            ESTIMATE_BUDGET.keys_max - left.keys_max,
-            ESTIMATE_BUDGET.bytes_max - left.bytes_max,
-        );
+        let keys = ESTIMATE_BUDGET.keys_max - left.keys_max;
+        let bytes = ESTIMATE_BUDGET.bytes_max - left.bytes_max;
         fits.then_some(keys / KEYS_PER_UNIT + bytes / BYTES_PER_UNIT)
     }
 }
@@ -333,11 +329,9 @@ mod tests {
     #[test]
     fn connections_take_turns() {
         let clock = Clock::Custom(Arc::new(SimulatedClock::new(now(), 0)));
-        let (admission, busy, quiet) = (
-            WriteAdmission::default(),
-            WriteQueue::default(),
-            WriteQueue::default(),
-        );
+        let admission = WriteAdmission::default();
+        let busy = WriteQueue::default();
+        let quiet = WriteQueue::default();
         let mut writes = [&busy, &busy, &busy, &busy, &quiet]
             .map(|queue| Box::pin(admission.admit(ALL, Some(queue), &clock, TIMEOUT).fuse()));
         let mut order = Vec::new();
@@ -356,7 +350,8 @@ mod tests {
     fn only_long_queues_refuse_before_the_timeout() {
         let start = now();
         let time = Arc::new(SimulatedClock::new(start, 0));
-        let (admission, clock) = (WriteAdmission::default(), Clock::Custom(time.clone()));
+        let admission = WriteAdmission::default();
+        let clock = Clock::Custom(time.clone());
         let _full = admission
             .admit(ALL, None, &clock, TIMEOUT)
             .now_or_never()
@@ -396,14 +391,13 @@ mod tests {
     fn limit_of_a_queue_lasts_while_refusals_wait_and_more_of_them_wait_longer() {
         let start = now();
         let time = Arc::new(SimulatedClock::new(start, 0));
-        let (admission, clock) = (WriteAdmission::default(), Clock::Custom(time.clone()));
-        let (queue, _full) = (
-            &admission.local,
-            admission
-                .admit(ALL, None, &clock, TIMEOUT)
-                .now_or_never()
-                .unwrap(),
-        );
+        let admission = WriteAdmission::default();
+        let clock = Clock::Custom(time.clone());
+        let queue = &admission.local;
+        let _full = admission
+            .admit(ALL, None, &clock, TIMEOUT)
+            .now_or_never()
+            .unwrap();
         let is_limited = || {
             admission
                 .admit(ALL, None, &clock, TIMEOUT)
@@ -432,7 +426,8 @@ mod tests {
     fn flood_ends_before_its_refusals_which_end_together() {
         let start = now();
         let time = Arc::new(SimulatedClock::new(start, 0));
-        let (queue, clock) = (WriteQueue::default(), Clock::Custom(time.clone()));
+        let queue = WriteQueue::default();
+        let clock = Clock::Custom(time.clone());
         let mut refusals: Vec<_> = (0..FLOOD_REFUSALS)
             .map(|_| Box::pin(queue.delay_refusal(&clock).fuse()))
             .collect();
@@ -456,10 +451,12 @@ mod tests {
     fn short_waits_raise_the_limit_of_a_queue() {
         let start = now();
         let time = Arc::new(SimulatedClock::new(start, 0));
-        let (admission, clock) = (WriteAdmission::default(), Clock::Custom(time.clone()));
+        let admission = WriteAdmission::default();
+        let clock = Clock::Custom(time.clone());
         let admit = || Box::pin(admission.admit(ALL, None, &clock, TIMEOUT));
         let limits = [Duration::ZERO, WAIT_MAX / 2].map(|wait| {
-            let (full, mut write) = (admit().now_or_never().unwrap(), admit());
+            let full = admit().now_or_never().unwrap();
+            let mut write = admit();
             assert!(write.as_mut().now_or_never().is_none());
             admission
                 .local
@@ -477,7 +474,8 @@ mod tests {
     /// memory.
     #[tokio::test]
     async fn waiting_write_does_not_keep_its_request() {
-        let (server, key) = (isolated_server(), Bytes::from(vec![7]));
+        let server = isolated_server();
+        let key = Bytes::from(vec![7]);
         let _full = server
             .write_admission
             .admit(ALL, None, &server.clock, TIMEOUT)
@@ -496,7 +494,8 @@ mod tests {
 
     #[test]
     fn small_requests_cost_what_they_read() {
-        let (server, mut disk) = (isolated_server(), WriterDisk::default());
+        let server = isolated_server();
+        let mut disk = WriterDisk::default();
         let mut txn = WriteTxn::begin(&server.state.store, &mut disk);
         for number in 0..2000 {
             txn.put(&format!("k{number:04}").into(), b"", 0, None);

@@ -267,7 +267,8 @@ impl ApplyLoop {
         let expected = self.flush.slow_apply();
         if took > expected {
             self.metrics.slow_apply.inc();
-            let (index, bytes) = (entry.index, entry.data.len());
+            let index = entry.index;
+            let bytes = entry.data.len();
             tracing::warn!(?took, "expected-duration" = ?expected, operation, index, bytes, "apply request took too long");
         }
     }
@@ -280,8 +281,9 @@ impl ApplyLoop {
                     accepted,
                     configuration,
                 } => {
-                    let (index, accepted, configuration) =
-                        (*index, *accepted, configuration.clone());
+                    let index = *index;
+                    let accepted = *accepted;
+                    let configuration = configuration.clone();
                     self.node.progress(Progress::ConfChange {
                         index,
                         accepted,
@@ -320,7 +322,8 @@ impl ApplyLoop {
                         "raised the format of the cluster; earlier builds cannot join it any more"
                     );
                     if !expiring.is_empty() {
-                        let (count, first) = (expiring.len(), &expiring[..expiring.len().min(100)]);
+                        let count = expiring.len();
+                        let first = &expiring[..expiring.len().min(100)];
                         tracing::warn!(
                             count,
                             ?first,

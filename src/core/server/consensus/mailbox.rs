@@ -121,9 +121,12 @@ impl Inbox {
         self.messages.clear();
         self.reads.clear();
         self.controls.clear();
-        (self.proposal_bytes, self.applied) = (0, 0);
-        (self.appends, self.forwarded) = (Load::default(), Load::default());
-        (self.flushed, self.stop) = (None, None);
+        self.proposal_bytes = 0;
+        self.applied = 0;
+        self.appends = Load::default();
+        self.forwarded = Load::default();
+        self.flushed = None;
+        self.stop = None;
     }
 
     fn wants_attention(&self, wake_on: WakeOn) -> bool {
@@ -227,10 +230,8 @@ impl Mailbox {
                     ),
                     // Forwarded proposals always fit, as long as each follower keeps to its limit.
                     message_type::PROPOSE => {
-                        let (messages, bytes) = (
-                            FOLLOWERS_MAX * FORWARDED_MAX,
-                            FOLLOWERS_MAX * FORWARDED_BYTES_MAX,
-                        );
+                        let messages = FOLLOWERS_MAX * FORWARDED_MAX;
+                        let bytes = FOLLOWERS_MAX * FORWARDED_BYTES_MAX;
                         inbox.forwarded.add(&message, Load { messages, bytes })
                     }
                     _ => inbox.messages.len() < MESSAGES_MAX,
@@ -310,7 +311,8 @@ impl Mailbox {
         if shared.inbox.wants_attention(wake_on) {
             return Poll::Ready(());
         }
-        (shared.wake_on, shared.waker) = (wake_on, Some(cx.waker().clone()));
+        shared.wake_on = wake_on;
+        shared.waker = Some(cx.waker().clone());
         Poll::Pending
     }
 

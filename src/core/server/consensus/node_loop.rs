@@ -247,7 +247,8 @@ impl NodeLoop {
             } else if self.has_work() {
                 yield_now().await;
             } else {
-                let (mailbox, wake_on) = (&self.mailbox, self.wakes_on());
+                let mailbox = &self.mailbox;
+                let wake_on = self.wakes_on();
                 // After a timeout, a turn is due as well.
                 let _ = timeout_at(
                     self.next_turn().into(),
@@ -384,8 +385,8 @@ impl NodeLoop {
 
     fn configuration_changed(&mut self, configuration: &Configuration) {
         let id = self.options.node.id;
-        (self.is_sole_voter, self.is_alone) =
-            (configuration.is_sole_voter(id), configuration.is_alone(id));
+        self.is_sole_voter = configuration.is_sole_voter(id);
+        self.is_alone = configuration.is_alone(id);
         self.alone_since_index = self.node.status().committed;
     }
 
@@ -504,7 +505,8 @@ impl NodeLoop {
 
     /// Offers queued proposals to the node. Returns whether it accepted any.
     fn offer_proposals(&mut self) -> bool {
-        let (node, forwarded) = (&mut self.node, &mut self.forwarded);
+        let node = &mut self.node;
+        let forwarded = &mut self.forwarded;
         let leads = node.status().role == Role::Leader;
         self.queued_proposals.offer(|owners, proposals| {
             if !leads && !forwarded.has_capacity_for(proposals) || node.propose(proposals).is_err()
@@ -713,7 +715,8 @@ mod tests {
 
     #[test]
     fn missed_ticks_are_limited_after_a_pause() {
-        let (due, tick) = (Instant::now(), Duration::from_millis(100));
+        let due = Instant::now();
+        let tick = Duration::from_millis(100);
         assert_eq!(ticks_due(due, due, tick), (1, due + tick));
         assert_eq!(
             ticks_due(due + tick / 2, due, tick),

@@ -136,7 +136,8 @@ fn member_with(
     });
     let applied = Arc::new(Applied::default());
     let consumer = thread::spawn({
-        let (handle, applied) = (handle.clone(), Arc::clone(&applied));
+        let handle = handle.clone();
+        let applied = Arc::clone(&applied);
         move || consume(&tasks, &handle, &applied)
     });
     Member {
@@ -158,7 +159,8 @@ fn consume(tasks: &Receiver<ApplyTask>, handle: &NodeHandle, applied: &Applied) 
         let mut proposals = 0;
         for entry in entries {
             assert_eq!(entry.index, state.index + 1);
-            (state.index, state.term) = (entry.index, entry.term);
+            state.index = entry.index;
+            state.term = entry.term;
             if entry.kind == EntryKind::ConfChange {
                 let id = u64::from_be_bytes(entry.data[..8].try_into().unwrap());
                 let is_learner = entry.data.len() > 8;
@@ -288,12 +290,14 @@ fn single_member_applies_ten_thousand_entries_in_order() {
     assert!(alone.handle.status().is_alone);
 
     let data = Bytes::from(vec![7; 256]);
-    let (cpu, clock) = (cpu_time(), Instant::now());
+    let cpu = cpu_time();
+    let clock = Instant::now();
     for id in 0..10_000 {
         alone.handle.queue_proposal(id, data.clone()).unwrap();
     }
     alone.applied.wait_for(10_000);
-    let (cpu, clock) = (cpu_time().saturating_sub(cpu), clock.elapsed());
+    let cpu = cpu_time().saturating_sub(cpu);
+    let clock = clock.elapsed();
     eprintln!(
         "batched: {:?} CPU and {:?} an entry",
         cpu / 10_000,
@@ -658,7 +662,8 @@ impl Stepped {
         )
         .unwrap();
         let (tasks_in, tasks) = unbounded();
-        let (sent, writer_dropped_on) = (Arc::new(SentMessages::default()), Arc::default());
+        let sent = Arc::new(SentMessages::default());
+        let writer_dropped_on = Arc::default();
         let wiring = Wiring {
             metrics: Arc::new(crate::server::metrics::Metrics::new(&[], false)),
             apply: Box::new(move |task| drop(tasks_in.send(task))),
@@ -666,7 +671,8 @@ impl Stepped {
             dropped: Box::new(|id, why| panic!("proposal {id} is dropped: {why}")),
             snapshot_refused: Box::new(|index| panic!("state of {index} refused")),
             start_writer: {
-                let (log, dropped_on) = (Arc::clone(&log), Arc::clone(&writer_dropped_on));
+                let log = Arc::clone(&log);
+                let dropped_on = Arc::clone(&writer_dropped_on);
                 Box::new(move |persisted| {
                     Ok(Box::new(ImmediateWriter {
                         log: Arc::clone(&log),

@@ -261,10 +261,8 @@ mod tests {
 
     #[test]
     fn only_requests_of_the_old_leader_expire_early() {
-        let (pending_requests, now) = (
-            PendingRequests::new(0, Duration::from_secs(8)),
-            Instant::now(),
-        );
+        let pending_requests = PendingRequests::new(0, Duration::from_secs(8));
+        let now = Instant::now();
         let _old = pending_requests.add(now, None);
         pending_requests.expire_early(now);
         let _new = pending_requests.add(now, None);

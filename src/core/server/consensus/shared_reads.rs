@@ -68,11 +68,9 @@ mod tests {
 
     #[test]
     fn read_joins_only_a_group_that_is_open_young_and_alive() {
-        let (reads, start, flags) = (
-            SharedReads::default(),
-            Instant::now(),
-            RefCell::new(Vec::new()),
-        );
+        let reads = SharedReads::default();
+        let start = Instant::now();
+        let flags = RefCell::new(Vec::new());
         let join = |now| {
             reads.join(now, |is_closed| {
                 flags.borrow_mut().push(is_closed);

@@ -33,7 +33,8 @@ const NO_MAJORITY_WITH_ETCD: &str = "the members have different hashes, and none
 
 /// Returns the fault with which this member must stop, if the cluster has excluded it.
 pub(crate) fn exclusion(server: &ServerHandle) -> Option<String> {
-    let (alarms, own) = (server.state.alarms.read(), server.identity.member_id);
+    let alarms = server.state.alarms.read();
+    let own = server.identity.member_id;
     let reason = if alarms.has(AlarmKind::RepairRequested, own) {
         "an operator has requested a repair"
     } else {
@@ -133,7 +134,8 @@ impl Comparison {
     /// Compares new changes and compactions while this member is responsible. It never returns.
     pub(crate) async fn run_incremental(self, interval: Duration) {
         let store = &self.server.state.store;
-        let (mut checked, mut compaction) = (store.current_revision(), store.compact_revision());
+        let mut checked = store.current_revision();
+        let mut compaction = store.compact_revision();
         // Members of etcd may have differed, and the check at the start may have had no quorum. So
         // their last changes are compared until all agree.
         let mut has_changes_of_etcd = self.server.state.is_etcd_mode();
@@ -143,7 +145,8 @@ impl Comparison {
         let mut previous = checked;
         loop {
             self.server.clock.sleep(interval).await;
-            let (current, compact) = (store.current_revision(), store.compact_revision());
+            let current = store.current_revision();
+            let compact = store.compact_revision();
             let is_checked =
                 self.is_responsible() && self.check(self.changes_after(checked).await).await;
             has_changes_of_etcd &= !is_checked && self.is_responsible();

@@ -77,7 +77,9 @@ pub(crate) async fn check_corruption(
                 Err(status) => break Some(status.message().to_owned()),
                 Ok(other) if other.compact_revision == own.compact_revision => {
                     if other.hash != own.hash {
-                        let (revision, own, other) = (own.revision, own.hash, other.hash);
+                        let revision = own.revision;
+                        let own = own.hash;
+                        let other = other.hash;
                         return Err(CorruptionError::Different {
                             member,
                             revision,

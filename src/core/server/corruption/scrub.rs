@@ -108,10 +108,8 @@ impl Scrubber {
         let read = || self.server.state.store.backend().state().durable.read();
         // A node has at least one entry. The limit ends the pass if keys are added faster than they
         // are checked.
-        let (mut next, steps_max) = (
-            Vec::new(),
-            2 + index::Summary::of_tree(&*read()?, tree)?.entries / 8,
-        );
+        let mut next = Vec::new();
+        let steps_max = 2 + index::Summary::of_tree(&*read()?, tree)?.entries / 8;
         for _ in 0..steps_max {
             let Some(following) =
                 self.paced(|| index::check_from(&*read()?, tree, &next, STEP_NODES))?
@@ -125,10 +123,8 @@ impl Scrubber {
 
     /// Checks the structure of the file's pages. A damaged page can hide rows from a scan.
     fn check_pages(&self) -> Result<(), BackendError> {
-        let (began, durable) = (
-            self.server.clock.now(),
-            Arc::clone(&self.server.state.store.backend().state().durable),
-        );
+        let began = self.server.clock.now();
+        let durable = Arc::clone(&self.server.state.store.backend().state().durable);
         durable.check_pages()?;
         drop(durable);
         sleep(((self.server.clock.now() - began) * PAUSE_FACTOR).min(PAUSE_AFTER_PAGES_MAX));
@@ -165,7 +161,8 @@ impl Scrubber {
     /// Checks the next rows and their order. Returns whether there may be more.
     fn check_rows(&self, table: Table, after: &mut Vec<u8>) -> Result<bool, BackendError> {
         let disk = self.server.state.store.backend().state().durable.read()?;
-        let (mut bytes, mut previous) = (0, None);
+        let mut bytes = 0;
+        let mut previous = None;
         for row in disk.scan(table, after)? {
             let (key, value) = row?;
             if previous
@@ -188,7 +185,8 @@ impl Scrubber {
 
     /// Checks the applied entries. Later ones may be replaced while they are read.
     fn check_log(&self) -> Result<(), LogFault> {
-        let (mut next, end) = (0, self.server.progress.index() + 1);
+        let mut next = 0;
+        let end = self.server.progress.index() + 1;
         while next < end {
             match self.paced(|| self.check_entries(next, end)) {
                 Ok(following) => next = following,
@@ -210,10 +208,8 @@ impl Scrubber {
             return Ok(end);
         };
         let state = log.state().map_err(|fault| (from, fault))?;
-        let (low, high) = (
-            from.max(state.start.index + 1),
-            end.min(state.last.index + 1),
-        );
+        let low = from.max(state.start.index + 1);
+        let high = end.min(state.last.index + 1);
         if low >= high {
             return Ok(end);
         }

@@ -128,7 +128,8 @@ mod tests {
         let mut running = Box::pin(run_auto_compaction(server.clone(), mode));
         let mut run = || assert!(running.as_mut().now_or_never().is_none(), "it never ends");
         run();
-        let (mut disk, mut done) = (WriterDisk::default(), Vec::new());
+        let mut disk = WriterDisk::default();
+        let mut done = Vec::new();
         for minute in 1..=minutes {
             let mut txn = WriteTxn::begin(&server.state.store, &mut disk);
             txn.put(&"k".into(), b"v", 0, None);

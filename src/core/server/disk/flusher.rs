@@ -410,10 +410,8 @@ impl Flusher {
 
     /// Packs records until the next flush is due. Returns whether there may be more to pack.
     fn pack(&self) -> Result<bool> {
-        let (durable, until) = (
-            Arc::clone(&self.backend.state().durable),
-            self.clock.now() + FLUSH_INTERVAL,
-        );
+        let durable = Arc::clone(&self.backend.state().durable);
+        let until = self.clock.now() + FLUSH_INTERVAL;
         // A step needs new pages before it frees the old ones.
         let free = || {
             self.files
@@ -441,10 +439,8 @@ impl Flusher {
         // Space stays reserved, so that all keys can still be deleted on a full disk. A delete
         // writes its key to a record, to the history and to a copy of its leaf.
         let disk = durable.read()?;
-        let (keys, history) = (
-            Summary::of_tree(&*disk, Tree::Current)?,
-            Summary::of_tree(&*disk, Tree::History)?,
-        );
+        let keys = Summary::of_tree(&*disk, Tree::Current)?;
+        let history = Summary::of_tree(&*disk, Tree::History)?;
         let grown = durable.grown_under_reader();
         let changes = changes_per_flush(keys.entries, history.entries, grown);
         self.signal
@@ -497,7 +493,8 @@ impl Flusher {
             applied,
             revision: main_revision,
         } = closed;
-        let (versions, started) = (generation.len(), self.clock.now());
+        let versions = generation.len();
+        let started = self.clock.now();
         let part_of_file = self.signal.disk_sizes().in_use as usize / BYTES_PER_ROW / SWEEP_PART;
         let rows_max = (SWEEP_ROWS_PER_CHANGE * versions)
             .min(part_of_file)
@@ -548,7 +545,8 @@ impl Flusher {
     /// Returns the mean time of the log's syncs since the last call.
     fn recent_sync_seconds(&self) -> f64 {
         let syncs = &self.metrics.wal_fsync_duration;
-        let (seconds, count) = (syncs.get_sample_sum(), syncs.get_sample_count());
+        let seconds = syncs.get_sample_sum();
+        let count = syncs.get_sample_count();
         let before = std::mem::replace(&mut *self.log_syncs.lock(), (seconds, count));
         (seconds - before.0) / (count - before.1).max(1) as f64
     }
@@ -557,10 +555,8 @@ impl Flusher {
     /// through the compressor. Returns the time to write and sync the pages. As in etcd, that
     /// excludes the work of filling them. Source: etcd 3.7, `server/storage/backend/batch_tx.go`.
     fn write(&self, flush: &Flush) -> Result<Duration> {
-        let (mut compressor, mut defragmenting) = (
-            self.compressor.as_ref().map(Mutex::lock),
-            self.defragmenting.lock(),
-        );
+        let mut compressor = self.compressor.as_ref().map(Mutex::lock);
+        let mut defragmenting = self.defragmenting.lock();
         if let Some(compressor) = &mut compressor {
             compressor.prepare(&*flush.durable().read()?)?;
         }
@@ -596,7 +592,8 @@ impl Flusher {
         // The disk is measured before the generation is dropped, so that the space quota always
         // counts its changes in one of the two.
         self.measure_disk()?;
-        let (before, swept) = (self.backend.state(), flush.finish(&self.backend));
+        let before = self.backend.state();
+        let swept = flush.finish(&self.backend);
         // Freeing a generation takes milliseconds. So the batch that is being applied must not be
         // its last user.
         drop(self.applier.lock());
@@ -605,7 +602,8 @@ impl Flusher {
             .shared
             .flushed
             .advance(applied.index, applied.term);
-        (on_disk.applied_index, on_disk.main_revision) = (applied.index, main_revision);
+        on_disk.applied_index = applied.index;
+        on_disk.main_revision = main_revision;
         self.node.progress(Progress::Flushed(applied));
         if let (Some(slice), Some(SweepSlice { records, end, .. })) = (slice, swept) {
             self.sweep.advance(slice, end);
@@ -764,10 +762,8 @@ impl Flusher {
         }
         let bytes_before = self.signal.disk_sizes().allocated;
         self.measure_disk()?;
-        let (took, bytes_after) = (
-            self.clock.now() - started,
-            self.signal.disk_sizes().allocated,
-        );
+        let took = self.clock.now() - started;
+        let bytes_after = self.signal.disk_sizes().allocated;
         self.metrics
             .backend_defrag_duration
             .observe(took.as_secs_f64());

@@ -238,14 +238,16 @@ impl SnapshotReader for DiskReader {
 
     fn continue_after(&mut self, behind: Option<&RowPosition>) -> Result<(), String> {
         let Some(RowPosition { table, key }) = behind else {
-            (self.tables, self.after) = (SENT_TABLES, Vec::new());
+            self.tables = SENT_TABLES;
+            self.after = Vec::new();
             return Ok(());
         };
         let at = SENT_TABLES
             .iter()
             .position(|known| known.name() == table)
             .ok_or_else(|| format!("no table {table}"))?;
-        (self.tables, self.after) = (&SENT_TABLES[at..], key.clone());
+        self.tables = &SENT_TABLES[at..];
+        self.after = key.clone();
         Ok(())
     }
 }
@@ -624,7 +626,8 @@ mod tests {
         })
         .unwrap();
         let mut reader = reader(lmdb);
-        let (mut keys, mut blocks) = (Vec::new(), 0);
+        let mut keys = Vec::new();
+        let mut blocks = 0;
         loop {
             let mut block = Block::new(1 << 20);
             let Some(table) = reader.read(&mut block).unwrap() else {
@@ -662,7 +665,8 @@ mod tests {
             backend: Arc::clone(&backend),
             quota_bytes,
         };
-        let (bounded, free) = (of_quota(quota.cast_signed()), of_quota(-1));
+        let bounded = of_quota(quota.cast_signed());
+        let free = of_quota(-1);
         for attempt in 1..=50 {
             // An open reader that does not continue: the receiver is stalled.
             let _open = reader(Arc::clone(&lmdb) as _);

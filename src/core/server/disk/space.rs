@@ -66,12 +66,10 @@ pub(crate) async fn uncounted_bytes(server: &ServerHandle) -> Result<usize, Back
 pub(crate) async fn run_space_warnings(server: ServerHandle) {
     loop {
         server.clock.sleep(CHECK_INTERVAL).await;
-        let (
-            Sizes {
-                in_use, charged, ..
-            },
-            usable,
-        ) = (server.flush.disk_sizes(), server.flush.usable_bytes());
+        let Sizes {
+            in_use, charged, ..
+        } = server.flush.disk_sizes();
+        let usable = server.flush.usable_bytes();
         // The first condition needs no read.
         if charged as f64 >= WARN_ABOVE * server.limits.space_quota() as f64
             && quota_used(&server).await >= WARN_ABOVE
@@ -96,7 +94,8 @@ pub(crate) async fn run_space_warnings(server: ServerHandle) {
 
 /// Disarms this member's NOSPACE alarm when there is space again. It never returns.
 pub(crate) async fn run_nospace_recovery(server: ServerHandle) {
-    let (mut raised_for, mut defragmented) = (Duration::ZERO, None);
+    let mut raised_for = Duration::ZERO;
+    let mut defragmented = None;
     loop {
         server.clock.sleep(CHECK_INTERVAL).await;
         let members = alarms_to_check(&server);

@@ -282,7 +282,8 @@ mod tests {
     #[test]
     fn pinned_revision_delays_the_sweep() {
         let progress = Arc::new(SweepProgress::new(-1, -1));
-        let (first, second) = (progress.pin(5), progress.pin(5));
+        let first = progress.pin(5);
+        let second = progress.pin(5);
         progress.compacted(10);
         drop(first);
         let slice = progress.slice(100).unwrap();

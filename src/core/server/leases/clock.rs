@@ -135,7 +135,8 @@ impl LeaseClock {
         let Some(lease) = lessor.get(id) else {
             return Renewal::Gone;
         };
-        let (at, deadline) = (self.since_origin(now), inner.deadlines.get(id));
+        let at = self.since_origin(now);
+        let deadline = inner.deadlines.get(id);
         if deadline.is_some_and(|deadline| deadline <= self.since_origin(arrived)) {
             return Renewal::Expired;
         }

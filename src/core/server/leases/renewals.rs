@@ -33,7 +33,9 @@ pub(crate) async fn renew_leases_here(
     let mut renewals: Vec<_> = ids.iter().map(|id| (*id, Renewal::Gone)).collect();
     let mut caught_up = false;
     loop {
-        let (leases, arrived, own_clock) = (Arc::clone(&server.leases), clock.now(), clock.clone());
+        let leases = Arc::clone(&server.leases);
+        let arrived = clock.now();
+        let own_clock = clock.clone();
         // A client counts the TTL from the response. So each pass renews all leases again.
         let renew = move |lessor: &Lessor| {
             let now = own_clock.now();
@@ -56,7 +58,8 @@ pub(crate) async fn renew_leases_here(
             Box::pin(server.leases.wait_for_revocation(clock)).await;
         }
     }
-    let (mut ttls, mut checkpoints) = (vec![0; ids.len()], Vec::new());
+    let mut ttls = vec![0; ids.len()];
+    let mut checkpoints = Vec::new();
     for (ttl, (id, renewal)) in ttls.iter_mut().zip(renewals) {
         if let Renewal::Renewed {
             ttl_secs,
@@ -144,10 +147,8 @@ pub(crate) async fn read_lessor<T: Send + 'static>(
     {
         return Ok(read(&lessor));
     }
-    let (turn, lessor) = (
-        Arc::clone(&server.leases.waiting).read_owned().await,
-        Arc::clone(&server.state.lessor),
-    );
+    let turn = Arc::clone(&server.leases.waiting).read_owned().await;
+    let lessor = Arc::clone(&server.state.lessor);
     spawn_blocking(move || (read(&lessor.read()), turn).0)
         .await
         .map_err(|_| Unavailable::Stopped)

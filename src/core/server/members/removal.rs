@@ -100,7 +100,8 @@ mod tests {
 
     /// Members 2 to 4 are voters, 5 is a learner, 1 and 6 are removed.
     fn members() -> Membership {
-        let (mut members, out) = (Membership::default(), Generation::default());
+        let mut members = Membership::default();
+        let out = Generation::default();
         for id in 1..=6 {
             members.set(
                 Member {
@@ -137,13 +138,11 @@ mod tests {
 
     #[test]
     fn removed_member_stops_some_time_after_the_first_voter_confirmed() {
-        let (mut confirmations, begin) = (
-            Confirmations {
-                by: [5].into(),
-                ..Confirmations::default()
-            },
-            Instant::now(),
-        );
+        let mut confirmations = Confirmations {
+            by: [5].into(),
+            ..Confirmations::default()
+        };
+        let begin = Instant::now();
         assert!(!confirmations.may_stop(1, &members(), begin));
         assert!(
             !confirmations.may_stop(1, &members(), begin + 2 * CONFIRMATION_TIMEOUT),

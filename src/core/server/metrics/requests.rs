@@ -106,7 +106,8 @@ impl Stages {
         work: impl Future<Output = T> + Send + 'static,
     ) -> Result<T, JoinError> {
         let (result, Self(stages)) = spawn_task(async move {
-            let (mut work, mut stages) = (pin!(work), Self::new(clock::now()));
+            let mut work = pin!(work);
+            let mut stages = Self::new(clock::now());
             (
                 poll_fn(|cx| stages.record(|| work.as_mut().poll(cx))).await,
                 stages,

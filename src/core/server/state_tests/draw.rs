@@ -142,7 +142,8 @@ impl Draw {
                 })
                 .collect::<Vec<_>>()
         };
-        let (success, failure) = (ops(self), ops(self));
+        let success = ops(self);
+        let failure = ops(self);
         let compares = self.below(3);
         TxnRequest {
             compare: (0..compares).map(|_| self.compare(model)).collect(),
@@ -221,7 +222,8 @@ impl Draw {
 
     pub(crate) fn range(&mut self) -> RangeRequest {
         let all = self.chance(30);
-        let (key, range_end) = (self.key(), self.range_end());
+        let key = self.key();
+        let range_end = self.range_end();
         let (key, range_end) = if all {
             (Bytes::from_static(b"\0"), Bytes::from_static(b"\0"))
         } else {
@@ -247,12 +249,12 @@ impl Draw {
         range.keys_only = self.chance(20);
         range.count_only = self.chance(10);
         if self.chance(20) {
-            (range.min_mod_revision, range.max_create_revision) =
-                (self.below(40) as i64, self.below(80) as i64);
+            range.min_mod_revision = self.below(40) as i64;
+            range.max_create_revision = self.below(80) as i64;
         }
         if self.chance(10) {
-            (range.max_mod_revision, range.min_create_revision) =
-                (self.below(80) as i64, self.below(20) as i64);
+            range.max_mod_revision = self.below(80) as i64;
+            range.min_create_revision = self.below(20) as i64;
         }
         range
     }

@@ -182,7 +182,8 @@ impl World {
     }
 
     fn check_reads(&mut self, at: usize) {
-        let (revision, request) = (self.draw.revision(&self.model), self.draw.range());
+        let revision = self.draw.revision(&self.model);
+        let request = self.draw.range();
         let effort = RangeBudget {
             keys_max: self.draw.below(90) as usize,
             bytes_max: self.draw.below(400) as usize,
@@ -255,7 +256,8 @@ impl World {
             }
             None => {
                 let (_, left) = run(RangeBudget::UNLIMITED);
-                let (keys, bytes) = (usize::MAX - left.keys_max, usize::MAX - left.bytes_max);
+                let keys = usize::MAX - left.keys_max;
+                let bytes = usize::MAX - left.bytes_max;
                 assert!(
                     keys >= effort.keys_max || bytes > effort.bytes_max,
                     "{effort:?} for {request:?}"
@@ -266,7 +268,8 @@ impl World {
 
     fn check_history(&mut self, at: usize) {
         let store = &self.members[at].state.store;
-        let (compact, current) = (store.compact_revision(), store.current_revision());
+        let compact = store.compact_revision();
+        let current = store.current_revision();
         let from = compact.max(1) + 1 + self.draw.below(8) as i64;
         let bytes = self.draw.below(2000) as usize;
         let mut next = from;

@@ -258,7 +258,8 @@ mod tests {
 
         assert_eq!(total.responses(), stuck.len());
 
-        let (small, late) = (Bytes::from_static(b"event"), WatchQueue::new(total.clone()));
+        let small = Bytes::from_static(b"event");
+        let late = WatchQueue::new(total.clone());
         for _ in 0..2 {
             late.try_send(events(&small)).unwrap();
             late.try_send(events(&small)).unwrap_err();

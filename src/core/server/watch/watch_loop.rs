@@ -544,7 +544,8 @@ mod tests {
     async fn watcher_sees_every_write_after_its_creation() {
         for _ in 0..50 {
             let rig = Rig::new();
-            let (history, handle) = (rig.history.clone(), rig.handle.clone());
+            let history = rig.history.clone();
+            let handle = rig.handle.clone();
             let writer = std::thread::spawn(move || {
                 for _ in 0..300 {
                     let changes = history.commit(&[put("a", "x")]);

@@ -266,10 +266,8 @@ impl Service<'_> {
     }
 
     async fn register(&mut self, id: u64, member: &InitialMember) -> Result<(), DiscoveryError> {
-        let (key, value) = (
-            registry::member_key(&self.from.token, id),
-            registry::value(member),
-        );
+        let key = registry::member_key(&self.from.token, id);
+        let value = registry::value(member);
         let request = PutRequest {
             key,
             value,

@@ -113,7 +113,8 @@ mod tests {
 
     #[test]
     fn lists_are_compared_in_any_order() {
-        let (a, b) = (target("http://a:1", &[]), target("http://b:1", &[]));
+        let a = target("http://a:1", &[]);
+        let b = target("http://b:1", &[]);
         assert!(same_targets(
             &[a.clone(), b.clone()],
             &[b.clone(), a.clone()]
@@ -127,10 +128,8 @@ mod tests {
 
     #[tokio::test]
     async fn localhost_is_looked_up() {
-        let (name, address) = (
-            UrlTarget::resolve("http://localhost:1").await,
-            UrlTarget::resolve("http://127.0.0.1:1").await,
-        );
+        let name = UrlTarget::resolve("http://localhost:1").await;
+        let address = UrlTarget::resolve("http://127.0.0.1:1").await;
         assert!(name.is_same_as(&address), "{name:?} {address:?}");
         assert_eq!(host_and_port("http://[::1]:5"), Some(("::1".to_owned(), 5)));
     }

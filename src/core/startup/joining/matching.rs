@@ -107,7 +107,8 @@ fn match_members(
                 &member.peer_urls
             })
             .clone();
-        let (name, cluster_id) = (config.name.clone(), answer.cluster_id);
+        let name = config.name.clone();
+        let cluster_id = answer.cluster_id;
         return Err(JoinError::NotInCluster {
             name,
             peer_urls,
@@ -154,7 +155,9 @@ pub(crate) fn refuse_used_id(
     identity: Identity,
     answer: &Answer,
 ) -> Result<(), JoinError> {
-    let (name, asked, cluster_id) = (config.name.clone(), answer.url.clone(), answer.cluster_id);
+    let name = config.name.clone();
+    let asked = answer.url.clone();
+    let cluster_id = answer.cluster_id;
     let peer_urls = &config.initial_advertise_peer_urls;
     match answer
         .members
@@ -355,10 +358,8 @@ mod tests {
 
     #[tokio::test]
     async fn outdated_answers_are_ignored() {
-        let (old, new) = (
-            answer(vec![known(7, "b", &[2])]),
-            answer(vec![known(7, "b", &[2]), known(9, "", &[1])]),
-        );
+        let old = answer(vec![known(7, "b", &[2])]);
+        let new = answer(vec![known(7, "b", &[2]), known(9, "", &[1])]);
         assert!(
             verdict(&[&[1], &[2]], &[old.clone(), new.clone()])
                 .await
@@ -370,10 +371,8 @@ mod tests {
 
     #[tokio::test]
     async fn members_that_started_before_are_refused() {
-        let (fresh, started) = (
-            vec![known(7, "b", &[2]), known(9, "", &[1])],
-            vec![known(7, "b", &[2]), known(9, "m1", &[1])],
-        );
+        let fresh = vec![known(7, "b", &[2]), known(9, "", &[1])];
+        let started = vec![known(7, "b", &[2]), known(9, "m1", &[1])];
         let error = verdict(&[&[1], &[2]], &[answer(fresh), answer(started)])
             .await
             .unwrap()

@@ -117,7 +117,8 @@ impl Applier {
         self.seal();
         let backend = self.state.store.backend();
         let generation = backend.rotate()?;
-        let (applied, revision) = (self.applied.clone(), self.state.store.current_revision());
+        let applied = self.applied.clone();
+        let revision = self.state.store.current_revision();
         Some(ClosedGeneration {
             generation,
             state: backend.state(),
@@ -295,7 +296,8 @@ impl Applier {
             }
             Command::LeaseExpire(expiry) => self.lease_revoke(expiry.id),
             Command::LeaseCheckpoint(request) => {
-                let (mut lessor, generation) = (self.state.lessor.write(), self.state.generation());
+                let mut lessor = self.state.lessor.write();
+                let generation = self.state.generation();
                 let mut effects = Vec::with_capacity(request.checkpoints.len());
                 for checkpoint in &request.checkpoints {
                     lessor.checkpoint(checkpoint.id, checkpoint.remaining_ttl, &generation);
@@ -525,7 +527,8 @@ impl Applier {
         {
             return Ok(Applied::nothing());
         }
-        let (mut changes, mut expiring) = (None, Vec::new());
+        let mut changes = None;
+        let mut expiring = Vec::new();
         // A restored backup may have the table already.
         if change.format >= TREE_TABLE_FORMAT && !self.state.tree.records.read().has_table() {
             changes = tree::move_records(
@@ -575,7 +578,8 @@ impl Applier {
     }
 
     fn lease_grant(&self, request: &LeaseGrantRequest) -> Applied {
-        let (id, mut ttl_secs) = (request.id, request.ttl);
+        let id = request.id;
+        let mut ttl_secs = request.ttl;
         if self.state.is_etcd_mode() {
             if ttl_secs > LEASE_TTL_SECS_MAX {
                 return Applied::refused(Refusal::LeaseTtlTooLarge);
@@ -676,7 +680,8 @@ impl Applier {
 
     /// Whether the undamaged voters are a quorum without this member.
     fn may_exclude(&self, member: u64) -> bool {
-        let (configuration, alarms) = (&self.applied.configuration, self.state.alarms.read());
+        let configuration = &self.applied.configuration;
+        let alarms = self.state.alarms.read();
         let others = configuration
             .voters
             .iter()
@@ -711,7 +716,8 @@ impl Applier {
     }
 
     fn change_member(&self, change: &MemberChange) -> Applied {
-        let (generation, member) = (self.state.generation(), change.member().id);
+        let generation = self.state.generation();
+        let member = change.member().id;
         if let Err(refusal) = self.state.members.write().apply(change, &generation) {
             return Applied::refused(refusal);
         }

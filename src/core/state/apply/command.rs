@@ -358,10 +358,8 @@ impl Proposal {
             username: author.user,
             auth_revision: author.revision,
         };
-        let (header_max, body_len) = (
-            framed(TAG_HEADER, Message::encoded_len(&header)),
-            command.body_len(),
-        );
+        let header_max = framed(TAG_HEADER, Message::encoded_len(&header));
+        let body_len = command.body_len();
         let mut out = Vec::with_capacity(header_max + framed(command.tag(), body_len));
         out.resize(header_max, 0);
         encode_key(command.tag(), WireType::LengthDelimited, &mut out);
@@ -407,7 +405,8 @@ impl Proposal {
             });
         }
         let damaged = |error: DecodeError| UnknownCommand(error.to_string());
-        let (mut header, mut command) = (RequestHeader::default(), None);
+        let mut header = RequestHeader::default();
+        let mut command = None;
         while !bytes.is_empty() {
             let (tag, wire_type) = decode_key(&mut bytes).map_err(damaged)?;
             if wire_type != WireType::LengthDelimited {

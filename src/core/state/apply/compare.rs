@@ -298,7 +298,8 @@ impl<'a> Column<'a> {
         compares: impl Iterator<Item = (&'a Compare, (usize, usize))>,
         segments: usize,
     ) -> Option<Self> {
-        let (mut wanted_ones, mut changes) = (Vec::new(), vec![0_isize; segments + 1]);
+        let mut wanted_ones = Vec::new();
+        let mut changes = vec![0_isize; segments + 1];
         for (compare, (from, to)) in compares {
             wanted_ones.push(wanted(compare, target));
             if from < to {
@@ -356,10 +357,8 @@ impl<'a> Column<'a> {
 
     /// Whether a compare holds for all keys of the segments `[from, to)`.
     fn holds(&self, compare: &Compare, (from, to): (usize, usize)) -> bool {
-        let (mut left, mut right) = (
-            from + self.extremes.len() / 2,
-            to.max(from) + self.extremes.len() / 2,
-        );
+        let mut left = from + self.extremes.len() / 2;
+        let mut right = to.max(from) + self.extremes.len() / 2;
         let mut extremes = Self::NOTHING;
         while left < right {
             if left % 2 == 1 {
@@ -444,7 +443,8 @@ mod tests {
                         _ => None,
                     };
                     for result in 0..=4 {
-                        let (key, range_end) = (key.into(), range_end.into());
+                        let key = key.into();
+                        let range_end = range_end.into();
                         all.push(Compare {
                             key,
                             range_end,
@@ -461,7 +461,8 @@ mod tests {
 
     #[test]
     fn a_sweep_gives_the_same_results_as_separate_compares() {
-        let (store, all) = (store(), compares());
+        let store = store();
+        let all = compares();
         let view = View::new(store.backend().state(), store.current_revision());
         let request = TxnRequest {
             compare: all.clone(),

@@ -115,7 +115,8 @@ pub(crate) fn delete_range(
     request: &DeleteRangeRequest,
     reads: &mut Reads,
 ) -> Result<DeleteReply> {
-    let (mut previous, generation) = (Vec::new(), Arc::clone(txn.generation()));
+    let mut previous = Vec::new();
+    let generation = Arc::clone(txn.generation());
     let deleted = txn.delete_range(
         &KeyRange::new(&request.key, &request.range_end),
         |view, key, found| {

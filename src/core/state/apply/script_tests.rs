@@ -54,10 +54,8 @@ impl World {
     }
 
     fn flush(&mut self) {
-        let (backend, compact) = (
-            self.state.store.backend(),
-            self.state.store.compact_revision(),
-        );
+        let backend = self.state.store.backend();
+        let compact = self.state.store.compact_revision();
         for sweep in [None, Some(compact).filter(|_| compact >= 0)] {
             let ClosedGeneration {
                 generation, state, ..
@@ -416,7 +414,8 @@ impl Words {
             ("role", "add") => AuthCommand::RoleAdd(AuthRoleAddRequest { name: word() }),
             ("role", "delete") => AuthCommand::RoleDelete(AuthRoleDeleteRequest { role: word() }),
             ("role", "grant") => {
-                let (name, kind) = (word(), word().to_uppercase());
+                let name = word();
+                let kind = word().to_uppercase();
                 let (key, range_end) = range(&word());
                 let perm_type = Type::from_str_name(&kind)
                     .expect("read, write or readwrite")
@@ -429,7 +428,8 @@ impl Words {
                 AuthCommand::RoleGrantPermission(AuthRoleGrantPermissionRequest { name, perm })
             }
             ("login", _) => {
-                let (user, revision) = (word(), word().parse().expect("the revision of users"));
+                let user = word();
+                let revision = word().parse().expect("the revision of users");
                 let digest = Bytes::copy_from_slice(&[user.len() as u8; 32]);
                 AuthCommand::TokenIssue(TokenIssue {
                     user,
@@ -466,7 +466,8 @@ impl Words {
     fn op(&mut self, verb: &str) -> Request {
         match verb {
             "put" => {
-                let (key, value) = (bytes(&self.next()), bytes(&self.next()));
+                let key = bytes(&self.next());
+                let value = bytes(&self.next());
                 let mut put = PutRequest {
                     key,
                     value,

@@ -130,11 +130,9 @@ impl SharedState {
     /// Enters etcd mode, in a state without changes in memory. The members are those of the etcd
     /// cluster.
     pub fn enter_etcd_mode(&self, members: &Membership) {
-        let (mut own, mut records, out) = (
-            self.members.write(),
-            self.tree.records.write(),
-            self.generation(),
-        );
+        let mut own = self.members.write();
+        let mut records = self.tree.records.write();
+        let out = self.generation();
         own.take_over(members, &out);
         own.set_etcd_mode(true, &out);
         // Keys with the names of the tree's records are plain keys for etcd.

@@ -22,10 +22,8 @@ pub struct SharedAuth {
 
 impl SharedAuth {
     pub fn new(store: AuthStore) -> Self {
-        let (enabled, revision) = (
-            AtomicBool::new(store.is_enabled()),
-            AtomicU64::new(store.revision()),
-        );
+        let enabled = AtomicBool::new(store.is_enabled());
+        let revision = AtomicU64::new(store.revision());
         Self {
             enabled,
             revision,

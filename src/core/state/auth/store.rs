@@ -151,7 +151,8 @@ pub struct AuthStore {
 
 impl Default for AuthStore {
     fn default() -> Self {
-        let (users, roles) = (BTreeMap::new(), BTreeMap::new());
+        let users = BTreeMap::new();
+        let roles = BTreeMap::new();
         Self {
             enabled: false,
             revision: FIRST_REVISION,

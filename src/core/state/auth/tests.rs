@@ -89,10 +89,8 @@ impl World {
         key: &str,
         range_end: &str,
     ) -> Result<(), AuthRefusal> {
-        let (key, range_end) = (
-            Bytes::from(key.to_owned()),
-            Bytes::from(range_end.to_owned()),
-        );
+        let key = Bytes::from(key.to_owned());
+        let range_end = Bytes::from(range_end.to_owned());
         let perm = Some(Permission {
             perm_type: kind.into(),
             key,
@@ -128,10 +126,8 @@ impl World {
     }
 
     fn reads(&self, key: &str, range_end: &str) -> bool {
-        let (key, range_end) = (
-            Bytes::from(key.to_owned()),
-            Bytes::from(range_end.to_owned()),
-        );
+        let key = Bytes::from(key.to_owned());
+        let range_end = Bytes::from(range_end.to_owned());
         self.store
             .check_range(&self.author("alice"), &key, &range_end)
             .is_ok()
@@ -429,7 +425,8 @@ fn a_put_with_a_lease_needs_write_permission_for_all_its_keys() {
         .attach(7, &"z".into(), Revision::new(2, 0), &world.out);
     assert!(!world.puts(&leased), "its end would delete z");
     assert!(!world.runs(&nested(2, Request::RequestPut(leased.clone()))));
-    let (alice, root) = (world.author("alice"), world.author("root"));
+    let alice = world.author("alice");
+    let root = world.author("root");
     assert_eq!(
         world.store.check_lease_write(&alice, 7, &world.lessor),
         Err(AuthRefusal::PermissionDenied)
@@ -505,7 +502,8 @@ fn permission_for_one_key_does_not_cover_later_keys() {
 #[test]
 fn users_and_roles_are_visible_to_root_and_their_holders() {
     let world = World::with(&[]);
-    let (alice, anonymous) = (world.author("alice"), Author::default());
+    let alice = world.author("alice");
+    let anonymous = Author::default();
     assert_eq!(world.store.check_user_get(&alice, "alice"), Ok(()));
     assert_eq!(
         world.store.check_user_get(&alice, "bob"),
@@ -761,7 +759,8 @@ fn a_login_deletes_expired_tokens_unless_renewed() {
     world
         .as_user("", AuthCommand::TokenRenew(TokenRenewal { digests }))
         .unwrap();
-    let (digest, revision) = (Bytes::copy_from_slice(&[4; 32]), world.store.revision());
+    let digest = Bytes::copy_from_slice(&[4; 32]);
+    let revision = world.store.revision();
     world
         .as_user(
             "",

@@ -108,7 +108,8 @@ impl Tokens {
                 let int =
                     |at: usize| Some(u64::from_le_bytes(value.get(at..at + 8)?.try_into().ok()?));
                 let user = std::str::from_utf8(value.get(16..)?).ok()?.to_owned();
-                let (index, renewed) = (int(0)?, int(8)?);
+                let index = int(0)?;
+                let renewed = int(8)?;
                 Some((
                     key.try_into().ok()?,
                     Token {

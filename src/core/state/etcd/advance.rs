@@ -150,7 +150,8 @@ pub fn advance(
     state: &Unversioned,
     file: &mut dyn Buckets,
 ) -> Result<()> {
-    let (old_compact, users) = (compact_revision(from)?, &state.users);
+    let old_compact = compact_revision(from)?;
+    let users = &state.users;
     let mut names: BTreeSet<_> = from
         .buckets()?
         .into_iter()

@@ -112,7 +112,8 @@ pub fn read_cluster(
     log: &EtcdLog,
     v2_store: impl FnOnce() -> Result<Vec<u8>>,
 ) -> Result<Membership> {
-    let (mut members, unused) = (Membership::default(), &Generation::default());
+    let mut members = Membership::default();
+    let unused = &Generation::default();
     let mut downgrade = None;
     for (key, value) in rows_of(file, CLUSTER)? {
         if key == CLUSTER_VERSION {
@@ -185,14 +186,12 @@ fn members_of_v2_store(
                 );
             }
             ["", "0", "members", hex, "raftAttributes"] => {
-                let (
-                    id,
-                    Member {
-                        peer_urls,
-                        is_learner,
-                        ..
-                    },
-                ) = (id(hex)?, Member::from_json(value.as_bytes())?);
+                let id = id(hex)?;
+                let Member {
+                    peer_urls,
+                    is_learner,
+                    ..
+                } = Member::from_json(value.as_bytes())?;
                 members.set(
                     Member {
                         id,

@@ -52,13 +52,11 @@ impl Extensions {
                 )
             })
         };
-        let (quotas, tree) = (
-            rows(PREFIX_QUOTAS)?
-                .into_iter()
-                .map(quota)
-                .collect::<Result<_>>()?,
-            rows(TREE)?,
-        );
+        let quotas = rows(PREFIX_QUOTAS)?
+            .into_iter()
+            .map(quota)
+            .collect::<Result<_>>()?;
+        let tree = rows(TREE)?;
         SavedTree::read(file)?;
         Ok(Self {
             quotas,

@@ -82,7 +82,8 @@ pub fn import(
 /// Reads all records of a store, and returns the CRC-32C over their keys and values in etcd's form.
 /// Fails if the index has another number of entries.
 pub fn records_hash(disk: &dyn DurableRead) -> backend::Result<u32> {
-    let (mut hash, mut records) = (0, 0);
+    let mut hash = 0;
+    let mut records = 0;
     for row in disk.scan(Table::Record, &[])? {
         let (key, stored) = row?;
         hash = add_to_hash(hash, key, &unpack_record(disk, key, stored)?);
@@ -187,7 +188,8 @@ impl KeyImport {
         progress: &mut dyn FnMut(u64),
     ) -> Result<()> {
         let mut rows = file.bucket(KEY)?.ok_or(EtcdFileError::NoBucket("key"))?;
-        let (mut pending, mut compressor) = (KeyRows::default(), Compressor::for_import());
+        let mut pending = KeyRows::default();
+        let mut compressor = Compressor::for_import();
         while let Some((key, value)) = rows.next()? {
             self.add(key, Bytes::copy_from_slice(value), &mut pending)?;
             if pending.bytes >= BYTES_PER_COMMIT {

@@ -216,7 +216,8 @@ pub(super) fn revision_of(key: &[u8]) -> Result<(Revision, bool)> {
 
 /// Returns the revision of a server that starts on this database.
 pub fn revision_of_file(file: &Database<impl ReadAt>) -> Result<i64> {
-    let (mut rows, mut last) = (records(file)?, 0);
+    let mut rows = records(file)?;
+    let mut last = 0;
     while let Some((key, _)) = rows.next()? {
         last = revision_of(key)?.0.main;
     }
@@ -228,7 +229,8 @@ fn newest_versions(
     file: &Database<impl ReadAt>,
     until: i64,
 ) -> Result<HashMap<Box<[u8]>, Revision>> {
-    let (mut rows, mut newest) = (records(file)?, HashMap::new());
+    let mut rows = records(file)?;
+    let mut newest = HashMap::new();
     while let Some((key, value)) = rows.next()? {
         let (at, tombstone) = revision_of(key)?;
         if at.main > until {

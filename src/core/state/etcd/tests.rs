@@ -115,7 +115,8 @@ fn records_that_etcd_cannot_have_written_are_refused() {
         matches!(result, Err(EtcdFileError::Damaged { .. }))
     };
     // The field with the key `a`, and the field with revision 2.
-    let (key, revision) = (&b"\x0a\x01a"[..], &b"\x18\x02"[..]);
+    let key = &b"\x0a\x01a"[..];
+    let revision = &b"\x18\x02"[..];
     let put = [key, revision].concat();
     assert!(!is_refused(&[(2, 0, false, &put), (3, 0, true, key)]));
     assert!(
@@ -199,7 +200,8 @@ fn import_and_export_keep_everything() {
         let first = imported(&unpacked(file));
         let second = imported(&exported(first.as_ref()));
         for table in Table::ALL {
-            let (first, second) = (first.read().unwrap(), second.read().unwrap());
+            let first = first.read().unwrap();
+            let second = second.read().unwrap();
             let rows = |disk: &dyn DurableRead| -> Vec<_> {
                 disk.scan(table, &[])
                     .unwrap()

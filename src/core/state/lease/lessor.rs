@@ -216,7 +216,8 @@ mod tests {
 
     #[test]
     fn a_key_put_again_stays_attached_once() {
-        let (mut lessor, out) = (Lessor::default(), Generation::default());
+        let mut lessor = Lessor::default();
+        let out = Generation::default();
         assert!(lessor.grant(7, 60, &out) && !lessor.grant(7, 1, &out));
         lessor.attach(7, &"k".into(), Revision::new(2, 0), &out);
         lessor.attach(7, &"k".into(), Revision::new(3, 0), &out);
@@ -231,7 +232,8 @@ mod tests {
 
     #[test]
     fn checkpoint_shortens_what_a_new_leader_waits_for() {
-        let (mut lessor, out) = (Lessor::default(), Generation::default());
+        let mut lessor = Lessor::default();
+        let out = Generation::default();
         lessor.grant(1, 600, &out);
         assert_eq!(lessor.get(1).unwrap().seconds_left(), 600);
         lessor.checkpoint(1, 100, &out);

@@ -111,10 +111,8 @@ impl Membership {
     /// Carries out a change, unless [`Self::check`] refuses it.
     pub fn apply(&mut self, change: &MemberChange, out: &Generation) -> Result<(), Refusal> {
         self.check(change)?;
-        let (member, known) = (
-            change.member(),
-            self.get(change.id).cloned().unwrap_or_default(),
-        );
+        let member = change.member();
+        let known = self.get(change.id).cloned().unwrap_or_default();
         match change.operation() {
             Operation::Bootstrap | Operation::Add => self.set(member, out),
             Operation::Promote => self.set(

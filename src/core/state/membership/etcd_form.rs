@@ -147,7 +147,8 @@ impl MemberChange {
                 ..json.into()
             },
         );
-        (change.proposal, change.etcd_data) = (proposal, data);
+        change.proposal = proposal;
+        change.etcd_data = data;
         (id != 0).then_some(change)
     }
 

@@ -47,7 +47,8 @@ impl Membership {
     }
 
     fn count(&self, which: impl Fn(&Member) -> bool) -> (usize, usize) {
-        let (mut voters, mut started) = (0, 0);
+        let mut voters = 0;
+        let mut started = 0;
         for member in self.voters().filter(|member| which(member)) {
             voters += 1;
             started += usize::from(member.is_started());

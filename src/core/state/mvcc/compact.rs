@@ -75,11 +75,10 @@ impl SweepPlan {
             records: self.records.by_ref().take(pages_max).collect(),
             ..SweepSlice::default()
         };
-        let (mut cursor, mut steps) = (
-            Cursor::new(disk, Tree::History, &[], None)?,
-            slice.records.len() * STEPS_PER_NODE,
-        );
-        let (steps_max, mut key_bytes) = (pages_max.saturating_mul(STEPS_PER_NODE), 0);
+        let mut cursor = Cursor::new(disk, Tree::History, &[], None)?;
+        let mut steps = slice.records.len() * STEPS_PER_NODE;
+        let steps_max = pages_max.saturating_mul(STEPS_PER_NODE);
+        let mut key_bytes = 0;
         while self.records.len() == 0
             && key_bytes < KEY_BYTES_PER_SLICE
             && (steps < steps_max || slice.entries.is_empty())
@@ -100,7 +99,8 @@ impl SweepPlan {
             };
             if entry.until.is_some_and(|until| until <= self.to) {
                 slice.entries.push((cursor.key().to_vec(), entry.revision));
-                (steps, key_bytes) = (steps + 1, key_bytes + cursor.key().len());
+                steps = steps + 1;
+                key_bytes = key_bytes + cursor.key().len();
             }
         }
         Ok(slice)

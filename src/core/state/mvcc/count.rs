@@ -20,7 +20,9 @@ impl View {
     /// Returns the number of keys in `range`, and subtracts the work from `steps_left`. If that
     /// reaches 0, the result is wrong.
     pub fn count(&self, range: &KeyRange, steps_left: &mut usize) -> Result<i64> {
-        let (disk, main, end) = (self.disk()?, self.upper().main, range.end());
+        let disk = self.disk()?;
+        let main = self.upper().main;
+        let end = range.end();
         let flushed = index::newest_revision(disk)?;
         let mut count = 0;
         for tree in [Tree::Current]
@@ -85,7 +87,8 @@ impl View {
     /// Skips up to `entries` entries of the current tree. Returns their number, and the key after
     /// them.
     fn skip_current(&self, start: &[u8], end: Option<&[u8]>, entries: u64) -> Result<(u64, Bytes)> {
-        let (mut cursor, mut skipped) = (Cursor::new(self.disk()?, Tree::Current, start, end)?, 0);
+        let mut cursor = Cursor::new(self.disk()?, Tree::Current, start, end)?;
+        let mut skipped = 0;
         let fits =
             |subtree: &Subtree<'_>, left| subtree.is_inside && subtree.summary.entries <= left;
         while let Some(item) = cursor.next(|subtree| {

@@ -49,8 +49,8 @@ pub fn hash_kv(
     revision: i64,
 ) -> Result<std::result::Result<KvHash, RevisionRefusal>> {
     if revision < 0 {
-        let (compact_revision, current_revision) =
-            (store.compact_revision(), store.current_revision());
+        let compact_revision = store.compact_revision();
+        let current_revision = store.current_revision();
         return Ok(Ok(KvHash {
             hash: crc32c::crc32c(BUCKET),
             compact_revision,
@@ -105,12 +105,14 @@ pub fn hash_compaction_as_etcd(view: &View, compact: i64) -> Result<u32> {
 /// Hashes all records above `compact`, and of the others those that are visible at `kept_at`.
 fn hash_records(view: &View, compact: i64, kept_at: i64) -> Result<u32> {
     // The versions to hash of the main revisions up to `kept_to`, in order.
-    let (mut kept, mut kept_to) = (Vec::new().into_iter().peekable(), -1);
+    let mut kept = Vec::new().into_iter().peekable();
+    let mut kept_to = -1;
     let mut hash = crc32c::crc32c(BUCKET);
     view.stored_records(Revision::default(), |at, tombstone, record| {
         if at.main <= compact && at.main > kept_to {
             let window = versions_between(view, kept_at, at.main, compact)?;
-            (kept, kept_to) = (window.items.into_iter().peekable(), window.to);
+            kept = window.items.into_iter().peekable();
+            kept_to = window.to;
         }
         // A version whose record is lost must not hide the following ones.
         while kept.next_if(|kept| *kept < (at.main, at.sub)).is_some() {}
@@ -125,10 +127,8 @@ fn hash_records(view: &View, compact: i64, kept_at: i64) -> Result<u32> {
 /// Returns the main and sub revisions of the first versions in `[from, to]` that are visible at
 /// `main`, in order.
 fn versions_between(view: &View, main: i64, from: i64, to: i64) -> Result<Window<u32>> {
-    let (mut scan, mut window) = (
-        view.scan_at(&KeyRange::From(Bytes::new()), main, usize::MAX)?,
-        Window::new(from, to, VERSIONS_PER_PASS),
-    );
+    let mut scan = view.scan_at(&KeyRange::From(Bytes::new()), main, usize::MAX)?;
+    let mut window = Window::new(from, to, VERSIONS_PER_PASS);
     while let Some((_, found)) = scan.next_key()? {
         window.add(found.revision.main, found.revision.sub);
     }
@@ -138,7 +138,8 @@ fn versions_between(view: &View, main: i64, from: i64, to: i64) -> Result<Window
 
 /// Hashes the changes of the main revisions `(after, to]`. `None` if `after` is compacted.
 pub fn hash_changes(store: &MvccStore, after: i64, to: i64) -> Result<Option<u32>> {
-    let (mut hash, mut next) = (0, Some(Revision::new(after + 1, 0)));
+    let mut hash = 0;
+    let mut next = Some(Revision::new(after + 1, 0));
     while let Some(from) = next.take() {
         let mut bytes = 0;
         let view = View::new(store.backend().state(), to);

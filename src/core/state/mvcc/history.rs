@@ -111,11 +111,9 @@ impl View {
         from: i64,
         mut steps_left: usize,
     ) -> Result<Option<(Changes, i64)>> {
-        let (disk, end, mut window) = (
-            self.disk()?,
-            range.end(),
-            Window::new(from, self.upper().main, CHANGES_MAX),
-        );
+        let disk = self.disk()?;
+        let end = range.end();
+        let mut window = Window::new(from, self.upper().main, CHANGES_MAX);
         let flushed = index::newest_revision(disk)?;
         for tree in [Tree::History, Tree::Current]
             .into_iter()

@@ -90,7 +90,8 @@ impl World {
     }
 
     fn range(&mut self) -> KeyRange {
-        let (a, b) = (self.key(), self.key());
+        let a = self.key();
+        let b = self.key();
         match self.random.random_range(0..8) {
             0 => KeyRange::One(a),
             1 => KeyRange::From(a),
@@ -113,18 +114,16 @@ impl World {
     }
 
     fn write(&mut self) {
-        let (range, count) = (
-            self.range(),
-            *[1, 30, 2000].choose(&mut self.random).unwrap(),
-        );
-        let (start, stride) = (
-            self.random.random_range(0..self.keys.len()),
-            *[1, 1, 37].choose(&mut self.random).unwrap(),
-        );
-        let (kind, mut disk) = (self.random.random_range(0..6), WriterDisk::default());
+        let range = self.range();
+        let count = *[1, 30, 2000].choose(&mut self.random).unwrap();
+        let start = self.random.random_range(0..self.keys.len());
+        let stride = *[1, 1, 37].choose(&mut self.random).unwrap();
+        let kind = self.random.random_range(0..6);
+        let mut disk = WriterDisk::default();
         let mut txn = WriteTxn::begin(&self.store, &mut disk);
         if kind == 0 {
-            let (expected, mut found) = (self.visible(&range, i64::MAX), Vec::new());
+            let expected = self.visible(&range, i64::MAX);
+            let mut found = Vec::new();
             let each = |_: &View, key: &Bytes, last: &Found| {
                 found.push((key.clone(), last.revision.main));
                 Ok(())
@@ -180,21 +179,18 @@ impl World {
     }
 
     fn check_reads(&mut self) {
-        let (current, range) = (self.store.current_revision(), self.range());
+        let current = self.store.current_revision();
+        let range = self.range();
         let oldest = self.store.compact_revision().max(1);
         let main = if self.random.random() {
             current
         } else {
             self.random.random_range(oldest..=current)
         };
-        let (view, mut expected) = (
-            self.store.view_at(main).unwrap().0,
-            self.visible(&range, main),
-        );
-        let (limit, order) = (
-            *[1, 7, 300, 100_000].choose(&mut self.random).unwrap(),
-            self.random.random_range(0..4),
-        );
+        let view = self.store.view_at(main).unwrap().0;
+        let mut expected = self.visible(&range, main);
+        let limit = *[1, 7, 300, 100_000].choose(&mut self.random).unwrap();
+        let order = self.random.random_range(0..4);
         let options = RangeOptions {
             limit: limit as i64,
             descend: order % 2 == 1,
@@ -267,11 +263,9 @@ impl World {
 
     /// Compares the usage of prefixes with all entries of the index.
     fn check_usage(&mut self) {
-        let (disk, key, depth) = (
-            self.disk.read().unwrap(),
-            self.key(),
-            self.random.random_range(0..4),
-        );
+        let disk = self.disk.read().unwrap();
+        let key = self.key();
+        let depth = self.random.random_range(0..4);
         let prefix = key.slice(..self.random.random_range(0..key.len().min(9)));
         let mut expected = BTreeMap::<Bytes, PrefixUsage>::new();
         for (key, entry) in FlatVersions::after(&*disk, &[])
@@ -284,12 +278,12 @@ impl World {
                 prefix,
                 ..PrefixUsage::default()
             });
-            let (bytes, is_current) = (
-                key.len() as u64 + u64::from(entry.version.value_bytes),
-                u64::from(entry.until.is_none()),
-            );
-            (path.keys, path.bytes) = (path.keys + is_current, path.bytes + is_current * bytes);
-            (path.versions, path.version_bytes) = (path.versions + 1, path.version_bytes + bytes);
+            let bytes = key.len() as u64 + u64::from(entry.version.value_bytes);
+            let is_current = u64::from(entry.until.is_none());
+            path.keys = path.keys + is_current;
+            path.bytes = path.bytes + is_current * bytes;
+            path.versions = path.versions + 1;
+            path.version_bytes = path.version_bytes + bytes;
         }
         let mut found = usage_by_prefix(&*disk, &prefix, depth).unwrap().paths;
         found.sort_by(|a, b| a.prefix.cmp(&b.prefix));
@@ -317,10 +311,8 @@ fn large_index_matches_a_model() {
         for _ in 0..45 {
             world.write();
             if world.random.random_bool(0.1) {
-                let (compact, current) = (
-                    world.store.compact_revision(),
-                    world.store.current_revision(),
-                );
+                let compact = world.store.compact_revision();
+                let current = world.store.current_revision();
                 _ = world
                     .store
                     .compact(world.random.random_range(compact..=current));

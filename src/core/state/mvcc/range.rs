@@ -245,7 +245,8 @@ fn select(
         rest = (scanned != options.range)
             .then(|| KeyRange::Between(options.range.start().clone(), scanned.start().clone()));
         let stops_at_limit = options.natural_order() || options.unordered && !options.is_filtered();
-        let (mut scan, mut kept) = (view.scan_within(&scanned, *steps_left)?, 0);
+        let mut scan = view.scan_within(&scanned, *steps_left)?;
+        let mut kept = 0;
         while let Some((key, found)) = scan.next_key()? {
             result.count += 1;
             if result.count == MANY_KEYS && admit(ResultSize::ManyKeys) == Admission::Refused {
@@ -275,7 +276,8 @@ fn select(
                 keep_first(options, &mut keys, limit);
             }
         }
-        (*steps_left, result.more) = (scan.steps_left(), kept > limit);
+        *steps_left = scan.steps_left();
+        result.more = kept > limit;
         keep_first(options, &mut keys, limit);
     }
     result.count += rest.map_or(Ok(0), |rest| view.count(&rest, steps_left))?;

@@ -53,7 +53,8 @@ impl MvccStore {
         let StoredRevisions {
             current, compact, ..
         } = StoredRevisions::read(backend.state().durable.read()?.as_ref())?;
-        let (current, compact) = (AtomicI64::new(current), AtomicI64::new(compact));
+        let current = AtomicI64::new(current);
+        let compact = AtomicI64::new(compact);
         Ok(Self {
             backend,
             current,

@@ -90,12 +90,14 @@ impl<'a> Parts<'a> {
 
     /// Returns the usage of the next parts that have the same path.
     fn take_path(&mut self) -> Result<PrefixUsage> {
-        let (prefix, mut sum) = (Bytes::copy_from_slice(self.path()), Summary::EMPTY);
+        let prefix = Bytes::copy_from_slice(self.path());
+        let mut sum = Summary::EMPTY;
         while let Some(summary) = self.summary.filter(|_| self.path() == prefix) {
             sum.add(&summary);
             self.advance()?;
         }
-        let (versions, version_bytes) = (sum.entries, sum.key_bytes + sum.value_bytes);
+        let versions = sum.entries;
+        let version_bytes = sum.key_bytes + sum.value_bytes;
         let (keys, bytes) = if self.tree == Tree::Current {
             (versions, version_bytes)
         } else {
@@ -115,7 +117,8 @@ impl<'a> Parts<'a> {
     }
 
     fn advance(&mut self) -> Result<()> {
-        let (known, depth) = (self.prefix_bytes, self.depth);
+        let known = self.prefix_bytes;
+        let depth = self.depth;
         let item = self
             .cursor
             .next(|subtree| match common_path(subtree, known, depth) {

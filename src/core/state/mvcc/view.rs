@@ -88,10 +88,8 @@ impl View {
         steps_left: &mut usize,
         mut each: impl FnMut(Revision, bool, bool),
     ) {
-        let (first, end) = (
-            IndexKey::new(range.start().clone(), self.upper),
-            range.end(),
-        );
+        let first = IndexKey::new(range.start().clone(), self.upper);
+        let end = range.end();
         for layer in self
             .generations()
             .flat_map(|generation| generation.layers())

@@ -260,7 +260,8 @@ impl<'a> WriteTxn<'a> {
             self.delete(key);
             return each(&view, key, &found).map(|()| 1);
         }
-        let (first, mut scan) = (Revision::new(self.main(), self.sub), view.scan(range)?);
+        let first = Revision::new(self.main(), self.sub);
+        let mut scan = view.scan(range)?;
         while let Some((key, found)) = scan.next_key()? {
             let sub = self.add_delete(key).sub;
             each(&view, &self.changes[sub as usize].key, found)?;

@@ -44,7 +44,8 @@ impl EventFilter {
     }
 
     fn of_tree_write(&self, now: Reader<'_>, write: &LastWrite) -> Result<Option<Event>> {
-        let (action, revision) = (write.action(), now.view.upper().main);
+        let action = write.action();
+        let revision = now.view.upper().main;
         if !write.is_event {
             return Ok(None);
         }
@@ -86,7 +87,8 @@ impl EventFilter {
             };
             return describe(now, action, first, false).map(Some);
         }
-        let (mut node, mut bytes) = (Node::directory(self.path.clone(), revision), 0);
+        let mut node = Node::directory(self.path.clone(), revision);
+        let mut bytes = 0;
         for path in paths {
             let file = now.file(&path)?;
             let child = file.unwrap_or(Node {

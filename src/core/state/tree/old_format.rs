@@ -61,7 +61,8 @@ pub(crate) fn follow(
 
 /// Returns the keys that are records.
 pub(crate) fn keys(view: &View) -> Result<Vec<(Bytes, Found)>> {
-    let (mut scan, mut keys) = (view.scan(&KeyRange::From(PREFIX.into()))?, Vec::new());
+    let mut scan = view.scan(&KeyRange::From(PREFIX.into()))?;
+    let mut keys = Vec::new();
     while let Some((key, found)) = scan.next_key()?
         && key.starts_with(PREFIX)
     {

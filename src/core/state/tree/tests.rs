@@ -155,7 +155,8 @@ impl World {
 }
 
 fn write(action: Action, path: &str, directory: bool, expires_millis: Option<u64>) -> Command {
-    let (action, path) = (action.into(), Bytes::copy_from_slice(path.as_bytes()));
+    let action = action.into();
+    let path = Bytes::copy_from_slice(path.as_bytes());
     Command::Tree(Box::new(TreeWrite {
         action,
         path,
@@ -221,7 +222,9 @@ fn both_formats_give_the_same_replies_listings_and_events() {
             random = crc32c::crc32c_append(random, b"next");
             random as usize % bound
         };
-        let (mut old, mut new, raised_at) = (World::new(), World::new(), draw(60));
+        let mut old = World::new();
+        let mut new = World::new();
+        let raised_at = draw(60);
         for world in [&mut old, &mut new] {
             world
                 .apply(write(Action::Set, "/a/first", false, None))
@@ -234,7 +237,8 @@ fn both_formats_give_the_same_replies_listings_and_events() {
                 old.apply(write(Action::Advance, "", false, None)).unwrap();
             }
             let command = random_command(&mut draw, old.revision());
-            let (before, reply) = (new.revision(), new.apply(command.clone()));
+            let before = new.revision();
+            let reply = new.apply(command.clone());
             // Only the old format keeps the TTLs of replaced files, and uses up a revision for
             // their expiry.
             if new.revision() > before

@@ -85,7 +85,8 @@ pub fn unpack_record_to(
     };
     let dictionary = dictionary(disk, number)?;
     out.reserve(length.min(stored.len() * RATIO_MAX));
-    let (position, mut end) = (out.len() as u64, io::Cursor::new(out));
+    let position = out.len() as u64;
+    let mut end = io::Cursor::new(out);
     end.set_position(position);
     let unpacked = find_frame_compressed_size(padded).and_then(|frame| {
         CONTEXT.with_borrow_mut(|context| {
@@ -303,7 +304,8 @@ impl Compressor {
         self.passed += 1;
         if self.passed >= self.sample_interval {
             let sample = sample_of(record);
-            (self.passed, self.sample_bytes) = (0, self.sample_bytes + sample.len());
+            self.passed = 0;
+            self.sample_bytes = self.sample_bytes + sample.len();
             self.samples.push(sample);
         }
         if self.sample_bytes < TRAINING_BYTES {
@@ -652,7 +654,8 @@ mod tests {
 
     #[test]
     fn dictionary_follows_the_data_and_the_store() {
-        let (store, mut compressor) = (MemoryStore::default(), Compressor::default());
+        let store = MemoryStore::default();
+        let mut compressor = Compressor::default();
         assert!(write(&mut compressor, &store, 0, &records(1, 900)) < 150);
         let earlier = store.clone();
         assert!(write(&mut compressor, &store, 2000, &records(2, 900)) < 150);
@@ -682,16 +685,15 @@ mod tests {
 
     #[test]
     fn unchanged_data_is_trained_on_only_at_the_longest_interval() {
-        let (store, mut compressor, samples) = (
-            MemoryStore::default(),
-            Compressor::default(),
-            records(1, 900),
-        );
+        let store = MemoryStore::default();
+        let mut compressor = Compressor::default();
+        let samples = records(1, 900);
         write(&mut compressor, &store, 0, &samples);
         for (interval, is_trained) in [(1, false), (SAMPLE_INTERVAL_MAX, true)] {
             // Only a training would replace this value.
             let marked = compressor.ratio * 1.05;
-            (compressor.ratio, compressor.sample_interval) = (marked, interval);
+            compressor.ratio = marked;
+            compressor.sample_interval = interval;
             assert!(compressor.train(&samples).is_none());
             assert_eq!(compressor.ratio.to_bits() != marked.to_bits(), is_trained);
         }
@@ -699,7 +701,8 @@ mod tests {
 
     #[test]
     fn useless_dictionary_is_replaced_although_the_ratio_is_the_same() {
-        let (mut compressor, mut padded) = (Compressor::default(), records(2, 900));
+        let mut compressor = Compressor::default();
+        let mut padded = records(2, 900);
         write(
             &mut compressor,
             &MemoryStore::default(),
@@ -774,11 +777,10 @@ mod tests {
 
     #[test]
     fn copy_has_nothing_of_deleted_records_and_is_as_small_as_its_source() {
-        let (store, mut compressor) = (MemoryStore::default(), Compressor::default());
-        let (deleted, kept) = (
-            records(1, 900),
-            [records(2, 900), records(3, 900), records(3, 900)].concat(),
-        );
+        let store = MemoryStore::default();
+        let mut compressor = Compressor::default();
+        let deleted = records(1, 900);
+        let kept = [records(2, 900), records(3, 900), records(3, 900)].concat();
         write(&mut compressor, &store, 0, &deleted);
         write(&mut compressor, &store, 1500, &kept);
         let copy = copy_without(&store, 1500, &kept);
@@ -787,7 +789,8 @@ mod tests {
                 .windows(16)
                 .any(|window| window == &deleted[0][400..416])
         };
-        let (before, after) = (stored(&store), stored(&*copy));
+        let before = stored(&store);
+        let after = stored(&*copy);
         assert!(has_secret(&before) && !has_secret(&after));
         assert!(
             after.len() <= before.len(),
@@ -800,7 +803,8 @@ mod tests {
     /// Regression test: one dictionary for all kinds of records made the copy four times as large.
     #[test]
     fn copy_keeps_a_dictionary_for_each_kind_of_records() {
-        let (store, mut all) = (MemoryStore::default(), Vec::new());
+        let store = MemoryStore::default();
+        let mut all = Vec::new();
         for kind in 0..3 {
             // Each kind has about as many common bytes as a dictionary holds.
             let shapes: Vec<_> = (0..30)

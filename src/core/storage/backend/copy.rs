@@ -191,10 +191,8 @@ mod tests {
     fn change(random: &mut StdRng, batch: &mut dyn Batch) -> Result<()> {
         let tables: Vec<_> = tables_from(Table::ALL[0]).collect();
         (0..30).try_for_each(|_| {
-            let (table, key) = (
-                tables[random.random_range(0..tables.len())],
-                [random.random_range(0..8)],
-            );
+            let table = tables[random.random_range(0..tables.len())];
+            let key = [random.random_range(0..8)];
             if random.random_bool(0.3) {
                 batch.delete(table, &key)
             } else {
@@ -206,7 +204,8 @@ mod tests {
     #[test]
     fn copy_equals_a_store_that_changes_between_steps() {
         for seed in 0..50 {
-            let (mut random, source) = (StdRng::seed_from_u64(seed), MemoryStore::default());
+            let mut random = StdRng::seed_from_u64(seed);
+            let source = MemoryStore::default();
             let mut copy = StoreCopy::new(Arc::new(MemoryStore::default()));
             loop {
                 source

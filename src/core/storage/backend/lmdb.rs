@@ -350,7 +350,8 @@ impl Durable for Lmdb {
         let deleted = self.environment.write(|txn| {
             let mut batch = LmdbBatch::new(txn, &self.environment.file)?;
             fill(&mut batch)?;
-            let (deleted, etcd_bytes) = (batch.deleted_records, batch.etcd_bytes);
+            let deleted = batch.deleted_records;
+            let etcd_bytes = batch.etcd_bytes;
             self.environment.file.change_etcd_size(txn, etcd_bytes)?;
             Ok(deleted)
         })?;

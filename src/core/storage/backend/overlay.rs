@@ -37,7 +37,8 @@ pub struct IndexKey {
 
 impl IndexKey {
     pub fn new(key: Bytes, revision: Revision) -> Self {
-        let (mut head, length) = ([0; 16], key.len().min(16));
+        let mut head = [0; 16];
+        let length = key.len().min(16);
         head[..length].copy_from_slice(&key[..length]);
         let head = u128::from_be_bytes(head);
         Self {
@@ -404,7 +405,8 @@ mod tests {
 
     #[test]
     fn filter_knows_all_its_keys_and_few_others() {
-        let (filter, key) = (KeyFilter::default(), |n: u32| format!("/registry/pods/{n}"));
+        let filter = KeyFilter::default();
+        let key = |n: u32| format!("/registry/pods/{n}");
         (0..50_000).for_each(|n| filter.add(key(n).as_bytes()));
         let found = |numbers: std::ops::Range<u32>| {
             numbers

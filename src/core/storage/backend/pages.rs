@@ -340,10 +340,8 @@ impl MetaPage {
                 number(&body[4..8])
             ));
         }
-        let (free, trees) = (
-            Tree::read(&body[24..24 + TREE_BYTES]),
-            Tree::read(&body[72..72 + TREE_BYTES]),
-        );
+        let free = Tree::read(&body[24..24 + TREE_BYTES]);
+        let trees = Tree::read(&body[72..72 + TREE_BYTES]);
         let page_bytes = number(&body[24..28]) as usize;
         let sizes = page_bytes.is_power_of_two() && (512..=65_536).contains(&page_bytes);
         if !sizes || free.kind & !NO_SUB_DIR != INTEGER_KEYS || trees.kind != 0 {
@@ -567,13 +565,16 @@ impl Walk<'_> {
         numbers: bool,
         each: &mut dyn FnMut(&RowAt<'_>) -> Result<()>,
     ) -> Result<u64> {
-        let (mut overflow, mut rows) = (Vec::new(), 0);
-        let (page_bytes, pages_in_file) = (self.page_bytes, self.used.len());
+        let mut overflow = Vec::new();
+        let mut rows = 0;
+        let page_bytes = self.page_bytes;
+        let pages_in_file = self.used.len();
         self.each_page(&level, LEAF, |file, visit, page| {
             if page.rows == 0 {
                 return damage(format!("the leaf at page {} is empty", page.number));
             }
-            let (mut packed, mut before) = (0, None::<&[u8]>);
+            let mut packed = 0;
+            let mut before = None::<&[u8]>;
             for row in 0..page.rows {
                 let at = page.row(row)?;
                 let key = page.key(at)?;
@@ -597,7 +598,8 @@ impl Walk<'_> {
                 before = Some(key);
                 rows += 1;
                 if is_big {
-                    let (first, pages) = (number(value), (PAGE_HEAD + length).div_ceil(page_bytes));
+                    let first = number(value);
+                    let pages = (PAGE_HEAD + length).div_ceil(page_bytes);
                     if pages > pages_in_file {
                         return damage(format!(
                             "a value of page {} is larger than the file",
@@ -690,7 +692,8 @@ impl<'a> Page<'a> {
         if number(&bytes[..8]) != page || short(bytes, 10) != usize::from(kind) {
             return damage(format!("page {page} has an unexpected number or type"));
         }
-        let (lower, upper) = (short(bytes, 12), short(bytes, 14));
+        let lower = short(bytes, 12);
+        let upper = short(bytes, 14);
         if lower < PAGE_HEAD || lower % 2 != 0 || upper < lower || upper > bytes.len() {
             return damage(format!("the header of page {page} is invalid"));
         }

@@ -335,8 +335,10 @@ impl<'a, F: ReadAt> Cursor<'a, F> {
         let element = element_at(self.next);
         self.next += 1;
         let int = |at: usize| u32_at(&self.page.bytes, element + at);
-        let (flags, position, key_length, value_length) =
-            (int(0), u64::from(int(4)), int(8), int(12));
+        let flags = int(0);
+        let position = u64::from(int(4));
+        let key_length = int(8);
+        let value_length = int(12);
         if flags != self.flags {
             return Err(self
                 .page
@@ -373,7 +375,9 @@ impl<'a, F: ReadAt> Cursor<'a, F> {
                     return Err(page.damaged("it has no rows".into()));
                 }
                 LEAF => {
-                    (self.page, self.next, self.count) = (page, 0, header.count.into());
+                    self.page = page;
+                    self.next = 0;
+                    self.count = header.count.into();
                     return Ok(true);
                 }
                 BRANCH if header.count == 0 => {
@@ -404,10 +408,8 @@ impl<'a, F: ReadAt> Cursor<'a, F> {
                 continue;
             }
             let element = element_at(*next);
-            let (position, length) = (
-                u32_at(&page.bytes, element),
-                u32_at(&page.bytes, element + 4),
-            );
+            let position = u32_at(&page.bytes, element);
+            let length = u32_at(&page.bytes, element + 4);
             let key = page.slice(element, position.into(), length)?;
             // All keys of the child are at or above this one.
             if key <= self.last.as_slice() && !self.last.is_empty() {

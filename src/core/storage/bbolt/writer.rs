@@ -308,7 +308,8 @@ struct Child {
 
 /// Writes a branch page. Returns it as a child of the next level.
 fn write_branch(children: Vec<Child>, pages: &mut Pages<'_>) -> io::Result<Child> {
-    let (mut elements, mut keys) = (Vec::new(), Vec::new());
+    let mut elements = Vec::new();
+    let mut keys = Vec::new();
     for child in &children {
         let position = children.len() * ELEMENT_BYTES - elements.len() + keys.len();
         elements.extend_from_slice(&(position as u32).to_le_bytes());

@@ -265,7 +265,8 @@ pub fn export<E: From<DataDirError>>(
         .into());
     }
     Mark::ToEtcd.set(root)?;
-    let (states, database) = (state_dir(root), state_dir(root).join("export.mdb"));
+    let states = state_dir(root);
+    let database = state_dir(root).join("export.mdb");
     // If the removal fails too, the next start or export repeats it.
     write(&database).inspect_err(|_| drop(undo_export(root, log)))?;
     // The member may have run as root in the directory of etcd's user.

@@ -62,8 +62,10 @@ pub fn needs_new_layout(root: &Path) -> bool {
 impl DataDir {
     /// Moves the files of an earlier build from the root of the directory to `member/`.
     pub(super) fn move_old_layout(&self) -> Result<()> {
-        let (root, member) = (&self.root, member_dir(&self.root));
-        let (old_dir, new_dir) = (root.join("log"), log_dir(root, None));
+        let root = &self.root;
+        let member = member_dir(&self.root);
+        let old_dir = root.join("log");
+        let new_dir = log_dir(root, None);
         let is_old_log_used =
             !is_same_dir(&old_dir, &self.log) && (self.log == new_dir || !self.has_log()?);
         let old_log = if is_old_log_used && old_dir.is_dir() {
@@ -112,7 +114,8 @@ impl DataDir {
     /// it there.
     pub(super) fn move_log(&self) -> Result<()> {
         let default = log_dir(&self.root, None);
-        let (files, is_begun) = (log_files(&default)?, Mark::Log.is_set(&self.root));
+        let files = log_files(&default)?;
+        let is_begun = Mark::Log.is_set(&self.root);
         if is_same_dir(&default, &self.log) {
             return if is_begun {
                 Err(DataDirError::LogMoving {

@@ -23,7 +23,8 @@ pub fn write_etcd_log(
     configuration: &Configuration,
     file: &mut dyn Write,
 ) -> io::Result<()> {
-    let (mut frame, mut crc) = (Vec::new(), 0);
+    let mut frame = Vec::new();
+    let mut crc = 0;
     let mut add = |kind, data| {
         frame.clear();
         push(&mut frame, &mut crc, kind, data);
@@ -39,8 +40,8 @@ pub fn write_etcd_log(
         .encode_to_vec(),
     )?;
     add(SNAPSHOT, SnapshotRecord::default().encode_to_vec())?;
-    let (LogPoint { index, term }, configuration) =
-        (log.start, ConfState::of(configuration).encode_to_vec());
+    let LogPoint { index, term } = log.start;
+    let configuration = ConfState::of(configuration).encode_to_vec();
     if index > 0 {
         add(
             SNAPSHOT,

@@ -251,7 +251,8 @@ impl EngineLog {
             .name("wal-purge".into())
             .spawn(move || purge(&purging, &woken))
             .map_err(|error| io(&error))?;
-        let (directory, state) = (directory.to_owned(), Mutex::new(LogState::default()));
+        let directory = directory.to_owned();
+        let state = Mutex::new(LogState::default());
         let log = Self {
             directory,
             engine,
@@ -277,7 +278,8 @@ impl EngineLog {
             Some(bytes) => decode_point(&bytes).ok_or_else(|| broken("start"))?,
             None => LogPoint::default(),
         };
-        let (first, last) = (engine.first_index(REGION), engine.last_index(REGION));
+        let first = engine.first_index(REGION);
+        let last = engine.last_index(REGION);
         let Some((first, last_index)) = first.zip(last).filter(|&(_, last)| last > start.index)
         else {
             return Ok(LogState {
@@ -333,7 +335,8 @@ impl EngineLog {
         };
         if let Some(point) = write.reset {
             forget(batch, state.last.index.max(point.index) + 1, point)?;
-            (state.start, state.last) = (point, point);
+            state.start = point;
+            state.last = point;
         }
         if let (Some(first), Some(last)) = (write.entries.first(), write.entries.last()) {
             assert!(

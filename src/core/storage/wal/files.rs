@@ -232,7 +232,8 @@ impl FileSystem for LogFiles {
 
     fn new_writer(&self, handle: Arc<OpenFile>) -> Result<Writer> {
         let writer = self.system.new_writer(Arc::clone(&handle.file))?;
-        let (end, reported_size) = (Arc::clone(&handle.end), handle.reported_size.clone());
+        let end = Arc::clone(&handle.end);
+        let reported_size = handle.reported_size.clone();
         Ok(Writer {
             writer,
             context: handle.context.clone(),

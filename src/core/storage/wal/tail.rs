@@ -196,10 +196,8 @@ mod tests {
                 let sum = crc32fast::hash(&content) ^ signature;
                 [content, sum.to_le_bytes().to_vec()].concat()
             };
-            let (entries, footer) = (
-                summed(vec![7; *length], 0),
-                summed(vec![9; 5], number as u32),
-            );
+            let entries = summed(vec![7; *length], 0);
+            let footer = summed(vec![9; 5], number as u32);
             let at = (RECORD_HEAD_BYTES + entries.len()) as u64;
             let whole = at + footer.len() as u64;
             file.extend(
@@ -217,7 +215,8 @@ mod tests {
 
     #[test]
     fn mangled_log_file_is_never_mistaken_for_a_torn_end() {
-        let (good, first) = (log_file(5, &[40, 1, 300]), log_file(5, &[40]).len());
+        let good = log_file(5, &[40, 1, 300]);
+        let first = log_file(5, &[40]).len();
         assert_eq!(end_of(&good, 5, good.len()), End::Whole);
         // What a killed member leaves: zeros behind the last record, or an incomplete record.
         assert_eq!(
@@ -239,10 +238,8 @@ mod tests {
             |bytes| {
                 let found = end_of(bytes, 5, good.len());
                 // The bytes between the version and the first record are not used.
-                let (head, records) = (
-                    MAGIC.len() + VERSION_BYTES,
-                    MAGIC.len() + VERSION_BYTES + ALIGNMENT_BYTES,
-                );
+                let head = MAGIC.len() + VERSION_BYTES;
+                let records = MAGIC.len() + VERSION_BYTES + ALIGNMENT_BYTES;
                 let is_whole = bytes.starts_with(&good[..head])
                     && bytes
                         .get(records..)

@@ -112,10 +112,8 @@ struct Operator<'a> {
 impl Operator<'_> {
     async fn change_all(&mut self, cluster: &mut Cluster, size: usize) -> Result<(), String> {
         for index in 1..size {
-            let (name, url) = (
-                cluster.members[index].name.clone(),
-                cluster.members[index].peer_url(),
-            );
+            let name = cluster.members[index].name.clone();
+            let url = cluster.members[index].peer_url();
             self.add(
                 cluster,
                 index,
@@ -125,10 +123,8 @@ impl Operator<'_> {
         }
         for old in 0..size {
             let new = size + old;
-            let (name, url) = (
-                cluster.members[new].name.clone(),
-                cluster.members[new].peer_url(),
-            );
+            let name = cluster.members[new].name.clone();
+            let url = cluster.members[new].peer_url();
             let old_name = cluster.members[old].name.clone();
             self.add(
                 cluster,

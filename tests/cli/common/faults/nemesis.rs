@@ -256,7 +256,8 @@ impl FaultInjector<'_> {
     }
 
     async fn shift_partitions(&self, seed: u64, lasts: Duration) {
-        let (mut random, end) = (StdRng::seed_from_u64(seed), Instant::now() + lasts);
+        let mut random = StdRng::seed_from_u64(seed);
+        let end = Instant::now() + lasts;
         while Instant::now() < end {
             let side = random_side(self.network.size(), &mut random);
             let hold = Rule {
@@ -271,7 +272,8 @@ impl FaultInjector<'_> {
     }
 
     async fn reset_connections(&self, seed: u64, lasts: Duration, of_clients: bool) {
-        let (mut random, end) = (StdRng::seed_from_u64(seed), Instant::now() + lasts);
+        let mut random = StdRng::seed_from_u64(seed);
+        let end = Instant::now() + lasts;
         let size = self.network.size();
         while Instant::now() < end {
             let from = if of_clients {

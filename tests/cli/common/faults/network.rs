@@ -95,15 +95,13 @@ impl Network {
     /// Binds the ports. Connections are accepted after [`Network::open`].
     pub async fn new(size: usize) -> Self {
         let ports = free_ports(2 * size);
-        let (peer_proxy_ports, client_proxy_ports) =
-            (ports[..size].to_vec(), ports[size..].to_vec());
+        let peer_proxy_ports = ports[..size].to_vec();
+        let client_proxy_ports = ports[size..].to_vec();
         let mut listeners = Vec::new();
         for i in 0..size {
             let listen = |port| TcpListener::bind((Ipv4Addr::LOCALHOST, port));
-            let (peers, clients) = (
-                listen(peer_proxy_ports[i]).await,
-                listen(client_proxy_ports[i]).await,
-            );
+            let peers = listen(peer_proxy_ports[i]).await;
+            let clients = listen(client_proxy_ports[i]).await;
             listeners.push((
                 peers.expect("a free port can be bound"),
                 clients.expect("a free port can be bound"),

@@ -23,7 +23,8 @@ pub fn extend(
     response: WatchResponse,
 ) -> Result<(), String> {
     if response.canceled {
-        let (reason, compacted) = (response.cancel_reason, response.compact_revision);
+        let reason = response.cancel_reason;
+        let compacted = response.compact_revision;
         return Err(format!(
             "a watch from revision {next} is cancelled: {reason:?}, compacted {compacted}"
         ));

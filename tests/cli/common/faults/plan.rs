@@ -160,10 +160,8 @@ impl Plan {
     fn links(&mut self) -> Fault {
         let millis =
             |low, high, random: &mut StdRng| Duration::from_millis(random.random_range(low..high));
-        let (delay, jitter) = (
-            millis(1, 150, &mut self.random),
-            millis(0, 100, &mut self.random),
-        );
+        let delay = millis(1, 150, &mut self.random);
+        let jitter = millis(0, 100, &mut self.random);
         let late = Rule {
             delay,
             jitter,

@@ -32,7 +32,8 @@ impl Porcupine {
     /// Stops the load and waits for the result. The error is a finding.
     pub async fn finish(mut self) -> Result<String, String> {
         drop(self.child.stdin.take());
-        let (mut out, mut err) = (String::new(), String::new());
+        let mut out = String::new();
+        let mut err = String::new();
         let mut stdout = self.child.stdout.take().expect("standard output is a pipe");
         let mut stderr = self.child.stderr.take().expect("standard error is a pipe");
         let read = async {

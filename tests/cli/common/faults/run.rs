@@ -433,7 +433,8 @@ async fn inject_faults(
             size,
         }
     };
-    let (mut of_processes, mut of_network) = (plan(1001, true), plan(1002, false));
+    let mut of_processes = plan(1001, true);
+    let mut of_network = plan(1002, false);
     let end = Instant::now() + Duration::from_secs(secs);
     let processes = async {
         if of_processes.classes.is_empty() {
@@ -622,7 +623,8 @@ pub async fn put(
         Err(_) => (None, Outcome::Unknown(format!("no answer in {limit:?}"))),
     };
     let ended = context.recorder.now();
-    let (client, member) = (900 + member as u32, context.ids[member]);
+    let client = 900 + member as u32;
+    let member = context.ids[member];
     context.recorder.operation(Operation {
         client,
         member,

@@ -33,7 +33,8 @@ pub async fn compare_members(
 ) {
     let mut hashes: BTreeMap<(u32, i64), Vec<u64>> = BTreeMap::new();
     for &at in members {
-        let (endpoint, member) = (&context.direct[at], context.ids[at]);
+        let endpoint = &context.direct[at];
+        let member = context.ids[at];
         let member_history = timeout(DEADLINE, async {
             let mut clients = Clients::to(endpoint).await;
             let hash = clients

@@ -164,7 +164,8 @@ async fn follow(
 ) -> bool {
     // Watchers also change members without a fault, to test resuming.
     let leaves_at = Instant::now() + Duration::from_millis(client.random.random_range(300..8000));
-    let (mut received_at, mut requested_at) = (Instant::now(), Instant::now());
+    let mut received_at = Instant::now();
+    let mut requested_at = Instant::now();
     let mut ids: Vec<i64> = Vec::new();
     loop {
         let last = client.context.last_revision();

@@ -96,10 +96,8 @@ struct Replay<'a> {
 
 impl<'a> Replay<'a> {
     fn new(history: &'a History, known: &'a ObservedRevisions) -> Self {
-        let (mut claims, mut reads) = (
-            BTreeMap::<i64, Vec<usize>>::new(),
-            BTreeMap::<i64, Vec<usize>>::new(),
-        );
+        let mut claims = BTreeMap::<i64, Vec<usize>>::new();
+        let mut reads = BTreeMap::<i64, Vec<usize>>::new();
         let mut findings = Findings::default();
         for (index, operation) in history.operations.iter().enumerate() {
             match role(operation) {
@@ -137,7 +135,8 @@ impl<'a> Replay<'a> {
             [] => self.find_cause(main, &revision.events),
             [first, ref others @ ..] => {
                 for other in others {
-                    let (first, other) = (self.show(first), self.show(*other));
+                    let first = self.show(first);
+                    let other = self.show(*other);
                     self.findings.add(TWICE, || {
                         format!("{main} is claimed by {first} and by {other}")
                     });
@@ -165,7 +164,8 @@ impl<'a> Replay<'a> {
         if made == events {
             return self.compare(index, outcome);
         }
-        let (shown, made) = (self.show(index), finding::short(&format!("{made:?}")));
+        let shown = self.show(index);
+        let made = finding::short(&format!("{made:?}"));
         let events = finding::short(&format!("{events:?}"));
         self.findings.add(WRONG_EFFECT, || {
             format!("{shown} would give at {main}: {made}; the ledger has {events}")

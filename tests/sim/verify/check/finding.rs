@@ -77,7 +77,8 @@ pub(crate) fn operation(history: &History, index: usize) -> String {
         ended,
         outcome,
     } = &history.operations[index];
-    let (begun, ended) = (seconds(*begun), seconds(*ended));
+    let begun = seconds(*begun);
+    let ended = seconds(*ended);
     let outcome = match outcome {
         Outcome::Answered(answer) => short(&format!("{answer:?}")),
         other => short(&format!("{other:?}")),

@@ -100,7 +100,8 @@ pub(crate) struct Compactions {
 
 impl Compactions {
     pub(crate) fn of(history: &History) -> Self {
-        let (mut requested, mut confirmed) = (Vec::new(), Vec::new());
+        let mut requested = Vec::new();
+        let mut confirmed = Vec::new();
         for (index, operation) in history.operations.iter().enumerate() {
             let Call::Compact(request) = &operation.call else {
                 continue;

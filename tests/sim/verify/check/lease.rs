@@ -223,8 +223,10 @@ impl Checker<'_> {
                             .header_revision()
                             .is_some_and(|revision| revision < end.revision));
                 if belongs && promise.begun <= seen && seen < self.until(*index, *ttl) {
-                    let (shown, until) = (self.show(*index), seconds(self.until(*index, *ttl)));
-                    let (revision, seen) = (end.revision, seconds(seen));
+                    let shown = self.show(*index);
+                    let until = seconds(self.until(*index, *ttl));
+                    let revision = end.revision;
+                    let seen = seconds(seen);
                     self.findings
                         .add(EARLY, || format!("lease {id} ended at {revision}, seen at {seen}; until {until} by {shown}"));
                 }
@@ -241,7 +243,8 @@ impl Checker<'_> {
                     && operation.ended < self.until(*index, *ttl)
             });
             if let Some((index, _)) = broken {
-                let (missing, shown) = (self.show(*missing), self.show(*index));
+                let missing = self.show(*missing);
+                let shown = self.show(*index);
                 self.findings.add(EARLY, || {
                     format!("{missing}, against the promise of {shown}")
                 });
@@ -285,7 +288,8 @@ impl Checker<'_> {
                 .iter()
                 .find(|end| end.certain && end.revision < made)
             {
-                let (shown, at) = (self.show(*index), end.revision);
+                let shown = self.show(*index);
+                let at = end.revision;
                 self.findings
                     .add(REVIVED, || format!("lease {id} had ended at {at}: {shown}"));
             }
@@ -302,7 +306,8 @@ impl Checker<'_> {
             };
             let left = self.past.at(revision).attached(id).next();
             if let Some(kv) = left {
-                let (shown, key) = (self.show(*index), kv.key.clone());
+                let shown = self.show(*index);
+                let key = kv.key.clone();
                 self.findings.add(REVOKED, || {
                     format!("{key:?} was left at {revision} by {shown}")
                 });
@@ -336,8 +341,9 @@ impl Checker<'_> {
             .saturating_add(quiet.grace);
         let left = self.past.newest().attached(id).next();
         if let Some(kv) = left.filter(|_| expected_end <= quiet.until) {
-            let (key, expected_end, until) =
-                (kv.key.clone(), seconds(expected_end), seconds(quiet.until));
+            let key = kv.key.clone();
+            let expected_end = seconds(expected_end);
+            let until = seconds(quiet.until);
             self.findings.add(NOT_EXPIRED, || {
                 format!("lease {id} should have expired at {expected_end}, but {key:?} is there at {until}")
             });

@@ -12,7 +12,8 @@ use super::{
 use crate::history::Operation;
 
 fn found_with(history: &History, options: &Options) -> Vec<&'static str> {
-    let (past, known) = (Past::of(&history.ledger), ObservedRevisions::of(history));
+    let past = Past::of(&history.ledger);
+    let known = ObservedRevisions::of(history);
     let (effects, _) = effects::check(history, &known);
     check(history, &past, &known, &effects, options)
         .iter()

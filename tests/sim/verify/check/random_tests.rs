@@ -103,10 +103,8 @@ impl SimulatedStore {
         }
         self.remaining -= 1;
         let call = self.call();
-        let (effect, ended) = (
-            now + 1 + self.random.below(5 * MS),
-            now + 6 * MS + self.random.below(5 * MS),
-        );
+        let effect = now + 1 + self.random.below(5 * MS);
+        let ended = now + 6 * MS + self.random.below(5 * MS);
         let index = self.operations.len();
         let outcome = Outcome::Unknown(String::new());
         self.operations.push(Operation {
@@ -140,7 +138,8 @@ impl SimulatedStore {
     }
 
     fn call(&mut self) -> Call {
-        let (key, value) = (self.key(), self.value());
+        let key = self.key();
+        let value = self.value();
         let lease = 1 + self.random.below(1 + self.values / 50) as i64;
         match self.random.below(100) {
             0..30 => put(&key, &value),
@@ -455,14 +454,10 @@ const MISTAKES: [(&str, Mistake); 8] = [
     }),
     ("two answers are mixed up", |history, random| {
         let puts = answered(history, |call, _| matches!(call, Call::Put(_)));
-        let (first, second) = (
-            puts[random.below(puts.len() as u64) as usize],
-            puts[random.below(puts.len() as u64) as usize],
-        );
-        let (one, other) = (
-            history.answer_mut(first).clone(),
-            history.answer_mut(second).clone(),
-        );
+        let first = puts[random.below(puts.len() as u64) as usize];
+        let second = puts[random.below(puts.len() as u64) as usize];
+        let one = history.answer_mut(first).clone();
+        let other = history.answer_mut(second).clone();
         *history.answer_mut(first) = other;
         *history.answer_mut(second) = one;
         first != second

@@ -49,7 +49,8 @@ pub(crate) fn check(history: &History, known: &ObservedRevisions) -> Vec<Finding
             .min();
         if let Some(returned) = returned.filter(|returned| *returned < floor) {
             findings.add(BEHIND, || {
-                let (client, member) = (stream.client, stream.member);
+                let client = stream.client;
+                let member = stream.member;
                 let start = seconds(start);
                 format!(
                     "{floor} was seen before the start at {start}, {returned} by stream {index} of client {client} from {member:x}"

@@ -101,10 +101,8 @@ fn read_older_than_an_earlier_serializable_read_is_found() {
     // The put takes long, and the read begins after another client has seen it.
     history.operations[put].ended += 100 * STEP;
     let after = history.operations[seen].ended + STEP;
-    (
-        history.operations[stale].begun,
-        history.operations[stale].ended,
-    ) = (after, after + STEP);
+    history.operations[stale].begun = after;
+    history.operations[stale].ended = after + STEP;
     assert_eq!(rules(&history), [order::STALE]);
 }
 
@@ -188,7 +186,8 @@ fn a_failed_transaction_that_wrote_is_found() {
     let Answer::Txn(answer) = history.answer_mut(txn) else {
         panic!()
     };
-    (answer.succeeded, answer.responses) = (false, vec![]);
+    answer.succeeded = false;
+    answer.responses = vec![];
     let rules = rules(&history);
     assert!(
         rules.contains(&effects::TWICE) && rules.contains(&effects::ANSWER),
@@ -302,10 +301,8 @@ fn read_of_a_later_write_is_found() {
     let read = run.ok(put("a", "1"));
     let read = read + run.ok(get("a", ""));
     let mut history = run.history();
-    (
-        history.operations[read].begun,
-        history.operations[read].ended,
-    ) = (0, 1 as Moment);
+    history.operations[read].begun = 0;
+    history.operations[read].ended = 1 as Moment;
     let rules = rules(&history);
     assert_eq!(rules, [order::UNORDERED, register::REGISTER]);
 }

@@ -48,7 +48,8 @@ pub(crate) struct Watched {
 pub(crate) fn check(history: &History, past: &Past, options: &Options) -> Watched {
     let compactions = Compactions::of(history);
     let mut findings = Findings::default();
-    let (mut watchers, mut events) = (0, 0);
+    let mut watchers = 0;
+    let mut events = 0;
     for (index, stream) in history.streams.iter().enumerate() {
         let mut checker = StreamChecker {
             index,
@@ -117,10 +118,8 @@ impl StreamChecker<'_> {
     }
 
     fn response(&mut self, at: Moment, response: &WatchResponse) {
-        let (id, revision) = (
-            response.watch_id,
-            response.header.map_or(0, |header| header.revision),
-        );
+        let id = response.watch_id;
+        let revision = response.header.map_or(0, |header| header.revision);
         if response.created {
             return self.create(at, response, revision);
         }
@@ -231,7 +230,9 @@ impl StreamChecker<'_> {
     }
 
     fn cancel(&mut self, at: Moment, state: &mut WatcherState, response: &WatchResponse) {
-        let (id, compact, next) = (response.watch_id, response.compact_revision, state.next);
+        let id = response.watch_id;
+        let compact = response.compact_revision;
+        let next = state.next;
         state.canceled = true;
         if compact == 0 {
             return;
@@ -291,10 +292,8 @@ impl StreamChecker<'_> {
             .flat_map(|revision| state.watcher.events(self.past, revision))
             .collect();
         if let Some((rule, wrong)) = self.find_mistake(at, next, &expected, events, &main) {
-            let (expected, events) = (
-                short(&format!("{expected:?}")),
-                short(&format!("{events:?}")),
-            );
+            let expected = short(&format!("{expected:?}"));
+            let events = short(&format!("{events:?}"));
             self.report(rule, at, || {
                 format!(
                     "watcher {id}, next {next}: {wrong}. Expected: {expected}; received: {events}"
@@ -377,7 +376,8 @@ impl StreamChecker<'_> {
             .responses
             .last()
             .map_or(self.stream.begun, |(at, _)| *at);
-        let (asked, created) = (self.stream.creates.len(), self.created);
+        let asked = self.stream.creates.len();
+        let created = self.created;
         if created < asked {
             self.report(CREATED, at, || {
                 format!("{created} of {asked} watchers were created until the end")

@@ -41,7 +41,8 @@ fn run() -> Run {
 }
 
 fn request(start_revision: i64) -> WatchCreateRequest {
-    let (key, range_end) = (bytes("a"), bytes("c"));
+    let key = bytes("a");
+    let range_end = bytes("c");
     WatchCreateRequest {
         key,
         range_end,

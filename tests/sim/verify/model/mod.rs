@@ -143,7 +143,8 @@ impl Model {
             Call::Compact(request) => Answer::Compact(self.compact(request)?),
             Call::LeaseGrant(request) => Answer::LeaseGrant(self.grant(request)?),
             Call::LeaseRevoke(request) => {
-                let (id, before) = (request.id, self.revision());
+                let id = request.id;
+                let before = self.revision();
                 self.leases.remove(&id).ok_or(refusal::LEASE_NOT_FOUND)?;
                 self.attached(id)
                     .iter()

@@ -259,7 +259,8 @@ fn compare_must_hold_for_every_key_of_its_range() {
             TargetUnion::Value(_) => CompareTarget::Value,
             TargetUnion::Lease(_) => CompareTarget::Lease,
         };
-        let (key, range_end) = (bytes(key), bytes(end));
+        let key = bytes(key);
+        let range_end = bytes(end);
         let compare = Compare {
             result: result.into(),
             target: target.into(),

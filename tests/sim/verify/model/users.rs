@@ -72,7 +72,9 @@ pub struct User {
 
 impl Default for Users {
     fn default() -> Self {
-        let (users, roles, tokens) = (BTreeMap::new(), BTreeMap::new(), BTreeMap::new());
+        let users = BTreeMap::new();
+        let roles = BTreeMap::new();
+        let tokens = BTreeMap::new();
         Self {
             enabled: false,
             revision: 1,
@@ -675,7 +677,8 @@ mod tests {
     #[test]
     fn only_changes_raise_the_revision() {
         let mut users = users(&[]);
-        let (root, before) = (users.by(Some("root")), users.revision);
+        let root = users.by(Some("root"));
+        let before = users.revision;
         let role = |user: &str, role: &str| AuthUserRevokeRoleRequest {
             name: user.into(),
             role: role.into(),

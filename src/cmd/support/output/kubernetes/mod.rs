@@ -49,10 +49,8 @@ static FIELDS: LazyLock<HashMap<(&str, u32), [&str; 3]>> = LazyLock::new(|| {
 pub(crate) fn decode(value: &[u8]) -> Option<Value> {
     let envelope = Fields::read(value.strip_prefix(b"k8s\0")?)?;
     let names = Fields::read(envelope.bytes(1))?;
-    let (api_version, kind) = (
-        names.text(1)?,
-        names.text(2).filter(|kind| !kind.is_empty())?,
-    );
+    let api_version = names.text(1)?;
+    let kind = names.text(2).filter(|kind| !kind.is_empty())?;
     let (group, version) = api_version.split_once('/').unwrap_or(("core", api_version));
     let mut object = object(
         &format!("{}.{version}.{kind}", group.split('.').next()?),

@@ -396,11 +396,9 @@ fn mismatched_keys_are_refused() {
         .into_iter()
         .filter(|(method, _)| !method.starts_with("HS"))
     {
-        let (private, own, other) = (
-            format!("{key}.pem"),
-            format!("{key}.pub.pem"),
-            format!("{key}.other.pub.pem"),
-        );
+        let private = format!("{key}.pem");
+        let own = format!("{key}.pub.pem");
+        let other = format!("{key}.other.pub.pem");
         load(method, Some(&own), Some(&private));
         let error = JwtKeys::load(&config(method, Some(&other), Some(&private))).err();
         assert!(
@@ -413,13 +411,12 @@ fn mismatched_keys_are_refused() {
 #[test]
 fn a_key_pair_is_loaded_when_both_files_are_replaced() {
     let dir = tempfile::tempdir().unwrap();
-    let (public, private) = (
-        dir.path().join("public.pem"),
-        dir.path().join("private.pem"),
-    );
+    let public = dir.path().join("public.pem");
+    let private = dir.path().join("private.pem");
     fs::copy(testdata("p256.pub.pem"), &public).unwrap();
     fs::copy(testdata("p256.pem"), &private).unwrap();
-    let (public_key, private_key) = (Some(public.clone()), Some(private.clone()));
+    let public_key = Some(public.clone());
+    let private_key = Some(private.clone());
     let keys = ReloadedKeys::load(&JwtConfig {
         public_key,
         private_key,

@@ -72,7 +72,8 @@ async fn only_the_correct_password_is_accepted() {
         passwords.hash(&"x".repeat(73)).await,
         Err(PasswordError::TooLong)
     );
-    let (longest, longer) = ("x".repeat(72), "x".repeat(100_000));
+    let longest = "x".repeat(72);
+    let longer = "x".repeat(100_000);
     let hash = passwords.hash(&longest).await.unwrap();
     assert_eq!(
         passwords
@@ -153,7 +154,8 @@ struct Fixture {
 
 impl Fixture {
     fn new() -> Self {
-        let (began, hashes) = (clock::now(), Arc::<AtomicU64>::default());
+        let began = clock::now();
+        let hashes = Arc::<AtomicU64>::default();
         let simulated = Arc::new(SimulatedClock::new(began, 0));
         let clock = Clock::Custom(simulated.clone());
         let passwords = Passwords::with(

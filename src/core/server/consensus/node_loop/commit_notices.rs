@@ -102,7 +102,8 @@ mod tests {
 
     #[test]
     fn separate_writes_are_announced_at_once() {
-        let (mut notices, start) = (CommitNotices::default(), Instant::now());
+        let mut notices = CommitNotices::default();
+        let start = Instant::now();
         for write in 0..3 {
             assert_eq!(
                 [1, 0].map(|entries| send(&mut notices, entries, start + DELAY * write)),

@@ -68,7 +68,8 @@ impl QueuedProposals {
         if self.data.is_empty() {
             return false;
         }
-        let (owners, data) = (self.owners.make_contiguous(), self.data.make_contiguous());
+        let owners = self.owners.make_contiguous();
+        let data = self.data.make_contiguous();
         let taken = offer(owners, data, take);
         self.owners.drain(..taken);
         self.bytes -= self
@@ -160,7 +161,8 @@ mod tests {
 
     #[test]
     fn queue_is_bounded_and_followers_have_separate_capacity() {
-        let (now, mut queued) = (Instant::now(), QueuedProposals::default());
+        let now = Instant::now();
+        let mut queued = QueuedProposals::default();
         // The bytes are shared, so the test needs little memory.
         let batch = Bytes::from(vec![0; FORWARDED_BYTES_MAX]);
         while queued.push(now, 1, batch.clone()) {}

@@ -142,8 +142,10 @@ mod tests {
 
     #[test]
     fn read_never_joins_an_earlier_round() {
-        let (mut reads, now) = (PendingReads::default(), Instant::now());
-        let (mut first, mut second) = (arrive(&mut reads), arrive(&mut reads));
+        let mut reads = PendingReads::default();
+        let now = Instant::now();
+        let mut first = arrive(&mut reads);
+        let mut second = arrive(&mut reads);
         let round = reads.begin(1, now).unwrap();
         let mut late = arrive(&mut reads);
         let waiters = reads
@@ -170,7 +172,8 @@ mod tests {
 
     #[test]
     fn round_needs_a_leader_and_the_end_of_the_last_one() {
-        let (mut reads, now) = (PendingReads::default(), Instant::now());
+        let mut reads = PendingReads::default();
+        let now = Instant::now();
         let _first = arrive(&mut reads);
         assert_eq!(reads.begin(0, now), None);
         let earlier = ReadReady {
@@ -191,8 +194,10 @@ mod tests {
 
     #[test]
     fn lost_round_is_retried_for_reads_that_still_wait() {
-        let (mut reads, now) = (PendingReads::default(), Instant::now());
-        let (mut waits, gone) = (arrive(&mut reads), arrive(&mut reads));
+        let mut reads = PendingReads::default();
+        let now = Instant::now();
+        let mut waits = arrive(&mut reads);
+        let gone = arrive(&mut reads);
         let lost = reads.begin(1, now).unwrap();
         drop(gone);
         assert_eq!(reads.retry(now + RETRY_AFTER / 2), None);
@@ -211,7 +216,8 @@ mod tests {
     /// With members 320 ms apart, no follower answered a linearizable read.
     #[test]
     fn slow_answer_to_the_first_request_counts_after_retries() {
-        let (mut reads, mut now) = (PendingReads::default(), Instant::now());
+        let mut reads = PendingReads::default();
+        let mut now = Instant::now();
         let mut read = arrive(&mut reads);
         let first = reads.begin(1, now).unwrap();
         for _ in 0..5 {
@@ -246,7 +252,8 @@ mod tests {
 
     #[test]
     fn rounds_fail_on_a_new_leader_and_restart_on_the_same() {
-        let (mut reads, now) = (PendingReads::default(), Instant::now());
+        let mut reads = PendingReads::default();
+        let now = Instant::now();
         let mut read = arrive(&mut reads);
         reads.begin(1, now);
         reads.leader_changed(0);

@@ -535,7 +535,8 @@ fn sweep_writes_each_page_about_once() {
     const ROWS: usize = 500;
     let world = World::new();
     let (flusher, on_disk) = overwritten(&world, KEYS);
-    let (disk, before) = (&world.hooked.disk, world.hooked.sizes().unwrap().allocated);
+    let disk = &world.hooked.disk;
+    let before = world.hooked.sizes().unwrap().allocated;
     // While this is open no page is reused, so the file grows by everything that is written.
     let _read_transaction = disk.read().unwrap();
     let mut slices = 0;
@@ -554,7 +555,8 @@ fn sweep_writes_each_page_about_once() {
     assert!(slices > KEYS as usize / ROWS && records(&world) == KEYS);
     // Each commit also writes about a dozen other pages: branches, the list of free pages,
     // table roots.
-    let (grown, own) = (disk.grown_under_reader(), slices as u64 * 16 * 4096);
+    let grown = disk.grown_under_reader();
+    let own = slices as u64 * 16 * 4096;
     assert!(
         grown < before + own,
         "the file had {before} bytes, and {grown} were written"
@@ -568,7 +570,8 @@ fn sweep_pauses_when_a_read_transaction_makes_the_file_grow() {
     const KEYS: u64 = 30_000;
     let world = World::new();
     let (flusher, mut on_disk) = overwritten(&world, KEYS);
-    let (disk, before) = (&world.hooked.disk, world.hooked.sizes().unwrap().allocated);
+    let disk = &world.hooked.disk;
+    let before = world.hooked.sizes().unwrap().allocated;
     let snapshot = disk.read().unwrap();
     while flusher.flush(&mut on_disk).unwrap() {}
     assert!(
@@ -732,10 +735,8 @@ fn commit_metric_has_only_the_time_of_the_disk_and_splits_large_flushes() {
     let mut on_disk = flusher.on_disk().unwrap();
     for (indexes, commits, seconds) in [(1..=10, 1, 2), (11..=2100, 3, 4)] {
         world.apply(indexes.map(|index| put(index, "key")));
-        (
-            *world.hooked.in_commit.lock(),
-            *world.hooked.after_commit.lock(),
-        ) = (takes(100), takes(2));
+        *world.hooked.in_commit.lock() = takes(100);
+        *world.hooked.after_commit.lock() = takes(2);
         flusher.flush(&mut on_disk).unwrap();
         let metric = &flusher.metrics.backend_commit_duration;
         assert_eq!(

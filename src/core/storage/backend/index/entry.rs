@@ -126,16 +126,14 @@ impl Entry {
     }
 
     pub(super) fn encode(&self, out: &mut Vec<u8>) {
-        let (
-            Revision { main, sub },
-            Version {
-                create,
-                version,
-                lease,
-                tombstone,
-                value_bytes,
-            },
-        ) = (self.revision, self.version);
+        let Revision { main, sub } = self.revision;
+        let Version {
+            create,
+            version,
+            lease,
+            tombstone,
+            value_bytes,
+        } = self.version;
         let is_first = create == main && version == 1;
         let flag = |flag: u8, is_set: bool| if is_set { flag } else { 0 };
         out.push(
@@ -331,10 +329,16 @@ impl Summary {
     #[inline]
     pub(super) fn decode_child(mut bytes: &[u8]) -> Option<(u64, Self)> {
         let mut take = || take_varint(&mut bytes);
-        let (id, entries, key_bytes, value_bytes, slashes) =
-            (take()?, take()?, take()?, take()?, take()?);
+        let id = take()?;
+        let entries = take()?;
+        let key_bytes = take()?;
+        let value_bytes = take()?;
+        let slashes = take()?;
         let mut take = || i64::try_from(take()?).ok();
-        let (oldest, newest, settled, until) = (take()?, take()?, take()?, i64::MAX - take()?);
+        let oldest = take()?;
+        let newest = take()?;
+        let settled = take()?;
+        let until = i64::MAX - take()?;
         Some((
             id,
             Self {

@@ -113,10 +113,8 @@ impl Entry {
 /// Replaces the nodes of a damaged index by flat rows for the entries of all leaves that are left.
 /// It also writes the records of their tombstones.
 pub fn flatten_leaves(disk: &dyn DurableRead, batch: &mut dyn Batch) -> Result<()> {
-    let (compact, mut key) = (
-        meta::revision(disk, meta::COMPACT_REVISION)?.unwrap_or(-1),
-        Vec::new(),
-    );
+    let compact = meta::revision(disk, meta::COMPACT_REVISION)?.unwrap_or(-1);
+    let mut key = Vec::new();
     for row in disk.scan(Table::Node, &[])? {
         let (id, node) = row?;
         batch.delete(Table::Node, id)?;
@@ -171,10 +169,8 @@ impl FlatImport {
     ) -> Result<()> {
         let mut versions = Vec::new();
         for (at, value) in rows {
-            let (revision, mut key) = (
-                revision_in(at).ok_or_else(|| bad_row(Table::Index, at))?,
-                Vec::new(),
-            );
+            let revision = revision_in(at).ok_or_else(|| bad_row(Table::Index, at))?;
+            let mut key = Vec::new();
             unescape(at, &mut key);
             let version = decode_version(batch, &key, revision, value)?
                 .ok_or_else(|| bad_row(Table::Index, at))?;
@@ -184,11 +180,9 @@ impl FlatImport {
     }
 
     fn add(&mut self, batch: &mut dyn Batch, versions: Vec<KeyVersion<Vec<u8>>>) -> Result<()> {
-        let (mut writer, mut current, mut history) = (
-            Writer::open(batch, false)?,
-            Changes::default(),
-            Changes::default(),
-        );
+        let mut writer = Writer::open(batch, false)?;
+        let mut current = Changes::default();
+        let mut history = Changes::default();
         for (key, revision, version) in versions {
             let previous = self.previous.take();
             if previous.as_ref().is_some_and(|previous| {
@@ -321,7 +315,8 @@ fn add_unswept_tombstones(store: &dyn Durable) -> Result<()> {
     let read = |name| {
         meta::revision(&*store.read()?, name).map(|main| Revision::new(main.unwrap_or(0).max(0), 0))
     };
-    let (swept, compact) = (read(meta::SWEPT_REVISION)?, read(meta::COMPACT_REVISION)?);
+    let swept = read(meta::SWEPT_REVISION)?;
+    let compact = read(meta::COMPACT_REVISION)?;
     in_commits(
         store,
         Table::Record,
@@ -338,7 +333,8 @@ fn add_unswept_tombstones(store: &dyn Durable) -> Result<()> {
                 }
             }
             tombstones.sort_unstable();
-            let (mut writer, mut changes) = (Writer::open(batch, false)?, Changes::default());
+            let mut writer = Writer::open(batch, false)?;
+            let mut changes = Changes::default();
             tombstones.iter().for_each(|(key, revision)| {
                 changes.push(key, Some(Entry::new(*revision, Version::TOMBSTONE, None)))
             });
@@ -406,7 +402,8 @@ fn decode_version(
         let record = batch
             .get(Table::Record, revision.record_key(false).as_ref())?
             .map_or(0, unpacked_len);
-        let (key, mod_revision) = (key.to_vec().into(), revision.main);
+        let key = key.to_vec().into();
+        let mod_revision = revision.main;
         let others = KeyValue {
             key,
             create_revision: create,

@@ -65,10 +65,8 @@ impl Header {
         if row.len() != 21 {
             return Err(damaged(HEADER_ID));
         }
-        let (next_id, newest) = (
-            row.get_u64_le(),
-            Revision::new(row.get_i64_le(), row.get_u32_le()),
-        );
+        let next_id = row.get_u64_le();
+        let newest = Revision::new(row.get_i64_le(), row.get_u32_le());
         Ok(Self {
             next_id,
             newest,
@@ -166,7 +164,8 @@ impl<'a> Reader<'a> {
 
     /// Returns the summary of the pairs from here on.
     pub(super) fn summarize(mut self) -> Option<Summary> {
-        let (mut sum, mut last) = (Summary::EMPTY, Summary::EMPTY);
+        let mut sum = Summary::EMPTY;
+        let mut last = Summary::EMPTY;
         while let Some(value) = self.value {
             last = match self.level {
                 // A long key is examined only once, however many versions it has.
@@ -242,7 +241,8 @@ fn pass<'a>(
     mut matched: usize,
     mut last: &'a [u8],
 ) -> Option<(Passed<'a>, Option<Pair<'a>>)> {
-    let (start, mut rest) = (*pairs, *pairs);
+    let start = *pairs;
+    let mut rest = *pairs;
     loop {
         // Most pairs are passed in this loop, which needs a third of the instructions.
         while let [shared, suffix, value, ref tail @ ..] = *rest
@@ -250,7 +250,8 @@ fn pass<'a>(
             && usize::from(shared) > matched
         {
             let (pair, after) = tail.split_at_checked(usize::from(suffix) + usize::from(value))?;
-            (last, rest) = (&pair[suffix.into()..], after);
+            last = &pair[suffix.into()..];
+            rest = after;
         }
         let passed = Passed {
             bytes: &start[..start.len() - rest.len()],
@@ -271,7 +272,8 @@ fn pass<'a>(
             *pairs = rest;
             return Some((passed, Some((shared, suffix, value))));
         }
-        (matched, last) = (matched + more, value);
+        matched = matched + more;
+        last = value;
     }
 }
 
@@ -283,7 +285,8 @@ impl SplitNode {
             bytes: Vec::with_capacity(node.len() / 4 * 5),
             last_key: Vec::new(),
         };
-        let (mut starts, mut uncopied) = (Vec::with_capacity(node.len() / PART_BYTES), node);
+        let mut starts = Vec::with_capacity(node.len() / PART_BYTES);
+        let mut uncopied = node;
         while !reader.rest.is_empty() {
             let passed = &uncopied[..uncopied.len() - reader.rest.len()];
             reader.advance()?;
@@ -445,7 +448,8 @@ pub(super) fn push_varint(mut number: u64, out: &mut Vec<u8>) {
 
 #[inline]
 pub(super) fn take_varint(bytes: &mut &[u8]) -> Option<u64> {
-    let (mut number, mut shift) = (0, 0);
+    let mut number = 0;
+    let mut shift = 0;
     loop {
         let byte = *bytes.split_off_first()?;
         number |= u64::from(byte & 0x7f).wrapping_shl(shift);

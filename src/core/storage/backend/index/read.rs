@@ -16,7 +16,8 @@ pub fn newest_revision(disk: &dyn DurableRead) -> Result<Revision> {
 
 /// Returns the entry of `key` in [`Tree::Current`].
 pub fn current_entry(disk: &dyn DurableRead, key: &[u8]) -> Result<Option<Entry>> {
-    let (mut id, mut level) = (Tree::Current as u64, None);
+    let mut id = Tree::Current as u64;
+    let mut level = None;
     loop {
         let copy = || Ok(required_row(disk, id)?.and_then(SplitNode::new));
         let cached = disk
@@ -42,10 +43,8 @@ pub fn current_entry(disk: &dyn DurableRead, key: &[u8]) -> Result<Option<Entry>
                 .then(|| Entry::decode(value).ok_or_else(|| damaged(id)))
                 .transpose();
         }
-        (id, level) = (
-            take_varint(&mut value).ok_or_else(|| damaged(id))?,
-            Some(node[1] - 1),
-        );
+        id = take_varint(&mut value).ok_or_else(|| damaged(id))?;
+        level = Some(node[1] - 1);
     }
 }
 
@@ -139,7 +138,9 @@ impl<'a> Cursor<'a> {
         start: Vec<u8>,
         end: Option<Vec<u8>>,
     ) -> Result<Self> {
-        let (path, low, key) = (Vec::new(), Vec::new(), Vec::new());
+        let path = Vec::new();
+        let low = Vec::new();
+        let key = Vec::new();
         let mut cursor = Self {
             disk,
             tree,
@@ -357,7 +358,8 @@ fn check_node(
     from: &[u8],
     nodes_left: &mut usize,
 ) -> Result<Option<Vec<u8>>> {
-    let (id, mut key) = (node.id, Vec::new());
+    let id = node.id;
+    let mut key = Vec::new();
     *nodes_left = nodes_left.saturating_sub(1);
     while let Some(value) = node.reader.value {
         key.clone_from(&node.reader.key);

@@ -128,9 +128,8 @@ fn lookups_and_sizes_are_right_for_keys_that_begin_with_each_other() {
     }
     keys.extend([&b""[..], b"/", b"/b", &[0xff; 9]].map(<[u8]>::to_vec));
     keys.sort();
-    let (store, stored) = (MemoryStore::default(), || {
-        keys.iter().zip(0..).skip(2).step_by(3)
-    });
+    let store = MemoryStore::default();
+    let stored = || keys.iter().zip(0..).skip(2).step_by(3);
     for main in [1, 2] {
         let versions: Vec<_> = stored()
             .map(|(key, sub)| (key, Revision::new(main, sub), put(main)))
@@ -178,7 +177,8 @@ fn lookup_in_a_malformed_node_is_not_a_missing_key() {
 
 #[test]
 fn trees_shrink_when_keys_are_deleted_and_swept() {
-    let (store, all) = (MemoryStore::default(), (0..12_000).collect::<Vec<u32>>());
+    let store = MemoryStore::default();
+    let all = (0..12_000).collect::<Vec<u32>>();
     write(&store, &all, 5000, false);
     let (kept, deleted): (Vec<_>, Vec<_>) = all.iter().partition(|number| *number % 10 == 0);
     write(&store, &deleted, 500, true);
@@ -336,10 +336,8 @@ fn conversion_completes_the_rows_of_earlier_builds() {
             &2_i64.to_le_bytes(),
         )?;
         (2..).zip(sizes).try_for_each(|(main, size)| {
-            let (key, revision) = (
-                vec![main as u8; if size == 1 { 600 } else { 1 }],
-                Revision::new(main, 0),
-            );
+            let key = vec![main as u8; if size == 1 { 600 } else { 1 }];
+            let revision = Revision::new(main, 0);
             let (table, at, row) = flat_row(&key, revision, &put(main));
             let record = quorate_proto::mvccpb::KeyValue {
                 key: key.into(),
@@ -377,7 +375,9 @@ fn conversion_completes_the_rows_of_earlier_builds() {
 /// Regression test: a salvage lost the delete of a long key, although its leaf had the key.
 #[test]
 fn leaves_restore_the_records_of_tombstones() {
-    let (store, key, revision) = (MemoryStore::default(), [b'k'; 600], Revision::new(3, 0));
+    let store = MemoryStore::default();
+    let key = [b'k'; 600];
+    let revision = Revision::new(3, 0);
     store
         .commit(&mut |batch| add_versions(batch, &[(key, revision, Version::TOMBSTONE)]))
         .unwrap();

@@ -48,17 +48,16 @@ pub fn add_versions<K: AsRef<[u8]>>(
             );
             writer.header.newest = writer.header.newest.max(*revision);
         }
-        let (mut history, mut key) = (Changes::default(), Vec::new());
+        let mut history = Changes::default();
+        let mut key = Vec::new();
         for (versions, replaced) in by_key.iter().zip(writer.change(Tree::Current, &current)?) {
             let newest_first = versions
                 .iter()
                 .rev()
                 .map(|(_, revision, version)| (*revision, *version));
             // A salvage may add a version again whose record was lost.
-            let (replaced, mut next) = (
-                replaced.filter(|entry| entry.revision < versions[0].1),
-                None,
-            );
+            let replaced = replaced.filter(|entry| entry.revision < versions[0].1);
+            let mut next = None;
             for (revision, version) in
                 newest_first.chain(replaced.map(|entry| (entry.revision, entry.version)))
             {
@@ -80,7 +79,8 @@ pub fn remove_history<K: AsRef<[u8]>>(
     batch: &mut dyn Batch,
     versions: &[(K, Revision)],
 ) -> Result<()> {
-    let (mut writer, mut changes) = (Writer::open(batch, true)?, Changes::default());
+    let mut writer = Writer::open(batch, true)?;
+    let mut changes = Changes::default();
     versions
         .iter()
         .for_each(|(key, revision)| changes.push(&history_key(key.as_ref(), *revision), None));
@@ -218,7 +218,8 @@ impl<'a> Writer<'a> {
                 .changed_leaf(reader, summary, changes)
                 .ok_or_else(|| damaged(id));
         }
-        let (tree, level) = (reader.tree, reader.level);
+        let tree = reader.tree;
+        let level = reader.level;
         let mut old = children_of(reader).ok_or_else(|| damaged(id))?;
         // The first child also gets the keys before its own.
         if let (Some(first), Some((key, _))) = (old.first_mut(), changes.first())
@@ -226,8 +227,9 @@ impl<'a> Writer<'a> {
         {
             first.key = key.to_vec();
         }
-        let (mut old, mut changes, mut new) =
-            (old.into_iter().peekable(), changes, Vec::<Child>::new());
+        let mut old = old.into_iter().peekable();
+        let mut changes = changes;
+        let mut new = Vec::<Child>::new();
         let mut next_child = || {
             let child = old.next()?;
             let own = old.peek().map_or(changes.len(), |next| {
@@ -286,7 +288,8 @@ impl<'a> Writer<'a> {
         mut summary: Option<Summary>,
         changes: &[Change<'_>],
     ) -> Option<(Vec<u8>, Summary)> {
-        let (tree, first) = (leaf.tree, self.replaced.len());
+        let tree = leaf.tree;
+        let first = self.replaced.len();
         self.replaced.resize(first + changes.len(), None);
         let leaf = leaf.change(changes, |at, old| {
             self.replaced[first + at] = Entry::decode(old);
@@ -368,11 +371,14 @@ fn split(mut key: Vec<u8>, nodes: &[Vec<u8>]) -> Option<Vec<(Vec<u8>, Vec<u8>)>>
         .max()?
         .min(NODE_BYTES / 2);
     let share = total.div_ceil(total.div_ceil(PACKED_BYTES - first_key_bytes));
-    let (mut done, mut new, mut pairs) = (Vec::new(), Builder::new(tree, level), 0);
+    let mut done = Vec::new();
+    let mut new = Builder::new(tree, level);
+    let mut pairs = 0;
     for node in nodes {
         let mut old = Reader::new(node)?;
         while let Some(value) = old.value {
-            let (length, shared) = (new.bytes.len(), common_prefix(&new.last_key, &old.key));
+            let length = new.bytes.len();
+            let shared = common_prefix(&new.last_key, &old.key);
             let has_its_share = without_first_key(&new.bytes) >= share;
             new.push(&old.key, value);
             if pairs >= if level == 0 { 1 } else { CHILDREN_MIN }
@@ -417,7 +423,8 @@ fn children_of(mut branch: Reader<'_>) -> Option<Vec<Child>> {
 
 /// Returns a branch with these children, and its summary.
 fn branch(tree: Tree, level: u8, children: &[Child]) -> (Vec<u8>, Summary) {
-    let (mut branch, mut sum) = (Builder::new(tree, level), Summary::EMPTY);
+    let mut branch = Builder::new(tree, level);
+    let mut sum = Summary::EMPTY;
     for Child { key, id, summary } in children {
         branch.push(key, &summary.encode_child(*id));
         sum.add(summary);

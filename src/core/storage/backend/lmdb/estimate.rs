@@ -21,8 +21,8 @@ impl SizeEstimate {
     /// Adds a row, in pages that are filled to this percentage.
     fn add(&self, key: &[u8], value: &[u8], fill_percent: usize) {
         // The stored value ends with a checksum.
-        let (value_bytes, page_bytes) =
-            (value.len() + size_of::<u32>(), rustix::param::page_size());
+        let value_bytes = value.len() + size_of::<u32>();
+        let page_bytes = rustix::param::page_size();
         let in_leaf = pages::bytes_in_leaf(key.len(), value_bytes, page_bytes);
         let in_own_pages = if in_leaf < value_bytes {
             (pages::PAGE_HEAD + value_bytes).next_multiple_of(page_bytes)
@@ -103,10 +103,8 @@ mod tests {
     fn estimate_is_between_the_real_size_and_twice_that() {
         for value_bytes in [10, 700, 1400, 2100, 9000] {
             let dir = tempfile::tempdir().unwrap();
-            let (lmdb, estimate) = (
-                Lmdb::open_unsynced(&dir.path().join("state")).unwrap(),
-                SizeEstimate::default(),
-            );
+            let lmdb = Lmdb::open_unsynced(&dir.path().join("state")).unwrap();
+            let estimate = SizeEstimate::default();
             let mut fill = |batch: &mut dyn Batch| {
                 (0..3000_u32).map(u32::to_be_bytes).try_for_each(|key| {
                     batch.append(Table::Record, &key, &vec![1; value_bytes])?;

@@ -65,7 +65,8 @@ mod tests {
     #[test]
     fn growth_releases_the_pages_and_readers_keep_their_rows() {
         let directory = tempfile::tempdir().unwrap();
-        let (path, value) = (directory.path().join("db"), vec![7; 16 << 20]);
+        let path = directory.path().join("db");
+        let value = vec![7; 16 << 20];
         let resident_kib = || -> usize {
             let maps = std::fs::read_to_string("/proc/self/smaps").unwrap();
             let (_, map) = maps.split_once(&format!("{}\n", path.display())).unwrap();

@@ -93,7 +93,8 @@ impl Measurement {
         page_bytes: usize,
         bytes_max: usize,
     ) -> Result<Option<usize>> {
-        let (mut bytes, mut leaf) = (0, 0);
+        let mut bytes = 0;
+        let mut leaf = 0;
         for row in disk.scan(Table::Record, &self.next)? {
             let (key, value) = row?;
             let page = key.as_ptr().addr() / page_bytes;
@@ -102,12 +103,13 @@ impl Measurement {
                     key.clone_into(&mut self.next);
                     return Ok(None);
                 }
-                (leaf, self.leaves) = (page, self.leaves + 1);
+                leaf = page;
+                self.leaves = self.leaves + 1;
             }
             let needed = pages::bytes_in_leaf(key.len(), value.len() + CHECKSUM_BYTES, page_bytes);
             if needed > self.free {
-                (self.packed_leaves, self.free) =
-                    (self.packed_leaves + 1, page_bytes - pages::PAGE_HEAD);
+                self.packed_leaves = self.packed_leaves + 1;
+                self.free = page_bytes - pages::PAGE_HEAD;
             }
             self.free -= needed;
             bytes += key.len() + value.len();
@@ -127,7 +129,8 @@ fn move_records(environment: &Environment, bytes_max: usize) -> Result<bool> {
     environment.write(|txn| {
         // Opened inside the write transaction, so that it has the same rows.
         let disk = LmdbRead::begin(environment)?;
-        let (mut batch, mut bytes) = (LmdbBatch::new(txn, &environment.file)?, 0);
+        let mut batch = LmdbBatch::new(txn, &environment.file)?;
+        let mut bytes = 0;
         for row in disk.scan_tree(Table::Record, batch.records.back, &[])? {
             let (key, value) = row?;
             if value.len() as u64 > free / 2 {
@@ -155,7 +158,9 @@ mod tests {
     fn packing_keeps_all_rows_beside_writes_and_restarts() {
         let dir = tempfile::tempdir().unwrap();
         let open = || Lmdb::open_unsynced(&dir.path().join("state")).unwrap();
-        let (mut lmdb, model, mut rounds_with_two_trees) = (open(), MemoryStore::default(), 0);
+        let mut lmdb = open();
+        let model = MemoryStore::default();
+        let mut rounds_with_two_trees = 0;
         let key = |number: u64| number.to_be_bytes();
         for round in 0..300 {
             for store in [&lmdb as &dyn Durable, &model] {
@@ -179,10 +184,8 @@ mod tests {
                 drop(lmdb);
                 lmdb = open();
             }
-            let (found, expected) = (
-                LmdbRead::begin(&lmdb.environment).unwrap(),
-                model.read().unwrap(),
-            );
+            let found = LmdbRead::begin(&lmdb.environment).unwrap();
+            let expected = model.read().unwrap();
             rounds_with_two_trees += usize::from(
                 !lmdb
                     .environment

@@ -44,7 +44,8 @@ impl ReadAhead {
         if at.abs_diff(self.end) > STEP_BYTES {
             self.sequential /= 2;
         }
-        (self.end, self.sequential) = (at + bytes, (self.sequential + bytes).min(AHEAD_BYTES_MAX));
+        self.end = at + bytes;
+        self.sequential = (self.sequential + bytes).min(AHEAD_BYTES_MAX);
         if self.sequential < STEP_BYTES {
             return 0..0;
         }

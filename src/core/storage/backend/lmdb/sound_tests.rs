@@ -55,7 +55,8 @@ fn random_work_causes_no_false_alarm() {
         };
         let mut lmdb = Arc::new(Lmdb::open_unsynced(&dir.path().join("0")).unwrap());
         for file in 0..4 {
-            let (path, mut readers) = (dir.path().join(file.to_string()), Vec::new());
+            let path = dir.path().join(file.to_string());
+            let mut readers = Vec::new();
             for commit in 0..COMMITS_PER_FILE {
                 lmdb.commit(&mut |batch| work.change(batch)).unwrap();
                 match work.random.random_range(0..50) {

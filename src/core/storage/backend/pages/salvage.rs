@@ -74,14 +74,13 @@ pub fn salvage_rows(path: &Path, store: &dyn Durable) -> Result<RowLosses> {
     let mut certain = [Origin::Linked; Table::ALL.len()];
     for table in Table::ALL {
         let at = table as usize;
-        let (mut found, unlinked, recorded) = (
-            counts[0][at],
-            counts[1][at],
-            commit.recorded.map(|recorded| recorded[at]),
-        );
+        let mut found = counts[0][at];
+        let unlinked = counts[1][at];
+        let recorded = commit.recorded.map(|recorded| recorded[at]);
         // Too many rows show that the list of free pages is incomplete.
         if recorded.is_none_or(|recorded| found + unlinked <= recorded) {
-            (found, certain[at]) = (found + unlinked, Origin::Unlinked);
+            found = found + unlinked;
+            certain[at] = Origin::Unlinked;
         }
         if recorded != Some(found) {
             losses.incomplete.insert(table, (found, recorded));
@@ -192,7 +191,8 @@ impl Source {
     }
 
     fn free(&self, meta: &MetaPage) -> Option<Vec<bool>> {
-        let (mut walk, mut free) = (self.walk(), Vec::new());
+        let mut walk = self.walk();
+        let mut free = Vec::new();
         walk.pages = walk.pages.min(meta.last_page.saturating_add(1) as usize);
         // The lists have no checksum. But they descend, and fill their rows unless they are empty.
         let listed = walk.tree(&meta.free, "free pages", &mut |row| {
@@ -235,7 +235,9 @@ impl Source {
             .tables(&meta.trees)
             .ok()
             .filter(|trees| !has_conflict && trees.iter().all(is_possible));
-        let (mut recorded, mut linked, mut open) = (Counts::default(), HashMap::new(), Vec::new());
+        let mut recorded = Counts::default();
+        let mut linked = HashMap::new();
+        let mut open = Vec::new();
         for (name, tree) in trees
             .iter()
             .flatten()
@@ -268,7 +270,8 @@ impl Source {
 
     /// Returns the pages that may have rows, in file order.
     fn leaves(&self, commit: &Commit) -> Vec<(u64, Origin)> {
-        let (mut leaves, mut value_end) = (Vec::new(), 0);
+        let mut leaves = Vec::new();
+        let mut value_end = 0;
         for page in (2..self.pages()).filter(|page| {
             !commit
                 .free
@@ -312,7 +315,8 @@ impl Source {
                 .step_by(2)
                 .chain(listed.iter().copied())
                 .collect();
-            let (mut rows, mut row_end) = (Vec::new(), 0);
+            let mut rows = Vec::new();
+            let mut row_end = 0;
             // A client's value may look like a row, so nothing is searched inside of a valid row.
             for at in places {
                 let Some(row) = (at >= row_end).then(|| self.row(&bytes[at..])).flatten() else {

@@ -269,7 +269,8 @@ fn damage_in_rewritten_entries_is_detected() {
     let state = log.state().unwrap();
     drop(log);
     let good = fs::read(&moved).unwrap();
-    let (mut refused, mut whole) = (0, 0);
+    let mut refused = 0;
+    let mut whole = 0;
     for at in (60..good.len()).step_by(good.len() / 60) {
         let copy = tempfile::tempdir().unwrap();
         for file in fs::read_dir(directory.path()).unwrap() {

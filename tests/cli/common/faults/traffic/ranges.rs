@@ -102,7 +102,8 @@ fn random_list(client: &mut Client) -> RangeRequest {
 
 /// Changes one or two keys and reads in the same transaction.
 async fn multi_key_txn(client: &mut Client) {
-    let (one, other) = (key(client), key(client));
+    let one = key(client);
+    let other = key(client);
     let old = client.random.random_range(0..5);
     let guard = compare(one.clone(), Greater, TargetUnion::Version(old));
     let mut success: Vec<RequestOp> = vec![
@@ -122,7 +123,8 @@ async fn multi_key_txn(client: &mut Client) {
 }
 
 async fn nested_txn(client: &mut Client) {
-    let (outer, inner) = (key(client), key(client));
+    let outer = key(client);
+    let inner = key(client);
     let absent = compare(inner.clone(), Equal, TargetUnion::CreateRevision(0));
     let within = TxnRequest {
         compare: vec![absent],

@@ -163,7 +163,8 @@ async fn members(client: &mut Client) -> Result<()> {
     assert_eq!(list.members().len(), 1);
     let status = client.status().await?;
     assert_eq!(status.leader(), list.members()[0].id());
-    let (one, two) = (client.hash_kv(0).await?, client.hash_kv(0).await?);
+    let one = client.hash_kv(0).await?;
+    let two = client.hash_kv(0).await?;
     assert_eq!(one.hash(), two.hash());
     Ok(())
 }
@@ -248,10 +249,13 @@ async fn locks(client: &Client) -> Result<()> {
         Arc,
         atomic::{AtomicI32, Ordering},
     };
-    let (holders, turns) = (Arc::new(AtomicI32::new(0)), Arc::new(AtomicI32::new(0)));
+    let holders = Arc::new(AtomicI32::new(0));
+    let turns = Arc::new(AtomicI32::new(0));
     let mut workers = Vec::new();
     for _ in 0..4 {
-        let (mut client, holders, turns) = (client.clone(), holders.clone(), turns.clone());
+        let mut client = client.clone();
+        let holders = holders.clone();
+        let turns = turns.clone();
         workers.push(tokio::spawn(async move {
             let lease = client.lease_grant(30, None).await?.id();
             for _ in 0..5 {
@@ -330,7 +334,8 @@ async fn watch(client: &mut Client) -> Result<()> {
         + 1;
     let mut follower = client.clone();
     let reading = tokio::spawn(async move {
-        let (mut seen, mut next) = (Vec::new(), start);
+        let mut seen = Vec::new();
+        let mut next = start;
         while seen.len() < 40 {
             let options = WatchOptions::new().with_prefix().with_start_revision(next);
             let Ok(mut stream) = follower.watch("watch/", Some(options)).await else {

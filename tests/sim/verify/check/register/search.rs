@@ -118,7 +118,8 @@ pub(crate) fn search(steps: &[Step], steps_max: usize) -> Verdict {
     };
     let required = by_begin(|step| step.ended.is_some());
     let optional = by_begin(|step| step.ended.is_none());
-    let (mut ends, mut dependent) = (HashMap::<i64, Vec<u32>>::new(), Vec::new());
+    let mut ends = HashMap::<i64, Vec<u32>>::new();
+    let mut dependent = Vec::new();
     for (at, step) in (0..).zip(&optional) {
         let alternatives = &steps[*step].alternatives;
         if let [alternative] = alternatives.as_slice()

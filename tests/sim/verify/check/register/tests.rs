@@ -72,7 +72,8 @@ fn lost_part_of_a_range_deletion_is_found() {
     let Answer::Range(read) = history.answer_mut(6) else {
         panic!()
     };
-    (read.kvs, read.count) = (seen, 1);
+    read.kvs = seen;
+    read.count = 1;
     assert_eq!(found(&history), 1);
 }
 
@@ -83,7 +84,8 @@ fn read_of_a_revoked_key_is_found() {
     let Answer::Range(read) = history.answer_mut(12) else {
         panic!()
     };
-    (read.kvs, read.count) = (seen, 1);
+    read.kvs = seen;
+    read.count = 1;
     assert_eq!(found(&history), 1);
 }
 

@@ -185,7 +185,8 @@ impl<'a> Checker<'a> {
         shown: &'a RequestContext,
     ) -> LocatedOperation<'a> {
         let token = token_of(shown);
-        let (low, high) = (shown.applied, self.timeline.applied_until(operation.ended));
+        let low = shown.applied;
+        let high = self.timeline.applied_until(operation.ended);
         let floor = self.timeline.applied_before(operation.begun);
         let mut located = LocatedOperation {
             index,
@@ -296,10 +297,8 @@ impl<'a> Checker<'a> {
             Role::WrongKind => return,
         };
         let Some((first, last)) = place else { return };
-        let (low, high) = (
-            Self::checked_from(located).max(first),
-            located.high.min(last),
-        );
+        let low = Self::checked_from(located).max(first);
+        let high = located.high.min(last);
         let served = if let (Call::LeaseTimeToLive(request), Answer::LeaseTimeToLive(answer)) =
             (&located.operation.call, answer)
             && request.keys
@@ -375,7 +374,8 @@ impl<'a> Checker<'a> {
                 .findings
                 .add(TOKEN, || format!("no token was sent: {shown}"));
         };
-        let (mut is_gone, mut is_old) = (false, false);
+        let mut is_gone = false;
+        let mut is_old = false;
         for state in (located.low..=located.high).map(|index| self.timeline.state_after(index)) {
             let Users {
                 enabled, tokens, ..

@@ -136,7 +136,8 @@ impl Scenario {
 
     /// Records a change of users, requested by `user`.
     fn change_users(&mut self, user: &str, call: AuthCall) -> usize {
-        let (applied, token) = (self.begin(), self.token(user));
+        let applied = self.begin();
+        let token = self.token(user);
         let by = self.users.by(token.as_ref().map(|_| user));
         self.append(by.clone(), LoggedCommand::Call(Call::Auth(call.clone())));
         let outcome = match self.users.change(&by, &call) {
@@ -179,7 +180,8 @@ impl Scenario {
 
     /// Records a request about keys or leases.
     fn request(&mut self, user: &str, call: Call) -> usize {
-        let (applied, token) = (self.begin(), self.token(user));
+        let applied = self.begin();
+        let token = self.token(user);
         let by = self.users.by(token.as_ref().map(|_| user));
         let verdict = self.users.may(&by, &call, &|lease| {
             if lease == 0 {
@@ -200,7 +202,8 @@ impl Scenario {
 
     /// Records a request that is refused with this text, whatever the model says.
     fn refused(&mut self, user: &str, call: Call, text: &str) -> usize {
-        let (applied, token) = (self.begin(), self.token(user));
+        let applied = self.begin();
+        let token = self.token(user);
         self.record(token, applied, call, Outcome::Refused(text.into()))
     }
 
@@ -335,10 +338,8 @@ fn read_after_a_revocation_is_found() {
     let mut scenario = Scenario::new();
     scenario.request("alice", put("a", "1"));
     let read = scenario.request("alice", get("a", ""));
-    let (call, outcome) = (
-        scenario.history.operations[read].call.clone(),
-        scenario.history.operations[read].outcome.clone(),
-    );
+    let call = scenario.history.operations[read].call.clone();
+    let outcome = scenario.history.operations[read].outcome.clone();
     scenario.change_users("root", revoke());
     let token = scenario.token("alice");
     // The request arrives at a member that is behind. A linearizable read must not be answered from
@@ -430,7 +431,8 @@ impl Scenario {
             .iter()
             .find(|(_, token)| token.user == "alice")
             .unwrap();
-        let (over, revision) = (vec![(*index, token.renewed)], self.users.revision);
+        let over = vec![(*index, token.renewed)];
+        let revision = self.users.revision;
         self.begin();
         let login = LoggedCommand::Login {
             user: "root".into(),
@@ -458,11 +460,9 @@ fn token_expires_after_its_lifetime() {
         };
         scenario.rules()
     };
-    let (before, after, refused) = (
-        LIFETIME * 3 / 4,
-        LIFETIME * 5 / 4,
-        Some(refusal::INVALID_TOKEN),
-    );
+    let before = LIFETIME * 3 / 4;
+    let after = LIFETIME * 5 / 4;
+    let refused = Some(refusal::INVALID_TOKEN);
     assert_eq!(served(before, false, 0, None), BTreeSet::new());
     assert_eq!(served(before, false, 0, refused), only(TOKEN));
     assert_eq!(
@@ -568,7 +568,8 @@ fn login_with_an_old_password_is_found() {
 #[test]
 fn confirmed_change_that_is_not_in_the_log_is_found() {
     let mut scenario = Scenario::new();
-    let (applied, answer) = (scenario.begin(), scenario.answer(AuthResult::Done));
+    let applied = scenario.begin();
+    let answer = scenario.answer(AuthResult::Done);
     let token = scenario.token("root");
     scenario.record(
         token,
@@ -583,7 +584,8 @@ fn confirmed_change_that_is_not_in_the_log_is_found() {
 fn wrong_answer_about_users_is_found() {
     for (names, wrong) in [(vec!["r".to_owned()], false), (vec![], true)] {
         let mut scenario = Scenario::new();
-        let (applied, answer) = (scenario.begin(), scenario.answer(AuthResult::Names(names)));
+        let applied = scenario.begin();
+        let answer = scenario.answer(AuthResult::Names(names));
         let call = Call::Auth(AuthCall::UserGet(AuthUserGetRequest {
             name: "alice".into(),
         }));

@@ -50,7 +50,8 @@ pub(crate) struct StateAfter<'a> {
 
 impl<'a> Timeline<'a> {
     pub(crate) fn of(history: &'a History, recorded: &'a UsersHistory) -> Self {
-        let (model, users) = (Model::default(), Users::default());
+        let model = Model::default();
+        let users = Users::default();
         let mut replay = Replay {
             history,
             model,
@@ -96,7 +97,8 @@ impl<'a> Timeline<'a> {
             replay.check_rest_of_ledger(&mut findings);
         }
         timeline.findings = findings.into_vec();
-        (timeline.model, timeline.expired_tokens) = (replay.model, replay.expired_tokens);
+        timeline.model = replay.model;
+        timeline.expired_tokens = replay.expired_tokens;
         timeline
     }
 
