@@ -13,6 +13,7 @@
     reason = "generated code"
 )]
 
+pub mod json;
 mod unary;
 
 pub use unary::Encoded;

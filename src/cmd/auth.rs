@@ -1,15 +1,16 @@
 //! `auth`: enables and disables authentication, and shows whether it is enabled.
 
+use quorate_proto::etcdserverpb::{
+    AuthDisableRequest, AuthEnableRequest, AuthRoleAddRequest, AuthStatusRequest,
+    AuthUserGrantRoleRequest,
+};
+
 use super::support::{
     args::unused_args::UnusedArgs,
     client::call,
     context::{Context, Session},
     error::CliError,
     output::{AuthReply, Reply, row},
-};
-use quorate_proto::etcdserverpb::{
-    AuthDisableRequest, AuthEnableRequest, AuthRoleAddRequest, AuthStatusRequest,
-    AuthUserGrantRoleRequest,
 };
 
 /// Enable, disable or show authentication

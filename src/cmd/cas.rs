@@ -1,5 +1,12 @@
 //! `cas`: writes a key if it is in the expected state.
 
+use std::{ffi::OsString, fs, path::PathBuf};
+
+use quorate_proto::etcdserverpb::{
+    Compare,
+    compare::{CompareTarget, TargetUnion},
+};
+
 use super::support::{
     context::Session,
     error::CliError,
@@ -7,11 +14,6 @@ use super::support::{
     keys::{requests, tree},
     output::row,
 };
-use quorate_proto::etcdserverpb::{
-    Compare,
-    compare::{CompareTarget, TargetUnion},
-};
-use std::{ffi::OsString, fs, path::PathBuf};
 
 /// Write a key only if it has the expected value or revision
 ///

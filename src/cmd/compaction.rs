@@ -1,5 +1,9 @@
 //! `compaction`: removes old history.
 
+use std::ffi::OsString;
+
+use quorate_proto::etcdserverpb::CompactionRequest;
+
 use super::support::{
     client::call,
     context::Context,
@@ -8,8 +12,6 @@ use super::support::{
     key,
     output::row,
 };
-use quorate_proto::etcdserverpb::CompactionRequest;
-use std::ffi::OsString;
 
 /// Compact the history up to a revision
 #[derive(Clone, Debug, clap::Args)]

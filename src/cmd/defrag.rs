@@ -1,5 +1,10 @@
 //! `defrag`: returns unused space of the database file to the file system, member by member.
 
+use std::{path::PathBuf, time::Instant};
+
+use quorate_core::offline::defragment::defragment;
+use quorate_proto::etcdserverpb::DefragmentRequest;
+
 use super::support::{
     args::unused_args::UnusedArgs,
     client::{Client, call},
@@ -9,9 +14,6 @@ use super::support::{
     gotext::{format_duration, human_bytes},
     output::{Cell, Output, row},
 };
-use quorate_core::offline::defragment::defragment;
-use quorate_proto::etcdserverpb::DefragmentRequest;
-use std::{path::PathBuf, time::Instant};
 
 /// Defragment the storage of the members at the endpoints
 #[derive(Clone, Debug, clap::Args)]

@@ -1,5 +1,12 @@
 //! `del`: deletes a key or a range.
 
+use std::{ffi::OsString, time::Duration};
+
+use quorate_proto::etcdserverpb::{
+    DeleteRangeRequest, DeleteRangeResponse, RangeRequest, request_op::Request,
+    response_op::Response,
+};
+
 use super::support::{
     args::extensions,
     client::call,
@@ -10,11 +17,6 @@ use super::support::{
     keys::{requests, scan::Scan},
     output::{Cell, Reply, row},
 };
-use quorate_proto::etcdserverpb::{
-    DeleteRangeRequest, DeleteRangeResponse, RangeRequest, request_op::Request,
-    response_op::Response,
-};
-use std::{ffi::OsString, time::Duration};
 
 const NEEDS: &str = "del command needs one argument as key and an optional argument as range_end";
 /// Delay before a range is deleted whose ends might have been meant as two keys.

@@ -1,5 +1,9 @@
 //! `diff`: compares the keys of two revisions, two clusters, or a backup and a cluster.
 
+use std::{ffi::OsString, path::PathBuf};
+
+use quorate_proto::mvccpb::KeyValue;
+
 use super::support::{
     args::global::Global,
     client::Client,
@@ -8,8 +12,6 @@ use super::support::{
     key,
     keys::{backup_keys::BackupKeys, progress, requests::with_prefix, scan::Scan, text_diff},
 };
-use quorate_proto::mvccpb::KeyValue;
-use std::{ffi::OsString, path::PathBuf};
 
 /// Compare keys with a revision, another cluster or a snapshot
 ///

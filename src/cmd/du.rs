@@ -1,5 +1,9 @@
 //! `du`: shows which prefixes use the space.
 
+use std::ffi::OsString;
+
+use quorate_proto::storage::{PrefixUsage, UsageRequest};
+
 use super::support::{
     client::{call, own_call_error},
     context::Context,
@@ -7,8 +11,6 @@ use super::support::{
     key,
     output::{Cell, row},
 };
-use quorate_proto::storage::{PrefixUsage, UsageRequest};
-use std::ffi::OsString;
 
 /// Show keys, bytes and versions by prefix, the largest first
 ///

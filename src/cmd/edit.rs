@@ -1,5 +1,10 @@
 //! `edit`: changes a value in the user's editor.
 
+use std::{env, ffi::OsString, fs, path::Path};
+
+use bytes::Bytes;
+use quorate_proto::mvccpb::KeyValue;
+
 use super::support::{
     client::Client,
     context::Session,
@@ -7,12 +12,11 @@ use super::support::{
     gotext::quote,
     key,
     keys::{requests, text_diff, tree},
-    output::{self, Decode, row},
+    output::{
+        Decode, row, {self},
+    },
     signals::Signals,
 };
-use bytes::Bytes;
-use quorate_proto::mvccpb::KeyValue;
-use std::{env, ffi::OsString, fs, path::Path};
 
 /// Change a value in your editor, without overwriting other changes
 ///

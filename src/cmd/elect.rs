@@ -1,5 +1,14 @@
 //! `elect`: campaigns for leadership and leads until a signal, or prints who leads.
 
+use std::{ffi::OsString, time::Duration};
+
+use bytes::Bytes;
+use quorate_proto::{
+    etcdserverpb::RangeResponse,
+    v3electionpb::{CampaignRequest, LeaderRequest, LeaderResponse},
+};
+use tokio::time::sleep;
+
 use super::support::{
     client::{Connection, Retry, RpcError},
     context::{Context, Session},
@@ -9,13 +18,6 @@ use super::support::{
     output::Reply,
     signals::Signals,
 };
-use bytes::Bytes;
-use quorate_proto::{
-    etcdserverpb::RangeResponse,
-    v3electionpb::{CampaignRequest, LeaderRequest, LeaderResponse},
-};
-use std::{ffi::OsString, time::Duration};
-use tokio::time::sleep;
 
 /// Error text for an expired lease. Source: etcd 3.7, `etcdctl/ctlv3/command/elect_command.go`.
 const SESSION_EXPIRED: &str = "elect: session expired";

@@ -6,6 +6,24 @@
 //! The directories of the HTTP keys API come first, so that `import` knows their TTLs when it reads
 //! their keys.
 
+use std::{
+    ffi::OsString,
+    fs::{
+        File, {self},
+    },
+    io::{
+        IsTerminal, Write, {self},
+    },
+    num::NonZeroU32,
+    os::unix::fs::{MetadataExt, OpenOptionsExt},
+    path::{Path, PathBuf},
+};
+
+use bytes::Bytes;
+use quorate_proto::{etcdserverpb::RangeRequest, mvccpb::KeyValue};
+use rustix::{fs::OFlags, process::geteuid};
+use serde_json::{Value, json};
+
 use super::support::{
     client::Client,
     context::Session,
@@ -13,25 +31,17 @@ use super::support::{
     gotext::Hex16,
     key,
     keys::{
-        progress::{self, RateLimit},
+        progress::{
+            RateLimit, {self},
+        },
         requests::with_prefix,
-        scan::{self, Scan},
+        scan::{
+            Scan, {self},
+        },
         tree::Tree,
     },
     output::{Decode, Layout, lossless, row},
     rpc_error::REQUIRED_COMPACTED,
-};
-use bytes::Bytes;
-use quorate_proto::{etcdserverpb::RangeRequest, mvccpb::KeyValue};
-use rustix::{fs::OFlags, process::geteuid};
-use serde_json::{Value, json};
-use std::{
-    ffi::OsString,
-    fs::{self, File},
-    io::{self, IsTerminal, Write},
-    num::NonZeroU32,
-    os::unix::fs::{MetadataExt, OpenOptionsExt},
-    path::{Path, PathBuf},
 };
 
 /// Write keys and values as lines of JSON, for import

@@ -9,6 +9,8 @@ use std::{
 
 use anyhow::{bail, ensure};
 use parking_lot::Mutex;
+use quorate_core::config::LogLevel;
+use quorate_net::tls::Socket;
 use tokio::{io::copy_bidirectional, net::TcpStream, time::timeout};
 
 use super::support::{
@@ -21,7 +23,6 @@ use super::support::{
         process,
     },
 };
-use quorate_core::{config::LogLevel, security::tls::Socket};
 
 /// Forward TCP connections to the members of a cluster
 #[derive(Debug, clap::Parser)]

@@ -1,12 +1,14 @@
 //! `generate`: writes the completion scripts, the manual pages, `docs/cli.md` and
 //! `docs/openapi.json`.
 
+use std::{fs, path::Path, process::ExitCode};
+
+use clap::{Command, Parser, Subcommand};
+
 use super::{
     completion, help,
     support::error::{CliError, Kind},
 };
-use clap::{Command, Parser, Subcommand};
-use std::{fs, path::Path, process::ExitCode};
 
 /// File names with their contents.
 type Files = Vec<(String, Vec<u8>)>;

@@ -1,5 +1,16 @@
 //! `get`: reads a key or a range.
 
+use std::ffi::OsString;
+
+use quorate_proto::{
+    etcdserverpb::{
+        RangeRequest, RangeResponse,
+        range_request::{SortOrder, SortTarget},
+    },
+    mvccpb::KeyValue,
+};
+use tonic::{Code, Request, Response, Status};
+
 use super::support::{
     client::{Connection, Retry, call},
     context::Context,
@@ -10,13 +21,6 @@ use super::support::{
     output::{Format, Reply, Row, key_row, row},
     personality::Personality,
 };
-use quorate_proto::etcdserverpb::{
-    RangeRequest, RangeResponse,
-    range_request::{SortOrder, SortTarget},
-};
-use quorate_proto::mvccpb::KeyValue;
-use std::ffi::OsString;
-use tonic::{Code, Request, Response, Status};
 
 const NEEDS: &str = "get command needs one argument as key and an optional argument as range_end";
 

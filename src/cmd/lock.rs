@@ -1,26 +1,32 @@
 //! `lock`: holds a lock while a command runs, or until a signal.
 
-use super::support::{
-    args::extensions,
-    client::{Client, Connection},
-    context::{Context, Session},
-    coordination::{self, Lease},
-    error::{CliError, Kind, note},
-    gotext::{flag_int, quote},
-    key,
-    output::{self, Format, Reply},
-    personality::Personality,
-    signals::Signals,
-};
-use bytes::Bytes;
-use quorate_proto::v3lockpb::{LockRequest, LockResponse};
 use std::{
     ffi::{OsStr, OsString},
     io,
     os::unix::{ffi::OsStrExt, process::ExitStatusExt},
     process::{ExitStatus, Stdio},
 };
+
+use bytes::Bytes;
+use quorate_proto::v3lockpb::{LockRequest, LockResponse};
 use tokio::process::Command;
+
+use super::support::{
+    args::extensions,
+    client::{Client, Connection},
+    context::{Context, Session},
+    coordination::{
+        Lease, {self},
+    },
+    error::{CliError, Kind, note},
+    gotext::{flag_int, quote},
+    key,
+    output::{
+        Format, Reply, {self},
+    },
+    personality::Personality,
+    signals::Signals,
+};
 
 const FENCED: &str = "A lock alone does not prevent concurrent writes: a paused or disconnected holder may not know that its lease has expired.
 With --fenced, the command can guard each write, so that the server refuses it once the lock is lost. The command gets
@@ -283,9 +289,10 @@ fn outcome(status: ExitStatus) -> Option<(String, u8)> {
 
 #[cfg(test)]
 mod tests {
+    use quorate_proto::etcdserverpb::compare::{CompareTarget, TargetUnion};
+
     use super::*;
     use crate::cmd::{support::personality::Personality, txn::script};
-    use quorate_proto::etcdserverpb::compare::{CompareTarget, TargetUnion};
 
     #[test]
     fn exit_code_is_that_of_the_command_or_255_after_a_signal() {

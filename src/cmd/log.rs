@@ -3,6 +3,13 @@
 //! A watch replays the history, because reads cannot find deletions. If the key exists, the history
 //! ends with its present version. Otherwise a progress notification marks the end.
 
+use std::{ffi::OsString, time::Duration};
+
+use jiff::Timestamp;
+use quorate_proto::mvccpb::{KeyValue, event::EventType};
+use serde_json::Value;
+use tokio::time::timeout;
+
 use super::support::{
     context::Session,
     error::{CliError, Kind, note},
@@ -10,13 +17,10 @@ use super::support::{
     key,
     keys::requests,
     output::{Cell, Decode, Row, event_cell, row},
-    watcher::{self, Watcher},
+    watcher::{
+        Watcher, {self},
+    },
 };
-use jiff::Timestamp;
-use quorate_proto::mvccpb::{KeyValue, event::EventType};
-use serde_json::Value;
-use std::{ffi::OsString, time::Duration};
-use tokio::time::timeout;
 
 /// Time without a response after which progress is requested. It cannot be requested at once: old
 /// versions of etcd would report progress before they have sent the history.

@@ -1,7 +1,8 @@
 //! `ls`: lists one level of the tree of keys.
 
-use super::support::{context::Session, error::CliError, key, keys::children::Children};
 use std::ffi::OsString;
+
+use super::support::{context::Session, error::CliError, key, keys::children::Children};
 
 /// List the keys and directories below a prefix, with counts
 #[derive(Debug, clap::Args)]

@@ -80,19 +80,24 @@ mod version;
 mod wait;
 mod watch;
 
-use clap::{Arg, Command, CommandFactory, Parser, Subcommand};
-use futures_util::future::{LocalBoxFuture, ready};
 use std::{
     env,
     ffi::{OsStr, OsString},
     path::Path,
     process::ExitCode,
 };
+
+use clap::{Arg, Command, CommandFactory, Parser, Subcommand};
+use futures_util::future::{LocalBoxFuture, ready};
 use support::{
     args::{
-        command_line::{self, Line},
+        command_line::{
+            Line, {self},
+        },
         extensions,
-        global::{self, Global},
+        global::{
+            Global, {self},
+        },
         ignored,
     },
     client,

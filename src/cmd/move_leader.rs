@@ -1,5 +1,9 @@
 //! `move-leader`: transfers leadership to another member.
 
+use std::ffi::OsString;
+
+use quorate_proto::etcdserverpb::{MoveLeaderRequest, StatusRequest};
+
 use super::{
     member,
     support::{
@@ -12,8 +16,6 @@ use super::{
         output::Reply,
     },
 };
-use quorate_proto::etcdserverpb::{MoveLeaderRequest, StatusRequest};
-use std::ffi::OsString;
 
 /// Transfer leadership to another member
 #[derive(Clone, Debug, clap::Args)]

@@ -1,15 +1,18 @@
 //! `options`: the flags that every client command takes.
 
+use clap::{Args as _, Command};
+
 use super::support::{
     args::{
-        global::{self, Global},
+        global::{
+            Global, {self},
+        },
         unused_args::UnusedArgs,
     },
     error::CliError,
     output,
     personality::Personality,
 };
-use clap::{Args as _, Command};
 
 /// List the global options
 #[derive(Clone, Debug, clap::Args)]

@@ -1,5 +1,16 @@
 //! `put`: writes one key.
 
+use std::{
+    ffi::OsString,
+    fs,
+    io::{
+        Read, {self},
+    },
+    path::PathBuf,
+};
+
+use quorate_proto::etcdserverpb::{LeaseGrantRequest, LeaseRevokeRequest, PutRequest};
+
 use super::support::{
     args::extensions,
     client::{Client, call},
@@ -9,13 +20,6 @@ use super::support::{
     key::bytes,
     keys::requests,
     output::{Cell, Reply, row},
-};
-use quorate_proto::etcdserverpb::{LeaseGrantRequest, LeaseRevokeRequest, PutRequest};
-use std::{
-    ffi::OsString,
-    fs,
-    io::{self, Read},
-    path::PathBuf,
 };
 
 const NEEDS: &str = "put command needs 1 argument and input from stdin or 2 arguments";

@@ -1,5 +1,10 @@
 //! `quota`: sets, removes and lists prefix quotas.
 
+use std::ffi::OsString;
+
+use bytesize::ByteSize;
+use quorate_proto::storage::{ListQuotasRequest, Quota};
+
 use super::support::{
     client::{call, own_call_error},
     context::Context,
@@ -7,9 +12,6 @@ use super::support::{
     key,
     output::{Cell, Row, row},
 };
-use bytesize::ByteSize;
-use quorate_proto::storage::{ListQuotasRequest, Quota};
-use std::ffi::OsString;
 
 /// Limit the keys below a prefix
 #[derive(Clone, Debug, clap::Subcommand)]

@@ -1,14 +1,7 @@
 //! `role`: manages roles and their permissions.
 
-use super::support::{
-    args::ignored,
-    client::call,
-    context::Context,
-    error::CliError,
-    key::{self, bytes, prefix_end, text, texts},
-    output::{AuthReply, Reply, write_range},
-    personality::Personality,
-};
+use std::ffi::OsString;
+
 use bytes::Bytes;
 use quorate_proto::{
     authpb::{Permission, permission::Type},
@@ -17,7 +10,18 @@ use quorate_proto::{
         AuthRoleGrantPermissionRequest, AuthRoleListRequest, AuthRoleRevokePermissionRequest,
     },
 };
-use std::ffi::OsString;
+
+use super::support::{
+    args::ignored,
+    client::call,
+    context::Context,
+    error::CliError,
+    key::{
+        bytes, prefix_end, text, texts, {self},
+    },
+    output::{AuthReply, Reply, write_range},
+    personality::Personality,
+};
 
 /// Manage roles
 #[derive(Clone, Debug, clap::Subcommand)]

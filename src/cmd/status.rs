@@ -1,7 +1,9 @@
 //! `status`: one page about the cluster, optionally kept up to date.
 
 use std::{
-    io::{self, IsTerminal},
+    io::{
+        IsTerminal, {self},
+    },
     time::{Duration, Instant},
 };
 
@@ -17,7 +19,9 @@ use super::support::{
     context::Context,
     error::{CliError, Kind, note},
     gotext::{format_duration, parse_duration},
-    output::{self, Cell, Row, row},
+    output::{
+        Cell, Row, row, {self},
+    },
     signals::Signals,
 };
 

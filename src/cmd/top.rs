@@ -1,5 +1,11 @@
 //! `top`: shows the busiest prefixes and clients of each second.
 
+use std::{cmp::Reverse, collections::BTreeMap};
+
+use console::Term;
+use futures_util::future::join_all;
+use quorate_proto::storage::{ActivityRequest, Traffic};
+
 use super::support::{
     client::{Client, call, own_call_error},
     cluster::endpoints::endpoints,
@@ -7,10 +13,6 @@ use super::support::{
     error::{CliError, Kind, note},
     output::{Cell, Row, clear_screen, row},
 };
-use console::Term;
-use futures_util::future::join_all;
-use quorate_proto::storage::{ActivityRequest, Traffic};
-use std::{cmp::Reverse, collections::BTreeMap};
 
 /// Show the busiest prefixes and clients, with their operations and bytes per second
 ///

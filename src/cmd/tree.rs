@@ -1,14 +1,18 @@
 //! `tree`: draws the tree of keys.
 
+use std::ffi::OsString;
+
+use console::style;
+
 use super::support::{
     context::Session,
     error::CliError,
     key,
     keys::children::Children,
-    output::{self, row},
+    output::{
+        row, {self},
+    },
 };
-use console::style;
-use std::ffi::OsString;
 
 /// Draw the keys below a prefix as a tree, with counts
 #[derive(Debug, clap::Args)]

@@ -1,14 +1,7 @@
 //! `user`: manages users, their passwords and their roles.
 
-use super::support::{
-    args::ignored,
-    client::call,
-    context::Context,
-    error::{CliError, Kind},
-    key::texts,
-    output::{self, AuthReply, Reply},
-    terminal,
-};
+use std::ffi::OsString;
+
 use quorate_proto::{
     authpb::UserAddOptions,
     etcdserverpb::{
@@ -17,7 +10,18 @@ use quorate_proto::{
         AuthUserRevokeRoleRequest, ResponseHeader,
     },
 };
-use std::ffi::OsString;
+
+use super::support::{
+    args::ignored,
+    client::call,
+    context::Context,
+    error::{CliError, Kind},
+    key::texts,
+    output::{
+        AuthReply, Reply, {self},
+    },
+    terminal,
+};
 
 /// Manage users
 #[derive(Clone, Debug, clap::Subcommand)]

@@ -1,5 +1,10 @@
 //! `wait`: blocks until a key meets a condition.
 
+use std::{ffi::OsString, time::Duration};
+
+use bytes::Bytes;
+use quorate_proto::mvccpb::KeyValue;
+
 use super::support::{
     client::Client,
     context::Session,
@@ -8,11 +13,10 @@ use super::support::{
     key,
     keys::requests,
     output::key_row,
-    watcher::{self, Watcher},
+    watcher::{
+        Watcher, {self},
+    },
 };
-use bytes::Bytes;
-use quorate_proto::mvccpb::KeyValue;
-use std::{ffi::OsString, time::Duration};
 
 /// Wait until a key exists, changes, has a value or is deleted
 ///

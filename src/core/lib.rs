@@ -16,7 +16,7 @@
 //!
 //! # Layers
 //!
-//! Each layer uses only the layers below it; `src/tidy.rs` checks this.
+//! Each layer uses only the layers below it; `tests/tidy.rs` checks this.
 //!
 //! ```text
 //! startup     from the configuration to a running member: data directory, joining, ports
@@ -38,20 +38,14 @@
     expect(clippy::disallowed_methods, reason = "tests wait with deadlines")
 )]
 
-pub mod clock;
 pub mod config;
-pub mod etcd_releases;
-pub mod http_limits;
-pub mod limits;
-pub mod message_json;
 pub mod offline;
 pub mod parts;
+pub mod runtime;
 pub mod security;
 pub mod startup;
 
 mod api;
-mod background;
-mod host_names;
 mod listener;
 mod peer;
 mod server;

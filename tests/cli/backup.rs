@@ -20,7 +20,9 @@ use tokio::io::AsyncReadExt;
 
 use crate::common::{
     Clients, Cluster, Member,
-    auth::{self, with_token},
+    auth::{
+        with_token, {self},
+    },
     backup::{Backup, objects},
     command, free_ports, header_revision, http,
     migration::{facts, text, write_randomly},

@@ -26,9 +26,10 @@ mod watching;
 
 use std::{env, fs, path::Path};
 
-use crate::common::{Cluster, LONG_ELECTION_TIMEOUT, ServerCommand, factor};
 use driver::{Driver, read_recording};
 use modes::Mode;
+
+use crate::common::{Cluster, LONG_ELECTION_TIMEOUT, ServerCommand, factor};
 
 /// No response depends on the cost of password hashes.
 const CHEAP_HASHES: &str = "--bcrypt-cost=4";

@@ -16,16 +16,16 @@ mod workload;
 
 use std::{collections::BTreeMap, time::Duration};
 
+use history::{Change, read_history};
 use quorate_proto::etcdserverpb::{CompactionRequest, DeleteRangeRequest, PutRequest};
 use rand::{Rng, SeedableRng, rngs::StdRng};
 use tokio::time::{Instant, sleep};
+use workload::{Observed, Workload};
 
 use crate::common::{
     Clients, Cluster, DEADLINE, ServerCommand, env_number, header_revision, put, put_all,
     range_all, retry, wait_for,
 };
-use history::{Change, read_history};
-use workload::{Observed, Workload};
 
 const WRITERS: usize = 5;
 const WATCHERS: usize = 3;

@@ -21,10 +21,10 @@ use quorate_proto::{
     },
     v3lockpb::{LockRequest, lock_client::LockClient},
 };
+use recording_client::RecordingClient;
 use tonic::{Code, transport::Endpoint};
 
 use crate::common::{Cluster, DEADLINE, SHORT_TTL_SECS, ServerCommand, wait_for, wait_until};
-use recording_client::RecordingClient;
 
 /// Runs a script against the server under test, and against the other server if one is configured.
 async fn compare(script: impl AsyncFn(&mut RecordingClient), expected: &str) {

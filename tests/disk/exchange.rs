@@ -7,7 +7,7 @@ use flate2::read::GzDecoder;
 use quorate_core::{
     config::ServerConfig,
     offline::{
-        backup::{EtcdMember, Source, convert, export_in_place, needs_conversion},
+        etcd_files::{EtcdMember, Source, convert, export_in_place, needs_conversion},
         recovery::DataPaths,
     },
     parts::open_member,

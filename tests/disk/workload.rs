@@ -4,11 +4,13 @@ use std::{path::Path, sync::Arc};
 
 use bytes::Bytes;
 use quorate_core::parts::open_member;
-use quorate_proto::etcdserverpb::{
-    CompactionRequest, DeleteRangeRequest, LeaseGrantRequest, LeaseRevokeRequest, PutRequest,
-    RequestOp, TxnRequest, request_op::Request,
+use quorate_proto::{
+    etcdserverpb::{
+        CompactionRequest, DeleteRangeRequest, LeaseGrantRequest, LeaseRevokeRequest, PutRequest,
+        RequestOp, TxnRequest, request_op::Request,
+    },
+    storage::Quota,
 };
-use quorate_proto::storage::Quota;
 use quorate_raft::{HardState, LogEntry, LogKind, LogPoint, LogState, LogStore, LogWrite};
 use quorate_state::{
     apply::{Command, Proposal},

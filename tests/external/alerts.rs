@@ -35,7 +35,9 @@ use crate::{
         http::get,
         wait_until,
     },
-    programs::{self, ETCD_RELEASES},
+    programs::{
+        ETCD_RELEASES, {self},
+    },
     prometheus::Prometheus,
 };
 

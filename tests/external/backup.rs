@@ -14,11 +14,12 @@ use std::{
     time::Duration,
 };
 
-use quorate_core::offline::backup::hash_kv;
+use quorate_core::offline::etcd_files::hash_kv;
 use quorate_proto::etcdserverpb::{
     CompactionRequest, DeleteRangeRequest, LeaseGrantRequest, LeaseRevokeRequest, PutRequest,
 };
 use rand::{Rng, SeedableRng, rngs::StdRng, seq::IteratorRandom};
+use servers::ObjectServer;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::{TcpListener, TcpStream},
@@ -36,9 +37,10 @@ use crate::{
         storage::{put_op, txn},
         wait_until,
     },
-    programs::{self, ETCD_RELEASES},
+    programs::{
+        ETCD_RELEASES, {self},
+    },
 };
-use servers::ObjectServer;
 
 async fn etcd(release: &str) -> ServerCommand {
     ServerCommand::from_line(text(&programs::etcd_release(release).await.join("etcd")))

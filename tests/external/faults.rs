@@ -8,7 +8,9 @@ use crate::{
             plan::Class,
             run::{RunConfig, run},
         },
-        storage::{self, compact_all, fill, put_batch, put_op, txn},
+        storage::{
+            compact_all, fill, put_batch, put_op, txn, {self},
+        },
         wait_until,
     },
     programs,

@@ -16,12 +16,12 @@ use quorate_proto::{
         AuthUserGrantRoleRequest, AuthUserRevokeRoleRequest,
     },
 };
+use quorate_verify::{history::Outcome, model::users::refusal, users::AuthCall};
 
 use super::{
     random::Random,
     session::{KnownCredentials, ROOT, role, user},
 };
-use quorate_verify::{history::Outcome, model::users::refusal, users::AuthCall};
 
 /// Limit of remembered permissions, for revoking them later.
 const GRANTED_MAX: usize = 16;

@@ -5,9 +5,6 @@ use std::collections::{BTreeMap, BTreeSet};
 use base64::{Engine, prelude::BASE64_STANDARD};
 use bytes::Bytes;
 use quorate_proto::authpb::Permission;
-
-use super::{member::Member, network::Nanos};
-use crate::passwords::simulated_password;
 use quorate_raft::{LogEntry, LogKind};
 use quorate_state::{
     apply::{Command, Proposal},
@@ -17,6 +14,9 @@ use quorate_verify::{
     history::Call,
     users::{AppliedEntry, AuthCall, EntryAuthor, LoggedCommand, ObservedUsers, Token},
 };
+
+use super::{member::Member, network::Nanos};
+use crate::passwords::simulated_password;
 
 /// All entries that any member has applied, in order.
 #[derive(Default)]

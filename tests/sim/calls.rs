@@ -4,18 +4,21 @@ use std::rc::Rc;
 
 use http::Extensions;
 use prost::Message;
-use quorate_proto::etcdserverpb::{self as wire, auth_server::Auth};
-use tonic::{Code, Request, Response, Status, metadata::MetadataMap};
-
-use super::planted::{Bug, RequestBugs};
 use quorate_core::parts::{
     ApiError, AuthService, LeaseService, PREFIX_QUOTA_EXCEEDED, RequestCredentials, ServerHandle,
     local_range,
+};
+use quorate_proto::etcdserverpb::{
+    auth_server::Auth,
+    {self as wire},
 };
 use quorate_verify::{
     history::{Answer, Call, Outcome},
     users::{AuthAnswer, AuthCall, AuthResult},
 };
+use tonic::{Code, Request, Response, Status, metadata::MetadataMap};
+
+use super::planted::{Bug, RequestBugs};
 
 /// The services of one member.
 pub(crate) struct Services {

@@ -1,12 +1,11 @@
 //! Membership changes, as an operator requests them through the service of the client port.
 
+use quorate_core::parts::{ApiError, ClusterService, RequestCredentials, ServerHandle};
 use quorate_proto::etcdserverpb::{
     Member, MemberAddRequest, MemberListRequest, MemberPromoteRequest, MemberRemoveRequest,
     MemberUpdateRequest, cluster_server::Cluster as _,
 };
 use tonic::{Code, Request, Status};
-
-use quorate_core::parts::{ApiError, ClusterService, RequestCredentials, ServerHandle};
 
 /// A request of an operator.
 #[derive(Clone, Debug)]

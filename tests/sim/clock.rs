@@ -6,7 +6,7 @@ use std::{
     time::Instant,
 };
 
-use quorate_core::clock::{Clock, TimeSource};
+use quorate_core::runtime::clock::{Clock, TimeSource};
 use quorate_testing::SimulatedClock;
 
 /// Returns a clock for the server's code that shows the time of `time`.

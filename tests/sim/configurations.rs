@@ -2,9 +2,10 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
-use super::{changes::Change, member::Process};
 use quorate_raft::{Configuration, Role};
 use quorate_state::membership::Member;
+
+use super::{changes::Change, member::Process};
 
 /// The configurations that members have reached.
 #[derive(Default)]

@@ -13,15 +13,17 @@ use std::{
 };
 
 use parking_lot::Mutex;
-
-use super::{
-    planted::{self, Bug},
-    random::Random,
-};
 use quorate_core::parts::{BackendFiles, GroupWriter, Persisted, StartWriter};
 use quorate_raft::{LogEntry, LogFault, LogState, LogStore, LogWrite};
 use quorate_storage::backend::{BackendError, Batch, Durable, DurableRead, Result, Sizes};
 use quorate_testing::{MemoryLog, MemoryStore};
+
+use super::{
+    planted::{
+        Bug, {self},
+    },
+    random::Random,
+};
 
 /// Everything that survives a crash.
 pub(crate) struct Disk {

@@ -2,12 +2,11 @@
 
 #![expect(clippy::disallowed_methods, reason = "a search reports its duration")]
 
-use clap::Parser;
-use indicatif::{ProgressBar, ProgressStyle};
-use quorate_sim::{Options, Report, Scenario, Simulator, faults};
 use std::{
     collections::BTreeSet,
-    io::{self, Write},
+    io::{
+        Write, {self},
+    },
     process::ExitCode,
     sync::{
         atomic::{AtomicBool, AtomicU64, Ordering},
@@ -16,6 +15,10 @@ use std::{
     thread,
     time::{Duration, Instant},
 };
+
+use clap::Parser;
+use indicatif::{ProgressBar, ProgressStyle};
+use quorate_sim::{Options, Report, Scenario, Simulator, faults};
 
 /// Limit of the runs that search for a smaller example of the same bug.
 const SHRINK_RUNS: usize = 60;

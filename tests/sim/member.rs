@@ -13,24 +13,13 @@ use std::{
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-
-use super::{
-    calls::Services,
-    changes::{Change, ChangeOutcome},
-    disk::{Disk, DiskFiles, WriteQueue},
-    network::Nanos,
-    planted::{self, ApplyBugs, Bug, RequestBugs},
-    pool::Pool,
-    random::Random,
-    transport::SimulatedTransport,
-};
 use quorate_core::{
-    clock::Clock,
     parts::{
         Assembly, AuthService, Authenticator, ClusterService, Flushing, Identity, LeaseService,
         LoopOptions, Metrics, OnDisk, Parts, RequestLimits, ServerHandle, Transport, Turn, Wake,
         first_proposal_id, peers_of, publish, run_background_jobs,
     },
+    runtime::clock::Clock,
 };
 use quorate_raft::{LogStore, NodeOptions, bootstrap};
 use quorate_state::{
@@ -40,6 +29,19 @@ use quorate_state::{
 use quorate_storage::backend::{Backend, BackendError};
 use quorate_testing::SimulatedClock;
 use quorate_verify::history::{Call, Outcome};
+
+use super::{
+    calls::Services,
+    changes::{Change, ChangeOutcome},
+    disk::{Disk, DiskFiles, WriteQueue},
+    network::Nanos,
+    planted::{
+        ApplyBugs, Bug, RequestBugs, {self},
+    },
+    pool::Pool,
+    random::Random,
+    transport::SimulatedTransport,
+};
 
 pub(crate) const TICK: Duration = Duration::from_millis(100);
 /// Ticks without a leader before an election.

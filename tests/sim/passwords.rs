@@ -8,8 +8,8 @@ use std::{sync::Arc, time::Duration};
 
 use futures_util::{FutureExt, future::BoxFuture};
 use quorate_core::{
-    clock::Clock,
     parts::{Authenticator, Hashing, PasswordError, Passwords, RandomNumbers},
+    runtime::clock::Clock,
     security::users::AuthConfig,
 };
 

@@ -3,7 +3,9 @@
 use std::{collections::BTreeSet, ops::Range};
 
 use super::{
-    faults::{self, Kind},
+    faults::{
+        Kind, {self},
+    },
     network::Nanos,
     random::Random,
     scenario::Scenario,

@@ -5,14 +5,16 @@ use std::collections::BTreeMap;
 
 use prost::Message;
 use quorate_proto::mvccpb::{Event, KeyValue, event::EventType};
+use quorate_raft::{LogEntry, LogKind, LogStore, Role};
+use quorate_state::{
+    etcd::to_etcd_entry,
+    mvcc::{ChangeKind, RevisionChanges},
+};
+use quorate_verify::history::{Ledger, LedgerRevision};
 
 use super::{
     applied_log::AppliedLog, configurations::Configurations, member::Member, network::Nanos,
 };
-use quorate_raft::{LogEntry, LogKind, LogStore, Role};
-use quorate_state::etcd::to_etcd_entry;
-use quorate_state::mvcc::{ChangeKind, RevisionChanges};
-use quorate_verify::history::{Ledger, LedgerRevision};
 
 /// Bytes of history in one read.
 const BYTES_PER_READ: usize = 1 << 20;

@@ -6,6 +6,9 @@ use std::{
     sync::Arc,
 };
 
+use quorate_core::parts::Metrics;
+use quorate_verify::{check, history::History};
+
 use super::{
     cluster::{Cluster, RunRecord},
     faults::Kind,
@@ -13,8 +16,6 @@ use super::{
     plan::{Options, SECONDS},
     planted::Bug,
 };
-use quorate_core::parts::Metrics;
-use quorate_verify::{check, history::History};
 
 /// Result of a run.
 #[derive(Debug, Default)]

@@ -10,13 +10,13 @@ use std::{
 use quorate_proto::etcdserverpb::{
     AuthRoleGetRequest, AuthUserAddRequest, AuthUserGetRequest, AuthenticateRequest,
 };
-
-use super::random::Random;
 use quorate_verify::{
     history::{Answer, Call, Outcome},
     model::users::refusal,
     users::{AuthAnswer, AuthCall, AuthResult},
 };
+
+use super::random::Random;
 
 /// The user with all permissions.
 pub(crate) const ROOT: &str = "root";

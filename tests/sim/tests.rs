@@ -8,9 +8,9 @@ use std::{
 };
 
 use parking_lot::Mutex;
+use quorate_verify::history::Outcome;
 
 use super::{faults::Kind, *};
-use quorate_verify::history::Outcome;
 
 /// `QUORATE_SIM_FACTOR` multiplies the number of random runs.
 fn factor() -> u64 {

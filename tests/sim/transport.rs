@@ -6,13 +6,12 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use quorate_proto::peer as wire;
-use tokio::sync::oneshot;
-
 use quorate_core::{
-    limits,
+    config::limits,
     parts::{LeaderFuture, LeaderLink, Transport},
 };
+use quorate_proto::peer as wire;
+use tokio::sync::oneshot;
 
 /// Replaces the links to other members. The cluster's event loop delivers what is collected here.
 #[derive(Default)]

@@ -14,6 +14,7 @@ use quorate_proto::{
     },
     mvccpb::KeyValue,
 };
+use quorate_verify::history::{Answer, Call, Outcome};
 
 use super::{
     administrator::Administrator,
@@ -21,7 +22,6 @@ use super::{
     random::Random,
     session::Session,
 };
-use quorate_verify::history::{Answer, Call, Outcome};
 
 /// Limit of leases that a client holds.
 const LEASES_MAX: usize = 4;

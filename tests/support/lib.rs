@@ -2,8 +2,10 @@
 //!
 //! - [`MemoryLog`] and [`MemoryStore`] replace the Raft log and the state file.
 //! - [`SimulatedClock`] replaces the system's clock.
+//! - [`certificates`] issues certificates.
 //! - [`mangle`] gives malformed input to readers of external bytes.
 
+pub mod certificates;
 mod clock;
 mod flat_rows;
 pub mod mangle;

@@ -164,6 +164,6 @@ pub fn never_panics_on_text(good: &[&str], reader: impl Fn(&str)) {
 #[should_panic = "from [2a]"]
 fn panics_are_found_and_reduced() {
     never_panics(&[b"good bytes".to_vec()], |bytes| {
-        assert!(!bytes.contains(&b'*'))
+        assert!(!bytes.contains(&b'*'));
     });
 }

@@ -4,7 +4,6 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use parking_lot::RwLock;
-
 use quorate_storage::backend::{
     Batch, Dictionaries, Durable, DurableRead, NodeCache, Result, Row, Rows, Sizes, Table,
 };

@@ -1,10 +1,11 @@
 //! `alarm disarm`: deactivates all alarms, one by one.
 
+use quorate_proto::etcdserverpb::{AlarmRequest, AlarmResponse, alarm_request::AlarmAction};
+
 use super::alarms;
 use crate::cmd::support::{
     args::unused_args::UnusedArgs, client::call, context::Context, error::CliError, output::Reply,
 };
-use quorate_proto::etcdserverpb::{AlarmRequest, AlarmResponse, alarm_request::AlarmAction};
 
 /// Disarm all alarms
 #[derive(Clone, Debug, clap::Args)]

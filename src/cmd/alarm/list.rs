@@ -1,5 +1,10 @@
 //! `alarm list`.
 
+use quorate_proto::etcdserverpb::{
+    AlarmRequest, AlarmResponse, AlarmType, alarm_request::AlarmAction,
+};
+use tokio::time::Instant;
+
 use crate::cmd::support::{
     args::unused_args::UnusedArgs,
     client::{Client, RpcError, call},
@@ -7,10 +12,6 @@ use crate::cmd::support::{
     error::CliError,
     output::Reply,
 };
-use quorate_proto::etcdserverpb::{
-    AlarmRequest, AlarmResponse, AlarmType, alarm_request::AlarmAction,
-};
-use tokio::time::Instant;
 
 /// List all alarms
 #[derive(Clone, Debug, clap::Args)]

@@ -1,6 +1,8 @@
 //! `backup remove`.
 
-use std::io::{self, IsTerminal};
+use std::io::{
+    IsTerminal, {self},
+};
 
 use quorate_backup::{Catalog, Error, History, Store, StretchKind, format_time, now};
 

@@ -2,13 +2,15 @@
 
 use std::{
     ffi::OsString,
-    io::{self, Seek},
+    io::{
+        Seek, {self},
+    },
     path::{Path, PathBuf},
 };
 
 use jiff::{Timestamp, civil::DateTime, tz::TimeZone};
 use quorate_backup::{Backup, Millis, Moment, Rebuilt, format_time};
-use quorate_core::offline::backup::Source as RestoreSource;
+use quorate_core::offline::etcd_files::Source as RestoreSource;
 
 use super::{
     source::Source,

@@ -1,7 +1,8 @@
 //! Why a request of the load generator has failed.
 
-use crate::cmd::support::rpc_error;
 use std::time::Duration;
+
+use crate::cmd::support::rpc_error;
 
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 pub(crate) enum Failure {

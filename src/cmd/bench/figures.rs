@@ -1,7 +1,8 @@
 //! The rate and the latencies of one kind of request, as reports show them.
 
-use serde::Serialize;
 use std::fmt::Write as _;
+
+use serde::Serialize;
 
 pub(crate) fn rounded(x: f64, digits: i32) -> f64 {
     let scale = 10f64.powi(digits);

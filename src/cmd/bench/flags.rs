@@ -4,6 +4,7 @@ use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use anyhow::{Context, bail};
 use clap::{ArgAction, ValueEnum};
+use quorate_net::tls::{ClientTls, ClientTlsSettings, IdentityFiles};
 use quorate_proto::etcdserverpb::AuthenticateRequest;
 
 use super::{
@@ -13,7 +14,6 @@ use super::{
     wire::Endpoint,
 };
 use crate::cmd::support::{gotext::parse_nanos, terminal};
-use quorate_core::security::tls::{ClientTls, ClientTlsSettings, IdentityFiles};
 
 /// Number of requests if neither a total nor a duration is given.
 pub(crate) const TOTAL_DEFAULT: u64 = 10_000;

@@ -1,10 +1,12 @@
 //! Asks a server for the hash of its keys after a run, and measures how long that takes.
 
-use super::{method, pool::Pool};
-use crate::cmd::support::gotext::{format_duration, human_bytes};
+use std::time::{Duration, Instant};
+
 use anyhow::Context;
 use quorate_proto::etcdserverpb::{HashKvRequest, HashKvResponse, StatusRequest, StatusResponse};
-use std::time::{Duration, Instant};
+
+use super::{method, pool::Pool};
+use crate::cmd::support::gotext::{format_duration, human_bytes};
 
 /// The result of `--check-hashkv`.
 #[derive(Clone, Debug, PartialEq, serde::Serialize)]

@@ -5,7 +5,9 @@
 use anyhow::Context;
 use bytes::Bytes;
 use clap::ArgAction;
-use futures_util::stream::{self, StreamExt, TryStreamExt};
+use futures_util::stream::{
+    StreamExt, TryStreamExt, {self},
+};
 use quorate_proto::etcdserverpb::{LeaseGrantRequest, LeaseGrantResponse, LeaseKeepAliveRequest};
 
 use super::{

@@ -3,9 +3,9 @@
 use std::{sync::Arc, time::Duration};
 
 use anyhow::Context;
+use quorate_net::tls::{ClientTls, connect::Connector};
 
 use crate::cmd::support::client::fetch_page;
-use quorate_core::security::tls::{ClientTls, connect::Connector};
 
 /// Returns what the server at `url` has used since its start.
 pub(crate) async fn read(

@@ -62,18 +62,20 @@ pub(crate) mod wire;
 mod tests;
 
 use std::{
-    io::{self, Write},
+    io::{
+        Write, {self},
+    },
     process::ExitCode,
 };
 
 use anyhow::{Context, bail};
 use clap::Parser;
-
-use super::support::error::{CliError, Kind};
 use flags::Shared;
 use formats::Results;
 use operation::OperationArgs;
 use report::Report;
+
+use super::support::error::{CliError, Kind};
 
 /// Measure a server: throughput, latency, processor time, memory
 ///

@@ -6,6 +6,7 @@ use std::{
 };
 
 use anyhow::{Context, ensure};
+use quorate_core::offline::scratch_store::ScratchStore;
 
 use super::{
     flags::{Load, check, check_sizes},
@@ -15,7 +16,6 @@ use super::{
     usage::{ResourceUse, own_cpu},
 };
 use crate::cmd::support::signals::Signals;
-use quorate_core::offline::scratch_store::ScratchStore;
 
 /// Number of requests if the flags do not set it.
 pub(crate) const PUTS_DEFAULT: u64 = 100;

@@ -1,7 +1,12 @@
 //! The list of operations that can be measured, and one round of any of them.
 
+use anyhow::bail;
+use futures_util::future::LocalBoxFuture;
+
 use super::{
-    flags::{self, Load, Shared},
+    flags::{
+        Load, Shared, {self},
+    },
     go_client::GoClient,
     kubernetes, lease, login, mvcc,
     pool::Pool,
@@ -10,8 +15,6 @@ use super::{
     report::Report,
     stm, txn, txn_mixed, watch, watch_get, watch_latency, wire,
 };
-use anyhow::bail;
-use futures_util::future::LocalBoxFuture;
 
 #[derive(clap::Subcommand, Clone, Debug)]
 pub(crate) enum OperationArgs {

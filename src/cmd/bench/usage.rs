@@ -9,7 +9,9 @@ use anyhow::Context;
 
 use super::{
     flags::Load,
-    metrics::{self, ServerUsage},
+    metrics::{
+        ServerUsage, {self},
+    },
     pool::Pool,
 };
 

@@ -28,14 +28,12 @@ use bytes::{Buf, BufMut, Bytes, BytesMut};
 use h2::{RecvStream, SendStream, client::SendRequest};
 use http::{HeaderMap, Request, header};
 use prost::Message;
+use quorate_core::client_port::ClientStream;
+use quorate_net::tls::{ClientTls, connect::Connector};
 use quorate_proto::etcdserverpb::AuthenticateResponse;
 use tokio::time::{Instant, Sleep};
 
 use super::{failure::Failure, method, token::AuthToken};
-use quorate_core::{
-    client_port::ClientStream,
-    security::tls::{ClientTls, connect::Connector},
-};
 
 /// Length of the prefix of each message: a byte for "not compressed", and the message's length in
 /// four bytes.
@@ -134,7 +132,7 @@ impl Http2Connection {
     ) -> anyhow::Result<Http2Connection> {
         let url = endpoint.url(tls);
         let stream = Connector::new(&url, tls)?.connect().await?;
-        let (sender, mut connection) = quorate_core::http_limits::load_generator()
+        let (sender, mut connection) = quorate_net::http_limits::load_generator()
             .handshake::<_, Bytes>(ClientStream::outgoing(stream))
             .await?;
         let mut pings = connection

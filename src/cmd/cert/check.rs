@@ -3,16 +3,18 @@
 use std::{fmt::Write, path::PathBuf, process::ExitCode};
 
 use clap::ValueEnum;
+use quorate_core::{
+    config::{UrlAddress, parse_url},
+    runtime::clock,
+};
+use quorate_net::tls::check::{CheckRequest, Report, check};
 use serde_json::{Value, json};
 
 use crate::cmd::support::{
     error::CliError,
-    output::{self, Layout, Output, ReportFormat},
-};
-use quorate_core::{
-    clock,
-    config::{UrlAddress, parse_url},
-    security::tls::check::{CheckRequest, Report, check},
+    output::{
+        Layout, Output, ReportFormat, {self},
+    },
 };
 
 const SECS_PER_DAY: i64 = 24 * 3600;

@@ -1,10 +1,19 @@
 //! Finds the words that can complete a command line.
 
+use std::{ffi::OsString, time::Duration};
+
+use clap::{Arg, Command};
+use quorate_proto::etcdserverpb::{
+    AuthRoleListRequest, AuthUserListRequest, LeaseLeasesRequest, MemberListRequest,
+};
+
 use crate::cmd::{
     help,
     support::{
         args::{
-            command_line::{self, Line},
+            command_line::{
+                Line, {self},
+            },
             operands::{Operand, operand},
         },
         client::{Client, call},
@@ -14,11 +23,6 @@ use crate::cmd::{
         personality::Personality,
     },
 };
-use clap::{Arg, Command};
-use quorate_proto::etcdserverpb::{
-    AuthRoleListRequest, AuthUserListRequest, LeaseLeasesRequest, MemberListRequest,
-};
-use std::{ffi::OsString, time::Duration};
 
 /// Time for a lookup in the cluster, unless `--command-timeout` is given.
 pub(crate) const LOOKUP_TIME: Duration = Duration::from_secs(1);

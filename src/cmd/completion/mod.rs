@@ -6,20 +6,25 @@
 pub(crate) mod candidates;
 mod shells;
 
+use std::{env, ffi::OsString};
+
+use candidates::Candidates;
 pub(crate) use shells::SHELLS;
 
 use super::support::{
     args::{
         command_line::Line,
-        global::{self, Global},
+        global::{
+            Global, {self},
+        },
         operands::Operand,
     },
-    client::{self, Client},
+    client::{
+        Client, {self},
+    },
     error::{CliError, Kind},
     key, output,
 };
-use candidates::Candidates;
-use std::{env, ffi::OsString};
 
 /// The hidden command that the scripts run.
 pub(crate) const REQUEST: &str = "__complete";

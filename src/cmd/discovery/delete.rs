@@ -1,9 +1,10 @@
 //! `discovery delete`.
 
-use super::token::{TokenArg, TokenSession};
-use crate::cmd::support::{context::Context, error::CliError, keys::requests::run_if, output::row};
 use quorate_core::startup::discovery::registry;
 use quorate_proto::etcdserverpb::{DeleteRangeRequest, request_op::Request, response_op::Response};
+
+use super::token::{TokenArg, TokenSession};
+use crate::cmd::support::{context::Context, error::CliError, keys::requests::run_if, output::row};
 
 /// Delete a token and its member registrations
 ///

@@ -1,17 +1,18 @@
 //! `discovery new`.
 
+use quorate_core::startup::discovery::registry;
+use quorate_proto::etcdserverpb::{
+    Compare, PutRequest,
+    compare::{CompareResult, CompareTarget, TargetUnion},
+    request_op,
+};
+
 use super::token::check_token;
 use crate::cmd::support::{
     context::Context,
     error::{CliError, Kind},
     keys::requests::run_if,
     output,
-};
-use quorate_core::startup::discovery::registry;
-use quorate_proto::etcdserverpb::{
-    Compare, PutRequest,
-    compare::{CompareResult, CompareTarget, TargetUnion},
-    request_op,
 };
 
 /// Create a token for a new cluster and print it

@@ -1,5 +1,8 @@
 //! `discovery show`.
 
+use quorate_core::startup::discovery::registry;
+use quorate_proto::etcdserverpb::RangeRequest;
+
 use super::token::{TokenArg, TokenSession};
 use crate::cmd::support::{
     client::call,
@@ -7,8 +10,6 @@ use crate::cmd::support::{
     error::{CliError, Kind},
     output,
 };
-use quorate_core::startup::discovery::registry;
-use quorate_proto::etcdserverpb::RangeRequest;
 
 /// Show the size of a token's cluster and the members that have registered
 ///

@@ -1,12 +1,14 @@
 //! The token that names a cluster in a discovery service.
 
+use std::ffi::OsString;
+
+use quorate_core::startup::discovery::registry;
+
 use crate::cmd::support::{
     context::{Context, Session},
     error::{CliError, Kind},
     key,
 };
-use quorate_core::startup::discovery::registry;
-use std::ffi::OsString;
 
 /// The argument of the verbs about one token.
 #[derive(Clone, Debug, clap::Args)]

@@ -3,6 +3,8 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use quorate_core::runtime::clock;
+use quorate_net::tls::connect::Connector;
 use quorate_proto::etcdserverpb::{
     HashKvRequest, HashKvResponse, LeaseRevokeRequest, RangeRequest, StatusRequest,
 };
@@ -18,7 +20,6 @@ use crate::cmd::support::{
     client::{Client, call, fetch_page},
     cluster::view::{MemberStatus, MemberView, View},
 };
-use quorate_core::{clock, security::tls::connect::Connector};
 
 /// Measurements are repeated at this interval, for this long. The `Date` header has whole seconds,
 /// and the moment at which it changes gives the member's time to about one interval.

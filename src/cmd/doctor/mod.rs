@@ -18,8 +18,11 @@ mod report;
 #[cfg(test)]
 mod tests;
 
+pub(super) use finding::{Finding, Severity, Verdict};
 use futures_util::future::join_all;
-use quorate_core::limits::ETCD_HASH_BYTES_MAX;
+use measure::Facts;
+use quorate_core::config::limits::ETCD_HASH_BYTES_MAX;
+pub(super) use report::print;
 
 use super::support::{
     client::Client,
@@ -31,9 +34,6 @@ use super::support::{
     context::Context,
     error::{CliError, Kind},
 };
-pub(super) use finding::{Finding, Severity, Verdict};
-use measure::Facts;
-pub(super) use report::print;
 
 /// Examine the cluster, and report each problem with its evidence and remedy
 ///

@@ -5,7 +5,9 @@ use console::{Color, Term, style};
 use super::finding::{Finding, Severity};
 use crate::cmd::support::{
     error::CliError,
-    output::{self, Cell, Output, row},
+    output::{
+        Cell, Output, row, {self},
+    },
 };
 
 /// Width of the columns for severity and check.

@@ -4,7 +4,9 @@ use quorate_proto::etcdserverpb::HashKvResponse;
 
 use super::{
     Facts, Finding,
-    Severity::{self, Critical, Note, Warning},
+    Severity::{
+        Critical, Note, Warning, {self},
+    },
     diagnose,
     metrics::Metrics,
 };

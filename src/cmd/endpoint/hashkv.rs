@@ -1,5 +1,7 @@
 //! `endpoint hashkv`.
 
+use quorate_proto::etcdserverpb::HashKvRequest;
+
 use crate::cmd::support::{
     args::unused_args::UnusedArgs,
     client::{Client, call},
@@ -9,7 +11,6 @@ use crate::cmd::support::{
     gotext::flag_int,
     output::Reply,
 };
-use quorate_proto::etcdserverpb::HashKvRequest;
 
 /// Print the hash of the history at each endpoint
 #[derive(Clone, Debug, clap::Args)]

@@ -1,6 +1,10 @@
 //! `endpoint health`: checks a linearizable read through each endpoint, and that no alarm is
 //! raised.
 
+use quorate_proto::etcdserverpb::{AlarmType, RangeRequest};
+use tokio::{task::JoinSet, time::Instant};
+use tonic::Code;
+
 use crate::cmd::{
     alarm::alarms,
     support::{
@@ -14,9 +18,6 @@ use crate::cmd::{
         personality::Personality,
     },
 };
-use quorate_proto::etcdserverpb::{AlarmType, RangeRequest};
-use tokio::{task::JoinSet, time::Instant};
-use tonic::Code;
 
 /// Check the health of each endpoint
 #[derive(Clone, Debug, clap::Args)]

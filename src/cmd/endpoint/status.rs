@@ -1,5 +1,7 @@
 //! `endpoint status`.
 
+use quorate_proto::etcdserverpb::StatusRequest;
+
 use crate::cmd::support::{
     args::unused_args::UnusedArgs,
     client::{Client, call},
@@ -8,7 +10,6 @@ use crate::cmd::support::{
     error::{CliError, Kind, note},
     output::Reply,
 };
-use quorate_proto::etcdserverpb::StatusRequest;
 
 /// Print the status of each endpoint
 ///

@@ -2,11 +2,12 @@
 
 use std::path::PathBuf;
 
+use quorate_core::offline::etcd_files::{VersionChange, set_storage_version};
+
 use crate::cmd::support::{
     backup::failure,
     error::{CliError, Kind, note},
 };
-use quorate_core::offline::backup::{VersionChange, set_storage_version};
 
 const OLDEST: (u32, u32) = (3, 5);
 const NEWEST: (u32, u32) = (3, 7);

@@ -3,15 +3,15 @@
 use std::{ffi::OsString, path::PathBuf, sync::Arc, time::Duration};
 
 use anyhow::{bail, ensure};
+use quorate_net::tls::{
+    AutoTls, ClientTls, ClientTlsSettings, IdentityFiles, PeerCertificate, Protocols, ServerTls,
+    TlsSettings, TlsVersion,
+    files::{CERTIFICATE, Contents},
+};
 
 use crate::cmd::support::{
     gotext::parse_duration,
     proxy::endpoints::{EndpointFlags, file},
-};
-use quorate_core::security::tls::{
-    AutoTls, ClientTls, ClientTlsSettings, IdentityFiles, PeerCertificate, Protocols, ServerTls,
-    TlsSettings, TlsVersion,
-    files::{CERTIFICATE, Contents},
 };
 
 #[derive(Debug, clap::Args)]

@@ -34,7 +34,11 @@ use std::{
     },
 };
 
+use flags::Flags;
 use parking_lot::Mutex;
+use proxy::Proxy;
+use quorate_core::config::LogLevel;
+use server::{Port, Services};
 
 use super::support::{
     error::CliError,
@@ -42,10 +46,6 @@ use super::support::{
     notify::notify_ready,
     proxy::{endpoints::file, listener::Listener, process},
 };
-use flags::Flags;
-use proxy::Proxy;
-use quorate_core::config::LogLevel;
-use server::{Port, Services};
 
 /// Forward gRPC calls to a cluster, with a cache, merged watches and a namespace
 #[derive(Debug, clap::Parser)]

@@ -1,11 +1,13 @@
 //! The state that all calls through the proxy share.
 
-use super::{cache, flags::Flags, namespace, upstream, watch};
-use parking_lot::Mutex;
 use std::sync::{
     Arc,
     atomic::{AtomicI64, AtomicU64},
 };
+
+use parking_lot::Mutex;
+
+use super::{cache, flags::Flags, namespace, upstream, watch};
 
 pub(crate) struct Proxy {
     pub flags: Flags,

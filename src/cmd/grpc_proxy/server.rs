@@ -10,19 +10,19 @@ use futures_util::future::BoxFuture;
 use http::{Request, Response, Version, header::CONTENT_TYPE};
 use hyper::{body::Incoming, service::service_fn};
 use hyper_util::rt::{TokioExecutor, TokioIo};
+use quorate_core::client_port::{ClientStream, Protocol, RejectionLog, protocol_violation};
+use quorate_net::{
+    http_limits::{http1_server, http2_server},
+    tls::{
+        ServerTls, Socket, Stream,
+        accept::{HALF_OPEN_MAX, HANDSHAKE_TIMEOUT, Handshakes},
+    },
+};
 use tokio::time::timeout;
 use tonic::body::Body;
 
 use super::{calls, pages, proxy::Proxy};
 use crate::cmd::support::proxy::listener::{Listener, PORT_IS_FULL};
-use quorate_core::security::tls::{
-    ServerTls, Socket, Stream,
-    accept::{HALF_OPEN_MAX, HANDSHAKE_TIMEOUT, Handshakes},
-};
-use quorate_core::{
-    client_port::{ClientStream, Protocol, RejectionLog, protocol_violation},
-    http_limits::{http1_server, http2_server},
-};
 
 /// What a port serves.
 #[derive(Clone, Copy, PartialEq, Eq)]

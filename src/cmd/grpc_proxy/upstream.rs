@@ -15,11 +15,21 @@ use anyhow::anyhow;
 use bytes::Bytes;
 use futures_util::{
     StreamExt,
-    stream::{self, BoxStream, FuturesUnordered},
+    stream::{
+        BoxStream, FuturesUnordered, {self},
+    },
 };
 use parking_lot::Mutex;
-use quorate_proto::Encoded;
-use quorate_proto::etcdserverpb::{MemberListResponse, StatusResponse};
+use quorate_net::{
+    http_limits::{
+        Windows, {self},
+    },
+    tls::connect::Connector,
+};
+use quorate_proto::{
+    Encoded,
+    etcdserverpb::{MemberListResponse, StatusResponse},
+};
 use rand::seq::SliceRandom;
 use tokio::{
     sync::{Notify, watch},
@@ -35,8 +45,6 @@ use super::{
     wire::{Call, MEMBER_LIST, REQUIRE_LEADER, decode},
 };
 use crate::cmd::support::{client::address, proxy::endpoints::DIAL_TIMEOUT, rpc_error};
-use quorate_core::http_limits::{self, Windows};
-use quorate_core::security::tls::connect::Connector;
 
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// If the member in use does not answer a check within this time, the proxy tries another one.

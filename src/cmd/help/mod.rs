@@ -8,11 +8,11 @@ mod examples;
 pub(crate) mod reference;
 mod topics;
 
+use clap::Command;
 pub(crate) use examples::with_examples;
 pub(crate) use topics::{SCRIPTING, TOPICS};
 
 use super::support::{args::command_line, error::CliError, output, personality::Personality};
-use clap::Command;
 
 /// Prints the help of the command at `path` below `root`. `is_client` says whether that command
 /// takes the global flags.

@@ -1,7 +1,8 @@
 //! Writes `docs/cli.md` from the topics and the definitions of the commands.
 
-use super::{examples::closing_text, topics::TOPICS};
 use clap::{Arg, Command};
+
+use super::{examples::closing_text, topics::TOPICS};
 
 /// Returns the page. `root` must have been built.
 pub(crate) fn markdown(root: &Command) -> String {

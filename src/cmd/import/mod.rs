@@ -5,26 +5,34 @@
 
 mod input;
 
+use std::{
+    num::NonZeroU32,
+    path::{Path, PathBuf},
+};
+
+use input::{Input, Line};
+use quorate_proto::{
+    etcdserverpb::{RangeRequest, request_op::Request, response_op::Response},
+    storage::tree_entry::Action,
+};
+
 use super::support::{
     client::Client,
     context::Session,
     error::{CliError, Kind, note},
     gotext::quote,
     keys::{
-        progress::{self, RateLimit},
-        requests::{self, BATCH_BYTES_MAX, BATCH_KEYS_MAX},
-        tree::{self, ExpiringDirectories, Tree},
+        progress::{
+            RateLimit, {self},
+        },
+        requests::{
+            BATCH_BYTES_MAX, BATCH_KEYS_MAX, {self},
+        },
+        tree::{
+            ExpiringDirectories, Tree, {self},
+        },
     },
     output::row,
-};
-use input::{Input, Line};
-use quorate_proto::{
-    etcdserverpb::{RangeRequest, request_op::Request, response_op::Response},
-    storage::tree_entry::Action,
-};
-use std::{
-    num::NonZeroU32,
-    path::{Path, PathBuf},
 };
 
 const EXPIRING_HINT: &str = "Use --expiring=skip or --expiring=permanent.";

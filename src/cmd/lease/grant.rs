@@ -1,10 +1,12 @@
 //! `lease grant`.
 
+use std::ffi::OsString;
+
+use quorate_proto::etcdserverpb::LeaseGrantRequest;
+
 use crate::cmd::support::{
     client::call, context::Context, error::CliError, gotext::parse_int, key, output::Reply,
 };
-use quorate_proto::etcdserverpb::LeaseGrantRequest;
-use std::ffi::OsString;
 
 /// Grant a lease
 #[derive(Clone, Debug, clap::Args)]

@@ -1,7 +1,8 @@
 //! Reads a lease id from the command line.
 
-use crate::cmd::support::{error::CliError, gotext::parse_int, key};
 use std::ffi::OsStr;
+
+use crate::cmd::support::{error::CliError, gotext::parse_int, key};
 
 /// Parses a lease id in hexadecimal.
 pub(crate) fn lease_id(arg: &OsStr) -> Result<i64, CliError> {

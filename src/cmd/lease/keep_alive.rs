@@ -1,5 +1,9 @@
 //! `lease keep-alive`: renews a lease once, or repeatedly until it has expired.
 
+use std::ffi::OsString;
+
+use quorate_proto::etcdserverpb::{LeaseKeepAliveRequest, LeaseKeepAliveResponse};
+
 use super::id::lease_id;
 use crate::cmd::support::{
     client::Retry,
@@ -7,11 +11,11 @@ use crate::cmd::support::{
     error::{CliError, Kind},
     gotext::Hex16,
     lease_renewal::{renew_once, renew_until_expired},
-    output::{self, Format, Reply},
+    output::{
+        Format, Reply, {self},
+    },
     personality::Personality,
 };
-use quorate_proto::etcdserverpb::{LeaseKeepAliveRequest, LeaseKeepAliveResponse};
-use std::ffi::OsString;
 
 /// Keep a lease alive
 ///

@@ -1,5 +1,7 @@
 //! `lease list`.
 
+use quorate_proto::etcdserverpb::LeaseLeasesRequest;
+
 use crate::cmd::support::{
     args::unused_args::UnusedArgs,
     client::call,
@@ -7,7 +9,6 @@ use crate::cmd::support::{
     error::{CliError, Kind},
     output::Reply,
 };
-use quorate_proto::etcdserverpb::LeaseLeasesRequest;
 
 /// List all leases
 #[derive(Clone, Debug, clap::Args)]

@@ -1,9 +1,11 @@
 //! `lease revoke`.
 
+use std::ffi::OsString;
+
+use quorate_proto::etcdserverpb::LeaseRevokeRequest;
+
 use super::id::lease_id;
 use crate::cmd::support::{client::call, context::Context, error::CliError, output::Reply};
-use quorate_proto::etcdserverpb::LeaseRevokeRequest;
-use std::ffi::OsString;
 
 /// Revoke a lease, which deletes the keys attached to it
 #[derive(Clone, Debug, clap::Args)]

@@ -1,5 +1,9 @@
 //! `lease timetolive`.
 
+use std::ffi::OsString;
+
+use quorate_proto::etcdserverpb::LeaseTimeToLiveRequest;
+
 use super::id::lease_id;
 use crate::cmd::support::{
     client::call,
@@ -7,8 +11,6 @@ use crate::cmd::support::{
     error::{CliError, Kind},
     output::Reply,
 };
-use quorate_proto::etcdserverpb::LeaseTimeToLiveRequest;
-use std::ffi::OsString;
 
 /// Print the remaining time to live of a lease
 #[derive(Clone, Debug, clap::Args)]

@@ -27,7 +27,9 @@ use crate::cmd::support::{
     key,
     keys::{
         requests::{BATCH_KEYS_MAX, with_prefix},
-        tree::{self, Tree, TreeChanges},
+        tree::{
+            Tree, TreeChanges, {self},
+        },
     },
     output, rpc_error,
     watcher::{Watch, Watcher},

@@ -5,6 +5,7 @@ mod mirror;
 use std::{cell::Cell, ffi::OsString};
 
 use clap::ArgAction;
+use mirror::Mirror;
 
 use super::support::{
     args::global::Global,
@@ -14,7 +15,6 @@ use super::support::{
     gotext::{flag_int, parse_bool},
     key,
 };
-use mirror::Mirror;
 
 /// Copy keys to another cluster, and keep copying their changes
 ///

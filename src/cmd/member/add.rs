@@ -1,5 +1,9 @@
 //! `member add`.
 
+use std::{ffi::OsString, time::Duration};
+
+use quorate_proto::etcdserverpb::MemberAddRequest;
+
 use super::{
     describe, guided,
     peer_urls::peer_urls,
@@ -15,8 +19,6 @@ use crate::cmd::support::{
     key,
     output::{PlanStep, Reply},
 };
-use quorate_proto::etcdserverpb::MemberAddRequest;
-use std::{ffi::OsString, time::Duration};
 
 const GUIDED: &str = "With --wait, the member is added as a learner, which has no vote. The command prints the settings for its start, \
                       and promotes it when it has caught up with the leader. The command can be interrupted and run again at any \

@@ -1,5 +1,7 @@
 //! Classifies failed requests, and explains refusals with a remedy.
 
+use tonic::Code;
+
 use super::{
     describe,
     plan::{Goal, Obstacle},
@@ -10,7 +12,6 @@ use crate::cmd::support::{
     error::{CliError, Kind},
     rpc_error,
 };
-use tonic::Code;
 
 /// How to continue after a failed request.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -134,8 +135,9 @@ pub(crate) fn explain_obstacle(view: &View, refusal: &Obstacle) -> CliError {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use tonic::Status;
+
+    use super::*;
 
     #[test]
     fn failures_are_classified() {

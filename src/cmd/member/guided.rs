@@ -8,9 +8,19 @@
 //! - stdout gets one message for each change, as the plain commands print it. stderr gets what is
 //!   waited for, and the number of votes before each change.
 
+use std::{mem::discriminant, time::Duration};
+
+use quorate_proto::etcdserverpb::{
+    Member, MemberAddRequest, MemberAddResponse, MemberListResponse, MemberPromoteRequest,
+    MemberRemoveRequest, MoveLeaderRequest,
+};
+use tokio::time::{Instant, sleep};
+
 use super::{
     describe,
-    failures::{self, FailureKind},
+    failures::{
+        FailureKind, {self},
+    },
     plan::{Goal, Obstacle, Step, after, plan},
 };
 use crate::cmd::support::{
@@ -25,12 +35,6 @@ use crate::cmd::support::{
     output::{Format, Output, PlanStep, Reply, unsupported},
     signals::Signals,
 };
-use quorate_proto::etcdserverpb::{
-    Member, MemberAddRequest, MemberAddResponse, MemberListResponse, MemberPromoteRequest,
-    MemberRemoveRequest, MoveLeaderRequest,
-};
-use std::{mem::discriminant, time::Duration};
-use tokio::time::{Instant, sleep};
 
 /// Pause between two status requests while waiting.
 const POLL_INTERVAL: Duration = Duration::from_millis(500);

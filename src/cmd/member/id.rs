@@ -1,12 +1,13 @@
 //! Reads a member id from the command line, and reports ids and names that match no single member.
 
+use std::ffi::OsString;
+
 use crate::cmd::support::{
     cluster::view::View,
     error::{CliError, Kind},
     gotext::parse_uint,
     key,
 };
-use std::ffi::OsString;
 
 /// The one argument of most subcommands: a member id in hexadecimal.
 pub(crate) fn member_id(args: &[OsString]) -> Result<u64, CliError> {

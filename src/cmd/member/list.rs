@@ -1,5 +1,7 @@
 //! `member list`.
 
+use quorate_proto::etcdserverpb::MemberListRequest;
+
 use crate::cmd::{
     get::serializable,
     support::{
@@ -11,7 +13,6 @@ use crate::cmd::{
         output::{Format, MemberDetail, Reply, unsupported},
     },
 };
-use quorate_proto::etcdserverpb::MemberListRequest;
 
 const DETAILED: &str = "With --detail every member is asked at its own address, all at the same time. In the output format simple: \
                         id, name, role, health, entries behind the leader, raft term, version, size of the database, the part in \

@@ -27,6 +27,7 @@ mod replace;
 mod update;
 
 pub(crate) use guided::print_step;
+use id::unknown_id;
 
 use super::support::{
     cluster::view::View,
@@ -34,7 +35,6 @@ use super::support::{
     error::{CliError, Kind},
     output::PlanStep,
 };
-use id::unknown_id;
 
 /// List and change the members of the cluster
 #[derive(Clone, Debug, clap::Subcommand)]

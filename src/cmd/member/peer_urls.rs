@@ -1,8 +1,9 @@
 //! Checks the peer URLs of a member before they are sent: a wrong URL in the member list is hard to
 //! remove.
 
-use crate::cmd::support::error::{CliError, Kind};
 use quorate_core::config::parse_url;
+
+use crate::cmd::support::error::{CliError, Kind};
 
 /// Splits a list at its commas and checks each URL.
 ///

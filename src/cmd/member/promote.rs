@@ -1,5 +1,9 @@
 //! `member promote`.
 
+use std::ffi::OsString;
+
+use quorate_proto::etcdserverpb::MemberPromoteRequest;
+
 use super::{describe, guided, id::member_id};
 use crate::cmd::support::{
     args::extensions,
@@ -9,8 +13,6 @@ use crate::cmd::support::{
     error::{CliError, Kind},
     output::{PlanStep, Reply},
 };
-use quorate_proto::etcdserverpb::MemberPromoteRequest;
-use std::ffi::OsString;
 
 /// Promote a learner to a voting member
 #[derive(Clone, Debug, clap::Args)]

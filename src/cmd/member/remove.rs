@@ -5,6 +5,10 @@
 //!   if there would be none. It moves leadership away from the member. A member that is already
 //!   removed is no error.
 
+use std::{ffi::OsString, time::Duration};
+
+use quorate_proto::etcdserverpb::MemberRemoveRequest;
+
 use super::{guided, id::member_id, plan::Goal};
 use crate::cmd::support::{
     args::extensions,
@@ -17,8 +21,6 @@ use crate::cmd::support::{
     output::Reply,
     personality::Personality,
 };
-use quorate_proto::etcdserverpb::MemberRemoveRequest;
-use std::{ffi::OsString, time::Duration};
 
 /// An unknown argument with at least this many hexadecimal digits counts as the id of a removed
 /// member, unless the server knows that it is not. Ids have up to 16 digits, because leading zeros

@@ -1,5 +1,10 @@
 //! `member repair`: asks a member to replace its data by that of the others, and waits for it.
 
+use std::time::Duration;
+
+use quorate_proto::{etcdserverpb::AlarmType, storage::RepairRequest};
+use tokio::time::{sleep, timeout};
+
 use super::{guided, id::ambiguous_name};
 use crate::cmd::{
     alarm::alarms,
@@ -11,9 +16,6 @@ use crate::cmd::{
         output::{Cell, row},
     },
 };
-use quorate_proto::{etcdserverpb::AlarmType, storage::RepairRequest};
-use std::time::Duration;
-use tokio::time::{sleep, timeout};
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 const WAIT_MAX: Duration = Duration::from_secs(1800);

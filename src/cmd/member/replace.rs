@@ -1,5 +1,7 @@
 //! `member replace`.
 
+use std::{ffi::OsString, time::Duration};
+
 use super::{
     add::new_member,
     failures, guided,
@@ -14,7 +16,6 @@ use crate::cmd::support::{
     gotext::parse_duration,
     key,
 };
-use std::{ffi::OsString, time::Duration};
 
 /// Replace a member by a new one
 ///

@@ -1,5 +1,9 @@
 //! `member update`.
 
+use std::ffi::OsString;
+
+use quorate_proto::etcdserverpb::MemberUpdateRequest;
+
 use super::{describe, guided, id::member_id, peer_urls::peer_urls};
 use crate::cmd::support::{
     args::extensions,
@@ -9,8 +13,6 @@ use crate::cmd::support::{
     error::{CliError, Kind},
     output::{PlanStep, Reply},
 };
-use quorate_proto::etcdserverpb::MemberUpdateRequest;
-use std::ffi::OsString;
 
 /// Change the peer URLs of a member
 #[derive(Clone, Debug, clap::Args)]

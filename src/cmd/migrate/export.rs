@@ -5,6 +5,11 @@ use std::{
     path::{Path, PathBuf},
 };
 
+use quorate_core::offline::{
+    etcd_files::{Export, Exported, export, export_in_place},
+    recovery::DataPaths,
+};
+
 use crate::cmd::{
     snapshot::{NewMemberArgs, save},
     support::{
@@ -12,10 +17,6 @@ use crate::cmd::{
         context::Context,
         error::{CliError, note},
     },
-};
-use quorate_core::offline::{
-    backup::{Export, Exported, export, export_in_place},
-    recovery::DataPaths,
 };
 
 /// Make a data directory for etcd: of the same member, or of a new cluster's member

@@ -5,11 +5,13 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use http::{Response, StatusCode};
-use quorate_core::etcd_releases::check_etcd_release;
+use quorate_core::config::etcd_releases::check_etcd_release;
 use quorate_proto::etcdserverpb::MemberListRequest;
 
 use crate::cmd::{
-    doctor::{self, Finding, HashEtcd, Severity, Verdict},
+    doctor::{
+        Finding, HashEtcd, Severity, Verdict, {self},
+    },
     support::{
         client::{Client, call, fetch_page},
         cluster::{
@@ -18,7 +20,9 @@ use crate::cmd::{
         },
         context::Context,
         error::{CliError, Kind},
-        output::{self, Cell, row},
+        output::{
+            Cell, row, {self},
+        },
     },
 };
 

@@ -2,11 +2,12 @@
 
 use std::{ffi::OsString, path::PathBuf};
 
+use quorate_core::offline::{etcd_files::Source, recovery::DataPaths};
+
 use crate::cmd::{
     snapshot::restore::RestoreTarget,
     support::{backup::one_path, error::CliError, output::Output},
 };
-use quorate_core::offline::{backup::Source, recovery::DataPaths};
 
 /// Make the data directory of a new cluster's member from that of an etcd member, or from a
 /// snapshot

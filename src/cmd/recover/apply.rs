@@ -3,6 +3,10 @@
 use std::{path::PathBuf, process::ExitCode};
 
 use clap::ArgAction;
+use quorate_core::{
+    config::InitialMember,
+    offline::recovery::{DataPaths, Rebuild, rebuild},
+};
 
 use super::{
     json,
@@ -16,10 +20,6 @@ use crate::cmd::{
         output::{Layout, Output, ReportFormat},
         urls,
     },
-};
-use quorate_core::{
-    config::InitialMember,
-    offline::recovery::{DataPaths, Rebuild, rebuild},
 };
 
 /// Create the data directory of a new cluster from that of a surviving member

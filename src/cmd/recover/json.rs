@@ -1,9 +1,9 @@
 //! The output of `recover` as JSON. Ids are in hexadecimal, as in the texts.
 
+use quorate_core::offline::recovery::{Facts, Plan, Rebuild, Rebuilt};
 use serde_json::{Value, json};
 
 use super::text::{apply_command, serve_made};
-use quorate_core::offline::recovery::{Facts, Plan, Rebuild, Rebuilt};
 
 /// The result of `recover plan`.
 pub(crate) fn plan(plan: &Plan) -> Value {

@@ -3,6 +3,10 @@
 
 use std::{path::PathBuf, process::ExitCode};
 
+use quorate_core::offline::recovery::{
+    DataPaths, {self},
+};
+
 use super::{
     json,
     report::{failure, print},
@@ -12,7 +16,6 @@ use crate::cmd::support::{
     error::CliError,
     output::{Layout, Output, ReportFormat},
 };
-use quorate_core::offline::recovery::{self, DataPaths};
 
 /// Inspect the surviving data directories and print a recovery plan
 ///

@@ -1,10 +1,11 @@
 //! How `recover plan` and `recover apply` report results and errors.
 
+use quorate_core::offline::recovery::RecoveryError;
+
 use crate::cmd::support::{
     error::{CliError, Kind},
     output,
 };
-use quorate_core::offline::recovery::RecoveryError;
 
 /// Converts an error. Its text already includes its causes, so they are not printed again.
 pub(crate) fn failure(error: RecoveryError) -> CliError {

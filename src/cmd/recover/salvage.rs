@@ -2,8 +2,9 @@
 
 use std::{path::PathBuf, process::ExitCode};
 
+use quorate_core::offline::{etcd_files::salvage, recovery::DataPaths};
+
 use crate::cmd::support::{backup::failure, error::CliError, output};
-use quorate_core::offline::{backup::salvage, recovery::DataPaths};
 
 /// Save what can be read in a damaged data directory as a snapshot
 ///

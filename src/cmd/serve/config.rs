@@ -3,6 +3,11 @@
 
 use std::{net::IpAddr, path::PathBuf, time::Duration};
 
+use quorate_core::config::{
+    AutoCompaction, BootstrapError, ClusterSource, InitialMember, ListenUrl, LogLevel,
+    ServerConfig, TracingConfig, UrlAddress,
+};
+use quorate_net::tls::TlsSettings;
 use serde::Deserialize;
 
 use super::{
@@ -17,13 +22,6 @@ use crate::cmd::support::{
     gotext::{from_nanos, parse_nanos},
     logging::{LogConfig, LogFormat, LogOutput, Rotation},
     urls,
-};
-use quorate_core::{
-    config::{
-        AutoCompaction, BootstrapError, ClusterSource, InitialMember, ListenUrl, LogLevel,
-        ServerConfig, TracingConfig, UrlAddress,
-    },
-    security::tls::TlsSettings,
 };
 
 /// A larger `--max-request-bytes` causes a warning: very large requests delay all others.
@@ -569,8 +567,9 @@ fn rotation(json: &str) -> Result<Rotation, ConfigError> {
 mod tests {
     use std::ffi::OsString;
 
-    use super::*;
     use quorate_core::config::ListenAddress;
+
+    use super::*;
 
     struct Plan {
         server: ServerConfig,

@@ -3,19 +3,23 @@
 
 use std::time::Duration;
 
+use quorate_core::{
+    config::{ClusterSource, ServiceDiscovery, SrvDiscovery, UserPassword},
+    startup::discovery::registry,
+};
 use thiserror::Error;
 
 use super::{
     flag::{Flag, TypedFlag},
     flags,
     settings::Settings,
-    tls::{self, TlsFlagError},
+    tls::{
+        TlsFlagError, {self},
+    },
 };
-use crate::cmd::support::client::address;
-use crate::cmd::support::name_server::{NameServerError, name_server};
-use quorate_core::{
-    config::{ClusterSource, ServiceDiscovery, SrvDiscovery, UserPassword},
-    startup::discovery::registry,
+use crate::cmd::support::{
+    client::address,
+    name_server::{NameServerError, name_server},
 };
 
 #[derive(Clone, Debug, Error, PartialEq, Eq)]

@@ -1,10 +1,12 @@
 //! The errors in a server's configuration.
 
+use std::path::PathBuf;
+
+use quorate_core::config::BootstrapError;
+use thiserror::Error;
+
 use super::{discovery::DiscoveryFlagError, tls::TlsFlagError, users::UserFlagError};
 use crate::cmd::support::urls::UrlError;
-use quorate_core::config::BootstrapError;
-use std::path::PathBuf;
-use thiserror::Error;
 
 /// An error in the configuration: one log line, and exit code 1.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]

@@ -14,7 +14,9 @@ use super::{
     flag::{Flag, Syntax, Value},
     flags, former_flags,
     settings::{Origin, Settings},
-    yaml::{self, Node},
+    yaml::{
+        Node, {self},
+    },
 };
 use crate::cmd::support::gotext::{parse_int, parse_uint};
 

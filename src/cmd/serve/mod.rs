@@ -41,12 +41,12 @@ use std::{
     sync::Arc,
 };
 
-use super::support::logging::{EXIT, FATAL, LogConfig, LogFormat, LogOutput};
 pub(super) use config::initial_cluster;
 pub(crate) use help::command;
+use quorate_core::{config::limits, startup};
 use settings::{Action, Settings};
 
-use quorate_core::{limits, startup};
+use super::support::logging::{EXIT, FATAL, LogConfig, LogFormat, LogOutput};
 
 /// The name under which the server was started.
 #[derive(Clone, Copy, PartialEq, Eq)]

@@ -2,12 +2,11 @@
 
 use std::{io, thread};
 
+use quorate_core::startup::CancellationToken;
 use tokio::{
     runtime,
     signal::unix::{SignalKind, signal},
 };
-
-use quorate_core::startup::CancellationToken;
 
 /// By the convention of shells, a process ended by a signal exits with this plus the signal's
 /// number.

@@ -1,5 +1,9 @@
 //! Checks the TLS flags and makes the TLS settings of the client port and the peer port.
 
+use quorate_core::config::{ListenAddress, ListenUrl, ServerConfig, UrlAddress};
+use quorate_net::tls::{
+    AutoTls, ClientTlsSettings, IdentityFiles, Protocols, TlsError, TlsSettings, TlsVersion,
+};
 use thiserror::Error;
 
 use super::{
@@ -8,12 +12,6 @@ use super::{
     settings::Settings,
 };
 use crate::cmd::support::urls;
-use quorate_core::{
-    config::{ListenAddress, ListenUrl, ServerConfig, UrlAddress},
-    security::tls::{
-        AutoTls, ClientTlsSettings, IdentityFiles, Protocols, TlsError, TlsSettings, TlsVersion,
-    },
-};
 
 /// The flags that exist both for the client port and for the peer port.
 struct PortFlags {

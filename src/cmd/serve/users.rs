@@ -2,11 +2,11 @@
 
 use std::{path::PathBuf, time::Duration};
 
+use quorate_core::security::users::{AuditTarget, AuthConfig, JwtConfig, TokenConfig};
 use thiserror::Error;
 
 use super::{flags, settings::Settings};
 use crate::cmd::support::gotext::{from_nanos, parse_nanos};
-use quorate_core::security::users::{AuditTarget, AuthConfig, JwtConfig, TokenConfig};
 
 /// The costs that bcrypt supports. Other values mean the default.
 /// Source: etcd 3.7, `server/auth/store.go`.

@@ -1,6 +1,6 @@
 //! `--version`: the four lines that tools expect from etcd.
 
-use quorate_core::limits;
+use quorate_core::config::limits;
 
 /// Returns the four lines. Installers read the first one before every start.
 pub(crate) fn text() -> String {

@@ -1,19 +1,7 @@
 //! Completes and colours the line at the prompt.
 
-use super::{
-    interpreter::BUILT_IN,
-    lexer::{self, Token},
-    scope::Scope,
-};
-use crate::cmd::{
-    completion::{
-        self,
-        candidates::{self, Candidates},
-    },
-    support::{
-        args::operands::Operand, client::Client, context::Context, error::CliError, gotext::quote,
-    },
-};
+use std::{borrow::Cow, ffi::OsString};
+
 use bytes::Bytes;
 use clap::Command;
 use console::{Style, style};
@@ -23,8 +11,26 @@ use rustyline::{
     hint::Hinter,
     validate::{ValidationContext, ValidationResult, Validator},
 };
-use std::{borrow::Cow, ffi::OsString};
 use tokio::runtime::Handle;
+
+use super::{
+    interpreter::BUILT_IN,
+    lexer::{
+        Token, {self},
+    },
+    scope::Scope,
+};
+use crate::cmd::{
+    completion::{
+        candidates::{
+            Candidates, {self},
+        },
+        {self},
+    },
+    support::{
+        args::operands::Operand, client::Client, context::Context, error::CliError, gotext::quote,
+    },
+};
 
 pub(crate) struct Helper {
     commands: Command,

@@ -1,9 +1,21 @@
 //! Runs the statements of the shell.
 
+use std::{
+    ffi::OsString,
+    io::{
+        IsTerminal, {self},
+    },
+    time::Instant,
+};
+
+use clap::ValueEnum;
+
 use super::{
     error::invalid,
     jobs::{Job, JobPrinter, Jobs},
-    lexer::{self, Token},
+    lexer::{
+        Token, {self},
+    },
     scope::{Scope, is_name_character},
     transaction,
 };
@@ -11,25 +23,27 @@ use crate::cmd::{
     Cli, TOOLS, Verb, dispatch, help, print_help,
     support::{
         args::{
-            command_line::{self, Line},
-            global::{self, Global},
+            command_line::{
+                Line, {self},
+            },
+            global::{
+                Global, {self},
+            },
             ignored,
         },
-        client::{self, Client},
+        client::{
+            Client, {self},
+        },
         context::{Context, ShellLink},
         error::{CliError, note},
         gotext::parse_int,
         keys::{progress::until_signal, requests},
-        output::{self, Cell, Decode, FirstRow, Layout, Reply, printable, row},
+        output::{
+            Cell, Decode, FirstRow, Layout, Reply, printable, row, {self},
+        },
         personality::Personality,
     },
     try_client,
-};
-use clap::ValueEnum;
-use std::{
-    ffi::OsString,
-    io::{self, IsTerminal},
-    time::Instant,
 };
 
 /// The commands that only the shell has, with their usage.

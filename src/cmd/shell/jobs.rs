@@ -3,6 +3,20 @@
 //! Each job has its own thread and connection. So a command or a watch that blocks on the terminal
 //! cannot delay a renewal.
 
+use std::{
+    collections::BTreeMap,
+    io::{
+        Write, {self},
+    },
+    sync::{Arc, OnceLock},
+    thread,
+};
+
+use console::style;
+use parking_lot::Mutex;
+use quorate_proto::{etcdserverpb::WatchResponse, mvccpb::event::EventType};
+use tokio::sync::oneshot;
+
 use super::error::invalid;
 use crate::cmd::{
     lease::renew_until_expired,
@@ -13,19 +27,11 @@ use crate::cmd::{
         gotext::Hex16,
         output::{Cell, Output, Reply, Row, printable, row},
         runtime::runtime,
-        watcher::{self, Watch, Watcher},
+        watcher::{
+            Watch, Watcher, {self},
+        },
     },
 };
-use console::style;
-use parking_lot::Mutex;
-use quorate_proto::{etcdserverpb::WatchResponse, mvccpb::event::EventType};
-use std::{
-    collections::BTreeMap,
-    io::{self, Write},
-    sync::{Arc, OnceLock},
-    thread,
-};
-use tokio::sync::oneshot;
 
 /// Limit of background jobs. Further watches and leases are refused.
 const JOBS_MAX: usize = 100;

@@ -19,20 +19,24 @@ mod prompt;
 mod scope;
 mod transaction;
 
+use std::{
+    io::{
+        IsTerminal, {self},
+    },
+    path::PathBuf,
+};
+
+use error::invalid;
+use interpreter::Interpreter;
+use jobs::print;
+use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, BufReader};
+
 use super::support::{
     context::Context,
     error::{CliError, Kind},
     signals::Signals,
     terminal,
 };
-use error::invalid;
-use interpreter::Interpreter;
-use jobs::print;
-use std::{
-    io::{self, IsTerminal},
-    path::PathBuf,
-};
-use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, BufReader};
 
 /// Longest accepted statement in a script.
 const STATEMENT_BYTES_MAX: usize = 16 << 20;

@@ -1,12 +1,11 @@
 //! The interactive shell: prompt, line editor and history.
 
-use super::{helper::Helper, interpreter::Interpreter, jobs::JobPrinter};
-use crate::cmd::support::{
-    context::Context,
-    error::{CliError, Kind, note},
-    output::printable,
-    terminal::SHELL_EDITOR,
+use std::{
+    env, fs, io,
+    path::{Path, PathBuf},
+    sync::Arc,
 };
+
 use parking_lot::Mutex;
 use rustix::{
     process::{Signal, getpid, kill_process},
@@ -16,12 +15,15 @@ use rustyline::{
     ColorMode, CompletionType, Config, ExternalPrinter, config::Configurer, error::ReadlineError,
     history::FileHistory,
 };
-use std::{
-    env, fs, io,
-    path::{Path, PathBuf},
-    sync::Arc,
-};
 use tokio::signal::unix::{SignalKind, signal};
+
+use super::{helper::Helper, interpreter::Interpreter, jobs::JobPrinter};
+use crate::cmd::support::{
+    context::Context,
+    error::{CliError, Kind, note},
+    output::printable,
+    terminal::SHELL_EDITOR,
+};
 
 type Editor = rustyline::Editor<Helper, FileHistory>;
 

@@ -1,14 +1,27 @@
 //! Gives tokens their meaning: removes quotes, inserts variables, and adds the prefix to keys.
 
+use std::{
+    collections::BTreeMap,
+    ffi::OsString,
+    os::unix::ffi::{OsStrExt, OsStringExt},
+};
+
+use bytes::Bytes;
+use clap::Command;
+
 use super::{
     error::invalid,
-    lexer::{self, Token},
+    lexer::{
+        Token, {self},
+    },
 };
 use crate::cmd::{
     parser_definitions,
     support::{
         args::{
-            command_line::{self, Line},
+            command_line::{
+                Line, {self},
+            },
             operands::{Operand, operand},
         },
         error::CliError,
@@ -17,13 +30,6 @@ use crate::cmd::{
         output::{Cell, Decode},
         personality::Personality,
     },
-};
-use bytes::Bytes;
-use clap::Command;
-use std::{
-    collections::BTreeMap,
-    ffi::OsString,
-    os::unix::ffi::{OsStrExt, OsStringExt},
 };
 
 /// Precedes a word while flags are parsed, so that data such as `--prefix` cannot become a flag.

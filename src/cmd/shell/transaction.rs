@@ -1,5 +1,7 @@
 //! Parses and checks `if COMPARE [and …] then OPERATION [; …] [else OPERATION [; …]]`.
 
+use quorate_proto::etcdserverpb::{Compare, RequestOp, TxnRequest, request_op::Request};
+
 use super::{error::invalid, lexer::Token, scope::Scope};
 use crate::cmd::{
     Cli, Verb,
@@ -11,7 +13,6 @@ use crate::cmd::{
     },
     txn::script,
 };
-use quorate_proto::etcdserverpb::{Compare, RequestOp, TxnRequest, request_op::Request};
 
 /// The refusal of `del KEY END` without `--range`.
 pub(crate) const UNCONFIRMED_RANGE: &str =

@@ -2,13 +2,14 @@
 
 use std::ffi::OsString;
 
+use quorate_core::offline::etcd_files;
+
 use crate::cmd::support::{
     backup::{failure, one_path, with_file},
     error::CliError,
     gotext::flag_int,
     output::{Output, Reply},
 };
-use quorate_core::offline::backup;
 
 /// Print the hash of the history in a snapshot, which `endpoint hashkv` prints for a server
 #[derive(Clone, Debug, clap::Args)]
@@ -26,7 +27,7 @@ pub(crate) struct Args {
 impl Args {
     pub(crate) async fn run(self, output: &Output) -> Result<(), CliError> {
         let hash = with_file(one_path("snapshot hashkv", &self.args)?, |path| {
-            backup::hash_kv(&path, self.rev).map_err(failure)
+            etcd_files::hash_kv(&path, self.rev).map_err(failure)
         })
         .await?;
         output.print(Reply::FileHash(&hash))

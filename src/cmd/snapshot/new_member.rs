@@ -2,6 +2,8 @@
 
 use std::{ffi::OsString, path::PathBuf};
 
+use quorate_core::offline::new_cluster::NewCluster;
+
 use crate::cmd::{
     serve::initial_cluster,
     support::{
@@ -9,7 +11,6 @@ use crate::cmd::{
         urls,
     },
 };
-use quorate_core::offline::new_cluster::NewCluster;
 
 /// Names and defaults are those of etcdutl.
 #[derive(Clone, Debug, clap::Args)]

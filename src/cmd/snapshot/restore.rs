@@ -2,16 +2,17 @@
 
 use std::ffi::OsString;
 
+use quorate_core::offline::{
+    etcd_files::{BackupError, Restore, Restored, Source, restore},
+    recovery::DataPaths,
+};
+
 use super::NewMemberArgs;
 use crate::cmd::support::{
     backup::{failure, one_path, progress_bar, with_file},
     error::{CliError, note},
     gotext::flag_int,
     output::{Cell, Output, row},
-};
-use quorate_core::offline::{
-    backup::{BackupError, Restore, Restored, Source, restore},
-    recovery::DataPaths,
 };
 
 /// Make the data directory of a new cluster's member from a snapshot

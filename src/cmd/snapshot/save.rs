@@ -2,6 +2,7 @@
 
 use std::{ffi::OsString, path::Path};
 
+use quorate_core::offline::etcd_files::{BackupError, IncomingBackup};
 use quorate_proto::etcdserverpb::SnapshotRequest;
 use tokio::time::timeout_at;
 use tonic::Response;
@@ -14,7 +15,6 @@ use crate::cmd::support::{
     keys::progress::until_signal,
     output, rpc_error,
 };
-use quorate_core::offline::backup::{BackupError, IncomingBackup};
 
 /// Save a snapshot of one member to a file
 ///

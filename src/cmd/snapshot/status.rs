@@ -2,12 +2,13 @@
 
 use std::ffi::OsString;
 
+use quorate_core::offline::etcd_files;
+
 use crate::cmd::support::{
     backup::{failure, one_path, with_file},
     error::CliError,
     output::{Output, Reply},
 };
-use quorate_core::offline::backup;
 
 /// Print the hash, the revision, the number of keys and the size of a snapshot
 #[derive(Clone, Debug, clap::Args)]
@@ -21,7 +22,7 @@ pub(crate) struct Args {
 impl Args {
     pub(crate) async fn run(self, output: &Output) -> Result<(), CliError> {
         let status = with_file(one_path("snapshot status", &self.args)?, |path| {
-            backup::status(&path).map_err(failure)
+            etcd_files::status(&path).map_err(failure)
         })
         .await?;
         output.print(Reply::FileStatus(&status))

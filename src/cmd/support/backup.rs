@@ -1,19 +1,21 @@
 //! What the commands that read or write backup files share.
 
-use super::{
-    error::{CliError, Kind},
-    gotext::parse_duration,
-};
-use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
-use percent_encoding::percent_decode_str;
-use quorate_backup::{Error, Store, scratch_file};
-use quorate_core::offline::backup::BackupError;
 use std::{
     ffi::OsString,
     fs::File,
     os::fd::AsRawFd,
     path::{Path, PathBuf},
     time::Duration,
+};
+
+use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
+use percent_encoding::percent_decode_str;
+use quorate_backup::{Error, Store, scratch_file};
+use quorate_core::offline::etcd_files::BackupError;
+
+use super::{
+    error::{CliError, Kind},
+    gotext::parse_duration,
 };
 
 /// Returns the only argument, a file or directory.

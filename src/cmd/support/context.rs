@@ -1,5 +1,9 @@
 //! What a client command gets besides its own arguments, and the client and output made from it.
 
+use std::io::{
+    IsTerminal, {self},
+};
+
 use super::{
     args::{command_line::Line, global::Global},
     client::Client,
@@ -7,7 +11,6 @@ use super::{
     output::{FirstRow, Format, Output, RowOptions},
     personality::Personality,
 };
-use std::io::{self, IsTerminal};
 
 /// The command line of a client command.
 #[derive(Clone, Debug)]

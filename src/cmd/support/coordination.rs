@@ -7,20 +7,24 @@
 //!    entry is not used again: its lease is revoked, and a new lease gets a new entry at the end of
 //!    the queue.
 
+use std::{pin::Pin, time::Duration};
+
+use quorate_proto::etcdserverpb::{
+    LeaseGrantRequest, LeaseRevokeRequest, RangeRequest, RangeResponse,
+};
+use tokio::time::{Instant, sleep};
+use tonic::{Code, Request, Response, Status};
+
 use super::{
     client::{Client, Connection, Retry, RpcError, call},
     context::{Context, Session},
     error::{CliError, Kind},
-    rpc_error::{self, LEASE_NOT_FOUND},
+    rpc_error::{
+        LEASE_NOT_FOUND, {self},
+    },
     signals::Signals,
 };
 use crate::cmd::lease;
-use quorate_proto::etcdserverpb::{
-    LeaseGrantRequest, LeaseRevokeRequest, RangeRequest, RangeResponse,
-};
-use std::{pin::Pin, time::Duration};
-use tokio::time::{Instant, sleep};
-use tonic::{Code, Request, Response, Status};
 
 /// Default time to live of a lease: how long an unreachable leader blocks the next one.
 /// Source: etcd 3.7, `client/v3/concurrency/session.go`.

@@ -1,11 +1,13 @@
 //! Keys and key ranges from command-line arguments.
 
-use super::error::CliError;
-use bytes::Bytes;
 use std::{
     ffi::{OsStr, OsString},
     os::unix::ffi::{OsStrExt, OsStringExt},
 };
+
+use bytes::Bytes;
+
+use super::error::CliError;
 
 /// The bytes of an argument. Keys and values need not be UTF-8.
 pub(crate) fn bytes(arg: OsString) -> Bytes {

@@ -3,19 +3,23 @@
 //! A renewal is sent after a third of the time to live. A lost or silent connection is replaced,
 //! through any endpoint, for as long as the lease can still be alive.
 
-use super::{
-    client::{Client, Connection, Retry, require_leader},
-    error::{CliError, Kind},
-    rpc_error::{self, LEASE_NOT_FOUND},
-};
-use quorate_proto::etcdserverpb::{LeaseKeepAliveRequest, LeaseKeepAliveResponse};
 use std::{convert::Infallible, time::Duration};
+
+use quorate_proto::etcdserverpb::{LeaseKeepAliveRequest, LeaseKeepAliveResponse};
 use tokio::{
     sync::mpsc,
     time::{Instant, sleep},
 };
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Code, Request, Response, Status};
+
+use super::{
+    client::{Client, Connection, Retry, require_leader},
+    error::{CliError, Kind},
+    rpc_error::{
+        LEASE_NOT_FOUND, {self},
+    },
+};
 
 /// Pause after a broken stream. Source: etcd 3.7, `client/v3/lease.go`.
 const RETRY_PAUSE: Duration = Duration::from_millis(500);

@@ -1,7 +1,9 @@
 //! Reads passwords and confirmations from the terminal or from standard input.
 
 use std::{
-    io::{self, BufRead, IsTerminal, Write},
+    io::{
+        BufRead, IsTerminal, Write, {self},
+    },
     sync::OnceLock,
 };
 

@@ -5,10 +5,9 @@ use std::{
     net::{IpAddr, Ipv4Addr, SocketAddr, ToSocketAddrs},
 };
 
-use thiserror::Error;
-
 pub(crate) use quorate_core::config::parse_url as parse;
 use quorate_core::config::{ListenAddress, ListenUrl, ParsedUrl, UrlAddress, UrlError as NoUrl};
+use thiserror::Error;
 
 /// Why a text is not a valid URL for a flag. Every message contains the URL.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]

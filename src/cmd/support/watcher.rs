@@ -5,20 +5,24 @@
 //! or repeated. The server confirms creations in the order of the requests; this order assigns the
 //! server's watch ids to our watches.
 
-use super::{
-    client::{Client, require_leader},
-    error::{CliError, Kind, note},
-    rpc_error::{self, REQUIRED_COMPACTED, REQUIRED_FUTURE},
-};
+use std::{collections::VecDeque, ffi::OsString, time::Duration};
+
 use bytes::Bytes;
 use quorate_proto::etcdserverpb::{
     WatchCreateRequest, WatchProgressRequest, WatchRequest, WatchResponse,
     watch_request::RequestUnion,
 };
-use std::{collections::VecDeque, ffi::OsString, time::Duration};
 use tokio::{sync::mpsc, time::sleep};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Code, Request, Status, Streaming};
+
+use super::{
+    client::{Client, require_leader},
+    error::{CliError, Kind, note},
+    rpc_error::{
+        REQUIRED_COMPACTED, REQUIRED_FUTURE, {self},
+    },
+};
 
 /// Pause before a broken stream is replaced.
 const RETRY_PAUSE: Duration = Duration::from_millis(25);

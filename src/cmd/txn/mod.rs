@@ -2,20 +2,26 @@
 
 pub(crate) mod script;
 
+use std::{
+    io::{
+        BufRead, BufReader, IsTerminal, {self},
+    },
+    sync::mpsc,
+    thread,
+    time::Duration,
+};
+
+use quorate_proto::etcdserverpb::TxnRequest;
+
 use super::support::{
     args::{ignored, unused_args::UnusedArgs},
     client::call,
     context::Context,
     error::{CliError, Kind},
-    output::{self, Reply},
+    output::{
+        Reply, {self},
+    },
     personality::Personality,
-};
-use quorate_proto::etcdserverpb::TxnRequest;
-use std::{
-    io::{self, BufRead, BufReader, IsTerminal},
-    sync::mpsc,
-    thread,
-    time::Duration,
 };
 
 /// How long to wait for the end of the input. A script may keep it open until it has the result.

@@ -1,6 +1,13 @@
 //! The text form of compares and operations in transactions: `mod("key") > "0"`, `put key "a
 //! value"`.
 
+use clap::{Parser, Subcommand};
+use quorate_proto::etcdserverpb::{
+    Compare, RequestOp,
+    compare::{CompareResult, CompareTarget, TargetUnion},
+    request_op::Request,
+};
+
 use crate::cmd::{
     del, get, put,
     support::{
@@ -12,12 +19,6 @@ use crate::cmd::{
         gotext::{parse_int, unquote},
         personality::Personality,
     },
-};
-use clap::{Parser, Subcommand};
-use quorate_proto::etcdserverpb::{
-    Compare, RequestOp,
-    compare::{CompareResult, CompareTarget, TargetUnion},
-    request_op::Request,
 };
 
 #[derive(Parser)]
@@ -154,8 +155,9 @@ pub(crate) fn operation(
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use quorate_proto::etcdserverpb::{DeleteRangeRequest, PutRequest, RangeRequest};
+
+    use super::*;
 
     fn refused<T: std::fmt::Debug>(result: Result<T, CliError>) -> (Kind, String) {
         let error = result.unwrap_err();

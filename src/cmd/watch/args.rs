@@ -1,6 +1,10 @@
 //! Reads what to watch and which command to run, from the command line, the environment or an
 //! interactive line.
 
+use std::{ffi::OsString, os::unix::ffi::OsStrExt};
+
+use clap::Parser;
+
 use crate::cmd::support::{
     args::command_line,
     error::CliError,
@@ -8,8 +12,6 @@ use crate::cmd::support::{
     key::{bytes, open_range},
     watcher::Watch,
 };
-use clap::Parser;
-use std::{ffi::OsString, os::unix::ffi::OsStrExt};
 
 const COUNT: &str = "bad number of arguments";
 const CONFLICT: &str = "bad number of arguments (found conflicting environment key)";
@@ -155,8 +157,9 @@ pub(crate) struct Options {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use bytes::Bytes;
+
+    use super::*;
 
     fn list(words: &str) -> Vec<OsString> {
         words.split_whitespace().map(Into::into).collect()

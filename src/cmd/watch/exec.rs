@@ -1,16 +1,18 @@
 //! Runs the command of a watch for an event.
 
-use crate::cmd::support::{
-    error::{CliError, Kind, note},
-    gotext::quote,
-};
-use quorate_proto::mvccpb::{Event, event::EventType};
 use std::{
     ffi::{OsStr, OsString},
     os::unix::ffi::OsStrExt,
     process::Stdio,
 };
+
+use quorate_proto::mvccpb::{Event, event::EventType};
 use tokio::process::Command;
+
+use crate::cmd::support::{
+    error::{CliError, Kind, note},
+    gotext::quote,
+};
 
 /// Runs the command, if there is one, with the event in its environment. Waits until it ends, so
 /// that events are handled in order.
@@ -59,8 +61,9 @@ fn variables(revision: i64, event: &Event) -> [(&'static str, OsString); 4] {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use quorate_proto::mvccpb::KeyValue;
+
+    use super::*;
 
     #[test]
     fn event_is_quoted_in_the_environment() {

@@ -8,6 +8,12 @@
 mod args;
 mod exec;
 
+use std::{env, ffi::OsString, os::unix::ffi::OsStrExt};
+
+use args::Options;
+use quorate_proto::etcdserverpb::WatchResponse;
+use tokio::io::{AsyncBufReadExt, BufReader};
+
 use super::support::{
     args::words::words,
     client::RpcError,
@@ -17,10 +23,6 @@ use super::support::{
     personality::Personality,
     watcher::{Watch, Watcher, reason},
 };
-use args::Options;
-use quorate_proto::etcdserverpb::WatchResponse;
-use std::{env, ffi::OsString, os::unix::ffi::OsStrExt};
-use tokio::io::{AsyncBufReadExt, BufReader};
 
 /// Watch a key or a range of keys
 ///

@@ -20,6 +20,11 @@ use quorate_proto::{
         AuthenticateResponse, ResponseHeader, auth_server,
     },
 };
+use quorate_state::{
+    apply::{Command, Reply},
+    auth::{AuthCommand, AuthStore, Author, ROOT},
+    refusal::AuthRefusal,
+};
 use tonic::{Request, Response, Status};
 
 use super::grpc::{
@@ -33,11 +38,6 @@ use crate::{
         ServerHandle,
         login::{IssuedToken, Login, LoginError, authenticate, hash_password},
     },
-};
-use quorate_state::{
-    apply::{Command, Reply},
-    auth::{AuthCommand, AuthStore, Author, ROOT},
-    refusal::AuthRefusal,
 };
 
 /// Serves `etcdserverpb.Auth`.

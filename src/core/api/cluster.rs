@@ -11,6 +11,13 @@ use quorate_proto::{
     metadata::WAS_REMOVED,
     peer::PromoteVerdict,
 };
+use quorate_state::{
+    apply::Command,
+    membership::{
+        check_peer_urls, {self},
+    },
+    refusal::Refusal,
+};
 use tonic::{Code, Request, Response, Status, metadata::MetadataValue};
 
 use super::grpc::{
@@ -25,11 +32,6 @@ use crate::{
         ChangeError, ServerHandle, Unavailable,
         members::changes::{add_member, promote_member_here, remove_member},
     },
-};
-use quorate_state::{
-    apply::Command,
-    membership::{self, check_peer_urls},
-    refusal::Refusal,
 };
 
 /// Pause before the next attempt to promote a member at the leader.

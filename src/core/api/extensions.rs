@@ -12,20 +12,6 @@ use quorate_proto::{
         WriteTreeRequest, storage_server,
     },
 };
-use tonic::{Request, Response, Status};
-
-use super::grpc::{
-    audited,
-    blocking::run_blocking,
-    credentials::{RequestCredentials, accept_request},
-    error::{ApiError, read_result},
-    reads::admit_long_read,
-};
-use super::kv::tree;
-use crate::{
-    security::{audit::Change, users::Caller},
-    server::{ServerHandle, corruption::has_quorum_without},
-};
 use quorate_state::{
     alarm::AlarmKind,
     apply::Command,
@@ -34,6 +20,22 @@ use quorate_state::{
     prefix_quota::PrefixQuotaChange,
 };
 use quorate_storage::backend::BackendError;
+use tonic::{Request, Response, Status};
+
+use super::{
+    grpc::{
+        audited,
+        blocking::run_blocking,
+        credentials::{RequestCredentials, accept_request},
+        error::{ApiError, read_result},
+        reads::admit_long_read,
+    },
+    kv::tree,
+};
+use crate::{
+    security::{audit::Change, users::Caller},
+    server::{ServerHandle, corruption::has_quorum_without},
+};
 
 /// Longest time for which activity is counted.
 const ACTIVITY_MILLIS_MAX: u32 = 60_000;

@@ -12,7 +12,9 @@ use std::{
 
 use futures_util::{
     FutureExt, Stream, StreamExt,
-    stream::{self, BoxStream},
+    stream::{
+        BoxStream, {self},
+    },
 };
 use http::Request;
 use prost::Message;
@@ -20,6 +22,12 @@ use quorate_proto::etcdserverpb::{
     LeaseGrantRequest, LeaseGrantResponse, LeaseKeepAliveRequest, LeaseKeepAliveResponse,
     LeaseLeasesRequest, LeaseLeasesResponse, LeaseRevokeRequest, LeaseRevokeResponse, LeaseStatus,
     LeaseTimeToLiveRequest, LeaseTimeToLiveResponse,
+};
+use quorate_state::{
+    apply::{Command, Reply},
+    auth::{AuthStore, Author},
+    lease::Lessor,
+    refusal::AuthRefusal,
 };
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
@@ -36,7 +44,7 @@ use super::grpc::{
     unary::PlainResponse,
 };
 use crate::{
-    limits,
+    config::limits,
     listener::call_metrics::RequestBody,
     peer::{LeaderFuture, LeaderLink},
     security::{audit::Change, users::Caller},
@@ -44,12 +52,6 @@ use crate::{
         ServerHandle, Unavailable,
         leases::renewals::{has_many_keys, lease_time_left_here, read_lessor, renew_leases_here},
     },
-};
-use quorate_state::{
-    apply::{Command, Reply},
-    auth::{AuthStore, Author},
-    lease::Lessor,
-    refusal::AuthRefusal,
 };
 
 /// Responses to renewals that are queued for a slow client.
@@ -504,9 +506,10 @@ fn random_lease_id() -> i64 {
 
 #[cfg(test)]
 mod tests {
+    use quorate_storage::{backend::Generation, revision::Revision};
+
     use super::*;
     use crate::server::testing::isolated_server_with_users;
-    use quorate_storage::{backend::Generation, revision::Revision};
 
     /// Regression: they blocked all connections of their thread until the write had ended.
     #[tokio::test]

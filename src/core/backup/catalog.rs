@@ -673,16 +673,16 @@ impl Catalog {
             }
             open.revisions[1] = revision;
             open.times[1] = time;
-            open.segments = open.segments + 1;
-            open.bytes = open.bytes + segment.bytes;
+            open.segments += 1;
+            open.bytes += segment.bytes;
             passed.extend(left.extract_if(.., |other| {
                 (other.run.id, other.number) == (segment.run.id, segment.number)
             }));
             for other in
                 passed.extract_if(.., |other| other.last <= revision && other.ended <= time)
             {
-                open.snapshots = open.snapshots + 1;
-                open.bytes = open.bytes + other.bytes;
+                open.snapshots += 1;
+                open.bytes += other.bytes;
             }
         }
         stretches.push(open);

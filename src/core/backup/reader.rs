@@ -20,7 +20,9 @@ use crate::{
     object::{Millis, Object, format_time, now},
     recorder::EventDigest,
     replay::{Purpose, Rebuilt, Replay},
-    segment::{self, Content, Entry},
+    segment::{
+        Content, Entry, {self},
+    },
     snapshot::Snapshot,
     store::{Spool, Store, scratch_file, spool},
 };
@@ -228,7 +230,7 @@ impl<'a> Backup<'a> {
             {
                 Ok(rebuilt) => {
                     failure.inspect(|failure| {
-                        (self.warn)(format!("{failure}; other objects were used instead"))
+                        (self.warn)(format!("{failure}; other objects were used instead"));
                     });
                     self.warn_of_other_histories(rebuilt.history);
                     return Ok(rebuilt);

@@ -7,7 +7,9 @@
 use std::{
     collections::{BTreeMap, HashMap},
     fs::File,
-    io::{self, BufWriter, Read, Seek, Write},
+    io::{
+        BufWriter, Read, Seek, Write, {self},
+    },
 };
 
 use bytes::Bytes;

@@ -7,7 +7,9 @@
 //! The identity is the segment's own name. So a segment that was copied over another one is
 //! noticed.
 
-use std::io::{self, BufReader, BufWriter, Read, Seek, SeekFrom, Write};
+use std::io::{
+    BufReader, BufWriter, Read, Seek, SeekFrom, Write, {self},
+};
 
 use prost::Message;
 use quorate_proto::{

@@ -7,7 +7,9 @@
 use std::{
     fmt::Display,
     fs::{DirBuilder, File},
-    io::{self, Read, Seek, Write},
+    io::{
+        Read, Seek, Write, {self},
+    },
     os::unix::fs::DirBuilderExt,
     path::PathBuf,
     sync::Arc,

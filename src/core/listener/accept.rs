@@ -2,7 +2,7 @@
 //!
 //! The first bytes of a connection decide between HTTP/1 and HTTP/2. Until they have arrived, the
 //! connection is *half open*. The number of half-open connections is limited by
-//! [`Handshakes`](crate::security::tls::accept::Handshakes). With TLS, requests carry the
+//! [`Handshakes`](quorate_net::tls::accept::Handshakes). With TLS, requests carry the
 //! client's certificate.
 //!
 //! Malformed bytes or a panic in a handler close only the connection concerned.
@@ -30,6 +30,10 @@ use http::{Request, Response};
 use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
+use quorate_net::{
+    http_limits::{h2_server, http1_server},
+    tls::{ServerTls, Socket, Stream, accept::HandshakeError},
+};
 use tokio::{
     sync::oneshot,
     task::JoinSet,
@@ -51,19 +55,14 @@ use super::{
     requests::{RequestHandler, Serves},
     socket::{ClientStream, Protocol},
 };
+pub(crate) use super::{
+    bind::{ListenError, Listener},
+    limits::ConnectionLimits,
+};
 use crate::{
-    background::all_ended,
-    http_limits::{h2_server, http1_server},
-    peer::is_connection_error,
-    security::{
-        tls::{ServerTls, Socket, Stream, accept::HandshakeError},
-        users::Source,
-    },
+    peer::is_connection_error, runtime::background::all_ended, security::users::Source,
     server::metrics::Metrics,
 };
-
-pub(crate) use super::bind::Listener;
-pub(crate) use super::{bind::ListenError, limits::ConnectionLimits};
 
 /// Pause after a failed accept. The usual cause is a lack of file descriptors, so an immediate
 /// retry would fail too.

@@ -21,9 +21,8 @@ use h2::{
     frame::{DEFAULT_MAX_FRAME_SIZE, Frame, HEADER_LEN, Headers, Kind, Pseudo},
 };
 use http::{Method, Uri, uri::Authority};
+use quorate_net::http_limits::HEADER_BYTES_MAX;
 use tokio::io::{AsyncRead, AsyncReadExt, Join, ReadBuf, join};
-
-use crate::http_limits::HEADER_BYTES_MAX;
 
 /// The first bytes of an HTTP/2 connection.
 pub(super) const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";

@@ -8,13 +8,15 @@ use std::{
     sync::Arc,
 };
 
+use quorate_net::tls::{
+    ServerTls, TlsError, {self},
+};
 use thiserror::Error;
 use tokio::net::{TcpListener, TcpSocket, UnixListener};
 
 use crate::{
     config::{ListenAddress, ListenUrl, ServerConfig},
     peer::PeerListener,
-    security::tls::{self, ServerTls, TlsError},
 };
 
 /// Connections that may wait in the kernel to be accepted.

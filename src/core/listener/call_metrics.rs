@@ -14,6 +14,7 @@ use http::{HeaderMap, Request};
 use http_body::{Body, Frame, SizeHint};
 use http_body_util::{BodyExt, Either};
 use prost::Message as _;
+use quorate_net::tls::PeerCertificate;
 use tonic::{Code, Status, codegen::StdError};
 
 use super::{
@@ -25,8 +26,7 @@ use super::{
     unfinished_requests::UnfinishedRequest,
 };
 use crate::{
-    clock,
-    security::tls::PeerCertificate,
+    runtime::clock,
     server::{
         Stages,
         metrics::{CallKind, GrpcMethod},

@@ -11,7 +11,7 @@ use super::{
     traces::{CallSpan, Traces},
 };
 use crate::{
-    clock,
+    runtime::clock,
     server::{
         Stage, Stages,
         metrics::{CallKind, MethodMetrics},

@@ -21,7 +21,7 @@ use futures_util::future::{BoxFuture, poll_fn};
 use parking_lot::Mutex;
 use tokio::task::{coop::unconstrained, yield_now};
 
-use crate::clock;
+use crate::runtime::clock;
 
 /// After this time, a busy connection lets the other tasks of its thread run.
 const TURN: Duration = Duration::from_micros(500);

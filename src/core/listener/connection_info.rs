@@ -4,12 +4,10 @@ use std::{fmt, future::Future, pin::Pin, sync::Arc};
 
 use http::Extensions;
 use parking_lot::Mutex;
+use quorate_net::tls::PeerCertificate;
 
 use super::{calls::CallQueue, connections::ConnectionUsage, limits::ConnectionLimits};
-use crate::{
-    security::{tls::PeerCertificate, users::Source},
-    server::metrics::Metrics,
-};
+use crate::{security::users::Source, server::metrics::Metrics};
 
 /// Information about a connection that does not depend on its requests.
 ///

@@ -11,13 +11,13 @@ use hyper_util::{
     rt::{TokioExecutor, TokioIo},
     server::conn::auto,
 };
-use tokio::{task::JoinSet, time::timeout};
-
-use super::bind::Listener;
-use crate::security::tls::{
+use quorate_net::tls::{
     Stream,
     accept::{HANDSHAKE_TIMEOUT, Handshakes},
 };
+use tokio::{task::JoinSet, time::timeout};
+
+use super::bind::Listener;
 
 /// Further connections wait in the kernel's queue.
 const CONNECTIONS_MAX: usize = 256;

@@ -22,8 +22,7 @@ use http::{
 use http_body_util::{Either, Full, combinators::UnsyncBoxBody};
 
 use super::{body::BoxError, gzip::encode_page, paths::unescaped_path};
-use crate::listener::body::Incoming;
-use crate::{peer::version_page, server::metrics::Metrics};
+use crate::{listener::body::Incoming, peer::version_page, server::metrics::Metrics};
 
 /// What the HTTP endpoints need to know about the member. Implemented by the server.
 pub(crate) trait HealthFacts: Send + Sync + 'static {

@@ -17,10 +17,10 @@ use h2::{
 use http::{Request, Response};
 use http_body::Body;
 use parking_lot::Mutex;
+use quorate_net::tls::Stream;
 use tokio::time::{sleep, sleep_until};
 
 use super::{body::Incoming, calls::CallQueue, connections::UnreadData, socket::ClientStream};
-use crate::security::tls::Stream;
 
 /// A connection as a future. It passes each request to `handle`, and adds the call to `calls`.
 pub(super) struct Http2Connection<H> {

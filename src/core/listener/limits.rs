@@ -2,6 +2,7 @@
 
 use std::{sync::Arc, time::Duration};
 
+use quorate_net::tls::accept::{HALF_OPEN_MAX, HANDSHAKE_TIMEOUT, Handshakes};
 use tokio::{
     runtime::Handle,
     sync::{OwnedSemaphorePermit, Semaphore},
@@ -14,7 +15,6 @@ use super::{
 use crate::{
     config::ServerConfig,
     peer::AcceptLimits,
-    security::tls::accept::{HALF_OPEN_MAX, HANDSHAKE_TIMEOUT, Handshakes},
     server::{
         ResponseBudget,
         metrics::{Metrics, fd_limit},

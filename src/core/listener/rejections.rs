@@ -11,7 +11,7 @@ use std::{
 
 use parking_lot::Mutex;
 
-use crate::clock;
+use crate::runtime::clock;
 
 /// Lines in each [`PERIOD`].
 const LINES_MAX: u32 = 10;

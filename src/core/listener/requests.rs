@@ -9,7 +9,9 @@ use std::{
 
 use futures_util::{
     FutureExt,
-    future::{self, BoxFuture},
+    future::{
+        BoxFuture, {self},
+    },
 };
 use http::{
     HeaderMap, Request, Response, Version,
@@ -29,7 +31,7 @@ use super::{
     http::{Body as HttpBody, HttpHandler},
     socket::CallCount,
 };
-use crate::clock;
+use crate::runtime::clock;
 
 /// A body of at least this size counts as unread as soon as it exists. A smaller one counts only
 /// when the HTTP library takes it, which is soon.

@@ -5,7 +5,9 @@
 //! receive its response.
 
 use std::{
-    io::{self, IoSlice},
+    io::{
+        IoSlice, {self},
+    },
     pin::Pin,
     sync::Arc,
     task::{Context, Poll, ready},
@@ -23,7 +25,9 @@ use super::{
     authority::{AnyAuthority, PREFACE},
     connections::ConnectionUsage,
 };
-use crate::clock::{self, Clock};
+use crate::runtime::clock::{
+    Clock, {self},
+};
 
 /// Reads in a row before the calls have their turn. One read may contain more than 100 calls, and
 /// the HTTP/2 library reads all available data before it hands out the first call.
@@ -340,11 +344,11 @@ mod tests {
     use std::task::Waker;
 
     use futures_util::FutureExt;
+    use quorate_testing::SimulatedClock;
     use tokio::io::{AsyncWriteExt, join, repeat, sink};
 
     use super::*;
     use crate::{listener::connections::Connections, server::ResponseBudget};
-    use quorate_testing::SimulatedClock;
 
     #[tokio::test]
     async fn bytes_read_ahead_are_read_first() {

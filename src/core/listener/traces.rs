@@ -23,7 +23,7 @@ use opentelemetry_sdk::{
 };
 use tonic::Code;
 
-use crate::{clock, config::TracingConfig, server::Stage};
+use crate::{config::TracingConfig, runtime::clock, server::Stage};
 
 /// How long a stopping member waits for the collector.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);

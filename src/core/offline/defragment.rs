@@ -2,11 +2,12 @@
 
 use std::{path::Path, sync::Arc};
 
-use crate::server::{DEFRAGMENT_STEP_BYTES, DefragmentError, Defragmentation};
 use quorate_storage::{
     backend::{BackendError, Durable},
     data_dir::{DataDir, DataDirError, check_owner, is_used},
 };
+
+use crate::server::{DEFRAGMENT_STEP_BYTES, DefragmentError, Defragmentation};
 
 /// Why a directory was not defragmented. Its data is unchanged.
 #[derive(Debug, thiserror::Error)]

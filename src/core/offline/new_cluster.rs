@@ -3,7 +3,6 @@
 //! All members begin with the same state at the same index, so each of their directories can be
 //! made separately.
 
-use crate::config::{BootstrapError, InitialMember, ServerConfig};
 use quorate_raft::{
     AppliedState, Configuration, HardState, LogFault, LogPoint, LogStore, LogWrite,
 };
@@ -18,6 +17,8 @@ use quorate_storage::{
     data_dir::DataDir,
     wal::EngineLog,
 };
+
+use crate::config::{BootstrapError, InitialMember, ServerConfig};
 
 /// Ids and members of the new cluster.
 #[derive(Clone, Debug)]

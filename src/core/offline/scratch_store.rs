@@ -3,7 +3,6 @@
 use std::{path::Path, sync::Arc};
 
 use bytes::Bytes;
-
 use quorate_state::mvcc::{Flush, MvccStore, WriteTxn, WriterDisk};
 use quorate_storage::backend::{Backend, Lmdb, Result};
 

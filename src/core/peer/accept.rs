@@ -14,6 +14,11 @@ use std::{
     task::{Context, Poll, ready},
 };
 
+use quorate_net::tls::{
+    ServerTls, Socket,
+    accept::{HalfOpen, HandshakeError, Handshakes},
+    check_address, {self},
+};
 use tokio::{
     io::{AsyncRead, ReadBuf},
     net::{TcpListener, UnixListener},
@@ -32,11 +37,6 @@ use super::{
         ACCEPT_RETRY_PAUSE, AcceptLimits, KEEP_ALIVE_INTERVAL_SERVER, KEEP_ALIVE_TIMEOUT_BULK,
     },
     repeated_warnings::WarningLimiter,
-};
-use crate::security::tls::{
-    self, ServerTls, Socket,
-    accept::{HalfOpen, HandshakeError, Handshakes},
-    check_address,
 };
 
 /// Bytes that every HTTP/2 client sends at once: the preface, and the header of its SETTINGS frame.

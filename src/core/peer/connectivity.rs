@@ -8,7 +8,7 @@ use std::time::Instant;
 use parking_lot::Mutex;
 
 use super::message_type::Route;
-use crate::clock;
+use crate::runtime::clock;
 
 /// The side that made the connection of a stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

@@ -12,7 +12,20 @@ use std::{
 
 use http::Uri;
 use hyper_util::rt::TokioIo;
-use quorate_proto::peer::{self as wire, peer_client::PeerClient};
+use quorate_net::{
+    http_limits::{
+        Windows, {self},
+    },
+    tls::{
+        ClientTls,
+        connect::{Connector, UrlRefused},
+        {self},
+    },
+};
+use quorate_proto::peer::{
+    peer_client::PeerClient,
+    {self as wire},
+};
 use tonic::{
     Code, Status, metadata::MetadataValue, service::interceptor::InterceptedService,
     transport::Channel,
@@ -26,14 +39,7 @@ use super::{
     limits::{KEEP_ALIVE_INTERVAL, RECEIVE_BYTES_MAX},
     moved_members::MovedMembers,
 };
-use crate::http_limits::{self, Windows};
-use crate::{
-    limits::PEER_VERSION,
-    security::tls::{
-        self, ClientTls,
-        connect::{Connector, UrlRefused},
-    },
-};
+use crate::config::limits::PEER_VERSION;
 
 /// A client for one peer. It adds the ids of this member to each call. Cheap to clone.
 pub(crate) type Client = PeerClient<InterceptedService<Channel, Introduction>>;

@@ -2,12 +2,19 @@
 
 use std::{net::IpAddr, sync::Arc, time::Duration};
 
-use quorate_proto::peer::{self as wire, peer_client::PeerClient};
+use quorate_net::{
+    http_limits::{
+        Windows, {self},
+    },
+    tls::{ClientTls, connect::Connector},
+};
+use quorate_proto::peer::{
+    peer_client::PeerClient,
+    {self as wire},
+};
 
 use super::{dial::causes, etcd::client::HttpPeer};
-use crate::etcd_releases::{UnsupportedEtcd, check_etcd_release};
-use crate::http_limits::{self, Windows};
-use crate::security::tls::{ClientTls, connect::Connector};
+use crate::config::etcd_releases::{UnsupportedEtcd, check_etcd_release};
 
 /// Largest response that is accepted. A member takes a few hundred bytes in it.
 const ANSWER_BYTES_MAX: usize = 4 * 1024 * 1024;

@@ -12,12 +12,13 @@ use std::{
     time::{Duration, Instant},
 };
 
+use quorate_net::tls;
 use tokio::{
     io::{AsyncRead, ReadBuf},
     time::Sleep,
 };
 
-use crate::{clock, security::tls};
+use crate::runtime::clock;
 
 /// Timeout of HTTP/2 for its own pings. It is so long that [`IdleTimeout`] always expires first.
 pub(crate) const PING_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);

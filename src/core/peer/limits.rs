@@ -7,7 +7,7 @@
 
 use std::time::Duration;
 
-use crate::security::tls::accept::HANDSHAKE_TIMEOUT;
+use quorate_net::tls::accept::HANDSHAKE_TIMEOUT;
 
 /// Limits of the connections that the peer port accepts. There are few members, and only members
 /// connect to this port.

@@ -41,7 +41,7 @@ use super::{
     queue::{Outgoing, PushError, Queue},
     repeated_warnings::WarningLimiter,
 };
-use crate::clock;
+use crate::runtime::clock;
 
 /// How often the round-trip time to a peer is measured.
 const ROUND_TRIP_INTERVAL: Duration = Duration::from_secs(5);

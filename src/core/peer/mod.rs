@@ -28,7 +28,7 @@
 //! - [`ask_cluster`] asks a peer URL about its cluster. A new member needs this before it has ids.
 //! - [`etcd`] speaks etcd's protocol with the members that run etcd.
 //! - `pages` serves etcd's `/version` and `/members`, also over HTTP/1.1.
-//! - Peer URLs with `https` or `unixs` use TLS. `security/tls` decides which certificates are
+//! - Peer URLs with `https` or `unixs` use TLS. `net/tls` decides which certificates are
 //!   accepted.
 
 pub(crate) mod snapshot;

@@ -15,6 +15,7 @@ use arc_swap::ArcSwap;
 use futures_util::FutureExt;
 use parking_lot::Mutex;
 use prost::Message;
+use quorate_net::tls::ClientTls;
 use quorate_proto::peer as wire;
 use tokio::{runtime::Handle, task::AbortHandle};
 use tracing::{debug, info, warn};
@@ -29,12 +30,13 @@ use super::{
     link::{Peer, keep_connected},
     message_type::{Route, route},
     snapshot::{
-        send::{self, Report},
+        send::{
+            Report, {self},
+        },
         traits::SnapshotSource,
     },
     transport::Transport,
 };
-use crate::security::tls::ClientTls;
 
 /// The links to all other members. Dropping it closes them.
 pub(crate) struct Outbox {

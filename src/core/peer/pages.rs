@@ -13,7 +13,7 @@ use tonic::body::Body;
 use tower_service::Service;
 
 use super::etcd::{client::CLUSTER_ID, serve::EtcdService};
-use crate::limits::{CLUSTER_VERSION, SERVER_VERSION};
+use crate::config::limits::{CLUSTER_VERSION, SERVER_VERSION};
 
 /// Serves the pages. Other requests go to the gRPC service in HTTP/2, and else to that for members
 /// of etcd.

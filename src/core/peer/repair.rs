@@ -3,7 +3,17 @@
 
 use std::{net::IpAddr, sync::Arc};
 
-use quorate_proto::peer::{self as wire, peer_client::PeerClient, snapshot_chunk::Part};
+use quorate_net::{
+    http_limits::{
+        Windows, {self},
+    },
+    tls::{ClientTls, connect::Connector},
+};
+use quorate_proto::peer::{
+    peer_client::PeerClient,
+    snapshot_chunk::Part,
+    {self as wire},
+};
 use tokio::{
     sync::{Semaphore, mpsc},
     time::timeout,
@@ -23,11 +33,7 @@ use super::{
         traits::SnapshotSource,
     },
 };
-use crate::http_limits::{self, Windows};
-use crate::{
-    background::spawn_task,
-    security::tls::{ClientTls, connect::Connector},
-};
+use crate::runtime::background::spawn_task;
 
 /// The connection of a damaged member to a healthy one.
 pub(crate) struct RepairClient {

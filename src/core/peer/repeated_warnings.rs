@@ -5,7 +5,7 @@ use std::{collections::HashMap, hash::Hash, time::Instant};
 use parking_lot::Mutex;
 
 use super::limits::{WARNING_INTERVAL, WARNING_KEYS_MAX};
-use crate::clock;
+use crate::runtime::clock;
 
 /// Allows one warning per key in [`WARNING_INTERVAL`], and at most [`WARNING_KEYS_MAX`] warnings in
 /// total in that time.

@@ -15,9 +15,10 @@ use std::{
     time::Duration,
 };
 
+use quorate_net::http_limits;
 use quorate_proto::peer::{
-    self as wire,
     peer_server::{Peer, PeerServer},
+    {self as wire},
 };
 use tokio::{
     sync::{mpsc, watch},
@@ -41,7 +42,9 @@ use super::{
         SNAPSHOT_RESUME_TIMEOUT, STOP_TIMEOUT,
     },
     link::Peer as LinkedPeer,
-    message_type::{self, Route},
+    message_type::{
+        Route, {self},
+    },
     outbox::Outbox,
     pages::WithPages,
     queue::Outgoing,
@@ -49,7 +52,10 @@ use super::{
     repeated_warnings::WarningLimiter,
     snapshot::{receive, receive_slot::ReceiveSlot},
 };
-use crate::{background::spawn_task, clock, http_limits, limits::PEER_VERSION};
+use crate::{
+    config::limits::PEER_VERSION,
+    runtime::{background::spawn_task, clock},
+};
 
 /// Batches that one stream delivers before other streams on the same thread get their turn.
 const BATCHES_PER_TURN: usize = 32;

@@ -149,7 +149,7 @@ pub(super) fn from_wire(message: wire::Message, me: u64) -> Result<Message, Inva
     taken.priority = message.priority;
     match (message.snapshot, kind) {
         (Some(snapshot), MessageType::MsgSnapshot) => {
-            taken.set_snapshot(from_wire_snapshot(&snapshot, message.term)?)
+            taken.set_snapshot(from_wire_snapshot(&snapshot, message.term)?);
         }
         (None, MessageType::MsgSnapshot) | (Some(_), _) => return Err(InvalidMessage::Snapshot),
         (None, _) => {}

@@ -770,7 +770,7 @@ fn sim_safety_holds_through_faults_and_clusters_recover() {
                 }
                 64..72 => cluster.cut.clear(),
                 72..75 if cluster.members[at].node.is_some() => {
-                    cluster.node(id).transfer_leader(id)
+                    cluster.node(id).transfer_leader(id);
                 }
                 80..500 if cluster.members[at].node.is_some() => {
                     let _ = cluster.propose(id, &format!("{step} at {id}"));

@@ -420,7 +420,7 @@ fn describe(message: &wire::Message, kind: MessageType) -> String {
             .expect("a string takes text");
         }
         MessageType::MsgAppendResponse => {
-            write!(text, " index {index}").expect("a string takes text")
+            write!(text, " index {index}").expect("a string takes text");
         }
         _ => {}
     }

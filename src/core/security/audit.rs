@@ -16,12 +16,12 @@ mod file;
 use std::{io, path::PathBuf, sync::Arc, thread};
 
 pub(crate) use change::Change;
+use quorate_state::auth::Author;
 use serde::Serialize;
 use tokio::sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot};
 
 use self::file::{AuditFile, Lines};
-use crate::clock;
-use quorate_state::auth::Author;
+use crate::runtime::clock;
 
 /// Lines that may wait in the queue. When it is full, requests wait.
 const LINES_MAX: usize = 4096;
@@ -175,7 +175,9 @@ impl AuditLog {
 
 #[cfg(test)]
 mod tests {
-    use std::fs::{self, File};
+    use std::fs::{
+        File, {self},
+    };
 
     use super::*;
 

@@ -11,6 +11,13 @@ use std::{
 };
 
 use parking_lot::{Mutex, RwLock};
+use quorate_raft::{LogFault, LogStore};
+use quorate_state::{
+    apply::{Applier, SharedState},
+    membership::Membership,
+    mvcc::StoredRevisions,
+};
+use quorate_storage::backend::{Backend, BackendError};
 use tokio::sync::mpsc::{UnboundedSender, unbounded_channel};
 
 use super::{
@@ -41,14 +48,7 @@ use super::{
         watch_loop::{WatchHandle, WatchLoop},
     },
 };
-use crate::{clock::Clock, peer::SharedTransport, security::users::Authenticator};
-use quorate_raft::{LogFault, LogStore};
-use quorate_state::{
-    apply::{Applier, SharedState},
-    membership::Membership,
-    mvcc::StoredRevisions,
-};
-use quorate_storage::backend::{Backend, BackendError};
+use crate::{peer::SharedTransport, runtime::clock::Clock, security::users::Authenticator};
 
 /// What a member is built from.
 pub struct Parts {

@@ -16,6 +16,11 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use quorate_proto::membershippb::ClusterVersionSetRequest;
+use quorate_state::{
+    apply::Command,
+    auth::{AuthCommand, TokenRenewal},
+    membership::{compare_versions, next_cluster_version},
+};
 
 use super::{
     handle::ServerHandle,
@@ -26,12 +31,7 @@ use super::{
     members::format::raise_format,
     unavailable::Unavailable,
 };
-use crate::limits;
-use quorate_state::{
-    apply::Command,
-    auth::{AuthCommand, TokenRenewal},
-    membership::{compare_versions, next_cluster_version},
-};
+use crate::config::limits;
 
 /// How often requests and tokens are checked.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
@@ -195,9 +195,10 @@ async fn renew_tokens(server: &ServerHandle) {
 
 #[cfg(test)]
 mod tests {
+    use quorate_state::apply::LeaseExpiry;
+
     use super::*;
     use crate::server::testing::isolated_server;
-    use quorate_state::apply::LeaseExpiry;
 
     /// Regression: one loop ran all jobs and waited for its own lost proposal. Only that loop could
     /// have ended the wait, so no request timed out any more and no lease expired.

@@ -10,6 +10,13 @@ use std::{
 use bytes::Bytes;
 use prost::Message;
 use quorate_proto::etcdserverpb::{ResponseHeader, alarm_request::AlarmAction};
+use quorate_state::{
+    alarm::AlarmKind,
+    apply::{Command, Proposal, Reply, SharedState},
+    auth::Author,
+    membership::{Member, MemberChange, Operation},
+    refusal::Refusal,
+};
 use scopeguard::ScopeGuard;
 
 use super::{
@@ -30,17 +37,12 @@ use super::{
     unavailable::Unavailable,
 };
 use crate::{
-    clock::{self, Clock},
-    limits,
+    config::limits,
     peer::SharedTransport,
+    runtime::clock::{
+        Clock, {self},
+    },
     security::users::Authenticator,
-};
-use quorate_state::{
-    alarm::AlarmKind,
-    apply::{Command, Proposal, Reply, SharedState},
-    auth::Author,
-    membership::{Member, MemberChange, Operation},
-    refusal::Refusal,
 };
 
 /// The ids of this member and its cluster.

@@ -4,6 +4,11 @@ use std::time::Duration;
 
 use bytes::Bytes;
 use quorate_proto::etcdserverpb::InternalAuthenticateRequest;
+use quorate_state::{
+    apply::{Command, Reply},
+    auth::{AuthCommand, Author, TokenIssue, token_digest},
+    refusal::{AuthRefusal, Refusal},
+};
 
 use super::{handle::ServerHandle, unavailable::Unavailable};
 use crate::security::users::{
@@ -12,11 +17,6 @@ use crate::security::users::{
     jwt::SignError,
     passwords::{LoginPassword, PasswordError, StoredUser},
     source::Source,
-};
-use quorate_state::{
-    apply::{Command, Reply},
-    auth::{AuthCommand, Author, TokenIssue, token_digest},
-    refusal::{AuthRefusal, Refusal},
 };
 
 /// Letters in a simple token. Source: etcd 3.7, `server/auth/simple_token.go`.
@@ -367,9 +367,9 @@ mod tests {
     use quorate_proto::etcdserverpb::{
         AuthDisableRequest, AuthEnableRequest, AuthUserAddRequest, AuthUserGrantRoleRequest,
     };
+    use quorate_storage::backend::Generation;
 
     use super::{super::testing::isolated_server, *};
-    use quorate_storage::backend::Generation;
 
     /// Regression: a member that was behind rejected the token, although authentication had been
     /// disabled meanwhile.

@@ -2,6 +2,16 @@
 
 use std::{sync::Arc, time::Duration};
 
+use quorate_proto::etcdserverpb::{
+    AuthEnableRequest, AuthUserAddRequest, AuthUserGrantRoleRequest,
+};
+use quorate_state::{
+    apply::SharedState,
+    auth::{AuthCommand, Author},
+};
+use quorate_storage::backend::{Backend, Generation};
+use quorate_testing::MemoryStore;
+
 use super::{
     admission::response_budget::ResponseBudget,
     apply::apply_progress::ApplyProgress,
@@ -12,16 +22,7 @@ use super::{
     leases::clock::LeaseClock,
     metrics::Metrics,
 };
-use crate::{clock::Clock, peer::NoPeers};
-use quorate_proto::etcdserverpb::{
-    AuthEnableRequest, AuthUserAddRequest, AuthUserGrantRoleRequest,
-};
-use quorate_state::{
-    apply::SharedState,
-    auth::{AuthCommand, Author},
-};
-use quorate_storage::backend::{Backend, Generation};
-use quorate_testing::MemoryStore;
+use crate::{peer::NoPeers, runtime::clock::Clock};
 
 /// Returns a member that believes it leads and whose proposals are lost.
 pub(crate) fn isolated_server() -> ServerHandle {

@@ -2,16 +2,17 @@
 
 use std::time::Duration;
 
+use quorate_storage::data_dir::etcd_files::kept_etcd_files;
+
 use super::{error::ServeError, joining::refuse_etcd_peers, ports::BoundPorts};
 use crate::{
-    clock::now,
     config::ServerConfig,
     offline::{
-        backup::{BackupError, EtcdMember, Source, convert},
+        etcd_files::{BackupError, EtcdMember, Source, convert},
         recovery::DataPaths,
     },
+    runtime::clock::now,
 };
-use quorate_storage::data_dir::etcd_files::kept_etcd_files;
 
 /// Shortest time between two lines about the progress.
 const PROGRESS_INTERVAL: Duration = Duration::from_secs(1);

@@ -2,9 +2,10 @@
 
 use std::sync::Arc;
 
+use quorate_storage::data_dir::DataDir;
+
 use super::error::ServeError;
 use crate::peer::{CLUSTER, Directories, DirectoryIds};
-use quorate_storage::data_dir::DataDir;
 
 /// Loads the directory ids that member `own` knows. A directory without an id, new or of an earlier
 /// version, gets one now.

@@ -1,17 +1,17 @@
 //! The reasons why a member does not start, or stops without being told to.
 
+use quorate_net::tls::TlsError;
+use quorate_raft::LogFault;
+use quorate_storage::{backend::BackendError, data_dir::DataDirError};
 use thiserror::Error;
 
 use super::discovery::DiscoveryError;
 use crate::{
-    config::BootstrapError,
-    etcd_releases::UnsupportedEtcd,
+    config::{BootstrapError, etcd_releases::UnsupportedEtcd},
     listener::traces::TracesError,
-    offline::{backup::BackupError, recovery::RecoveryError},
-    security::{tls::TlsError, users::AuthSetupError},
+    offline::{etcd_files::BackupError, recovery::RecoveryError},
+    security::users::AuthSetupError,
 };
-use quorate_raft::LogFault;
-use quorate_storage::{backend::BackendError, data_dir::DataDirError};
 
 /// The remedy for a damaged member that the other members cannot help.
 const WITHOUT_QUORUM: &str = "If the other members are too few for a quorum, make a new cluster from one of them with `quorate recover`, or if it runs \

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use crate::limits;
+use crate::config::limits;
 
 /// Memory limits of the control group of a container or service: cgroup v2, then v1.
 const GROUP_LIMITS: [&str; 2] = [

@@ -32,12 +32,12 @@ mod upkeep;
 
 use std::{sync::Arc, time::Duration};
 
-use futures_util::FutureExt;
-use tokio::{runtime::Handle, sync::watch, time::timeout};
-
 pub use error::{JoinError, ServeError};
+use futures_util::FutureExt;
 pub use opening::{OpenedMember, open_member};
+use quorate_storage::data_dir::{DataDir, needs_new_layout, notes};
 pub use repair::replace_state_and_log;
+use tokio::{runtime::Handle, sync::watch, time::timeout};
 pub use tokio_util::sync::CancellationToken;
 
 use self::{
@@ -48,18 +48,16 @@ use self::{
 };
 use crate::{
     api::http::log_level::SetLogLevel,
-    background::return_free_memory,
-    clock::now,
     config::ServerConfig,
     listener::{call_metrics, traces::Traces},
-    offline::backup::needs_conversion,
+    offline::etcd_files::needs_conversion,
     peer::{Outbox, Transport},
+    runtime::{background::return_free_memory, clock::now},
     server::{
         ServerHandle, agree_on_origin, metrics::Metrics, peers_of, publish, run_auto_compaction,
         run_background_jobs,
     },
 };
-use quorate_storage::data_dir::{DataDir, needs_new_layout, notes};
 
 /// Callbacks into the program that runs the member.
 pub struct Hooks {

@@ -1,10 +1,11 @@
 //! What a new data directory is created from. `joining` finds it, and `opening` writes it.
 
+use quorate_state::membership::{Member, cluster_id, member_id};
+
 use crate::{
     config::{BootstrapError, InitialMember, ServerConfig},
     server::Identity,
 };
-use quorate_state::membership::{Member, cluster_id, member_id};
 
 /// Identity of a new member, and what its log starts with.
 #[derive(Clone, Debug)]

@@ -8,22 +8,22 @@
 
 use std::sync::Arc;
 
-use super::{error::ServeError, new_member::NewMember};
-use crate::{config::ServerConfig, offline::recovery::force_new_cluster, server::Identity};
 use quorate_raft::{HardState, LogPoint, LogStore, LogWrite, bootstrap};
 use quorate_state::{
     apply::{Applier, EtcdSettings, SharedState},
     membership::{Member, Membership},
 };
 use quorate_storage::{
-    backend::Backend,
-    backend::{Table, table::meta},
+    backend::{Backend, Table, table::meta},
     data_dir::{
         DataDir, DataDirError, StoredIdentity,
         paths::{log_dir, log_files, state_file},
     },
     wal::{EngineLog, FileSizes},
 };
+
+use super::{error::ServeError, new_member::NewMember};
+use crate::{config::ServerConfig, offline::recovery::force_new_cluster, server::Identity};
 
 /// Term of the first log entries.
 const FIRST_TERM: u64 = 1;
@@ -259,8 +259,9 @@ fn check_same_member(
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use quorate_storage::backend::Generation;
+
+    use super::*;
 
     /// Checks the directory of member 7, "a", in a cluster with "b" at `http://b:1`.
     fn check(name: &str, url: &str) -> Result<(), String> {

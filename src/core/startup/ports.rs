@@ -40,17 +40,21 @@ use crate::{
         v2::KeysApi,
         watch::WatchService,
     },
-    background::all_ended,
     config::{ListenUrl, ServerConfig},
     listener::{
-        accept::{self, ConnectionLimits, Listener},
-        early::{self, Versions},
+        accept::{
+            ConnectionLimits, Listener, {self},
+        },
+        early::{
+            Versions, {self},
+        },
         http::HttpService,
         origins::AllowedOrigins,
         requests::Serves,
         traces::Traces,
     },
     peer,
+    runtime::background::all_ended,
     server::metrics::Metrics,
 };
 

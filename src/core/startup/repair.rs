@@ -17,22 +17,25 @@
 
 use std::{sync::Arc, time::Duration};
 
-use super::{directories::open_directories, error::ServeError, tls_files::MemberTls};
-use crate::{
-    clock::now,
-    config::ServerConfig,
-    peer::{Ids, RepairClient},
-    server::NewStateFile,
-};
 use quorate_raft::{LogFault, start_after_repair};
 use quorate_state::apply::read_applied;
 use quorate_storage::{
     backend::{DAMAGE_REMEDY, Durable, Table},
     data_dir::{
         DataDir,
-        notes::{self, LastRun},
+        notes::{
+            LastRun, {self},
+        },
     },
     wal::EngineLog,
+};
+
+use super::{directories::open_directories, error::ServeError, tls_files::MemberTls};
+use crate::{
+    config::ServerConfig,
+    peer::{Ids, RepairClient},
+    runtime::clock::now,
+    server::NewStateFile,
 };
 
 /// Pause before the damaged member asks again whether the repair may begin.

@@ -12,6 +12,8 @@ use std::{
 
 use parking_lot::Mutex;
 use quorate_proto::peer as wire;
+use quorate_raft::{APPEND_BYTES_MAX, LogStore, NodeOptions};
+use quorate_storage::{data_dir::DataDir, disk_space::DiskSpace, wal::FileSizes};
 use tokio::runtime::Handle;
 use tokio_util::sync::CancellationToken;
 
@@ -25,10 +27,9 @@ use super::{
     upkeep::check_quota,
 };
 use crate::{
-    clock::{Clock, unix_millis},
-    config::ServerConfig,
-    limits,
+    config::{ServerConfig, limits},
     peer::{Ids, Outbox, Transport},
+    runtime::clock::{Clock, unix_millis},
     security::users::Authenticator,
     server::{
         Assembly, AssemblyError, BackendSnapshotSource, FlushSignal, Identity, MeasuredLog,
@@ -42,8 +43,6 @@ use crate::{
         watch::watch_loop::WatchHandle,
     },
 };
-use quorate_raft::{APPEND_BYTES_MAX, LogStore, NodeOptions};
-use quorate_storage::{data_dir::DataDir, disk_space::DiskSpace, wal::FileSizes};
 
 /// Bytes of recent log entries that are kept in memory for followers.
 const LOG_WINDOW_BYTES: usize = 32 * 1024 * 1024;

@@ -6,7 +6,9 @@
 
 use std::{
     io,
-    thread::{self, JoinHandle},
+    thread::{
+        JoinHandle, {self},
+    },
     time::Duration,
 };
 
@@ -17,7 +19,7 @@ use tokio::{
 use tokio_util::sync::CancellationToken;
 
 use super::ports::Runtimes;
-use crate::background::{RETURN_INTERVAL, return_free_memory};
+use crate::runtime::background::{RETURN_INTERVAL, return_free_memory};
 
 /// How often a runtime takes a task that another thread has woken. By default it runs 30 local
 /// tasks first, so clients that send very many requests would delay the responses of all others.

@@ -4,17 +4,14 @@
 use std::{path::Path, sync::Arc};
 
 use http::Uri;
+use quorate_net::tls::{
+    ClientTls, Expiries, Expiry, PeerCertificate, ServerTls, TlsError, TlsSettings,
+    files::{CERTIFICATE, Contents},
+    reload,
+};
 
 use super::error::ServeError;
-use crate::{
-    config::ServerConfig,
-    security::tls::{
-        ClientTls, Expiries, Expiry, PeerCertificate, ServerTls, TlsError, TlsSettings,
-        files::{CERTIFICATE, Contents},
-        reload,
-    },
-    server::metrics::Metrics,
-};
+use crate::{config::ServerConfig, server::metrics::Metrics};
 
 /// The TLS configurations that the settings require.
 #[derive(Clone, Default)]

@@ -3,22 +3,23 @@
 
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
-use super::error::ServeError;
-use crate::{
-    background::spawn_task,
-    config::ServerConfig,
-    peer::Outbox,
-    server::{
-        ServerHandle,
-        corruption::{Comparison, check_corruption, exclusion},
-        run_nospace_recovery, run_space_warnings,
-    },
-};
 use quorate_storage::{
     backend::Backend,
     data_dir::{
         etcd_files::{kept_etcd_files, remove_kept_etcd_files},
         notes::LastRun,
+    },
+};
+
+use super::error::ServeError;
+use crate::{
+    config::ServerConfig,
+    peer::Outbox,
+    runtime::background::spawn_task,
+    server::{
+        ServerHandle,
+        corruption::{Comparison, check_corruption, exclusion},
+        run_nospace_recovery, run_space_warnings,
     },
 };
 

@@ -3,7 +3,6 @@
 use std::collections::BTreeSet;
 
 use quorate_proto::etcdserverpb::{AlarmRequest, AlarmType, alarm_request::AlarmAction};
-
 use quorate_storage::backend::{BackendError, DurableRead, Generation, Result, Table};
 
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]

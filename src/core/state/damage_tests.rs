@@ -3,13 +3,13 @@
 use std::{os::unix::fs::FileExt, path::Path, sync::Arc};
 
 use bytes::Bytes;
+use quorate_storage::backend::*;
 
 use crate::{
     apply::SharedState,
     key_range::KeyRange,
     mvcc::{Flush, RangeOptions, Revision, WriteTxn, WriterDisk, hash_kv, run_range},
 };
-use quorate_storage::backend::*;
 
 const KEYS: usize = 300;
 

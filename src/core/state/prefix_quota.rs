@@ -10,6 +10,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use bytes::Bytes;
 use prost::Message;
 use quorate_proto::storage::Quota;
+use quorate_storage::backend::{BackendError, DurableRead, Generation, Result, Table};
 
 use crate::{
     key_range::KeyRange,
@@ -17,7 +18,6 @@ use crate::{
     refusal::{PrefixQuotaRefusal, Refusal},
     tree::Records,
 };
-use quorate_storage::backend::{BackendError, DurableRead, Generation, Result, Table};
 
 /// The number of prefix quotas is limited, because each written key is compared with all of them.
 const QUOTAS_MAX: usize = 256;
@@ -242,7 +242,7 @@ impl PrefixQuotas {
         changed.iter().for_each(|prefix| {
             state
                 .active
-                .put_small(Table::Quota, prefix, &self.0[prefix].encode_to_vec())
+                .put_small(Table::Quota, prefix, &self.0[prefix].encode_to_vec());
         });
         Ok(())
     }

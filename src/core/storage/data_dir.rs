@@ -25,7 +25,9 @@ pub mod paths;
 pub mod unchanged;
 
 use std::{
-    fs::{self, File},
+    fs::{
+        File, {self},
+    },
     io,
     os::unix::fs::MetadataExt,
     path::{Path, PathBuf},

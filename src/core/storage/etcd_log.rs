@@ -24,7 +24,6 @@ use prost::{
     Message,
     encoding::{DecodeContext, decode_key},
 };
-
 use quorate_raft::{HardState, LogPoint};
 
 /// Disks write at least this much at once. If a part of a record was never written, one of these

@@ -12,6 +12,7 @@
 use std::{ops::Range, sync::Arc};
 
 use bytes::BytesMut;
+use quorate_state::mvcc::{Change, RevisionChanges, Revisions};
 
 use super::{
     Events, HistoryError, Notice, WatchFault, WatchHub,
@@ -20,7 +21,6 @@ use super::{
     ranges::Keys,
     watcher::{EventFormat, State},
 };
-use quorate_state::mvcc::{Change, RevisionChanges, Revisions};
 
 /// A slice ends after about this many bytes of records. A larger revision is still read whole.
 const SLICE_BYTES: usize = 512 * 1024;

@@ -3,9 +3,9 @@
 
 use bytes::{BufMut, Bytes, BytesMut};
 use prost::encoding::{encode_varint, encoded_len_varint};
+use quorate_state::mvcc::{Change, ChangeKind, RevisionChanges};
 
 use super::{Events, History, HistoryError, WatchFault, delivery::EVENT_TAG, watcher::EventFormat};
-use quorate_state::mvcc::{Change, ChangeKind, RevisionChanges};
 
 // Tags of mvccpb.Event and mvccpb.KeyValue.
 const EVENT_TYPE: u8 = 1 << 3;

@@ -4,10 +4,10 @@
 use std::collections::HashMap;
 
 use bytes::Bytes;
+use quorate_state::mvcc::RevisionChanges;
 use slab::Slab;
 
 use super::ranges::{Keys, RangeIndex};
-use quorate_state::mvcc::RevisionChanges;
 
 /// Limits the work for one revision, counted in pairs of a change and a group that it matches.
 /// Beyond it, only groups that match at most [`FEW_MATCHES`] changes get the revision at once. The

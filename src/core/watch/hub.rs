@@ -5,6 +5,7 @@ use std::{
     sync::Arc,
 };
 
+use quorate_state::mvcc::RevisionChanges;
 use slab::Slab;
 
 use super::{
@@ -15,7 +16,6 @@ use super::{
     read_order::ReadOrder,
     watcher::{EventFormat, State, Watcher},
 };
-use quorate_state::mvcc::RevisionChanges;
 
 /// Progress requests of one stream that may wait for the hub to reach a revision. More are dropped.
 const WAITING_PROGRESS_MAX: usize = 128;

@@ -9,12 +9,12 @@ use bytes::Bytes;
 use parking_lot::Mutex;
 use prost::Message;
 use quorate_proto::mvccpb::{Event, KeyValue};
-
-use super::{Delivery, Full, History, HistoryError, Notice, Outlet};
 use quorate_state::{
     key_range::KeyRange,
     mvcc::{Change, ChangeKind, RevisionChanges, Revisions},
 };
+
+use super::{Delivery, Full, History, HistoryError, Notice, Outlet};
 
 /// A history in memory.
 #[derive(Default)]

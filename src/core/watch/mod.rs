@@ -51,11 +51,11 @@ pub(crate) mod memory;
 #[cfg(test)]
 mod model_tests;
 
+pub(crate) use quorate_state::mvcc::RevisionChanges;
+
 pub(crate) use self::{
     delivery::{Delivery, Events, Full, Notice, Outlet, Rejection, fragments},
     history::{History, HistoryError, Interest, WatchFault},
     hub::{HubStats, WatchHub, WatchLimits},
     watcher::{Filters, StreamId, WatchSpec},
 };
-
-pub(crate) use quorate_state::mvcc::RevisionChanges;

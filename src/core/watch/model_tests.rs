@@ -9,13 +9,13 @@ use quorate_proto::{
     etcdserverpb::{WatchCreateRequest, watch_create_request::FilterType},
     mvccpb::{Event, KeyValue, event::EventType},
 };
+use quorate_state::mvcc::ChangeKind;
+use quorate_verify::{history::LedgerRevision, model::Past, watcher::Watcher};
 
 use super::{
     Delivery, Filters, Interest, Notice, RevisionChanges, WatchHub, WatchLimits, WatchSpec,
     memory::{MemoryHistory, MemoryOutlet, Op, decode, delete, put},
 };
-use quorate_state::mvcc::ChangeKind;
-use quorate_verify::{history::LedgerRevision, model::Past, watcher::Watcher};
 
 const SEEDS: u64 = 300;
 const STEPS: usize = 400;

@@ -3,9 +3,9 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
+use quorate_state::mvcc::ChangeKind;
 
 use super::{Delivery, Events, Full, Notice, Outlet, group::GroupId};
-use quorate_state::mvcc::ChangeKind;
 
 /// Identifies a stream. Ids are not reused.
 pub(crate) type StreamId = u64;

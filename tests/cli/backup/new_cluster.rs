@@ -11,7 +11,9 @@ use crate::common::{
     command, header_revision,
     migration::text,
     put, range_all,
-    storage::{self, alarms, compact_all, delete_op, txn},
+    storage::{
+        alarms, compact_all, delete_op, txn, {self},
+    },
 };
 
 /// Replaces the data of a member by a snapshot file, and returns the messages of the command.

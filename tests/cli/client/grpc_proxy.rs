@@ -14,7 +14,9 @@ use tonic::{Status, Streaming};
 
 use crate::common::{
     Clients, Cluster, DEADLINE, Member,
-    auth::{self, with_token},
+    auth::{
+        with_token, {self},
+    },
     command::{Running, etcdctl, put_with_retries, stdout},
     header_revision,
     http::get,

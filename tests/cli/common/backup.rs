@@ -2,13 +2,15 @@
 
 use std::{
     collections::BTreeMap,
-    fs::{self, File},
+    fs::{
+        File, {self},
+    },
     path::{Path, PathBuf},
     process::Output,
 };
 
 use age::secrecy::ExposeSecret;
-use quorate_core::offline::backup::{FileHash, hash_kv};
+use quorate_core::offline::etcd_files::{FileHash, hash_kv};
 use rustix::process::{Pid, Signal, kill_process};
 use serde_json::Value;
 use tempfile::TempDir;

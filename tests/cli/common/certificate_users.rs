@@ -1,6 +1,6 @@
 //! A member whose users are identified by their certificates.
 
-use quorate_core::security::tls::{ClientTls, ClientTlsSettings, IdentityFiles};
+use quorate_net::tls::{ClientTls, ClientTlsSettings, IdentityFiles};
 use quorate_proto::{
     authpb::permission::Type,
     etcdserverpb::{LeaseGrantRequest, PutRequest},
@@ -9,7 +9,9 @@ use tonic::transport::Channel;
 
 use super::{
     Clients, Cluster,
-    auth::{self, put},
+    auth::{
+        put, {self},
+    },
     command::stdout,
     tls::{Kit, Leaf, dial, quorate},
 };

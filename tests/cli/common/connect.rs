@@ -4,7 +4,7 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use futures_util::{StreamExt, stream};
 use parking_lot::Mutex;
-use quorate_core::security::tls::ClientTls;
+use quorate_net::tls::ClientTls;
 use quorate_proto::etcdserverpb::{
     HashKvRequest, HashKvResponse, PutRequest, RangeRequest, RangeResponse, ResponseHeader,
     StatusRequest, StatusResponse, auth_client::AuthClient, cluster_client::ClusterClient,

@@ -2,7 +2,9 @@
 
 use std::{
     env,
-    fs::{self, File},
+    fs::{
+        File, {self},
+    },
     os::unix::process::ExitStatusExt,
     path::{Path, PathBuf},
     process::{Child, Command, ExitStatus, Stdio},

@@ -16,7 +16,9 @@ use rand::{Rng, SeedableRng, rngs::StdRng};
 
 use super::{
     Clients,
-    auth::{self, with_token},
+    auth::{
+        with_token, {self},
+    },
 };
 
 pub const STEPS: usize = 3000;

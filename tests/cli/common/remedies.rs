@@ -4,7 +4,9 @@ use std::{fs, path::Path};
 
 use super::{
     Cluster, Member,
-    command::{self, Running},
+    command::{
+        Running, {self},
+    },
     wait_for,
 };
 

@@ -1,25 +1,14 @@
 //! Certificates, and members and clients that use them.
 
-#[path = "../../../src/core/security/tls/testing.rs"]
-#[allow(
-    dead_code,
-    clippy::allow_attributes,
-    clippy::allow_attributes_without_reason
-)]
-pub(crate) mod authority;
-
 use std::{path::PathBuf, sync::Arc};
 
+use quorate_net::tls::{ClientTls, ClientTlsSettings, IdentityFiles, connect::Connector};
+pub(crate) use quorate_testing::certificates::{Authority, Files, Leaf};
 use tempfile::TempDir;
 use tokio::process::Command;
 use tonic::transport::{Channel, Endpoint};
 
 use super::{Cluster, ServerCommand};
-use quorate_core::security::tls::{
-    ClientTls, ClientTlsSettings, IdentityFiles, connect::Connector,
-};
-
-pub(crate) use authority::{Authority, Files, Leaf};
 
 /// Serial number of the client certificate.
 pub const CLIENT_SERIAL: u64 = 2;

@@ -20,7 +20,9 @@ use tonic::{Request, Response, Status};
 
 use super::{
     draw::Draw,
-    normal::{self, AssignedLeases},
+    normal::{
+        AssignedLeases, {self},
+    },
 };
 use crate::common::{Clients, Member};
 

@@ -21,7 +21,9 @@ use tonic::{Code, Status};
 use crate::{
     common::{
         Clients,
-        auth::{self, NO_USER, with_token},
+        auth::{
+            NO_USER, with_token, {self},
+        },
         http::get as get_path,
         wait_until,
     },

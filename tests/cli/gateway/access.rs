@@ -2,7 +2,7 @@
 
 use http::Request;
 use http_body_util::Empty;
-use quorate_core::security::tls::connect::Connector;
+use quorate_net::tls::connect::Connector;
 use serde_json::{Value, json};
 use tower_service::Service;
 

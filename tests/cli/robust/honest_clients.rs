@@ -21,7 +21,9 @@ use tower_service::Service;
 use crate::common::{
     Clients, Cluster, DEADLINE, connect,
     http::{call, get},
-    proxy::{self, Proxy},
+    proxy::{
+        Proxy, {self},
+    },
     put, range_all, wait_until,
 };
 

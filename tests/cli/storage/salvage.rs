@@ -11,7 +11,9 @@ use std::{
 use bytes::Bytes;
 use prost::Message;
 use quorate_core::offline::{
-    backup::{self, Salvaged},
+    etcd_files::{
+        Salvaged, {self},
+    },
     recovery::DataPaths,
 };
 use quorate_proto::{
@@ -240,7 +242,7 @@ impl Written {
         let file = self.root.path().join("backup");
         let before = files(&self.data);
         let Salvaged { revision, losses } =
-            backup::salvage(&DataPaths::of(&self.data), &file).expect(case);
+            etcd_files::salvage(&DataPaths::of(&self.data), &file).expect(case);
         assert!(
             files(&self.data) == before,
             "{case}: the directory has changed"
@@ -248,7 +250,7 @@ impl Written {
         let reports = |start: &str| losses.iter().any(|loss| loss.starts_with(start));
         let case = format!("{case}: {:?}", &losses[..losses.len().min(20)]);
         assert_eq!(
-            backup::status(&file).expect(&case).revision,
+            etcd_files::status(&file).expect(&case).revision,
             revision,
             "{case}"
         );
@@ -309,7 +311,11 @@ impl Written {
             "{case}"
         );
         if losses.iter().all(|loss| loss.starts_with("state:")) {
-            assert_eq!(backup::hash_kv(&file, 0).unwrap().hash, self.hash, "{case}");
+            assert_eq!(
+                etcd_files::hash_kv(&file, 0).unwrap().hash,
+                self.hash,
+                "{case}"
+            );
         }
         losses
     }
@@ -486,7 +492,7 @@ fn other_files_may_be_damaged() {
         written.data.join("member/snap/000001.mdb"),
     )
     .unwrap();
-    let guessed = backup::salvage(
+    let guessed = etcd_files::salvage(
         &DataPaths::of(&written.data),
         &written.data.with_extension("guessed"),
     )
@@ -495,8 +501,8 @@ fn other_files_may_be_damaged() {
         guessed.losses.join("\n").contains("its file is missing"),
         "{guessed:?}"
     );
-    let inside =
-        backup::salvage(&DataPaths::of(&written.data), &written.data.join("backup")).unwrap_err();
+    let inside = etcd_files::salvage(&DataPaths::of(&written.data), &written.data.join("backup"))
+        .unwrap_err();
     assert!(
         inside.to_string().contains("must not be changed"),
         "{inside}"

@@ -2,7 +2,7 @@
 
 use std::{io::ErrorKind, time::Instant};
 
-use quorate_core::security::tls::connect::Connector;
+use quorate_net::tls::connect::Connector;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::TcpStream,

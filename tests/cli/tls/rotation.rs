@@ -5,7 +5,7 @@ use std::sync::{
     atomic::{AtomicBool, AtomicU64, Ordering},
 };
 
-use quorate_core::security::tls::ClientTls;
+use quorate_net::tls::ClientTls;
 use quorate_proto::etcdserverpb::PutRequest;
 use tokio::task::JoinSet;
 

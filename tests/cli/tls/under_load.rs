@@ -17,7 +17,7 @@ use std::{
     time::Instant,
 };
 
-use quorate_core::security::tls::{ClientTls, ClientTlsSettings, IdentityFiles};
+use quorate_net::tls::{ClientTls, ClientTlsSettings, IdentityFiles};
 use quorate_proto::{
     etcdserverpb::{
         PutRequest, RangeRequest, WatchCreateRequest, WatchRequest, WatchResponse,
@@ -25,6 +25,7 @@ use quorate_proto::{
     },
     peer::{ClusterQuery, peer_client::PeerClient},
 };
+use quorate_testing::certificates::Issued;
 use tempfile::TempDir;
 use tokio::{sync::mpsc, task::JoinSet, time::timeout};
 use tonic::Streaming;
@@ -32,7 +33,7 @@ use tonic::Streaming;
 use crate::common::{
     Clients, Cluster, DEADLINE, Member, ServerCommand, env_number, header_revision, pause_load,
     put, range_all, retry,
-    tls::{Authority, Files, Leaf, authority::Issued, dial},
+    tls::{Authority, Files, Leaf, dial},
     wait_until,
 };
 

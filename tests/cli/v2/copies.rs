@@ -15,9 +15,13 @@ use tonic::Code;
 use super::{Client, SAMPLE};
 use crate::common::{
     Cluster, ServerCommand,
-    auth::{self, PASSWORD, with_token},
+    auth::{
+        PASSWORD, with_token, {self},
+    },
     command::{Running, output, quorate, stdout},
-    proxy::{self, Proxy},
+    proxy::{
+        Proxy, {self},
+    },
     put,
     storage::run,
     wait_until,

@@ -8,7 +8,9 @@ use serde_json::{Value, json};
 use super::{Client, FORM, children, event, summary};
 use crate::common::{
     Cluster,
-    auth::{self, PASSWORD},
+    auth::{
+        PASSWORD, {self},
+    },
     http::call,
     wait_until,
 };

@@ -16,7 +16,9 @@ use crate::{
         storage::{compact_all, put_op, txn},
         wait_until,
     },
-    programs::{self, ETCD_RELEASES},
+    programs::{
+        ETCD_RELEASES, {self},
+    },
 };
 
 const ETCD: &str = ETCD_RELEASES[2];

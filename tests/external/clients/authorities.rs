@@ -6,7 +6,9 @@ use super::run_program;
 use crate::{
     common::{
         Cluster, ServerCommand,
-        proxy::{self, Proxy},
+        proxy::{
+            Proxy, {self},
+        },
     },
     programs,
 };

@@ -28,7 +28,9 @@ use tokio::{
 use crate::{
     common::{
         Cluster, DEADLINE,
-        auth::{self, PASSWORD},
+        auth::{
+            PASSWORD, {self},
+        },
         certificate_users::World,
         command::stdout,
     },

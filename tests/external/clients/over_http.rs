@@ -6,7 +6,9 @@ use super::run_program;
 use crate::{
     common::{
         Clients,
-        auth::{self, PASSWORD},
+        auth::{
+            PASSWORD, {self},
+        },
         tls::{Kit, Leaf, dial},
     },
     programs,

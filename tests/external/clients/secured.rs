@@ -20,7 +20,9 @@ use super::run_program;
 use crate::{
     common::{
         Clients, Cluster,
-        auth::{self, PASSWORD, log_in, put, with_token},
+        auth::{
+            PASSWORD, log_in, put, with_token, {self},
+        },
         tls::{Kit, Leaf, dial},
         wait_for,
     },

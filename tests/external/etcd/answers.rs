@@ -16,7 +16,9 @@ use super::mixed::etcd;
 use crate::{
     common::{
         Clients, Cluster, ServerCommand,
-        auth::{self, with_token},
+        auth::{
+            with_token, {self},
+        },
         command, env_number, http, wait_until,
     },
     conformance::{

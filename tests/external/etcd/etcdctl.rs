@@ -10,7 +10,9 @@ use crate::{
     common::{
         Cluster,
         command::{Running, etcdctl, output, quorate, stdout},
-        proxy::{self, Proxy},
+        proxy::{
+            Proxy, {self},
+        },
         put, range_all,
         tls::Kit,
         wait_for,

@@ -11,12 +11,16 @@ use crate::{
     common::{
         Cluster,
         blocking::run,
-        command::{self, Running},
+        command::{
+            Running, {self},
+        },
         free_ports,
         migration::text,
         wait_until,
     },
-    programs::{self, ETCD_RELEASES},
+    programs::{
+        ETCD_RELEASES, {self},
+    },
 };
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

@@ -13,7 +13,9 @@ use quorate_proto::{
 use crate::{
     common::{
         Clients, Cluster, Member, ServerCommand,
-        auth::{self, with_token},
+        auth::{
+            with_token, {self},
+        },
         blocking::{make_dir, quorate, run},
         migration::{Facts, STEPS, facts, text, write_randomly},
         put, range_all,

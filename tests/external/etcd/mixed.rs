@@ -12,7 +12,6 @@ use quorate_proto::{
         request_op::Request,
     },
 };
-
 use rand::{Rng, SeedableRng, rngs::StdRng};
 use serde_json::json;
 
@@ -20,7 +19,9 @@ use super::runbooks::{FLAGS, as_root, change, start, state};
 use crate::{
     common::{
         Clients, Cluster, Member, ServerCommand,
-        auth::{self, with_token},
+        auth::{
+            with_token, {self},
+        },
         command,
         faults::{
             changes,
@@ -31,11 +32,15 @@ use crate::{
         migration::{text, write_randomly},
         retry,
         storage::put_op,
-        tls::{self, Kit},
+        tls::{
+            Kit, {self},
+        },
         wait_for, wait_until,
     },
     conformance::{driver::Driver, modes::Mode},
-    programs::{self, ETCD_RELEASES},
+    programs::{
+        ETCD_RELEASES, {self},
+    },
 };
 
 const FAULTS: &[Class] = &[

@@ -7,13 +7,17 @@ use super::runbooks::{FLAGS, as_root, change, start, state};
 use crate::{
     common::{
         Clients, Cluster, Member, ServerCommand,
-        auth::{self, with_token},
+        auth::{
+            with_token, {self},
+        },
         migration::{facts, text, write_randomly},
         put,
         remedies::{refusal, refused_step, step},
         wait_until, wait_until_writable,
     },
-    programs::{self, ETCD_RELEASES},
+    programs::{
+        ETCD_RELEASES, {self},
+    },
 };
 
 const ADVICE: &str = "Upgrade all members of etcd to 3.5.36 or later. Or stop the clients, stop all members with SIGTERM";

@@ -8,7 +8,9 @@ use tokio::process::Command;
 use super::mixed;
 use crate::{
     common::{Clients, Cluster, auth::range, free_ports, http, wait_for, wait_until},
-    programs::{self, ETCD_RELEASES},
+    programs::{
+        ETCD_RELEASES, {self},
+    },
 };
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

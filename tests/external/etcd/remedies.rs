@@ -8,7 +8,9 @@ use super::runbooks::{FLAGS, as_root, change, start, state};
 use crate::{
     common::{
         Clients, Cluster, Member, ServerCommand,
-        auth::{self, with_token},
+        auth::{
+            with_token, {self},
+        },
         blocking::run,
         faults::disk::SmallDisks,
         http,
@@ -18,7 +20,9 @@ use crate::{
         storage::{alarms, delete_op, fill, txn},
         wait_until, wait_until_writable,
     },
-    programs::{self, ETCD_RELEASES},
+    programs::{
+        ETCD_RELEASES, {self},
+    },
 };
 
 const DATABASE: &str = "member/snap/db";

@@ -5,7 +5,9 @@ use tokio::process::Command;
 
 use crate::{
     common::{Cluster, ServerCommand, free_ports, tls::Kit},
-    programs::{self, ETCD_RELEASES},
+    programs::{
+        ETCD_RELEASES, {self},
+    },
 };
 
 /// Random requests of each version of HTTP, with and without TLS.

@@ -12,9 +12,9 @@ use std::{
 use quorate_proto::{
     authpb::permission::Type,
     etcdserverpb::{
-        self, AuthUserAddRequest, AuthenticateRequest, LeaseGrantRequest, MemberAddRequest,
+        AuthUserAddRequest, AuthenticateRequest, LeaseGrantRequest, MemberAddRequest,
         MemberListRequest, MemberPromoteRequest, MemberRemoveRequest, MemberUpdateRequest,
-        PutRequest,
+        PutRequest, {self},
     },
 };
 use tokio::time::timeout;
@@ -22,13 +22,17 @@ use tokio::time::timeout;
 use crate::{
     common::{
         Clients, Cluster, Member, ServerCommand,
-        auth::{self, with_token},
+        auth::{
+            with_token, {self},
+        },
         blocking::{quorate, run},
         http,
         migration::{Facts, facts, text, write_randomly},
         wait_for, wait_until,
     },
-    programs::{self, ETCD_RELEASES},
+    programs::{
+        ETCD_RELEASES, {self},
+    },
 };
 
 /// With these flags, etcd takes Raft snapshots soon, and accepts changes of members at once.

@@ -13,7 +13,9 @@ use crate::{
         remedies::{refused_step, step},
         storage::{NO_SPACE, put_op, txn},
     },
-    programs::{self, ETCD_RELEASES},
+    programs::{
+        ETCD_RELEASES, {self},
+    },
 };
 
 const QUOTA_BYTES: usize = 6_000_000;

@@ -10,20 +10,26 @@
 //! second one, which stays.
 
 use std::{
-    fs::{self, File},
+    fs::{
+        File, {self},
+    },
     io,
     net::Ipv4Addr,
     os::fd::AsFd,
     panic,
     process::Command,
     sync::atomic::{AtomicU32, Ordering},
-    thread::{self, JoinHandle},
+    thread::{
+        JoinHandle, {self},
+    },
 };
 
 use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 use tempfile::TempDir;
 
-use super::router::{self, Links, Rule};
+use super::router::{
+    Links, Rule, {self},
+};
 use crate::{
     common::{Cluster, Member, ServerCommand, http, wait_until},
     programs::require,

@@ -10,7 +10,9 @@ use super::{
 };
 use crate::{
     common::{ServerCommand, command, migration::text},
-    programs::{self, ETCD_RELEASES},
+    programs::{
+        ETCD_RELEASES, {self},
+    },
 };
 
 fn network(hosts: usize, release: &str, replaced: Vec<usize>) -> TestNetwork {

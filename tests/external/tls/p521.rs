@@ -2,9 +2,7 @@
 
 use std::process::Stdio;
 
-use quorate_core::security::tls::{
-    ClientTls, ClientTlsSettings, IdentityFiles, connect::Connector,
-};
+use quorate_net::tls::{ClientTls, ClientTlsSettings, IdentityFiles, connect::Connector};
 use tokio::{
     io::{AsyncBufReadExt, BufReader},
     process::Command,

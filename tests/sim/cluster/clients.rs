@@ -1,5 +1,7 @@
 //! Requests of clients: sending, arrival at a member, response, timeout.
 
+use quorate_verify::history::{Call, Operation, Outcome};
+
 use super::{
     super::{
         member::MachineState,
@@ -10,7 +12,6 @@ use super::{
     quotas::is_over_quota,
     users::is_rate_limited,
 };
-use quorate_verify::history::{Call, Operation, Outcome};
 
 /// How long a client waits for a response.
 const CALL_TIMEOUT: Nanos = 12 * SECONDS;

@@ -1,5 +1,8 @@
 //! End of a run: repairs all faults, and checks that the cluster recovers.
 
+use quorate_state::{membership::Member, mvcc::hash_kv};
+use quorate_verify::history::ObservedHash;
+
 use super::{
     super::{
         applied_log::users_seen,
@@ -9,8 +12,6 @@ use super::{
     Cluster, Event, Phase,
     lost_quorum::RETURN_PAUSE,
 };
-use quorate_state::{membership::Member, mvcc::hash_kv};
-use quorate_verify::history::ObservedHash;
 
 /// How long requests may still fail after the repair: an election, and requests in progress.
 const HEALING: Nanos = 6 * SECONDS;

@@ -2,7 +2,13 @@
 
 use std::{cell::RefCell, rc::Rc, sync::Arc};
 
-use quorate_proto::peer::{self as wire, snapshot_chunk::Part};
+use quorate_core::parts::{
+    BackendSnapshotSource, Inbound, SnapshotReceiver, SnapshotSender, message_type,
+};
+use quorate_proto::peer::{
+    snapshot_chunk::Part,
+    {self as wire},
+};
 
 use super::{Cluster, Event};
 use crate::{
@@ -12,9 +18,6 @@ use crate::{
     plan::{MILLIS, SECONDS},
     planted,
     transport::{LeaderCall, LeaderRequest},
-};
-use quorate_core::parts::{
-    BackendSnapshotSource, Inbound, SnapshotReceiver, SnapshotSender, message_type,
 };
 
 /// Bytes in a chunk of a snapshot. Small, so that even a short transfer can be interrupted in many

@@ -14,6 +14,10 @@
 
 use std::sync::Arc;
 
+use quorate_core::parts::force_new_cluster;
+use quorate_raft::{LogPoint, LogStore};
+use quorate_state::membership::quorum;
+
 use super::{
     super::{
         member::MachineState,
@@ -22,9 +26,6 @@ use super::{
     },
     Cluster, Event, Phase,
 };
-use quorate_core::parts::force_new_cluster;
-use quorate_raft::{LogPoint, LogStore};
-use quorate_state::membership::quorum;
 
 /// Interval between checks for a survivor that has everything.
 const CHECK_INTERVAL: Nanos = 7 * MILLIS;

@@ -3,12 +3,13 @@
 
 use std::sync::Arc;
 
+use quorate_core::parts::Inbound;
+
 use super::{Cluster, Event, links::LinkEvent};
 use crate::{
     member::{MachineState, Process, position_of},
     plan::{MILLIS, SECONDS},
 };
-use quorate_core::parts::Inbound;
 
 impl Cluster {
     /// Positions of machines with a member, running or not.

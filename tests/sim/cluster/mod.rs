@@ -35,6 +35,9 @@ use std::{
     time::Duration,
 };
 
+use quorate_core::{parts::Metrics, runtime::clock};
+use quorate_verify::{history::History, users::UsersHistory};
+
 use self::{
     clients::Calls,
     links::Transfer,
@@ -53,8 +56,6 @@ use super::{
     trace::Trace,
     workload::Client,
 };
-use quorate_core::{clock, parts::Metrics};
-use quorate_verify::{history::History, users::UsersHistory};
 
 /// Limit of events in a run. Above it the run is stopped and reported, since it does not terminate.
 const EVENTS_MAX: u64 = 20_000_000;

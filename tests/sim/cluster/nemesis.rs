@@ -2,6 +2,7 @@
 
 use std::sync::Arc;
 
+use quorate_core::parts::{NodeStatus, Wake};
 use tokio::sync::oneshot;
 
 use super::{Cluster, Event, Phase, repairs::PendingRepair};
@@ -10,7 +11,6 @@ use crate::{
     network::Nanos,
     plan::{MILLIS, SECONDS},
 };
-use quorate_core::parts::{NodeStatus, Wake};
 
 pub(super) enum FaultEvent {
     Next,

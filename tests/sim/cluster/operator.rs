@@ -6,6 +6,9 @@
 
 use std::collections::VecDeque;
 
+use quorate_raft::LogKind;
+use quorate_state::membership::{Member, quorum};
+
 use super::{
     super::{
         changes::{Change, ChangeOutcome, RefusalReason},
@@ -17,8 +20,6 @@ use super::{
     },
     Cluster, Event, Phase,
 };
-use quorate_raft::LogKind;
-use quorate_state::membership::{Member, quorum};
 
 /// Delay of a request or a response.
 const NETWORK_DELAY: std::ops::Range<Nanos> = 20_000..3 * MILLIS;

@@ -1,12 +1,12 @@
 //! Prefix quotas: an operator limits the clients' prefix. In the end all members must know its
 //! exact usage.
 
-use quorate_proto::storage::Quota;
-
-use super::Cluster;
 use quorate_core::parts::{PREFIX_QUOTA_EXCEEDED, ServerHandle};
+use quorate_proto::storage::Quota;
 use quorate_state::{apply::Command, mvcc::View, prefix_quota::PrefixQuotaChange};
 use quorate_verify::history::Outcome;
+
+use super::Cluster;
 
 pub(super) fn is_over_quota(outcome: &Outcome) -> bool {
     matches!(outcome, Outcome::Failed(text) if text.starts_with(PREFIX_QUOTA_EXCEEDED))

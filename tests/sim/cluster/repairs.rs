@@ -2,6 +2,10 @@
 //!
 //! This tests the rule of `startup/repair.rs`: the state must contain an entry from after the stop.
 
+use quorate_raft::{LogStore, start_after_repair};
+use quorate_state::apply::read_applied;
+use quorate_storage::backend::StoreCopy;
+
 use super::{Cluster, Event, nemesis::FaultEvent};
 use crate::{
     disk::Disk,
@@ -9,9 +13,6 @@ use crate::{
     network::Nanos,
     plan::{MILLIS, SECONDS},
 };
-use quorate_raft::{LogStore, start_after_repair};
-use quorate_state::apply::read_applied;
-use quorate_storage::backend::StoreCopy;
 
 const CHECK_INTERVAL: Nanos = 10 * MILLIS;
 /// Without a suitable state within this time, the member starts with its old disk.

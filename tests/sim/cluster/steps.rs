@@ -2,11 +2,12 @@
 
 use std::sync::Arc;
 
+use quorate_verify::history::Start;
+
 use super::{
     super::{member::MachineState, network::Nanos, plan::MILLIS, planted},
     Cluster, Event, Step,
 };
-use quorate_verify::history::Start;
 
 /// Limit of log writes in one sync.
 const SYNC_GROUP_MAX: usize = 4;

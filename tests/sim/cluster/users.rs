@@ -3,6 +3,12 @@
 
 use std::{cell::RefCell, collections::VecDeque, rc::Rc};
 
+use quorate_verify::{
+    history::{Answer, Call, Moment, Outcome},
+    model::users::refusal,
+    users::{AuthAnswer, AuthCall, AuthResult, RequestContext, TokenClock},
+};
+
 use super::{
     super::{
         administrator::Administrator,
@@ -12,11 +18,6 @@ use super::{
         workload::Client,
     },
     Cluster,
-};
-use quorate_verify::{
-    history::{Answer, Call, Moment, Outcome},
-    model::users::refusal,
-    users::{AuthAnswer, AuthCall, AuthResult, RequestContext, TokenClock},
 };
 
 /// What the current process of a member has applied, and by when it must have noticed token

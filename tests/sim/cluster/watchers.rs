@@ -8,10 +8,12 @@ use std::{
 
 use bytes::Bytes;
 use prost::Message;
+use quorate_core::parts::{WatchMessage, WatchRequests, WatchResponses, spec};
 use quorate_proto::{
     etcdserverpb::{WatchCreateRequest, WatchResponse, watch_create_request::FilterType},
     mvccpb,
 };
+use quorate_verify::history::WatchStream;
 
 use super::{
     super::{
@@ -23,8 +25,6 @@ use super::{
     },
     Cluster, Event, Phase,
 };
-use quorate_core::parts::{WatchMessage, WatchRequests, WatchResponses, spec};
-use quorate_verify::history::WatchStream;
 
 /// Size above which responses are sent in fragments, if the watch allows it.
 const PIECE_BYTES: usize = 600;

@@ -2,10 +2,6 @@
 
 use std::{mem, sync::Arc, time::Instant};
 
-use super::{
-    super::{member::ELECTION, session::ROOT},
-    Bug,
-};
 use quorate_core::parts::{ApplyTask, Assembly, Progress, StoreHistory, WatchHandle};
 use quorate_raft::{Committed, EntryKind};
 use quorate_state::{
@@ -15,6 +11,11 @@ use quorate_state::{
     mvcc::RevisionChanges,
 };
 use quorate_storage::revision::Revision;
+
+use super::{
+    super::{member::ELECTION, session::ROOT},
+    Bug,
+};
 
 /// What the bugs of one process remember between steps.
 #[derive(Default)]

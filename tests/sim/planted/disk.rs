@@ -2,7 +2,6 @@
 
 use std::sync::Arc;
 
-use super::{super::disk::Disk, Bug};
 use quorate_raft::{AppliedState, HardState, LogStore, LogWrite};
 use quorate_state::{
     apply::{encode_applied, read_applied},
@@ -17,6 +16,8 @@ use quorate_storage::{
     },
     revision::Revision,
 };
+
+use super::{super::disk::Disk, Bug};
 
 /// Simulated disks do not fail while a member starts.
 const READABLE: &str = "a simulated disk works after its repair";

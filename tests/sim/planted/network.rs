@@ -1,13 +1,13 @@
 //! Bugs that change, repeat or add messages between members.
 
+use quorate_core::parts::message_type;
 use quorate_proto::peer as wire;
+use quorate_raft::{LogStore, Role};
 
 use super::{
     super::member::{Member, Process},
     Bug,
 };
-use quorate_core::parts::message_type;
-use quorate_raft::{LogStore, Role};
 
 /// Changes a message between members.
 pub(crate) fn change_message(bug: Option<Bug>, members: &[Member], message: &mut wire::Message) {

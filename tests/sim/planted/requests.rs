@@ -6,9 +6,12 @@ use std::{
     time::Instant,
 };
 
+use quorate_core::parts::{RequestCredentials, ServerHandle};
 use quorate_proto::etcdserverpb::{
     DeleteRangeRequest, LeaseKeepAliveResponse, RequestOp, TxnRequest, request_op::Request,
 };
+use quorate_state::lease::Lease;
+use quorate_verify::history::{Answer, Call, Outcome};
 use tokio::sync::OnceCell;
 use tonic::Status;
 
@@ -20,9 +23,6 @@ use super::{
     Bug,
     users::{UserBugs, root_credentials},
 };
-use quorate_core::parts::{RequestCredentials, ServerHandle};
-use quorate_state::lease::Lease;
-use quorate_verify::history::{Answer, Call, Outcome};
 
 /// What the bugs of one process remember between requests.
 #[derive(Default)]

@@ -4,18 +4,19 @@ use std::{cell::RefCell, collections::BTreeMap, time::Duration};
 
 use bytes::Bytes;
 use http::{Extensions, HeaderMap};
+use quorate_core::{
+    parts::{Authenticator, RandomNumbers, RequestCredentials, ServerHandle},
+    runtime::clock::Clock,
+    security::users::AuthConfig,
+};
+use quorate_net::tls::PeerCertificate;
 use quorate_proto::etcdserverpb::{AuthenticateRequest, RangeRequest};
+use quorate_state::auth::{AuthStore, Author};
+use quorate_verify::{history::Call, model::users::refusal, users::AuthCall};
 use tonic::Status;
 
 use super::{super::session::ROOT, Bug};
 use crate::passwords::simulated_password;
-use quorate_core::{
-    clock::Clock,
-    parts::{Authenticator, RandomNumbers, RequestCredentials, ServerHandle},
-    security::{tls::PeerCertificate, users::AuthConfig},
-};
-use quorate_state::auth::{AuthStore, Author};
-use quorate_verify::{history::Call, model::users::refusal, users::AuthCall};
 
 /// A user's roles, and the start and end of a range of keys.
 type ReadByRoles = (Vec<String>, Bytes, Bytes);

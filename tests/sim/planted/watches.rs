@@ -1,12 +1,12 @@
 //! Bugs in the requests and responses of watches.
 
+use quorate_core::parts::ServerHandle;
 use quorate_proto::{
     etcdserverpb::{WatchCreateRequest, WatchResponse},
     mvccpb::Event,
 };
 
 use super::Bug;
-use quorate_core::parts::ServerHandle;
 
 /// Changes the request for a watch before a member at revision `current` gets it.
 pub(crate) fn watch_request(

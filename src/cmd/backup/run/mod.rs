@@ -25,8 +25,11 @@ mod uploads;
 use std::{cell::Cell, sync::Arc, time::Duration};
 
 use bytesize::ByteSize;
+use follower::Follower;
 use quorate_backup::{Catalog, PublicKeys, Recorder, now, scratch_file};
+use snapshots::Schedule;
 use tokio::time::timeout;
+use uploads::Uploads;
 
 use crate::cmd::support::{
     backup::{open_store, parse_period, restrict_new_files},
@@ -35,9 +38,6 @@ use crate::cmd::support::{
     proxy::listener::Listener,
     signals::Signals,
 };
-use follower::Follower;
-use snapshots::Schedule;
-use uploads::Uploads;
 
 /// After a signal, the time for reading the last changes, and again for their upload.
 const STOP_WITHIN: Duration = Duration::from_secs(10);

@@ -13,7 +13,9 @@ use tonic::Status;
 use super::changes::Change;
 use crate::cmd::support::{
     client::{Client, RpcError, call},
-    keys::tree::{self, TreeChanges},
+    keys::tree::{
+        TreeChanges, {self},
+    },
 };
 
 /// The least time between two requests. Each returns the changes up to the present.

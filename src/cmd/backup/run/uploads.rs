@@ -15,7 +15,7 @@ use hyper::{server::conn::http1, service::service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use parking_lot::Mutex;
 use quorate_backup::{Catalog, Object, Store, Upload, now};
-use quorate_core::security::tls::Socket;
+use quorate_net::tls::Socket;
 use tokio::{sync::mpsc, task::JoinSet, time::sleep};
 
 use crate::cmd::support::{error::note, gotext::human_bytes, proxy::listener::Serving};

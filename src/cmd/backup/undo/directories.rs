@@ -21,7 +21,9 @@ use crate::cmd::support::{
         backup_keys::BackupKeys,
         requests::{BATCH_KEYS_MAX, with_prefix},
         scan::Scan,
-        tree::{self, ExpiringDirectories, Tree},
+        tree::{
+            ExpiringDirectories, Tree, {self},
+        },
     },
 };
 

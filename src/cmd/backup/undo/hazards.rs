@@ -8,7 +8,9 @@ use bytes::Bytes;
 
 use super::{
     Selection,
-    objects::{self, Object, Owned},
+    objects::{
+        Object, Owned, {self},
+    },
     writer::Change,
 };
 use crate::cmd::support::{

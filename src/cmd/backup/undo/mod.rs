@@ -19,11 +19,18 @@ mod namespace;
 mod objects;
 mod writer;
 
-use std::io::{self, IsTerminal};
+use std::io::{
+    IsTerminal, {self},
+};
 
 use bytes::Bytes;
+use directories::TreeUndo;
+use hazards::Hazards;
+pub(super) use namespace::{Namespace, parse_name, parse_root};
+use objects::Stage;
 use quorate_backup::Rebuilt;
 use quorate_proto::mvccpb::KeyValue;
+use writer::{Change, Writer};
 
 use crate::cmd::support::{
     backup::path_of,
@@ -33,11 +40,6 @@ use crate::cmd::support::{
     keys::{backup_keys::BackupKeys, progress, requests::with_prefix, scan::Scan, text_diff},
     terminal::confirm,
 };
-use directories::TreeUndo;
-use hazards::Hazards;
-pub(super) use namespace::{Namespace, parse_name, parse_root};
-use objects::Stage;
-use writer::{Change, Writer};
 
 pub(super) struct Undo {
     pub selection: Selection,

@@ -16,7 +16,9 @@ use bytes::Bytes;
 use quorate_backup::{Backup, CLOCK_SKEW_MILLIS_MAX, Millis, Moment};
 use quorate_proto::mvccpb::{Event, KeyValue, event::EventType};
 
-use super::objects::{self, Object};
+use super::objects::{
+    Object, {self},
+};
 use crate::cmd::support::{
     client::Client,
     error::{CliError, Kind, note},

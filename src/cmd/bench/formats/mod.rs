@@ -10,11 +10,11 @@ mod html;
 mod plot;
 mod results;
 
-pub(crate) use results::Results;
-
 use std::{fs, path::Path};
 
 use anyhow::Context;
+pub(crate) use results::Results;
+use results::SIDE_NAMES;
 
 use super::{
     figures::{Figures, LatencyUs},
@@ -22,7 +22,6 @@ use super::{
     report::Report,
 };
 use crate::cmd::support::error::note;
-use results::SIDE_NAMES;
 
 const CSV_COLUMNS: &str = "load,side,round,part,endpoints,clients,connections,requests,errors,seconds,requests_per_second,\
     p50_us,p90_us,p99_us,p999_us,max_us,mean_us,generator_cpu_us_per_request,server_cpu_us_per_request,server_memory_bytes";

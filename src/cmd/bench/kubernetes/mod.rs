@@ -19,6 +19,7 @@ use std::{
 
 use anyhow::{Context, bail, ensure};
 use bytes::Bytes;
+use objects::{Pod, Stage};
 use quorate_proto::etcdserverpb::{
     LeaseGrantRequest, LeaseGrantResponse, LeaseRevokeRequest, RangeRequest, RangeResponse,
     TxnRequest, TxnResponse, WatchCreateRequest, compare::CompareResult,
@@ -42,7 +43,6 @@ use super::{
     usage::Meter,
 };
 use crate::cmd::support::{error::note, rpc_error::LEASE_NOT_FOUND, signals::Signals};
-use objects::{Pod, Stage};
 
 /// The kinds of requests, with their names and their shares in percent.
 const MIX: [(RequestKind, &str, usize); 5] = [

@@ -2,6 +2,7 @@
 
 use std::{fs, path::Path, sync::Arc, time::Duration};
 
+use quorate_net::tls::ClientTls;
 use quorate_proto::etcdserverpb::{
     AuthEnableRequest, AuthRoleAddRequest, AuthUserAddRequest, AuthUserGrantRoleRequest,
 };
@@ -14,7 +15,6 @@ use crate::cmd::bench::{
     flags::Shared,
     wire::{Endpoint, Http2Connection, frame},
 };
-use quorate_core::security::tls::ClientTls;
 
 const USER: &str = "root";
 const TIMEOUT: Duration = Duration::from_secs(10);

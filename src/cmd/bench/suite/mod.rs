@@ -11,18 +11,20 @@ use std::{path::PathBuf, time::Duration};
 
 use anyhow::{Context, anyhow, bail};
 use clap::Parser;
+use credentials::Credentials;
 use serde::Serialize;
+use servers::Servers;
 
 use super::{
     flags::Shared,
     go_client::GoClient,
     kubernetes::stored::StoredObjects,
     operation::{Benchmark, OperationArgs},
-    versus::{self, Comparison},
+    versus::{
+        Comparison, {self},
+    },
 };
 use crate::cmd::support::{error::note, signals::Signals};
-use credentials::Credentials;
-use servers::Servers;
 
 pub(crate) const REPORT_DEFAULT: &str = "bench-report.html";
 const ROUND_DEFAULT: Duration = Duration::from_secs(3);

@@ -2,7 +2,9 @@
 
 use std::{
     env,
-    fs::{self, File},
+    fs::{
+        File, {self},
+    },
     io,
     net::TcpListener,
     os::unix::process::CommandExt,
@@ -13,6 +15,7 @@ use std::{
 };
 
 use anyhow::{Context, bail, ensure};
+use quorate_net::tls::ClientTls;
 use quorate_proto::etcdserverpb::{
     MemberListRequest, MemberListResponse, StatusRequest, StatusResponse,
 };
@@ -24,7 +27,6 @@ use crate::cmd::bench::{
     method, requests,
     wire::{Endpoint, Http2Connection, frame},
 };
-use quorate_core::security::tls::ClientTls;
 
 /// Attempts to start the cluster. Another program can take a free port before a server opens it.
 const STARTS_MAX: u32 = 3;

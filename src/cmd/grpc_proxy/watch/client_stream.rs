@@ -1,14 +1,16 @@
 //! The sending side of a client's watch stream.
 
+use std::sync::Arc;
+
+use bytes::Bytes;
+use quorate_proto::etcdserverpb::WatchResponse;
+use tokio::sync::mpsc;
+use tonic::Status;
+
 use crate::cmd::grpc_proxy::{
     proxy::Proxy,
     wire::{Call, encode},
 };
-use bytes::Bytes;
-use quorate_proto::etcdserverpb::WatchResponse;
-use std::sync::Arc;
-use tokio::sync::mpsc;
-use tonic::Status;
 
 /// The watch id of refusals, and of progress notifications on request.
 pub(crate) const NO_WATCH: i64 = -1;

@@ -21,6 +21,8 @@ mod watcher;
 use std::{collections::HashMap, sync::Arc};
 
 use bytes::Bytes;
+use client_stream::{ClientStream, NO_WATCH};
+pub(crate) use feeds::Feeds;
 use futures_util::StreamExt;
 use quorate_proto::etcdserverpb::{
     WatchCreateRequest, WatchRequest, WatchResponse, watch_request::RequestUnion,
@@ -28,14 +30,12 @@ use quorate_proto::etcdserverpb::{
 use tokio::{sync::mpsc, task::JoinSet};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Status, Streaming};
+use watcher::ProxyWatcher;
 
 use super::{
     proxy::Proxy,
     wire::{Call, Responses, decode},
 };
-use client_stream::{ClientStream, NO_WATCH};
-pub(crate) use feeds::Feeds;
-use watcher::ProxyWatcher;
 
 /// Limit of responses that are queued for a client. When it is reached, the client's watchers wait.
 const RESPONSES_MAX: usize = 16;

@@ -14,17 +14,19 @@
 //! The result is passed to clap in one canonical form: command names, `--name=value`, `--`,
 //! positional arguments. clap would read none of these differently.
 
-use crate::cmd::support::{
-    error::{CliError, Kind},
-    gotext::parse_bool,
-    personality::Personality,
-};
-use clap::{Arg, ArgAction, Command, FromArgMatches, Parser, error::ContextKind};
 use std::{
     collections::BTreeMap,
     error::Error,
     ffi::{OsStr, OsString},
     os::unix::ffi::{OsStrExt, OsStringExt},
+};
+
+use clap::{Arg, ArgAction, Command, FromArgMatches, Parser, error::ContextKind};
+
+use crate::cmd::support::{
+    error::{CliError, Kind},
+    gotext::parse_bool,
+    personality::Personality,
 };
 
 /// A parsed command line.
@@ -449,8 +451,9 @@ fn nearest<'n>(name: &str, known: impl Iterator<Item = &'n str>) -> Option<&'n s
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use clap::{arg, value_parser};
+
+    use super::*;
 
     fn definitions() -> Command {
         let endpoints = Arg::new("endpoints")

@@ -1,5 +1,10 @@
 //! The flags of every client command, and the `ETCDCTL_` variables that replace flags not given.
 
+use std::{ffi::OsString, path::PathBuf, time::Duration};
+
+use clap::{Arg, ArgAction, Args, Command};
+use quorate_net::tls::{ClientTls, ClientTlsSettings, IdentityFiles, TlsError};
+
 use super::command_line::Line;
 use crate::cmd::support::{
     error::{CliError, Kind},
@@ -7,9 +12,6 @@ use crate::cmd::support::{
     output::{Decode, Format, Layout},
     personality::Personality,
 };
-use clap::{Arg, ArgAction, Args, Command};
-use quorate_core::security::tls::{ClientTls, ClientTlsSettings, IdentityFiles, TlsError};
-use std::{ffi::OsString, path::PathBuf, time::Duration};
 
 const HEADING: &str = "Global options";
 const PREFIX: &str = "ETCDCTL_";
@@ -376,8 +378,9 @@ pub(crate) fn add_environment(
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use clap::Parser;
+
+    use super::*;
 
     #[derive(Parser)]
     struct Probe {

@@ -6,14 +6,16 @@
 //! [`check`] applies the rules of this file to a command line. A command that finds such input
 //! elsewhere, such as on standard input, calls [`report`].
 
+use std::ffi::OsStr;
+
+use clap::{ArgAction, Command};
+
 use super::command_line::{Line, command_at, find_long, is_switch};
 use crate::cmd::support::{
     error::{CliError, note},
     gotext::parse_bool,
     personality::Personality,
 };
-use clap::{ArgAction, Command};
-use std::ffi::OsStr;
 
 /// When a command would ignore a part of its line.
 enum Rule {

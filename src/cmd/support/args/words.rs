@@ -1,12 +1,13 @@
 //! Splits a line of `txn` or of an interactive `watch` into words, as etcdctl does.
 
+use std::{ffi::OsString, os::unix::ffi::OsStringExt};
+
 use super::ignored;
 use crate::cmd::support::{
     error::{CliError, Kind},
     gotext::unquote,
     personality::Personality,
 };
-use std::{ffi::OsString, os::unix::ffi::OsStringExt};
 
 /// Splits a line into words by white space, except inside `"…"`, which may have escapes, and `'…'`,
 /// which may not. Quotes have a meaning only at the start of a word.

@@ -1,11 +1,12 @@
 //! The endpoints found by DNS discovery, and the URL for an endpoint as users write it.
 
+use quorate_core::{config::SrvDiscovery, startup::discovery};
+
 use crate::cmd::support::{
     args::global::Global,
     error::{CliError, Kind, note},
     name_server::name_server,
 };
-use quorate_core::{config::SrvDiscovery, startup::discovery};
 
 /// Replaces the endpoints by those found through `--discovery-srv`, if it is given. If DNS has no
 /// usable endpoints, `--endpoints` applies. Source: etcd 3.7, `etcdctl/ctlv3/command/global.go`.

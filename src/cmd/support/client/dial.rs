@@ -13,14 +13,18 @@
 use std::time::Duration;
 
 use futures_util::{StreamExt, stream::FuturesUnordered};
+use quorate_net::{
+    http_limits::{
+        Windows, {self},
+    },
+    tls::connect::Connector,
+};
 use quorate_proto::etcdserverpb::StatusRequest;
 use tokio::time::{sleep, timeout};
 use tonic::{Code, Request, Status};
 
 use super::{Client, Connection, address::address, require_leader, root_cause};
 use crate::cmd::support::rpc_error;
-use quorate_core::http_limits::{self, Windows};
-use quorate_core::security::tls::connect::Connector;
 
 /// Time after which the next endpoint is tried in parallel.
 const NEXT_ENDPOINT_AFTER: Duration = Duration::from_millis(200);

@@ -1,10 +1,11 @@
 //! The errors of a request, and their conversion to the errors of a command.
 
+use tonic::{Code, Status};
+
 use crate::cmd::support::{
     error::{CliError, Kind},
     rpc_error,
 };
-use tonic::{Code, Status};
 
 /// Why a request has no response.
 #[derive(Debug, thiserror::Error)]

@@ -6,11 +6,14 @@ use anyhow::{Context, anyhow};
 use http::{Request, Response, header::HOST};
 use http_body_util::{BodyExt, Limited};
 use hyper_util::rt::TokioIo;
+use quorate_net::{
+    http_limits::{
+        Windows, {self},
+    },
+    tls::connect::Connector,
+};
 use tonic::body::Body;
 use tower_service::Service;
-
-use quorate_core::http_limits::{self, Windows};
-use quorate_core::security::tls::connect::Connector;
 
 /// Largest accepted page.
 const PAGE_BYTES_MAX: usize = 32 * 1024 * 1024;

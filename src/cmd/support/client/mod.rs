@@ -21,32 +21,35 @@ mod error;
 mod http_page;
 mod login;
 
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+pub(crate) use address::{address, discover_endpoints};
 pub(crate) use error::{RpcError, own_call_error};
+use futures_util::future::BoxFuture;
+pub(crate) use http_page::fetch_page;
+use login::Login;
+use parking_lot::Mutex;
+use quorate_net::tls::{ClientTls, connect::root_cause};
+use quorate_proto::{
+    etcdserverpb::{
+        auth_client::AuthClient, cluster_client::ClusterClient, kv_client::KvClient,
+        lease_client::LeaseClient, maintenance_client::MaintenanceClient,
+        watch_client::WatchClient,
+    },
+    storage::storage_client::StorageClient,
+    v3electionpb::election_client::ElectionClient,
+    v3lockpb::lock_client::LockClient,
+};
+use tokio::time::{Instant, sleep, timeout_at};
+use tonic::{
+    Code, Request, Response, Status, metadata::MetadataValue,
+    service::interceptor::InterceptedService, transport::Channel,
+};
 
 use super::{
     args::global::Global,
     error::{CliError, note},
     rpc_error,
-};
-pub(crate) use address::{address, discover_endpoints};
-use futures_util::future::BoxFuture;
-pub(crate) use http_page::fetch_page;
-use login::Login;
-use parking_lot::Mutex;
-use quorate_core::security::tls::{ClientTls, connect::root_cause};
-use quorate_proto::etcdserverpb::{
-    auth_client::AuthClient, cluster_client::ClusterClient, kv_client::KvClient,
-    lease_client::LeaseClient, maintenance_client::MaintenanceClient, watch_client::WatchClient,
-};
-use quorate_proto::{
-    storage::storage_client::StorageClient, v3electionpb::election_client::ElectionClient,
-    v3lockpb::lock_client::LockClient,
-};
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
-use tokio::time::{Instant, sleep, timeout_at};
-use tonic::{
-    Code, Request, Response, Status, metadata::MetadataValue,
-    service::interceptor::InterceptedService, transport::Channel,
 };
 
 /// Limit of attempts for an idempotent request. Source: etcd 3.7, `client/v3/options.go`.

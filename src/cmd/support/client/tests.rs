@@ -1,13 +1,13 @@
 //! Tests of the client against servers that fail on purpose.
 
-use super::*;
+use std::{pin::Pin, sync::Arc, time::Duration};
+
 use clap::Parser;
 use quorate_proto::etcdserverpb::{
     CompactionRequest, CompactionResponse, DeleteRangeRequest, DeleteRangeResponse, PutRequest,
     PutResponse, RangeRequest, RangeResponse, RangeStreamResponse, TxnRequest, TxnResponse,
     kv_server::{Kv, KvServer},
 };
-use std::{pin::Pin, sync::Arc, time::Duration};
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
     net::{TcpListener, TcpStream},
@@ -15,6 +15,8 @@ use tokio::{
 };
 use tokio_stream::{Stream, wrappers::TcpListenerStream};
 use tonic::transport::{Endpoint, Server};
+
+use super::*;
 
 #[derive(Parser)]
 struct Flags {

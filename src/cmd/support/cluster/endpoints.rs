@@ -1,11 +1,12 @@
 //! The endpoints for commands that ask each member separately.
 
+use quorate_proto::etcdserverpb::MemberListRequest;
+
 use crate::cmd::support::{
     client::{Client, call},
     context::Context,
     error::{CliError, Kind, note},
 };
-use quorate_proto::etcdserverpb::MemberListRequest;
 
 /// The endpoints of the command line, or with `cluster` the client URLs of all members. It warns of
 /// members that have none.

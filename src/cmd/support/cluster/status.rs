@@ -1,5 +1,19 @@
 //! Fetches the member list, and the status of every member from its own address, all concurrently.
 
+use std::{
+    collections::BTreeMap,
+    sync::atomic::{AtomicBool, Ordering},
+};
+
+use futures_util::future::join_all;
+use parking_lot::Mutex;
+use quorate_proto::{
+    etcdserverpb::{Member, MemberListRequest, MemberListResponse, RangeRequest, StatusRequest},
+    metadata::{ETCD_MODE, QUORATE, WAS_REMOVED},
+};
+use tokio::{task::JoinSet, time::Instant};
+use tonic::{Code, metadata::MetadataValue};
+
 use super::view::{Answer, MemberStatus, MemberView, View};
 use crate::cmd::support::{
     args::global::Global,
@@ -7,18 +21,6 @@ use crate::cmd::support::{
     context::Context,
     error::{CliError, Kind},
 };
-use futures_util::future::join_all;
-use parking_lot::Mutex;
-use quorate_proto::{
-    etcdserverpb::{Member, MemberListRequest, MemberListResponse, RangeRequest, StatusRequest},
-    metadata::{ETCD_MODE, QUORATE, WAS_REMOVED},
-};
-use std::{
-    collections::BTreeMap,
-    sync::atomic::{AtomicBool, Ordering},
-};
-use tokio::{task::JoinSet, time::Instant};
-use tonic::{Code, metadata::MetadataValue};
 
 /// The status of a cluster at one moment: the member list as received, and its assessment.
 #[derive(Clone, Debug)]

@@ -1,7 +1,8 @@
 //! Go's durations: `1h2m3.5s`, `300ms`, `1µs`.
 
-use super::quote;
 use std::time::Duration;
+
+use super::quote;
 
 /// Nanoseconds of each unit. Both the micro sign and the Greek letter are in use.
 const UNITS: [(&str, i128); 8] = [

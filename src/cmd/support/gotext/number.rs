@@ -1,7 +1,8 @@
 //! Integers and truth values as Go's `strconv` reads them.
 
-use super::quote;
 use std::fmt;
+
+use super::quote;
 
 /// Why a text is not a number, with the error text of Go.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]

@@ -3,15 +3,17 @@
 //! A backup is ordered by revision. So the names are sorted in memory, and the values wait in a
 //! temporary file.
 
+use std::{collections::BTreeMap, fs::File, os::unix::fs::FileExt, path::Path};
+
+use bytes::Bytes;
+use prost::Message;
+use quorate_core::offline::etcd_files;
+use quorate_proto::mvccpb::KeyValue;
+
 use crate::cmd::support::{
     backup::failure,
     error::{CliError, Kind},
 };
-use bytes::Bytes;
-use prost::Message;
-use quorate_core::offline::backup;
-use quorate_proto::mvccpb::KeyValue;
-use std::{collections::BTreeMap, fs::File, os::unix::fs::FileExt, path::Path};
 
 pub(crate) struct BackupKeys {
     index: BTreeMap<Bytes, Entry>,
@@ -39,14 +41,14 @@ impl BackupKeys {
         path: &Path,
         is_wanted: &dyn Fn(&[u8]) -> bool,
     ) -> Result<Self, CliError> {
-        backup::status(path).map_err(failure)?;
+        etcd_files::status(path).map_err(failure)?;
         let mut keys = Self {
             index: BTreeMap::new(),
             values: tempfile::tempfile().map_err(CliError::of_file(&std::env::temp_dir()))?,
             length: 0,
         };
         let mut added = Ok(());
-        let read = backup::records(path, |record| {
+        let read = etcd_files::records(path, |record| {
             added = keys.add(record, is_wanted);
             added.is_ok()
         });

@@ -1,5 +1,8 @@
 //! One level of the tree that `/` forms in the names of keys.
 
+use bytes::Bytes;
+use quorate_proto::etcdserverpb::RangeRequest;
+
 use super::{requests, scan::Scan};
 use crate::cmd::support::{
     client::Client,
@@ -8,8 +11,6 @@ use crate::cmd::support::{
     key,
     output::{Cell, Row, row},
 };
-use bytes::Bytes;
-use quorate_proto::etcdserverpb::RangeRequest;
 
 /// A key, or a directory: the common beginning of keys, up to a `/`.
 pub(crate) struct Child {

@@ -6,11 +6,21 @@
 //! A copy expires when its original would. [`copy_tree`](super::copy_tree) plans the directories
 //! and TTLs for that.
 
+use std::ffi::OsString;
+
+use bytes::Bytes;
+use quorate_proto::{
+    etcdserverpb::{DeleteRangeRequest, PutRequest, RangeRequest, request_op::Request},
+    mvccpb::KeyValue,
+};
+
 use super::{
     children::directory,
     copy_tree::{Names, TreeCopy},
     progress,
-    requests::{self, BATCH_BYTES_MAX, BATCH_KEYS_MAX},
+    requests::{
+        BATCH_BYTES_MAX, BATCH_KEYS_MAX, {self},
+    },
     scan::Scan,
     tree,
 };
@@ -22,12 +32,6 @@ use crate::cmd::support::{
     key,
     output::{Cell, row},
 };
-use bytes::Bytes;
-use quorate_proto::{
-    etcdserverpb::{DeleteRangeRequest, PutRequest, RangeRequest, request_op::Request},
-    mvccpb::KeyValue,
-};
-use std::ffi::OsString;
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct CopyArgs {

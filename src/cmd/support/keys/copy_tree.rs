@@ -11,8 +11,12 @@ use quorate_proto::{
 };
 
 use super::{
-    requests::{self, BATCH_KEYS_MAX},
-    tree::{self, ExpiringDirectories, Tree},
+    requests::{
+        BATCH_KEYS_MAX, {self},
+    },
+    tree::{
+        ExpiringDirectories, Tree, {self},
+    },
 };
 use crate::cmd::support::{
     client::Client,

@@ -1,12 +1,14 @@
 //! Support for long work on many keys: a progress bar, a rate limit, and Ctrl-C.
 
+use std::{num::NonZeroU32, time::Duration};
+
+use indicatif::{ProgressBar, ProgressDrawTarget, ProgressFinish, ProgressStyle};
+use tokio::time::{Instant, sleep_until};
+
 use crate::cmd::support::{
     error::{CliError, Kind},
     signals::Signals,
 };
-use indicatif::{ProgressBar, ProgressDrawTarget, ProgressFinish, ProgressStyle};
-use std::{num::NonZeroU32, time::Duration};
-use tokio::time::{Instant, sleep_until};
 
 /// Returns a bar that is drawn if standard error is a terminal, and erased when it is dropped.
 pub(crate) fn bar(title: &'static str, keys: Option<u64>) -> ProgressBar {

@@ -1,11 +1,5 @@
 //! Single reads and conditional writes, and their errors.
 
-use crate::cmd::support::{
-    client::{Client, call},
-    error::{CliError, Kind},
-    gotext::quote,
-    key,
-};
 use bytes::Bytes;
 use quorate_proto::{
     etcdserverpb::{
@@ -14,6 +8,13 @@ use quorate_proto::{
         request_op::Request,
     },
     mvccpb::KeyValue,
+};
+
+use crate::cmd::support::{
+    client::{Client, call},
+    error::{CliError, Kind},
+    gotext::quote,
+    key,
 };
 
 /// Keys in one transaction. Each may need two operations, and servers allow 128 by default.

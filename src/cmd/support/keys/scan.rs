@@ -1,13 +1,15 @@
 //! Reads a range of any size in pages, all at one revision.
 
+use std::collections::VecDeque;
+
+use bytes::Bytes;
+use prost::Message;
+use quorate_proto::{etcdserverpb::RangeRequest, mvccpb::KeyValue};
+
 use crate::cmd::support::{
     client::{Client, Retry},
     error::{CliError, Kind},
 };
-use bytes::Bytes;
-use prost::Message;
-use quorate_proto::{etcdserverpb::RangeRequest, mvccpb::KeyValue};
-use std::collections::VecDeque;
 
 const FIRST_PAGE_KEYS: i64 = 128;
 /// Limit of keys in a page. It is high, because servers count the rest of the range for each page.

@@ -1,14 +1,18 @@
 //! Shows the difference between two values, line by line.
 
-use crate::cmd::support::{
-    error::CliError,
-    output::{self, Cell, Decode, List, Output, row},
-};
+use std::time::Duration;
+
 use bytes::Bytes;
 use console::{Color, style};
 use serde_json::Value;
 use similar::{ChangeTag, TextDiff};
-use std::time::Duration;
+
+use crate::cmd::support::{
+    error::CliError,
+    output::{
+        Cell, Decode, List, Output, row, {self},
+    },
+};
 
 /// Time limit of the search for a minimal diff. After it, the diff is correct but may be longer.
 const SEARCH_TIME_MAX: Duration = Duration::from_secs(1);

@@ -6,7 +6,7 @@
 use std::collections::{BTreeMap, HashMap, VecDeque};
 
 use bytes::Bytes;
-use quorate_core::clock;
+use quorate_core::runtime::clock;
 use quorate_proto::{
     etcdserverpb::{
         Compare, RangeRequest, RequestOp, TxnRequest, TxnResponse, request_op::Request,

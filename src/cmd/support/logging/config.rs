@@ -1,7 +1,8 @@
 //! What is logged, in which format, and to which outputs.
 
-use quorate_core::config::LogLevel as Level;
 use std::path::PathBuf;
+
+use quorate_core::config::LogLevel as Level;
 
 /// Target of events that end the server. They are logged at every `--log-level`.
 pub(crate) const EXIT: &str = "exit";

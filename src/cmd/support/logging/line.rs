@@ -1,6 +1,8 @@
 //! Formats one event as one line, in the two formats of etcd's logger or for a terminal.
 
-use std::fmt::{self, Write};
+use std::fmt::{
+    Write, {self},
+};
 
 use jiff::{Timestamp, tz::TimeZone};
 use tracing::{

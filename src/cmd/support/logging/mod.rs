@@ -11,22 +11,20 @@ mod line;
 mod queue;
 mod sink;
 
-pub(crate) use config::{EXIT, FATAL, LogConfig, LogFormat, LogOutput, Rotation};
-
 use std::{cell::RefCell, sync::Arc};
 
+pub(crate) use config::{EXIT, FATAL, LogConfig, LogFormat, LogOutput, Rotation};
 use jiff::tz::TimeZone;
+use line::{LogLine, Stamp};
 use parking_lot::RwLock;
+use queue::Queue;
+use quorate_core::config::LogLevel as Level;
+use sink::Sink;
 use tracing::{Event, Metadata, Subscriber, level_filters::LevelFilter, subscriber::Interest};
 use tracing_subscriber::{
     Registry,
     layer::{Context, Layer, SubscriberExt},
 };
-
-use line::{LogLine, Stamp};
-use queue::Queue;
-use quorate_core::config::LogLevel as Level;
-use sink::Sink;
 
 /// The log targets that follow `--log-level`: our crates, and the consensus library, which reports
 /// elections. Other crates are logged from level error upwards.

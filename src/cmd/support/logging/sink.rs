@@ -4,8 +4,12 @@
 //! output accepts lines again, it reports how many are missing.
 
 use std::{
-    fs::{self, File, OpenOptions},
-    io::{self, Write},
+    fs::{
+        File, OpenOptions, {self},
+    },
+    io::{
+        Write, {self},
+    },
     path::{Path, PathBuf},
     time::{Duration, SystemTime},
 };

@@ -1,6 +1,9 @@
 //! Replies about users, roles and authentication, in each format.
 
-use crate::cmd::support::key::prefix_end;
+use std::io::{
+    Write, {self},
+};
+
 use prost::{Message, Name};
 use quorate_proto::{
     authpb::{Permission, permission::Type},
@@ -9,7 +12,8 @@ use quorate_proto::{
         AuthUserGetResponse, AuthUserListResponse, ResponseHeader,
     },
 };
-use std::io::{self, Write};
+
+use crate::cmd::support::key::prefix_end;
 
 /// A reply of the authentication service.
 #[derive(Clone, Copy, Debug)]

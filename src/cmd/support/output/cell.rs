@@ -1,10 +1,11 @@
 //! Rows of named cells: the data that a command prints, independent of the layout.
 
-use super::decode::{Decode, printable};
-use crate::cmd::support::gotext::{Hex16, human_bytes};
 use bytes::Bytes;
 use console::Color;
 use serde_json::Value;
+
+use super::decode::{Decode, printable};
+use crate::cmd::support::gotext::{Hex16, human_bytes};
 
 /// Cells with the names of their columns, in `snake_case`.
 pub(crate) type Row<'n> = Vec<(&'n str, Cell)>;

@@ -1,5 +1,20 @@
 //! `fields`: one `"Name" : value` line for every field.
 
+use std::{
+    fmt::Display,
+    io::{
+        Write, {self},
+    },
+};
+
+use quorate_proto::{
+    etcdserverpb::{
+        AlarmType, DeleteRangeResponse, MemberListResponse, PutResponse, RangeResponse,
+        ResponseHeader, StatusResponse, TxnResponse, WatchResponse, response_op::Response,
+    },
+    mvccpb::{KeyValue, event::EventType},
+};
+
 use super::{
     MemberDetail,
     auth::AuthReply,
@@ -9,17 +24,6 @@ use super::{
 use crate::cmd::support::{
     error::CliError,
     gotext::{Hex16, quote},
-};
-use quorate_proto::{
-    etcdserverpb::{
-        AlarmType, DeleteRangeResponse, MemberListResponse, PutResponse, RangeResponse,
-        ResponseHeader, StatusResponse, TxnResponse, WatchResponse, response_op::Response,
-    },
-    mvccpb::{KeyValue, event::EventType},
-};
-use std::{
-    fmt::Display,
-    io::{self, Write},
 };
 
 pub(crate) struct Fields {

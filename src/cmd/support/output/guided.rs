@@ -1,9 +1,10 @@
 //! Replies of guided member changes and of the detailed member list. etcdctl has neither, so these
 //! texts are our own.
 
+use quorate_proto::etcdserverpb::Member;
+
 use super::rows::Rows;
 use crate::cmd::support::gotext::human_bytes;
-use quorate_proto::etcdserverpb::Member;
 
 /// The votes of a cluster.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, serde::Serialize)]

@@ -10,18 +10,19 @@ mod encode;
 mod guided;
 mod view;
 
+use std::io::Write;
+
+use encode::plain;
+use quorate_proto::json::{JsonMessage, Style};
+use serde_json::json;
 pub(crate) use view::Json;
+use view::{Grant, HashKv, Health, Lease, Status, TimeToLive, Txn, Watch};
 
 use super::{
     auth,
     reply::{Printer, Reply},
 };
 use crate::cmd::support::error::CliError;
-use encode::plain;
-use quorate_core::message_json::{JsonMessage, Style};
-use serde_json::json;
-use std::io::Write;
-use view::{Grant, HashKv, Health, Lease, Status, TimeToLive, Txn, Watch};
 
 impl Printer for Json {
     fn print(&self, out: &mut dyn Write, reply: Reply<'_>) -> Result<(), CliError> {
@@ -122,9 +123,10 @@ fn non_empty<T>(list: impl Iterator<Item = T>) -> Option<Vec<T>> {
 
 #[cfg(test)]
 mod tests {
+    use quorate_proto::etcdserverpb::{AlarmResponse, PutResponse, RangeResponse, WatchResponse};
+
     use super::*;
     use crate::cmd::support::output::samples::*;
-    use quorate_proto::etcdserverpb::{AlarmResponse, PutResponse, RangeResponse, WatchResponse};
 
     const HEADER: &str = r#"{"cluster_id":1,"member_id":42,"revision":7,"raft_term":2}"#;
     const FLAT: &str = r#""cluster_id":1,"member_id":42,"revision":7,"raft_term":2"#;

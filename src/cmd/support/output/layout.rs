@@ -1,9 +1,13 @@
 //! `--output`: writes rows in a layout, page by page, so that lists of any length fit in memory.
 
+use std::io::{
+    Write, {self},
+};
+
+use serde::{Serialize, Serializer};
+
 use super::{Decode, Row, table::PagedTable, yaml};
 use crate::cmd::support::gotext::quote;
-use serde::{Serialize, Serializer};
-use std::io::{self, Write};
 
 /// A layout of rows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]

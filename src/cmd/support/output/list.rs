@@ -1,5 +1,15 @@
 //! Standard output: prints replies and rows in the format that the user has chosen.
 
+use std::{
+    io::{
+        IsTerminal, Write, {self},
+    },
+    sync::Arc,
+};
+
+use parking_lot::Mutex;
+use serde_json::Value;
+
 use super::{
     Cell, Decode, Layout, Row, fields,
     format::{Format, unsupported},
@@ -10,12 +20,6 @@ use super::{
     reply_rows, simple, table,
 };
 use crate::cmd::support::error::{CliError, note};
-use parking_lot::Mutex;
-use serde_json::Value;
-use std::{
-    io::{self, IsTerminal, Write},
-    sync::Arc,
-};
 
 /// A [`List`] prints its rows when they reach this size.
 const PAGE_BYTES: usize = 1 << 20;

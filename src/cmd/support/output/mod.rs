@@ -40,8 +40,7 @@ mod table;
 mod yaml;
 
 pub(crate) use auth::{AuthReply, write_range};
-pub(crate) use cell::row;
-pub(crate) use cell::{Cell, Row};
+pub(crate) use cell::{Cell, Row, row};
 pub(crate) use decode::{Decode, printable};
 pub(crate) use format::{Format, ReportFormat, unsupported};
 pub(crate) use guided::{MemberDetail, PlanStep, Votes};

@@ -1,14 +1,16 @@
 //! `protobuf`: the bytes of the reply's message and nothing else.
 
+use std::io::Write;
+
+use prost::Message;
+use quorate_proto::etcdserverpb::{ResponseHeader, WatchResponse};
+
 use super::{
     auth,
     format::unsupported,
     reply::{Printer, Reply},
 };
 use crate::cmd::support::error::CliError;
-use prost::Message;
-use quorate_proto::etcdserverpb::{ResponseHeader, WatchResponse};
-use std::io::Write;
 
 pub(crate) struct Protobuf;
 
@@ -63,9 +65,10 @@ fn header_bytes(header: &Option<ResponseHeader>) -> Vec<u8> {
 
 #[cfg(test)]
 mod tests {
+    use quorate_proto::etcdserverpb::RangeResponse;
+
     use super::*;
     use crate::cmd::support::output::samples::*;
-    use quorate_proto::etcdserverpb::RangeResponse;
 
     #[test]
     fn a_reply_can_be_decoded_again() {

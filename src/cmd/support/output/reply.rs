@@ -1,12 +1,8 @@
 //! The replies that commands print, and the interface of the formats that print them.
 
-use super::{
-    auth::AuthReply,
-    guided::{MemberDetail, PlanStep},
-    rows::Health,
-};
-use crate::cmd::support::error::CliError;
-use quorate_core::offline::backup::{FileHash, FileStatus};
+use std::io::Write;
+
+use quorate_core::offline::etcd_files::{FileHash, FileStatus};
 use quorate_proto::etcdserverpb::{
     AlarmResponse, DeleteRangeResponse, DowngradeResponse, HashKvResponse, LeaseGrantResponse,
     LeaseKeepAliveResponse, LeaseLeasesResponse, LeaseRevokeResponse, LeaseTimeToLiveResponse,
@@ -14,7 +10,13 @@ use quorate_proto::etcdserverpb::{
     MemberUpdateResponse, MoveLeaderResponse, PutResponse, RangeResponse, ResponseHeader,
     StatusResponse, TxnResponse, WatchResponse,
 };
-use std::io::Write;
+
+use super::{
+    auth::AuthReply,
+    guided::{MemberDetail, PlanStep},
+    rows::Health,
+};
+use crate::cmd::support::error::CliError;
 
 #[derive(Clone, Copy, Debug)]
 pub(crate) enum Reply<'r> {

@@ -1,12 +1,13 @@
 //! The replies of etcdctl's commands as rows, for `--output`.
 
-use super::{AuthReply, Cell, Row, lossless, reply::Reply, row};
 use console::Color;
 use quorate_proto::{
     etcdserverpb::{Member, ResponseHeader, TxnResponse, response_op::Response},
     mvccpb::{Event, KeyValue, event::EventType},
 };
 use serde_json::{Value, json};
+
+use super::{AuthReply, Cell, Row, lossless, reply::Reply, row};
 
 /// Whether a terminal shows the reply as a table by default.
 pub(crate) fn is_list(reply: Reply<'_>) -> bool {

@@ -1,11 +1,12 @@
 //! Replies about members and endpoints as rows of texts. `simple` joins them with commas and
 //! `table` draws them.
 
-use crate::cmd::support::gotext::human_bytes;
-use quorate_core::offline::backup::{FileHash, FileStatus};
+use quorate_core::offline::etcd_files::{FileHash, FileStatus};
 use quorate_proto::etcdserverpb::{
     HashKvResponse, MemberAddResponse, MemberListResponse, StatusResponse,
 };
+
+use crate::cmd::support::gotext::human_bytes;
 
 /// The health of one endpoint.
 #[derive(Clone, Debug, PartialEq, Eq)]

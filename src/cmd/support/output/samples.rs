@@ -1,15 +1,16 @@
 //! Sample replies for the tests of the printers.
 
+use quorate_proto::{
+    etcdserverpb::*,
+    mvccpb::{Event, KeyValue, event::EventType},
+};
+
 use super::{
     MemberDetail, PlanStep, Votes,
     reply::{Printer, Reply},
     rows::Health,
 };
 use crate::cmd::support::error::Kind;
-use quorate_proto::{
-    etcdserverpb::*,
-    mvccpb::{Event, KeyValue, event::EventType},
-};
 
 /// The output of a printer.
 pub(crate) fn printed(printer: &dyn Printer, reply: Reply<'_>) -> String {

@@ -1,5 +1,17 @@
 //! `simple`: plain text, with keys and values on separate lines.
 
+use std::io::{
+    Write, {self},
+};
+
+use quorate_proto::{
+    etcdserverpb::{
+        AlarmType, DeleteRangeResponse, LeaseTimeToLiveResponse, MemberAddResponse, PutResponse,
+        RangeResponse, ResponseHeader, TxnResponse, WatchResponse, response_op::Response,
+    },
+    mvccpb::{KeyValue, event::EventType},
+};
+
 use super::{
     Decode, auth, guided,
     reply::{Printer, Reply},
@@ -9,14 +21,6 @@ use crate::cmd::support::{
     error::{CliError, note},
     gotext::{Hex16, quote},
 };
-use quorate_proto::{
-    etcdserverpb::{
-        AlarmType, DeleteRangeResponse, LeaseTimeToLiveResponse, MemberAddResponse, PutResponse,
-        RangeResponse, ResponseHeader, TxnResponse, WatchResponse, response_op::Response,
-    },
-    mvccpb::{KeyValue, event::EventType},
-};
-use std::io::{self, Write};
 
 pub(crate) struct Simple {
     /// Print keys and values as `\x66\x6f\x6f`.

@@ -7,17 +7,23 @@
 //!
 //! Only bold and the terminal's own colours are used, which suit light and dark backgrounds.
 
+use std::io::{
+    Write, {self},
+};
+
+use console::{Alignment, Style, measure_text_width, pad_str};
+use serde_json::Value;
+
 use super::{
     Cell, Decode, Row,
     format::unsupported,
     guided,
     reply::{Printer, Reply},
-    rows::{self, Rows},
+    rows::{
+        Rows, {self},
+    },
 };
 use crate::cmd::support::error::CliError;
-use console::{Alignment, Style, measure_text_width, pad_str};
-use serde_json::Value;
-use std::io::{self, Write};
 
 /// Least width to which a column is wrapped.
 const WRAPPED_WIDTH_MIN: usize = 28;

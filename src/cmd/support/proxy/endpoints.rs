@@ -3,14 +3,11 @@
 use std::{net::SocketAddr, path::PathBuf, sync::Arc, time::Duration};
 
 use anyhow::{Context, ensure};
+use quorate_core::{config::SrvDiscovery, startup::discovery};
+use quorate_net::tls::{ClientTls, ClientTlsSettings, connect::Connector};
 use tokio::{net::lookup_host, time::timeout};
 
 use crate::cmd::support::name_server::name_server;
-use quorate_core::{
-    config::SrvDiscovery,
-    security::tls::{ClientTls, ClientTlsSettings, connect::Connector},
-    startup::discovery,
-};
 
 /// Time for a member to accept a connection. After it, the member counts as failed.
 pub(crate) const DIAL_TIMEOUT: Duration = Duration::from_secs(5);

@@ -4,14 +4,13 @@ use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use anyhow::Context;
 use futures_util::future::BoxFuture;
+use quorate_net::tls::Socket;
 use rustix::process::{Resource, getrlimit};
 use tokio::{
     net::TcpListener,
     sync::{Notify, Semaphore},
     time::timeout,
 };
-
-use quorate_core::security::tls::Socket;
 
 /// Limit of connections. It is lower if file descriptors are scarce. Further clients wait.
 const CONNECTIONS_MAX: u64 = 1 << 20;

@@ -3,13 +3,15 @@
 use std::process::ExitCode;
 
 use futures_util::future::LocalBoxFuture;
+use quorate_core::{config::LogLevel, startup::open_files};
 
 use crate::cmd::support::{
     error::{CliError, Kind},
-    logging::{self, LogConfig},
+    logging::{
+        LogConfig, {self},
+    },
     signals::Signals,
 };
-use quorate_core::{config::LogLevel, startup::open_files};
 
 /// Runs a proxy until it fails or a signal arrives.
 pub(crate) fn run(

@@ -13,7 +13,9 @@ use super::{
     error::CoordinationError,
     local_client::{CallerClient, LocalClient},
     observe,
-    queue::{self, Joined},
+    queue::{
+        Joined, {self},
+    },
     queue_entry::{Queue, QueueEntry, proclaim, resign},
     waiting_call::{Responder, spawn_call},
 };

@@ -11,6 +11,7 @@ use quorate_proto::{
     },
     mvccpb::{Event, KeyValue},
 };
+use quorate_state::mvcc::KvList;
 use tonic::{Request, Status};
 
 use super::error::relayed;
@@ -35,7 +36,6 @@ use crate::{
     },
     watch::{Events, Filters, Notice, WatchSpec},
 };
-use quorate_state::mvcc::KvList;
 
 /// TTL in seconds of the lease for a caller without one. Clients do not renew it. Source: etcd 3.7,
 /// `client/v3/concurrency/session.go`.

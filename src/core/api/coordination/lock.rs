@@ -9,7 +9,9 @@ use tonic::{Request, Response, Status};
 use super::{
     error::CoordinationError,
     local_client::{CallerClient, LocalClient},
-    queue::{self, Joined},
+    queue::{
+        Joined, {self},
+    },
     queue_entry::QueueEntry,
     waiting_call::{Responder, spawn_call},
 };

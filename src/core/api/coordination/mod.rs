@@ -30,6 +30,7 @@ mod queue;
 mod queue_entry;
 mod waiting_call;
 
-pub(crate) use self::local_client::LocalClient;
 pub(crate) use election::ElectionService;
 pub(crate) use lock::LockService;
+
+pub(crate) use self::local_client::LocalClient;

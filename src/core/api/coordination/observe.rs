@@ -15,7 +15,7 @@ use super::{
     local_client::{CallerClient, WatchEnd},
     queue_entry::Queue,
 };
-use crate::{api::grpc::error::ApiError, background::spawn_task, watch::Filters};
+use crate::{api::grpc::error::ApiError, runtime::background::spawn_task, watch::Filters};
 
 /// Responses that are queued for a slow client. Such a client delays only its own stream.
 const LEADERS_AHEAD: usize = 1;

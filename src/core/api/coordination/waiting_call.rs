@@ -1,8 +1,9 @@
 //! Calls that have to clean up if the client disconnects before it has the response.
 
-use crate::background::spawn_task;
 use tokio::sync::oneshot;
 use tonic::Status;
+
+use crate::runtime::background::spawn_task;
 
 /// Sends the response of a call, and detects that the client has disconnected.
 pub(crate) struct Responder<T>(oneshot::Sender<Result<T, Status>>);

@@ -17,16 +17,16 @@ use futures_util::{
     FutureExt,
     future::{BoxFuture, Either},
 };
+use quorate_state::{
+    apply::{Command, Reply},
+    refusal::Refusal,
+};
 use tonic::Status;
 
 use super::{credentials::RequestCredentials, error::ApiError};
 use crate::{
     security::{audit::Change, users::Caller},
     server::{ServerHandle, Stages, Unavailable},
-};
-use quorate_state::{
-    apply::{Command, Reply},
-    refusal::Refusal,
 };
 
 tokio::task_local! {

@@ -11,27 +11,25 @@ use std::sync::Arc;
 
 use bytes::Bytes;
 use http::{Extensions, HeaderMap, HeaderValue};
+use quorate_net::tls::PeerCertificate;
+use quorate_state::{
+    auth::{AuthStore, Author},
+    refusal::AuthRefusal,
+};
 use tonic::{Request, Status};
 
 use super::error::ApiError;
 use crate::{
-    background::spawn_task,
     listener::{
         body::header, call_metrics::RequestBody, connection_info::ConnectionInfo,
         connections::ConnectionUsage,
     },
-    security::{
-        tls::PeerCertificate,
-        users::{Caller, Source},
-    },
+    runtime::background::spawn_task,
+    security::users::{Caller, Source},
     server::{
         ReadShare, ServerHandle, Stage, WriteQueue,
         login::{Credentials, identify},
     },
-};
-use quorate_state::{
-    auth::{AuthStore, Author},
-    refusal::AuthRefusal,
 };
 
 /// Metadata that marks calls of the JSON gateway. Their certificate is the JSON gateway's, not the

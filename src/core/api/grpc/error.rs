@@ -1,15 +1,15 @@
 //! Maps all errors to gRPC codes and texts. Both are identical to etcd's, since clients compare
 //! them.
 
-use tonic::{Code, Status};
-
-use crate::server::{ServerHandle, Unavailable, login::LoginError};
 use quorate_state::{
     apply::Reply,
     mvcc::RevisionRefusal,
     refusal::{AuthRefusal, PrefixQuotaRefusal, Refusal},
 };
 use quorate_storage::backend::BackendError;
+use tonic::{Code, Status};
+
+use crate::server::{ServerHandle, Unavailable, login::LoginError};
 
 /// The first words of each error for a write that exceeds a prefix quota.
 pub const PREFIX_QUOTA_EXCEEDED: &str = "quorate: prefix quota exceeded";

@@ -20,7 +20,7 @@ use tokio::{
 use tonic::{Status, body::Body};
 
 use super::{error::ApiError, framing::trailers, unary::GrpcBody};
-use crate::{background::spawn_task, clock};
+use crate::runtime::{background::spawn_task, clock};
 
 /// Streams end after this number of polls in a row without a leader. Source: etcd 3.7,
 /// `server/etcdserver/api/v3rpc/interceptor.go`.

@@ -7,12 +7,12 @@
 
 use std::time::Duration;
 
+use quorate_state::mvcc::{RangeBudget, View};
+use quorate_storage::backend::BackendError;
 use tonic::Status;
 
 use super::{blocking::run_blocking, credentials::RequestCredentials, error::read_result};
 use crate::server::{ReadTurn, Reservation, ServerHandle, Stage, Unavailable};
-use quorate_state::mvcc::{RangeBudget, View};
-use quorate_storage::backend::BackendError;
 
 /// Limits for reads on a thread that serves clients. Larger reads run on a blocking thread. A page
 /// of 500 keys fits together with its count, which also steps over the changes that are not flushed

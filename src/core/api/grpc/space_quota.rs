@@ -6,11 +6,11 @@ use quorate_proto::etcdserverpb::{
     AlarmRequest, PutRequest, RequestOp, TxnRequest, alarm_request::AlarmAction,
     request_op::Request,
 };
+use quorate_state::{alarm::AlarmKind, apply::Command};
 use tonic::Status;
 
 use super::error::{ApiError, read_fault};
 use crate::server::{ServerHandle, disk::space::uncounted_bytes};
-use quorate_state::{alarm::AlarmKind, apply::Command};
 
 /// Pause before a flush that a write waits for.
 const FLUSH_PAUSE: Duration = Duration::from_millis(2);

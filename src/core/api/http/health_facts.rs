@@ -4,6 +4,12 @@ use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use futures_util::future::BoxFuture;
+use quorate_state::{
+    alarm,
+    key_range::KeyRange,
+    mvcc::{RangeOptions, run_range},
+    refusal::Refusal,
+};
 
 use crate::{
     api::grpc::error::read_fault,
@@ -11,12 +17,6 @@ use crate::{
     server::{
         ServerHandle, disk::space::quota_used, metrics::Metrics, watch::watch_loop::WatchHandle,
     },
-};
-use quorate_state::{
-    alarm,
-    key_range::KeyRange,
-    mvcc::{RangeOptions, run_range},
-    refusal::Refusal,
 };
 
 /// How long a scrape waits for the keys to be counted. A later scrape has the result otherwise.

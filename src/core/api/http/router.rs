@@ -15,10 +15,10 @@ use http::{
 };
 
 use super::log_level::LogLevelService;
-use crate::listener::body::Incoming;
 use crate::{
     api::{json_gateway::JsonGateway, v2::KeysApi},
     listener::{
+        body::Incoming,
         http::{Body, HttpHandler, HttpService, failure},
         origins::AllowedOrigins,
         paths::{redirect_to_clean, unescaped_path},

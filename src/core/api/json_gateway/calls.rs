@@ -11,6 +11,8 @@ use http::{
 use http_body::Body as HttpBody;
 use http_body_util::{BodyExt, Either, Full};
 use parking_lot::Mutex;
+use quorate_net::tls::PeerCertificate;
+use quorate_proto::json::Style;
 use tokio::{
     sync::oneshot,
     time::{sleep, timeout},
@@ -21,7 +23,9 @@ use super::{
     errors::{ErrorFormat, undecodable},
     large_responses::{LargeResponse, PIECE_BYTES},
     metadata,
-    requests::{self, JsonMessages},
+    requests::{
+        JsonMessages, {self},
+    },
     responses::{GrpcMessages, UnaryResponse},
     routes::Route,
     streams::{LineBody, Lines, RequestStream},
@@ -40,8 +44,6 @@ use crate::{
         paths::unescaped_path,
         requests::call_grpc,
     },
-    message_json::Style,
-    security::tls::PeerCertificate,
     server::metrics::Metrics,
 };
 

@@ -3,8 +3,8 @@
 use http::{Request, Response, StatusCode};
 
 use super::{calls::JsonGateway, openapi, routes, websocket};
-use crate::listener::body::Incoming;
 use crate::listener::{
+    body::Incoming,
     http::{Body, JSON, complete},
     paths::unescaped_path,
 };

@@ -22,18 +22,16 @@ use std::{
 use bytes::Bytes;
 use http_body::{Body, Frame};
 use prost::encoding::{WireType, decode_key, decode_varint};
+use quorate_proto::json::{MessageType, Style};
 use tonic::Status;
 
 use super::{
     errors::undecodable,
     responses::{join, poll_data},
 };
-use crate::{
-    listener::{
-        body::BoxError,
-        connections::{ConnectionUsage, UnreadCharge},
-    },
-    message_json::{MessageType, Style},
+use crate::listener::{
+    body::BoxError,
+    connections::{ConnectionUsage, UnreadCharge},
 };
 
 /// Larger responses are converted in pieces of about this size.

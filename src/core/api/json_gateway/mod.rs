@@ -11,7 +11,7 @@
 //! ```
 //!
 //! The services check permissions and limits, and metrics count the calls, as for gRPC. The mapping
-//! between JSON and protobuf is in [`message_json`](crate::message_json).
+//! between JSON and protobuf is in [`message_json`](quorate_proto::json).
 //!
 //! - A **unary** call takes one JSON object and returns one.
 //! - A **stream** takes any number of objects and returns a line for each response:

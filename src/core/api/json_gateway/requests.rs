@@ -10,18 +10,15 @@ use std::{
 
 use bytes::{Buf, Bytes, BytesMut};
 use http_body::Body;
+use quorate_proto::json::MessageType;
 use tonic::Status;
 
 use super::object_scanner::ObjectScanner;
-use crate::{
-    listener::{
-        body::BoxError,
-        unfinished_requests::{UnfinishedRequest, UnfinishedRequests},
-    },
-    message_json::MessageType,
-};
-
 pub(crate) use crate::listener::body::PREFIX_BYTES;
+use crate::listener::{
+    body::BoxError,
+    unfinished_requests::{UnfinishedRequest, UnfinishedRequests},
+};
 
 /// Limit for the values in one request. Decoded, a small value takes up to 90 times the memory of
 /// its JSON. The largest transaction has fewer values.

@@ -4,8 +4,7 @@
 use std::{collections::HashMap, sync::LazyLock};
 
 use http::Uri;
-
-use crate::message_json::Method;
+use quorate_proto::json::Method;
 
 /// A path, without `/v3/`, and its method.
 pub(crate) const PATHS: &[(&str, &str, &str)] = &[

@@ -11,6 +11,7 @@ use std::{
 use bytes::Bytes;
 use futures_util::{FutureExt, future::BoxFuture};
 use http_body::{Body as HttpBody, Frame};
+use quorate_proto::json::{MessageType, Style};
 use tokio::{
     sync::{Semaphore, oneshot},
     task::JoinSet,
@@ -22,13 +23,14 @@ use super::{
     errors::{ErrorFormat, undecodable},
     large_responses::PIECE_BYTES,
     metadata,
-    requests::{self, JsonMessages},
+    requests::{
+        JsonMessages, {self},
+    },
     responses::GrpcMessages,
 };
 use crate::{
     api::grpc::{blocking::run_blocking, unary::GrpcBody},
     listener::{body::BoxError, call_metrics::ResponseBody},
-    message_json::{MessageType, Style},
 };
 
 /// Why the requests of a stream ended.

@@ -34,6 +34,7 @@ use http_body::Frame;
 use http_body_util::{BodyExt, StreamBody};
 use hyper::upgrade::{OnUpgrade, Upgraded};
 use hyper_util::rt::TokioIo;
+use quorate_net::http_limits;
 use tokio::{
     io::{AsyncWriteExt, Join, ReadHalf, Sink, WriteHalf},
     sync::{Mutex, mpsc},
@@ -58,15 +59,12 @@ use tokio_tungstenite::{
 use tokio_util::io::InspectReader;
 
 use super::calls::JsonGateway;
-use crate::{
-    http_limits,
-    listener::{
-        body::BoxError,
-        connection_info::ConnectionInfo,
-        connections::{ConnectionUsage, UnreadData},
-        http::{Body, failure},
-        unfinished_requests::{UnfinishedRequest, UnfinishedRequests},
-    },
+use crate::listener::{
+    body::BoxError,
+    connection_info::ConnectionInfo,
+    connections::{ConnectionUsage, UnreadData},
+    http::{Body, failure},
+    unfinished_requests::{UnfinishedRequest, UnfinishedRequests},
 };
 
 type Reader = WebSocketStream<Join<InspectReader<ReadHalf<TokioIo<Upgraded>>, CountBytes>, Sink>>;

@@ -10,14 +10,14 @@ use prost::{
     encoding::{DecodeContext, WireType, skip_field},
 };
 use quorate_proto::etcdserverpb::{CompactionResponse, ResponseHeader};
+use quorate_state::{
+    apply::{DeleteReply, OpReply, PutReply, RangeReply, TxnReply},
+    mvcc::{KVS_FIELD, KvList},
+};
 use tonic::Status;
 
 use crate::api::grpc::unary::{
     PlainResponse, UnaryBody, UnaryResponse, body_from_pieces, encode_body,
-};
-use quorate_state::{
-    apply::{DeleteReply, OpReply, PutReply, RangeReply, TxnReply},
-    mvcc::{KVS_FIELD, KvList},
 };
 
 /// From this size on, sending records in separate frames is cheaper than copying them once more.

@@ -8,6 +8,10 @@
 //!   client receives them, so a slow client costs little memory ([`super::range_parts`]).
 
 use quorate_proto::etcdserverpb::RangeRequest;
+use quorate_state::{
+    apply::{RangeReply, range_options},
+    mvcc::{Admission, RangeBudget, ResultSize, run_range_if},
+};
 use tonic::Status;
 
 use super::{encoding::RangeResponse, range_parts::RangeParts, validate};
@@ -18,12 +22,8 @@ use crate::{
         reads::{INLINE_READ, admit_short_read, read_at, read_within_limits},
         unary::{Reserved, UnaryBody, UnaryResponse, body_in_parts},
     },
-    clock,
+    runtime::clock,
     server::{PinnedRecords, Reservation, ServerHandle, Stage},
-};
-use quorate_state::{
-    apply::{RangeReply, range_options},
-    mvcc::{Admission, RangeBudget, ResultSize, run_range_if},
 };
 
 /// The response to a client.

@@ -17,8 +17,8 @@ use tonic::Status;
 
 use crate::{
     api::grpc::{blocking::run_blocking, error::read_fault},
-    background::spawn_task,
     listener::connections::{ConnectionUsage, UnreadCharge},
+    runtime::background::spawn_task,
     server::{PinnedRecords, ServerHandle},
 };
 

@@ -13,6 +13,12 @@ use std::pin::Pin;
 
 use bytes::Bytes;
 use quorate_proto::etcdserverpb::RangeRequest;
+use quorate_state::{
+    apply::{RangeReply, range_options},
+    auth::{AuthStore, Author},
+    mvcc::{KvList, RangeOptions, View},
+};
+use quorate_storage::backend::BackendError;
 use tokio::sync::mpsc;
 use tokio_stream::{Stream, StreamExt, wrappers::ReceiverStream};
 use tonic::{Request, Response, Status, server::ServerStreamingService};
@@ -28,16 +34,10 @@ use crate::{
         error::ApiError,
         reads::{admit_long_read, read_at},
     },
-    background::spawn_task,
     listener::connections::UnreadCharge,
+    runtime::background::spawn_task,
     server::ServerHandle,
 };
-use quorate_state::{
-    apply::{RangeReply, range_options},
-    auth::{AuthStore, Author},
-    mvcc::{KvList, RangeOptions, View},
-};
-use quorate_storage::backend::BackendError;
 
 /// Maximum number of keys in the first chunk.
 const FIRST_CHUNK_KEYS: usize = 10;
@@ -294,14 +294,14 @@ fn read_chunk(
 #[cfg(test)]
 mod tests {
     use quorate_proto::etcdserverpb::AuthRoleAddRequest;
-
-    use super::*;
-    use crate::server::testing::isolated_server;
     use quorate_state::{
         auth::AuthCommand,
         mvcc::{WriteTxn, WriterDisk},
     };
     use quorate_storage::backend::Generation;
+
+    use super::*;
+    use crate::server::testing::isolated_server;
 
     /// The client's permission may be revoked while it reads.
     #[tokio::test]

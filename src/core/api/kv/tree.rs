@@ -14,6 +14,14 @@ use quorate_proto::{
         WriteTreeRequest, tree_entry::Action,
     },
 };
+use quorate_state::{
+    apply::{Command, OpReply, Reply, TxnReply},
+    auth::{AuthStore, Author},
+    key_range::prefix_end,
+    mvcc::RevisionRefusal,
+    refusal::{AuthRefusal, Refusal},
+    tree::entries::{directory_path, is_entry_key},
+};
 use tonic::Status;
 
 use super::{validate, writes::missing_reply};
@@ -28,14 +36,6 @@ use crate::{
     },
     security::audit::Change,
     server::ServerHandle,
-};
-use quorate_state::{
-    apply::{Command, OpReply, Reply, TxnReply},
-    auth::{AuthStore, Author},
-    key_range::prefix_end,
-    mvcc::RevisionRefusal,
-    refusal::{AuthRefusal, Refusal},
-    tree::entries::{directory_path, is_entry_key},
 };
 
 /// A read with more keys is refused.

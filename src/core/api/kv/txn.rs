@@ -3,6 +3,12 @@
 use bytes::Bytes;
 use futures_util::future::Either;
 use quorate_proto::etcdserverpb::{RequestOp, TxnRequest, request_op::Request as OpRequest};
+use quorate_state::{
+    apply::{Command, OpReply, Reply, TxnReply, run_read_txn},
+    key_range::KeyRange,
+    lease::Lessor,
+    mvcc::{RangeBudget, fits_in_budget},
+};
 use tonic::Status;
 
 use super::{
@@ -23,15 +29,10 @@ use crate::{
         space_quota::{check_space, txn_cost},
         unary::Reserved,
     },
-    clock, limits,
+    config::limits,
+    runtime::clock,
     security::audit::Change,
     server::{Reservation, ServerHandle, Stage},
-};
-use quorate_state::{
-    apply::{Command, OpReply, Reply, TxnReply, run_read_txn},
-    key_range::KeyRange,
-    lease::Lessor,
-    mvcc::{RangeBudget, fits_in_budget},
 };
 
 /// Limit for the operations of a read-only transaction on a thread that serves clients. Their
@@ -251,10 +252,10 @@ fn reads_ranges(request: &TxnRequest) -> bool {
 #[cfg(test)]
 mod tests {
     use futures_util::FutureExt;
+    use quorate_state::auth::Author;
 
     use super::*;
     use crate::server::testing::isolated_server_with_users;
-    use quorate_state::auth::Author;
 
     /// Regression: with users, it blocked all connections of its thread until the write had ended.
     #[tokio::test]

@@ -6,6 +6,12 @@
 use quorate_proto::etcdserverpb::{
     CompactionRequest, CompactionResponse, DeleteRangeRequest, PutRequest,
 };
+use quorate_state::{
+    apply::{Command, OpReply, Reply},
+    key_range::KeyRange,
+    mvcc::{RangeBudget, fits_in_budget},
+    refusal::Refusal,
+};
 use tonic::Status;
 
 use super::{
@@ -21,14 +27,8 @@ use crate::{
         reads::{INLINE_READ, admit_long_read, admit_long_response, admit_short_read, read_at},
         space_quota::{check_space, put_cost},
     },
-    limits,
+    config::limits,
     server::ServerHandle,
-};
-use quorate_state::{
-    apply::{Command, OpReply, Reply},
-    key_range::KeyRange,
-    mvcc::{RangeBudget, fits_in_budget},
-    refusal::Refusal,
 };
 
 /// Error text for responses above [`limits::TXN_RESPONSE_BYTES_MAX`].

@@ -7,6 +7,7 @@ use quorate_proto::{
     etcdserverpb::{DowngradeRequest, DowngradeResponse, downgrade_request::DowngradeAction},
     membershippb::DowngradeInfoSetRequest,
 };
+use quorate_state::apply::Command;
 use tonic::Status;
 
 use crate::{
@@ -17,7 +18,6 @@ use crate::{
     security::audit::Change,
     server::ServerHandle,
 };
-use quorate_state::apply::Command;
 
 /// Serves `Downgrade`.
 pub(crate) async fn downgrade(

@@ -8,6 +8,11 @@ use quorate_proto::etcdserverpb::{
     MoveLeaderRequest, MoveLeaderResponse, SnapshotRequest, StatusRequest, StatusResponse,
     alarm_request::AlarmAction, maintenance_server,
 };
+use quorate_state::{
+    apply::{Command, Reply},
+    auth::AuthStore,
+    mvcc::{hash_kv, hash_state},
+};
 use tonic::{Request, Response, Status};
 
 use super::{downgrade::downgrade, snapshot};
@@ -19,16 +24,10 @@ use crate::{
         error::{ApiError, read_result, unexpected_reply},
         older_versions::maintenance_refusal,
     },
-    background::spawn_task,
-    clock::now,
-    limits,
+    config::limits,
+    runtime::{background::spawn_task, clock::now},
     security::audit::{Caller, Change},
     server::ServerHandle,
-};
-use quorate_state::{
-    apply::{Command, Reply},
-    auth::AuthStore,
-    mvcc::{hash_kv, hash_state},
 };
 
 /// Interval of the checks whether a transfer of leadership is complete.
@@ -310,9 +309,10 @@ async fn defragment(server: ServerHandle) -> Result<(), Status> {
 
 #[cfg(test)]
 mod tests {
+    use quorate_state::mvcc::{WriteTxn, WriterDisk};
+
     use super::*;
     use crate::server::testing::isolated_server;
-    use quorate_state::mvcc::{WriteTxn, WriterDisk};
 
     #[tokio::test]
     async fn defragmentation_fails_while_compacted_history_is_on_the_disk() {

@@ -10,7 +10,9 @@
 //! space quota.
 
 use std::{
-    io::{self, Write},
+    io::{
+        Write, {self},
+    },
     pin::Pin,
     sync::{Arc, LazyLock},
     time::{Duration, Instant},
@@ -19,6 +21,14 @@ use std::{
 use bytes::Bytes;
 use futures_util::stream;
 use quorate_proto::etcdserverpb::SnapshotResponse;
+use quorate_state::{
+    apply::read_applied,
+    etcd::{EtcdFileError, export},
+};
+use quorate_storage::{
+    backend::DurableRead,
+    bbolt::{BboltError, digest::DigestWriter, measure, write},
+};
 use tokio::{
     runtime::{Builder, Runtime},
     sync::{Semaphore, SemaphorePermit, mpsc, oneshot},
@@ -28,19 +38,10 @@ use tonic::Status;
 
 use crate::{
     api::grpc::error::read_fault,
-    background,
-    clock::now,
-    limits,
+    config::limits,
     peer::SnapshotSource,
+    runtime::{background, clock::now},
     server::{BackendSnapshotSource, ServerHandle},
-};
-use quorate_state::{
-    apply::read_applied,
-    etcd::{EtcdFileError, export},
-};
-use quorate_storage::{
-    backend::DurableRead,
-    bbolt::{BboltError, digest::DigestWriter, measure, write},
 };
 
 /// Backups that are sent at a time. Further requests wait, for at most [`QUEUE_TIMEOUT`].

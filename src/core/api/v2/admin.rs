@@ -3,18 +3,18 @@
 //! A request may need several commands. If one is refused, those before it remain in effect.
 
 use http::StatusCode;
+use quorate_state::{
+    apply::Command,
+    auth::{AuthCommand, AuthStore},
+    refusal::{AuthRefusal, Refusal},
+    tree::{Action, TreeWrite},
+};
 
 use super::error::Error;
 use crate::{
     api::grpc::{audited, credentials::RequestCredentials},
     security::audit::Change,
     server::ServerHandle,
-};
-use quorate_state::{
-    apply::Command,
-    auth::{AuthCommand, AuthStore},
-    refusal::{AuthRefusal, Refusal},
-    tree::{Action, TreeWrite},
 };
 
 /// The number of indexes that etcd uses up for its own directories before the first user or role.

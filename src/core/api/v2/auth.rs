@@ -5,6 +5,7 @@ use quorate_proto::{
     authpb::UserAddOptions,
     etcdserverpb::{AuthDisableRequest, AuthEnableRequest, AuthUserAddRequest},
 };
+use quorate_state::auth::{AuthCommand, AuthStore, GUEST, ROOT};
 use serde::de::DeserializeOwned;
 use serde_json::json;
 
@@ -19,7 +20,6 @@ use crate::{
     listener::http::{JSON, complete},
     security::audit::Change,
 };
-use quorate_state::auth::{AuthCommand, AuthStore, GUEST, ROOT};
 
 /// Bytes of a body. This also limits the commands of a request. A larger body is refused.
 const BODY_BYTES_MAX: usize = 16 * 1024;

@@ -2,16 +2,18 @@
 
 use bytes::Bytes;
 use http::{Response, StatusCode};
+use quorate_state::tree::{Problem, TreeRefusal};
 use serde::Serialize;
 use serde_json::json;
 use tonic::Status;
 
-use super::response::{self, INDEX};
+use super::response::{
+    INDEX, {self},
+};
 use crate::{
     api::grpc::error::{ApiError, PREFIX_QUOTA_EXCEEDED},
     listener::http::Body,
 };
-use quorate_state::tree::{Problem, TreeRefusal};
 
 /// The errors of the v3 API that mean wrong or missing credentials.
 const DENIALS: [ApiError; 7] = [

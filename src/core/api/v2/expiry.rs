@@ -7,14 +7,14 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
-
-use super::stats::Stats;
-use crate::server::ServerHandle;
 use quorate_state::{
     alarm::AlarmKind,
     apply::{Command, Reply},
     tree::{Action, TreeWrite},
 };
+
+use super::stats::Stats;
+use crate::server::ServerHandle;
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
 /// Nodes are kept this much longer, for refreshes in progress and clocks that differ. Together with

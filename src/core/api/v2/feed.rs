@@ -10,18 +10,18 @@ use std::{collections::BTreeMap, ops::Range, sync::Arc, time::Duration};
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-use tokio::sync::mpsc;
-
-use crate::{
-    api::grpc::{blocking::run_blocking, error::read_result},
-    background::spawn_task,
-    server::ServerHandle,
-};
 use quorate_state::{
     mvcc::key_in,
     tree::{Reader, Scope, path, records::LastWrite},
 };
 use quorate_storage::{backend::BackendError, revision::Revision};
+use tokio::sync::mpsc;
+
+use crate::{
+    api::grpc::{blocking::run_blocking, error::read_result},
+    runtime::background::spawn_task,
+    server::ServerHandle,
+};
 
 /// Revisions that may be queued for one wait.
 const QUEUED_MAX: usize = 1000;

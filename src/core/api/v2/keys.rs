@@ -3,6 +3,11 @@
 use bytes::Bytes;
 use http::StatusCode;
 use prost::Message;
+use quorate_state::{
+    apply::{Command, Reply},
+    tree::{Action, Event, Node, Reader, Scope, TreeRefusal, TreeReply, TreeWrite, path},
+};
+use quorate_storage::backend::BackendError;
 use serde_json::json;
 use tonic::Status;
 
@@ -26,11 +31,6 @@ use crate::{
     security::{audit::Change, users::Caller},
     server::ServerHandle,
 };
-use quorate_state::{
-    apply::{Command, Reply},
-    tree::{Action, Event, Node, Reader, Scope, TreeRefusal, TreeReply, TreeWrite, path},
-};
-use quorate_storage::backend::BackendError;
 
 /// Bytes of a listing. A larger one is refused.
 const LISTING_BYTES_MAX: usize = 64 * 1024 * 1024;

@@ -6,6 +6,7 @@
 
 use base64::{Engine, prelude::BASE64_STANDARD};
 use http::{header::AUTHORIZATION, request::Parts};
+use quorate_state::auth::{Author, GUEST};
 
 use super::error::{Error, Invalid};
 use crate::{
@@ -16,7 +17,6 @@ use crate::{
         login::{Login, verify_password},
     },
 };
-use quorate_state::auth::{Author, GUEST};
 
 /// Returns credentials that name the verified user. A wrong password is written to the audit log.
 pub(crate) async fn log_in(

@@ -1,6 +1,7 @@
 //! Serves `/v2/machines` and `/v2/members`. Members can be changed only through the v3 API.
 
 use http::{Method, Response, StatusCode};
+use quorate_state::membership::Member;
 use serde_json::{Value, json};
 
 use super::{
@@ -12,7 +13,6 @@ use crate::{
     listener::http::{Body, JSON, complete},
     server::ServerHandle,
 };
-use quorate_state::membership::Member;
 
 /// Lists the URLs that clients should use. Learners are left out, because they refuse writes.
 pub(crate) fn machines(server: &ServerHandle) -> Response<Body> {

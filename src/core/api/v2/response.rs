@@ -8,13 +8,13 @@ use http::{
 };
 use jiff::Timestamp;
 use percent_encoding::{AsciiSet, NON_ALPHANUMERIC, percent_encode};
+use quorate_state::tree::{Event, Node, path};
 use serde::{Serialize, Serializer, ser::SerializeMap};
 
 use crate::{
     listener::http::{Body, JSON, complete, failure},
     server::ServerHandle,
 };
-use quorate_state::tree::{Event, Node, path};
 
 /// The header with the index of the store.
 pub(crate) const INDEX: &str = "x-etcd-index";

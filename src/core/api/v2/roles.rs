@@ -14,6 +14,11 @@ use quorate_proto::{
         AuthRoleRevokePermissionRequest,
     },
 };
+use quorate_state::{
+    auth::{AuthCommand, AuthStore, GUEST, ROOT},
+    key_range::prefix_end,
+    tree::path,
+};
 use serde::Deserialize;
 use serde_json::{Value, json};
 
@@ -21,11 +26,6 @@ use super::{
     admin::{Admin, conflict, missing},
     error::{Answer, Error, Invalid},
     response,
-};
-use quorate_state::{
-    auth::{AuthCommand, AuthStore, GUEST, ROOT},
-    key_range::prefix_end,
-    tree::path,
 };
 
 /// The body of a PUT. `permissions` is for a new role; `grant` and `revoke` are for an existing

@@ -10,13 +10,17 @@ use super::{
     keys,
     keys_api::KeysApi,
     login, members,
-    request::{self, Call},
+    request::{
+        Call, {self},
+    },
     response,
 };
-use crate::listener::body::Incoming;
 use crate::{
     api::grpc::credentials::RequestCredentials,
-    listener::http::{Body, failure},
+    listener::{
+        body::Incoming,
+        http::{Body, failure},
+    },
 };
 
 /// Attempts of a request while users or roles change. After the last one it is refused.

@@ -4,6 +4,7 @@
 use std::sync::atomic::{AtomicU64, Ordering};
 
 use http::StatusCode;
+use quorate_state::tree::Action;
 use serde_json::{Map, Value, json};
 
 use super::{
@@ -11,7 +12,6 @@ use super::{
     response,
 };
 use crate::server::{ServerHandle, metrics::Metrics};
-use quorate_state::tree::Action;
 
 /// The actions of requests, and the names of their counters.
 const COUNTERS: [(Action, &str); 7] = [

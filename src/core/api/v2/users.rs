@@ -6,6 +6,7 @@ use quorate_proto::etcdserverpb::{
     AuthUserAddRequest, AuthUserChangePasswordRequest, AuthUserDeleteRequest,
     AuthUserGrantRoleRequest, AuthUserRevokeRoleRequest,
 };
+use quorate_state::auth::{AuthCommand, AuthStore, GUEST, ROOT};
 use serde::Deserialize;
 use serde_json::{Value, json};
 use tonic::Status;
@@ -16,7 +17,6 @@ use super::{
     response, roles,
 };
 use crate::server::login::hash_password;
-use quorate_state::auth::{AuthCommand, AuthStore, GUEST, ROOT};
 
 /// The body of a PUT. `roles` is for a new user; `grant` and `revoke` are for an existing one.
 #[derive(Deserialize)]

@@ -11,6 +11,10 @@ use futures_util::stream::unfold;
 use http::StatusCode;
 use http_body::Frame;
 use http_body_util::{BodyExt, StreamBody};
+use quorate_state::{
+    auth::Author,
+    tree::{EventFilter, HISTORY_REVISIONS, Scope},
+};
 use tokio_util::sync::CancellationToken;
 
 use super::{
@@ -28,10 +32,6 @@ use crate::{
     },
     listener::http::Body,
     server::ServerHandle,
-};
-use quorate_state::{
-    auth::Author,
-    tree::{EventFilter, HISTORY_REVISIONS, Scope},
 };
 
 /// How long a stream stays open after a past event. etcd sends nothing more and never closes it, so

@@ -17,9 +17,8 @@ use crate::{
         error::ApiError,
         streaming::{Requests, respond_with_stream},
     },
-    background::spawn_task,
-    clock,
     listener::body::ByteBody,
+    runtime::{background::spawn_task, clock},
     server::{
         ServerHandle,
         watch::watch_loop::{WatchHandle, WatchRequests},

@@ -21,8 +21,8 @@ use tonic::{
 
 use super::WatchService;
 use crate::{
-    clock::Clock,
-    limits,
+    config::limits,
+    runtime::clock::Clock,
     server::{Identity, ServerHandle, testing::isolated_parts, watch::watch_loop::WatchHandle},
     watch::memory::{MemoryHistory, Op, delete, put},
 };

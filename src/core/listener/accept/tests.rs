@@ -19,11 +19,11 @@ use tonic_health::{
 };
 
 use super::*;
-use crate::listener::body::Incoming;
 use crate::{
     config::{ListenAddress, ListenUrl, ServerConfig},
     listener::{
         authority::PREFACE,
+        body::Incoming,
         call_metrics,
         http::{AlarmKind, Body as HttpBody, FactFuture, HealthFacts, HttpService, known},
     },

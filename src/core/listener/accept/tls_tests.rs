@@ -4,18 +4,17 @@ use std::future::poll_fn;
 
 use ::http::StatusCode;
 use http_body_util::BodyExt;
+use quorate_net::tls::{
+    ClientTls, ClientTlsSettings, IdentityFiles, PeerCertificate, ServerTls, TlsSettings,
+    connect::Connector,
+};
+use quorate_testing::certificates::{Authority, Files, Leaf};
 use tonic::transport::{Channel, Endpoint};
 
 use super::*;
-use crate::listener::body::Incoming;
 use crate::{
     config::{ListenAddress, ListenUrl, ServerConfig},
-    listener::http,
-    security::tls::{
-        ClientTls, ClientTlsSettings, IdentityFiles, PeerCertificate, ServerTls, TlsSettings,
-        connect::Connector,
-        testing::{Authority, Files, Leaf},
-    },
+    listener::{body::Incoming, http},
     server::ResponseBudget,
 };
 

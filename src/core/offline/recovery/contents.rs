@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
-use super::{error::RecoveryError, replay::Replay, survivor::Survivor};
 use quorate_raft::{Configuration, HardState, LogPoint};
 use quorate_state::{alarm::AlarmKind, membership::Member, mvcc::StoredRevisions};
 use quorate_storage::{
     backend::{Backend, Durable},
     data_dir::StoredIdentity,
 };
+
+use super::{error::RecoveryError, replay::Replay, survivor::Survivor};
 
 /// Bytes of log entries that are applied in memory to learn the final revision and members. Usually
 /// only the last second of the log is not applied yet.

@@ -10,11 +10,12 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use super::{error::RecoveryError, survivor::DataPaths};
 use quorate_storage::data_dir::{
     DataDirError, is_unfinished,
     paths::{log_dir, state_dir},
 };
+
+use super::{error::RecoveryError, survivor::DataPaths};
 
 /// Space needed besides the copy of the state: for lock files, the identity, and pages that LMDB
 /// rewrites.
@@ -171,8 +172,9 @@ fn at(path: &Path) -> impl Fn(io::Error) -> RecoveryError {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use quorate_storage::data_dir::DataDir;
+
+    use super::*;
 
     fn demand(path: &str, device: u64, free: u64, needed: u64) -> Demand {
         Demand {

@@ -1,9 +1,10 @@
 //! The errors of a recovery.
 
-use crate::config::BootstrapError;
 use quorate_raft::LogFault;
 use quorate_state::apply::Fault;
 use quorate_storage::{backend::BackendError, data_dir::DataDirError};
+
+use crate::config::BootstrapError;
 
 /// Why a directory cannot be recovered, or the new one cannot be created.
 #[derive(Debug, thiserror::Error)]

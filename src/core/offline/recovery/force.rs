@@ -14,13 +14,13 @@ use std::{collections::BTreeSet, sync::Arc};
 
 use bytes::Bytes;
 use prost::Message as _;
-
-use super::{error::RecoveryError, replay::Replay};
 use quorate_raft::{
     Configuration, HardState, LogStore, LogWrite, MembershipChange, change_entry, recover,
 };
 use quorate_state::membership::{Member, MemberChange, Operation};
 use quorate_storage::backend::{Backend, Durable};
+
+use super::{error::RecoveryError, replay::Replay};
 
 /// How far the new term is above the last known one. The lost members may have held elections that
 /// this member does not know of.

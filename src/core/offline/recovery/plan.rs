@@ -3,13 +3,14 @@
 
 use std::{collections::BTreeSet, fs, path::PathBuf};
 
+use quorate_state::membership;
+
 use super::{
     contents::Facts,
     error::RecoveryError,
     rebuild::token,
     survivor::{DataPaths, Survivor},
 };
-use quorate_state::membership;
 
 /// What was found in one directory.
 pub struct Found {

@@ -12,6 +12,15 @@
 //! The result depends only on the survivor and the options, not on time or random numbers. So each
 //! member of a new cluster can be created separately from a copy of the same survivor.
 
+use quorate_state::mvcc::StoredRevisions;
+use quorate_storage::{
+    backend::{Durable, Table},
+    data_dir::{
+        DataDir, DataDirError, is_unfinished,
+        unchanged::{ReadOnlyDir, is_vacant},
+    },
+};
+
 use super::{
     contents::Facts,
     disk_space,
@@ -21,14 +30,6 @@ use super::{
 use crate::{
     config::InitialMember,
     offline::new_cluster::{NewCluster, clear, start_log},
-};
-use quorate_state::mvcc::StoredRevisions;
-use quorate_storage::{
-    backend::{Durable, Table},
-    data_dir::{
-        DataDir, DataDirError, is_unfinished,
-        unchanged::{ReadOnlyDir, is_vacant},
-    },
 };
 
 /// Estimated growth of the state, in bytes for each byte of log that is applied.

@@ -2,13 +2,14 @@
 
 use std::sync::Arc;
 
-use super::error::RecoveryError;
 use quorate_raft::{Committed, EntryKind, LogEntry, LogKind, LogState, LogStore};
 use quorate_state::{
     apply::{Applier, Reads, SharedState},
     mvcc::Flush,
 };
 use quorate_storage::backend::Backend;
+
+use super::error::RecoveryError;
 
 /// Bytes of entries that are read from the log at a time.
 const SLICE_BYTES: u64 = 8 << 20;

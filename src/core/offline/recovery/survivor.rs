@@ -11,9 +11,6 @@ use std::{
     sync::Arc,
 };
 
-use tempfile::TempDir;
-
-use super::{disk_space, error::RecoveryError, replay::Replay};
 use quorate_raft::{
     AppliedState, HardState, LogEntry, LogFault, LogState, LogStore, LogWrite, recover,
 };
@@ -25,6 +22,9 @@ use quorate_storage::{
     },
     wal::EngineLog,
 };
+use tempfile::TempDir;
+
+use super::{disk_space, error::RecoveryError, replay::Replay};
 
 /// Paths of a member's data.
 #[derive(Clone, Debug, PartialEq, Eq)]

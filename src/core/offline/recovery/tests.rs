@@ -14,13 +14,6 @@ use prost::Message as _;
 use quorate_proto::etcdserverpb::{
     AlarmRequest, AlarmType, LeaseGrantRequest, PutRequest, alarm_request::AlarmAction,
 };
-use tempfile::TempDir;
-
-use super::{force::TERMS_AHEAD, rebuild::rebuild_in_steps, replay::Replay, survivor::Survivor, *};
-use crate::{
-    config::{InitialMember, ServerConfig},
-    startup::open_member,
-};
 use quorate_raft::{
     Configuration, HardState, LogEntry, LogKind, LogPoint, LogState, LogStore, LogWrite,
     MembershipChange, bootstrap, change_entry,
@@ -34,6 +27,13 @@ use quorate_storage::{
     backend::Backend,
     data_dir::DataDir,
     wal::{EngineLog, FileSizes},
+};
+use tempfile::TempDir;
+
+use super::{force::TERMS_AHEAD, rebuild::rebuild_in_steps, replay::Replay, survivor::Survivor, *};
+use crate::{
+    config::{InitialMember, ServerConfig},
+    startup::open_member,
 };
 
 const CLUSTER: u64 = 0xc1;

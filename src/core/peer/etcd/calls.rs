@@ -16,7 +16,9 @@ use quorate_proto::{
         LeaseKeepAliveRequest, LeaseKeepAliveResponse, LeaseTimeToLiveRequest,
         LeaseTimeToLiveResponse,
     },
-    peer::{self as wire, PromoteVerdict},
+    peer::{
+        PromoteVerdict, {self as wire},
+    },
 };
 use serde::{Deserialize, Serialize};
 use tonic::Status;

@@ -10,16 +10,14 @@ use hyper_util::{
     client::legacy::Client,
     rt::{TokioExecutor, TokioTimer},
 };
+use quorate_net::tls::connect::Connector;
 use quorate_proto::peer as wire;
 use quorate_state::membership::Member;
 use serde::Deserialize;
 use tokio::sync::Semaphore;
 use tonic::body::Body;
 
-use crate::{
-    peer::{dial::causes, limits::RECEIVE_BYTES_MAX},
-    security::tls::connect::Connector,
-};
+use crate::peer::{dial::causes, limits::RECEIVE_BYTES_MAX};
 
 /// The header with the cluster's id in hexadecimal.
 pub(in crate::peer) const CLUSTER_ID: &str = "x-etcd-cluster-id";

@@ -16,6 +16,7 @@ use http_body_util::BodyExt;
 use hyper::body::Incoming;
 use parking_lot::Mutex;
 use prost::Message;
+use quorate_net::tls::connect::Connector;
 use quorate_proto::peer as wire;
 use tokio::{
     sync::mpsc,
@@ -31,8 +32,7 @@ use super::{
     codec::{RaftMessage, StreamDecoder, StreamKind},
 };
 use crate::{
-    background::spawn_task,
-    etcd_releases::check_etcd_release,
+    config::etcd_releases::check_etcd_release,
     peer::{
         connectivity::Side,
         dial::{DialError, causes},
@@ -42,7 +42,7 @@ use crate::{
         message_type::{APPEND, Route},
         queue::Outgoing,
     },
-    security::tls::connect::Connector,
+    runtime::background::spawn_task,
 };
 
 /// A stream on which nothing moves for this long is given up. etcd writes to it three times as

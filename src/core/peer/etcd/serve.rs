@@ -29,8 +29,7 @@ use super::{
     snapshot,
 };
 use crate::{
-    clock,
-    etcd_releases::check_etcd_release,
+    config::etcd_releases::check_etcd_release,
     peer::{
         calls::HashScope,
         inbound::{EtcdMode, Inbound},
@@ -40,6 +39,7 @@ use crate::{
         outbox::Outbox,
         pages::members_page,
     },
+    runtime::clock,
 };
 
 /// A stream without messages sends a sign of life after this time. etcd gives it up after 5

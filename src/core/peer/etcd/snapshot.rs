@@ -7,7 +7,9 @@
 
 use std::{
     future::ready,
-    io::{self, BufWriter, Read, Write},
+    io::{
+        BufWriter, Read, Write, {self},
+    },
     sync::{Arc, atomic::Ordering},
 };
 
@@ -24,7 +26,9 @@ use quorate_state::{
 };
 use quorate_storage::{
     backend::DurableRead,
-    bbolt::{self, Buckets},
+    bbolt::{
+        Buckets, {self},
+    },
     etcd_log::snapshot::encode_message,
 };
 use tokio::{

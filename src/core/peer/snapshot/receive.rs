@@ -9,7 +9,11 @@
 use std::{sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
-use quorate_proto::peer::{self as wire, snapshot_answer::Answer, snapshot_chunk::Part};
+use quorate_proto::peer::{
+    snapshot_answer::Answer,
+    snapshot_chunk::Part,
+    {self as wire},
+};
 use tokio::sync::{mpsc, oneshot};
 use tonic::{Status, Streaming};
 use tracing::info;
@@ -25,7 +29,7 @@ use super::{
     receiver::SnapshotReceiver,
     transfer_metrics::TransferMetrics,
 };
-use crate::background;
+use crate::runtime::background;
 
 /// Responses to the sender.
 pub(crate) type Answers = mpsc::Sender<Result<wire::SnapshotAnswer, Status>>;

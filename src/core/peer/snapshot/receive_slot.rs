@@ -22,7 +22,7 @@ use tonic::Status;
 use tracing::info;
 
 use super::{super::limits::SNAPSHOT_CANCEL_TIMEOUT, receiver::SnapshotReceiver};
-use crate::background;
+use crate::runtime::background;
 
 /// Holds the snapshot that is being received, or the stored part of an interrupted one.
 pub(crate) struct ReceiveSlot {

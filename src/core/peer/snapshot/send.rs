@@ -17,7 +17,11 @@ use std::{
     time::{Duration, Instant},
 };
 
-use quorate_proto::peer::{self as wire, snapshot_answer::Answer, snapshot_chunk::Part};
+use quorate_proto::peer::{
+    snapshot_answer::Answer,
+    snapshot_chunk::Part,
+    {self as wire},
+};
 use tokio::sync::{mpsc, oneshot};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
@@ -38,7 +42,7 @@ use super::{
     traits::SnapshotSource,
     transfer_metrics::TransferMetrics,
 };
-use crate::{background, clock};
+use crate::runtime::{background, clock};
 
 /// Interval at which the source is asked whether the snapshot may stay open.
 const SOURCE_CHECK_PAUSE: Duration = Duration::from_secs(1);

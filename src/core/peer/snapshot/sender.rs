@@ -7,7 +7,10 @@
 
 use std::collections::VecDeque;
 
-use quorate_proto::peer::{self as wire, snapshot_chunk::Part};
+use quorate_proto::peer::{
+    snapshot_chunk::Part,
+    {self as wire},
+};
 
 use super::{
     rows::{Block, Tally},

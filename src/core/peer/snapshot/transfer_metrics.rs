@@ -6,7 +6,7 @@ use std::{
 };
 
 use super::super::inbound::{Inbound, SnapshotTransferEvent};
-use crate::clock;
+use crate::runtime::clock;
 
 /// Metrics of one snapshot transfer. Dropping it before [`Self::end`] counts as a failure.
 pub(crate) struct TransferMetrics {

@@ -3,6 +3,8 @@
 use std::{sync::Arc, task::Poll};
 
 use futures_util::{StreamExt, future::poll_fn};
+use quorate_net::tls::{IdentityFiles, ServerTls, TlsSettings};
+use quorate_testing::certificates::{Authority, Files, Leaf};
 use tokio::{
     net::{TcpListener, TcpStream},
     runtime::{Builder, Runtime},
@@ -10,13 +12,7 @@ use tokio::{
 };
 
 use super::LIMITS;
-use crate::{
-    peer::{PeerListener, accept::Incoming},
-    security::tls::{
-        IdentityFiles, ServerTls, TlsSettings,
-        testing::{Authority, Files, Leaf},
-    },
-};
+use crate::peer::{PeerListener, accept::Incoming};
 
 #[test]
 fn limited_number_of_handshakes_wait_for_their_own_runtime() {

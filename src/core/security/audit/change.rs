@@ -1,13 +1,13 @@
 //! Describes a change for the audit log: the requested operation before it is applied, and its
 //! effect afterwards.
 
-use quorate_proto::etcdserverpb::{
-    CompactionRequest, DeleteRangeRequest, PutRequest, RequestOp, TxnRequest,
-    alarm_request::AlarmAction, request_op::Request,
+use quorate_proto::{
+    etcdserverpb::{
+        CompactionRequest, DeleteRangeRequest, PutRequest, RequestOp, TxnRequest,
+        alarm_request::AlarmAction, request_op::Request,
+    },
+    storage::{TreeEntry, WriteTreeRequest, tree_entry::Action},
 };
-use quorate_proto::storage::{TreeEntry, WriteTreeRequest, tree_entry::Action};
-use serde::Serialize;
-
 use quorate_state::{
     alarm::AlarmKind,
     apply::{Command, OpReply, Reply, TxnReply},
@@ -15,6 +15,7 @@ use quorate_state::{
     prefix_quota::PrefixQuotaChange,
     tree::{TreeReply, TreeWrite, entries::directory_path, path},
 };
+use serde::Serialize;
 
 /// Characters of a login name that are logged; clients may send names of any length.
 const LOGIN_NAME_CHARS_MAX: usize = 256;
@@ -361,9 +362,9 @@ mod tests {
         AuthRoleAddRequest, AuthUserAddRequest, DeleteRangeRequest, LeaseRevokeRequest, PutRequest,
         RangeRequest,
     };
+    use quorate_state::apply::{DeleteReply, PutReply, RangeReply};
 
     use super::*;
-    use quorate_state::apply::{DeleteReply, PutReply, RangeReply};
 
     fn op(request: Request) -> RequestOp {
         RequestOp {

@@ -5,8 +5,12 @@
 //! that file is opened. If that fails, the old file stays in use.
 
 use std::{
-    fs::{self, File, Metadata},
-    io::{self, Write},
+    fs::{
+        File, Metadata, {self},
+    },
+    io::{
+        Write, {self},
+    },
     os::unix::fs::{MetadataExt, OpenOptionsExt},
     path::{Path, PathBuf},
     time::{Duration, Instant},
@@ -184,7 +188,7 @@ mod tests {
     impl RotatedLog {
         fn new() -> Self {
             let dir = tempfile::tempdir().unwrap();
-            let now = crate::clock::now();
+            let now = crate::runtime::clock::now();
             let file = AuditFile::open(&dir.path().join("audit"), now).unwrap();
             Self { dir, file, now }
         }

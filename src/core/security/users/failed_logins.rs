@@ -109,7 +109,7 @@ impl Limit {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::clock;
+    use crate::runtime::clock;
 
     const HERE: Source = Source::V4(1);
 

@@ -19,16 +19,16 @@ use std::{
 };
 
 use parking_lot::Mutex;
+use quorate_net::file_changes::{
+    FileChanges, {self},
+};
+use quorate_state::auth::Author;
 use serde::{Deserialize, Serialize};
 
 use self::signature::{ALGORITHMS, Algorithm, KeyError, PrivateKey, PublicKey};
 pub(crate) use self::token::SignError;
-use super::{
-    super::file_changes::{self, FileChanges},
-    options::JwtConfig,
-};
-use crate::clock;
-use quorate_state::auth::Author;
+use super::options::JwtConfig;
+use crate::runtime::clock;
 
 /// Shortest time between two checks of the key files.
 const CHECK_INTERVAL: Duration = Duration::from_secs(1);

@@ -24,8 +24,9 @@ pub(crate) mod passwords;
 pub(crate) mod source;
 pub(crate) mod token_expiry;
 
-pub use super::audit::{AuditTarget, Caller};
 pub(crate) use authenticator::Provider;
 pub use authenticator::{AuthSetupError, Authenticator, RandomNumbers};
 pub use options::{AuthConfig, JwtConfig, TokenConfig};
 pub use source::Source;
+
+pub use super::audit::{AuditTarget, Caller};

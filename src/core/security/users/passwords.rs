@@ -27,7 +27,9 @@ use std::{
 };
 
 use aws_lc_rs::{
-    hmac::{self, HMAC_SHA256, Key},
+    hmac::{
+        HMAC_SHA256, Key, {self},
+    },
     rand::SystemRandom,
 };
 use futures_util::future::BoxFuture;
@@ -39,7 +41,7 @@ use super::{
     hash_slots::{HashSlot, HashSlots},
     source::Source,
 };
-use crate::clock::Clock;
+use crate::runtime::clock::Clock;
 
 /// Limit for known passwords, one per user. When it is reached, an arbitrary one is forgotten.
 const KNOWN_MAX: usize = 10_000;

@@ -20,7 +20,6 @@ use std::{
 };
 
 use crossbeam_utils::sync::{ShardedLock, ShardedLockReadGuard, ShardedLockWriteGuard};
-
 use quorate_state::auth::TokenDigest;
 
 /// Upper bound for a quarter of the lifetime: ten years. It keeps additions to an `Instant` from
@@ -144,7 +143,7 @@ impl TokenExpiry {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::clock;
+    use crate::runtime::clock;
 
     const TOKEN: TokenDigest = [1; 32];
 

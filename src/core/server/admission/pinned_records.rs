@@ -2,12 +2,13 @@
 
 use std::sync::Arc;
 
-use crate::server::disk::sweep_progress::{Pin, SweepProgress};
 use quorate_state::mvcc::{KvList, MvccStore, View};
 use quorate_storage::{
     backend::{BackendError, Result},
     revision::Revision,
 };
+
+use crate::server::disk::sweep_progress::{Pin, SweepProgress};
 
 /// The records of a range that are still to be read. They stay readable although history is
 /// compacted, until [`Self::release`].
@@ -92,11 +93,12 @@ impl PinnedRecords {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
-    use crate::server::testing::isolated_server;
     use quorate_state::mvcc::{WriteTxn, WriterDisk};
     use quorate_storage::backend::{Durable, Table, table::meta};
     use quorate_testing::MemoryStore;
+
+    use super::*;
+    use crate::server::testing::isolated_server;
 
     #[test]
     fn records_that_still_exist_are_read_after_compactions() {

@@ -25,10 +25,10 @@ use std::sync::{
 };
 
 use bytes::Bytes;
+use quorate_state::mvcc::{RangeBudget, ResultSize};
 use tokio::sync::{Notify, OwnedSemaphorePermit, Semaphore};
 
-use crate::limits;
-use quorate_state::mvcc::{RangeBudget, ResultSize};
+use crate::config::limits;
 
 /// Long reads at a time. Each has a thread, which competes with raft and apply for the processor.
 const LONG_READS_MAX: usize = 8;

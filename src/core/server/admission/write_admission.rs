@@ -32,15 +32,15 @@ use std::{
 
 use bytes::Bytes;
 use quorate_proto::etcdserverpb::{PutRequest, TxnRequest, request_op::Request};
-use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore};
-
-use crate::{clock::Clock, server::unavailable::Unavailable};
 use quorate_state::{
     apply::Command,
     key_range::KeyRange,
     mvcc::{MvccStore, RangeBudget, fits_in_budget},
     tree::{Action, path},
 };
+use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore};
+
+use crate::{runtime::clock::Clock, server::unavailable::Unavailable};
 
 /// The sum of the costs of all writes in progress: 4,096 small puts, or 32 MiB.
 const CAPACITY: usize = 8192;
@@ -311,14 +311,14 @@ impl StoreReads {
 mod tests {
     use futures_util::FutureExt;
     use quorate_proto::etcdserverpb::{Compare, LeaseRevokeRequest};
-
-    use super::*;
-    use crate::{clock::now, server::testing::isolated_server};
     use quorate_state::{
         mvcc::{WriteTxn, WriterDisk},
         tree::TreeWrite,
     };
     use quorate_testing::SimulatedClock;
+
+    use super::*;
+    use crate::{runtime::clock::now, server::testing::isolated_server};
 
     const ALL: WriteCost = WriteCost {
         units: CAPACITY as u32,

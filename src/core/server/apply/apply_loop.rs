@@ -8,11 +8,18 @@ use std::{
 };
 
 use parking_lot::{Mutex, RwLock};
+use quorate_raft::{Committed, EntryKind};
+use quorate_state::{
+    apply::{Applied, Applier, Effect, Fault, Reads},
+    membership::Membership,
+    mvcc::StoredRevisions,
+};
+use quorate_storage::backend::{Backend, Durable};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
 
 use super::apply_progress::ApplyProgress;
 use crate::{
-    clock::Clock,
+    runtime::clock::Clock,
     server::{
         admission::response_budget::ResponseBudget,
         consensus::{
@@ -27,13 +34,6 @@ use crate::{
         watch::watch_loop::WatchHandle,
     },
 };
-use quorate_raft::{Committed, EntryKind};
-use quorate_state::{
-    apply::{Applied, Applier, Effect, Fault, Reads},
-    membership::Membership,
-    mvcc::StoredRevisions,
-};
-use quorate_storage::backend::{Backend, Durable};
 
 /// Memory for changes that are not on disk yet. Above it, apply waits for the flusher.
 const OVERLAY_BYTES_MAX: usize = 512 * 1024 * 1024;

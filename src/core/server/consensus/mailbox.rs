@@ -13,10 +13,10 @@ use std::{
 use bytes::Bytes;
 use parking_lot::Mutex;
 use quorate_proto::peer as wire;
+use quorate_raft::{AppliedState, Configuration, Followers, LogFault, MembershipChange};
 use tokio::sync::oneshot;
 
 use crate::{peer::message_type, server::unavailable::Unavailable};
-use quorate_raft::{AppliedState, Configuration, Followers, LogFault, MembershipChange};
 
 /// Limit of queued proposals. Further ones are refused.
 const PROPOSALS_MAX: usize = 20_000;

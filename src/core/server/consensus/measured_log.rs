@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
-use crate::{clock::now, server::metrics::Metrics};
 use quorate_raft::{LogEntry, LogFault, LogState, LogStore, LogWrite};
+
+use crate::{runtime::clock::now, server::metrics::Metrics};
 
 /// Forwards all calls to the log. Each write is one sync, so its time is reported as the sync time.
 pub(crate) struct MeasuredLog {

@@ -7,6 +7,7 @@ use std::sync::{
 
 use bytes::Bytes;
 use quorate_proto::peer as wire;
+use quorate_raft::{Followers, Leadership, MembershipChange, Role, Status};
 use tokio::sync::{oneshot, watch};
 
 use super::{
@@ -14,7 +15,6 @@ use super::{
     tasks::Progress,
 };
 use crate::server::unavailable::Unavailable;
-use quorate_raft::{Followers, Leadership, MembershipChange, Role, Status};
 
 impl From<MailboxError> for Unavailable {
     fn from(error: MailboxError) -> Self {

@@ -27,6 +27,12 @@ use std::{
 };
 
 use futures_util::FutureExt;
+use quorate_raft::{
+    AppliedState, Committed, Configuration, Effects, Leadership, LogFault, LogStore, LogWrite,
+    Node, NodeOptions, Role, recover,
+};
+use quorate_state::apply::Proposal;
+use quorate_storage::wal::{LogWriter, panic_text};
 use tokio::{
     sync::watch,
     task::{spawn_blocking, yield_now},
@@ -43,16 +49,10 @@ use super::{
     tasks::ApplyTask,
 };
 use crate::{
-    clock::Clock,
     peer::{SharedTransport, message_type},
+    runtime::clock::Clock,
     server::{metrics::Metrics, unavailable::Unavailable},
 };
-use quorate_raft::{
-    AppliedState, Committed, Configuration, Effects, Leadership, LogFault, LogStore, LogWrite,
-    Node, NodeOptions, Role, recover,
-};
-use quorate_state::apply::Proposal;
-use quorate_storage::wal::{LogWriter, panic_text};
 
 /// Missed ticks that are made up for after a pause. More would only cause needless elections.
 const MISSED_TICKS_MAX: u32 = 2;

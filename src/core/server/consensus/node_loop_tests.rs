@@ -6,7 +6,9 @@ use std::{
         Arc, OnceLock,
         atomic::{AtomicU64, Ordering},
     },
-    thread::{self, JoinHandle, ThreadId},
+    thread::{
+        JoinHandle, ThreadId, {self},
+    },
     time::{Duration, Instant},
 };
 
@@ -15,18 +17,6 @@ use crossbeam_channel::{Receiver, unbounded};
 use futures_util::FutureExt;
 use parking_lot::{Condvar, Mutex};
 use quorate_proto::{etcdserverpb::PutRequest, peer as wire};
-
-use super::{
-    mailbox::FORWARDED_BYTES_MAX,
-    node_handle::NodeHandle,
-    node_loop::{GroupWriter, LoopOptions, NodeLoop, Persisted, Wiring, group_writer},
-    tasks::{ApplyTask, Progress},
-};
-use crate::{
-    clock::Clock,
-    peer::{NoPeers, SharedTransport, Transport, message_type},
-    server::unavailable::Unavailable,
-};
 use quorate_raft::{
     AppliedState, Configuration, EntryKind, LogEntry, LogFault, LogState, LogStore, LogWrite,
     MembershipChange, NodeOptions, Role, bootstrap,
@@ -37,6 +27,18 @@ use quorate_state::{
 };
 use quorate_storage::wal::EngineLog;
 use quorate_testing::{MemoryLog, SimulatedClock};
+
+use super::{
+    mailbox::FORWARDED_BYTES_MAX,
+    node_handle::NodeHandle,
+    node_loop::{GroupWriter, LoopOptions, NodeLoop, Persisted, Wiring, group_writer},
+    tasks::{ApplyTask, Progress},
+};
+use crate::{
+    peer::{NoPeers, SharedTransport, Transport, message_type},
+    runtime::clock::Clock,
+    server::unavailable::Unavailable,
+};
 
 const TIMEOUT: Duration = Duration::from_secs(120);
 
@@ -683,7 +685,7 @@ impl Stepped {
             },
             clock: Clock::Custom(Arc::new(SimulatedClock::new(
                 Instant::now(),
-                crate::clock::unix_millis(),
+                crate::runtime::clock::unix_millis(),
             ))),
         };
         let mut options = LoopOptions {

@@ -4,9 +4,11 @@ use std::{io::Read, sync::Arc};
 
 use prost::Message;
 use quorate_proto::{etcdserverpb::alarm_request::AlarmAction, peer as wire};
+use quorate_raft::AppliedState;
+use quorate_state::{alarm::AlarmKind, apply::Command, refusal::Refusal};
 
 use crate::{
-    limits::SERVER_VERSION,
+    config::limits::SERVER_VERSION,
     peer::{
         DirectoryMismatch, EtcdMode, HashScope, Inbound, LeaderFuture, LinkEvent, PackedRows,
         RepairStep, SnapshotSink, SnapshotTransferEvent,
@@ -24,8 +26,6 @@ use crate::{
         unavailable::Unavailable,
     },
 };
-use quorate_raft::AppliedState;
-use quorate_state::{alarm::AlarmKind, apply::Command, refusal::Refusal};
 
 /// Handles what other members send.
 pub struct PeerHandler {

@@ -9,13 +9,13 @@ use std::{
 };
 
 use parking_lot::Mutex;
+use quorate_state::{apply::Reply, refusal::Refusal};
 use tokio::sync::oneshot;
 
 use crate::server::{
     admission::{response_budget::BudgetCharge, write_admission::WritePermit},
     unavailable::Unavailable,
 };
-use quorate_state::{apply::Reply, refusal::Refusal};
 
 /// The outcome of a request.
 pub(crate) type Outcome = Result<Result<Reply, Refusal>, Unavailable>;

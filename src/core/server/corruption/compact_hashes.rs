@@ -14,11 +14,11 @@ use std::{collections::VecDeque, io, sync::Arc};
 
 use crossbeam_channel::{Receiver, Sender, TrySendError};
 use parking_lot::Mutex;
+use quorate_state::mvcc::{View, hash_changes_in, hash_compaction_as_etcd, hash_view};
+use quorate_storage::backend::{Backend, BackendError};
 use tokio::sync::watch;
 
 use crate::server::disk::{flusher::FlushSignal, sweep_progress::SweepProgress};
-use quorate_state::mvcc::{View, hash_changes_in, hash_compaction_as_etcd, hash_view};
-use quorate_storage::backend::{Backend, BackendError};
 
 /// Number of hashes kept. Source: etcd 3.7, `server/storage/mvcc/hash.go`.
 const HASHES_MAX: usize = 10;

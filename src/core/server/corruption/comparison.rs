@@ -8,15 +8,15 @@ use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use futures_util::future::join_all;
 use quorate_proto::{etcdserverpb::alarm_request::AlarmAction, peer::HashReply};
+use quorate_state::{alarm::AlarmKind, membership::quorum};
+use quorate_storage::backend::DAMAGE_REMEDY;
 
 use super::hashes::hash_here;
 use crate::{
-    limits::ETCD_HASH_BYTES_MAX,
+    config::limits::ETCD_HASH_BYTES_MAX,
     peer::{HashLink, HashScope},
     server::handle::ServerHandle,
 };
-use quorate_state::{alarm::AlarmKind, membership::quorum};
-use quorate_storage::backend::DAMAGE_REMEDY;
 
 /// Revisions that a starting member compares, and how long it waits for their hashes.
 const REVISIONS_AT_START: i64 = 1000;

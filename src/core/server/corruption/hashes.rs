@@ -1,14 +1,14 @@
 //! Computes this member's hashes for comparisons.
 
 use quorate_proto::peer::HashReply;
-use tonic::Status;
-
-use crate::{peer::HashScope, server::handle::ServerHandle};
 use quorate_state::{
     mvcc::{KvHash, MvccStore, hash_changes, hash_kv},
     refusal::Refusal,
 };
 use quorate_storage::backend::BackendError;
+use tonic::Status;
+
+use crate::{peer::HashScope, server::handle::ServerHandle};
 
 /// Returns a hash, after everything that was acknowledged is applied.
 ///

@@ -7,6 +7,7 @@
 
 use std::time::Duration;
 
+use quorate_state::mvcc::KvHash;
 use tonic::Code;
 
 use super::hashes::hash_history;
@@ -14,7 +15,6 @@ use crate::{
     peer::{HashLink, HashScope},
     server::handle::ServerHandle,
 };
-use quorate_state::mvcc::KvHash;
 
 /// How long other members have to connect. Unreachable members are skipped.
 const CONNECT_WITHIN: Duration = Duration::from_secs(1);

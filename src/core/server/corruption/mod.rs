@@ -15,7 +15,6 @@ pub(crate) mod hashes;
 mod initial_check;
 mod scrub;
 
-pub(crate) use comparison::Comparison;
-pub(crate) use comparison::{DIFFERS_FROM_PEERS, exclusion, has_quorum_without};
+pub(crate) use comparison::{Comparison, DIFFERS_FROM_PEERS, exclusion, has_quorum_without};
 pub(crate) use initial_check::check_corruption;
 pub(crate) use scrub::spawn_scrubber;

@@ -16,16 +16,18 @@ use std::{
 };
 
 use quorate_proto::etcdserverpb::alarm_request::AlarmAction;
-use tokio::runtime::Handle;
-
-use super::comparison::{exclusion, has_quorum_without};
-use crate::{background::spawn_background, server::handle::ServerHandle};
 use quorate_raft::{LogFault, LogStore};
 use quorate_state::alarm::AlarmKind;
 use quorate_storage::backend::{
     BackendError, DAMAGE_REMEDY, Table,
-    index::{self, Tree},
+    index::{
+        Tree, {self},
+    },
 };
+use tokio::runtime::Handle;
+
+use super::comparison::{exclusion, has_quorum_without};
+use crate::{runtime::background::spawn_background, server::handle::ServerHandle};
 
 /// Bytes that are read at a time.
 const STEP_BYTES: usize = 1 << 20;

@@ -3,9 +3,9 @@
 use std::{collections::VecDeque, time::Duration};
 
 use quorate_proto::etcdserverpb::CompactionRequest;
-
-use crate::{clock::Ticker, config::AutoCompaction, server::handle::ServerHandle};
 use quorate_state::{apply::Command, refusal::Refusal};
+
+use crate::{config::AutoCompaction, runtime::clock::Ticker, server::handle::ServerHandle};
 
 /// How often the number of revisions is checked. Source: etcd 3.7,
 /// `server/etcdserver/api/v3compactor/revision.go`.
@@ -105,17 +105,19 @@ mod tests {
     use std::sync::Arc;
 
     use futures_util::FutureExt;
-
-    use super::*;
-    use crate::{
-        clock::{self, Clock},
-        server::{consensus::mailbox::Inbox, testing::isolated_server_with},
-    };
     use quorate_state::{
         apply::{Proposal, Reply},
         mvcc::{WriteTxn, WriterDisk},
     };
     use quorate_testing::SimulatedClock;
+
+    use super::*;
+    use crate::{
+        runtime::clock::{
+            Clock, {self},
+        },
+        server::{consensus::mailbox::Inbox, testing::isolated_server_with},
+    };
 
     const MINUTE: Duration = Duration::from_secs(60);
 

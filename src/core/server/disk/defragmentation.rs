@@ -6,8 +6,9 @@
 
 use std::{io, path::PathBuf, sync::Arc};
 
-use super::snapshots::BackendFiles;
 use quorate_storage::backend::{BackendError, Batch, Durable, StoreCopy};
+
+use super::snapshots::BackendFiles;
 
 /// Bytes that one step copies. Syncs of the raft log may wait for the sync of a step.
 pub(crate) const DEFRAGMENT_STEP_BYTES: usize = 2 << 20;
@@ -119,9 +120,9 @@ mod tests {
     use std::path::Path;
 
     use parking_lot::Mutex;
+    use quorate_testing::MemoryStore;
 
     use super::*;
-    use quorate_testing::MemoryStore;
 
     #[derive(Default)]
     struct OneFile {

@@ -25,22 +25,6 @@ use std::{
 
 use crossbeam_channel::{Receiver, Sender, TrySendError};
 use parking_lot::Mutex;
-use tokio::sync::oneshot;
-
-use super::{
-    defragmentation::{DEFRAGMENT_STEP_BYTES, DefragmentError, Defragmentation},
-    snapshots::BackendFiles,
-    sweep_progress::{Slice, SweepProgress},
-};
-use crate::{
-    background::return_free_memory,
-    clock::Clock,
-    server::{
-        apply::apply_progress::ApplyProgress,
-        consensus::{node_handle::NodeHandle, tasks::Progress},
-        metrics::Metrics,
-    },
-};
 use quorate_raft::AppliedState;
 use quorate_state::{
     apply::{Applier, ClosedGeneration, read_applied},
@@ -52,6 +36,21 @@ use quorate_storage::{
         index::{Summary, Tree},
     },
     disk_space::DiskSpace,
+};
+use tokio::sync::oneshot;
+
+use super::{
+    defragmentation::{DEFRAGMENT_STEP_BYTES, DefragmentError, Defragmentation},
+    snapshots::BackendFiles,
+    sweep_progress::{Slice, SweepProgress},
+};
+use crate::{
+    runtime::{background::return_free_memory, clock::Clock},
+    server::{
+        apply::apply_progress::ApplyProgress,
+        consensus::{node_handle::NodeHandle, tasks::Progress},
+        metrics::Metrics,
+    },
 };
 
 /// Limits for the number of changes after which a generation is closed. See [`changes_per_flush`].

@@ -13,7 +13,9 @@
 use std::{
     collections::BTreeMap,
     fs::File,
-    io::{self, Read},
+    io::{
+        Read, {self},
+    },
     path::{Path, PathBuf},
     sync::Arc,
 };
@@ -21,13 +23,6 @@ use std::{
 use parking_lot::Mutex;
 use prost::Message;
 use quorate_proto::peer as wire;
-
-use crate::{
-    peer::{
-        Block, OpenSnapshot, PackedRows, RowPosition, SnapshotReader, SnapshotSink, SnapshotSource,
-    },
-    server::consensus::node_handle::NodeHandle,
-};
 use quorate_raft::AppliedState;
 use quorate_state::{
     apply::read_applied,
@@ -36,13 +31,22 @@ use quorate_state::{
 use quorate_storage::{
     backend::{
         Backend, BackendError, Batch, Durable, DurableRead, Lmdb, Row, Table,
-        index::{self, FlatImport, FlatVersions, flat_row},
+        index::{
+            FlatImport, FlatVersions, flat_row, {self},
+        },
         table::meta,
     },
     bbolt::Database,
     data_dir::DataDir,
     disk_space::DiskSpace,
     etcd_log::EtcdLog,
+};
+
+use crate::{
+    peer::{
+        Block, OpenSnapshot, PackedRows, RowPosition, SnapshotReader, SnapshotSink, SnapshotSource,
+    },
+    server::consensus::node_handle::NodeHandle,
 };
 
 /// Bytes of received rows per commit. LMDB copies them, so memory holds twice as much. Commits are
@@ -565,9 +569,10 @@ impl Drop for IncomingSnapshot {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use quorate_storage::{backend::Version, revision::Revision};
     use quorate_testing::MemoryStore;
+
+    use super::*;
 
     fn header(index: u64) -> wire::Message {
         wire::Message {

@@ -12,10 +12,10 @@
 use std::time::Duration;
 
 use quorate_proto::etcdserverpb::alarm_request::AlarmAction;
-
-use crate::server::handle::ServerHandle;
 use quorate_state::{alarm::AlarmKind, mvcc::KeptDeletes};
 use quorate_storage::backend::{BackendError, Sizes};
+
+use crate::server::handle::ServerHandle;
 
 const CHECK_INTERVAL: Duration = Duration::from_millis(500);
 /// Parts of the space quota above which a warning is logged, and below which the alarm ends.

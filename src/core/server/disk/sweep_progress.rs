@@ -3,11 +3,11 @@
 use std::{collections::BTreeMap, sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
-use tokio::sync::Notify;
-
-use crate::clock::Clock;
 use quorate_state::mvcc::{SweepPlan, SweepSlice};
 use quorate_storage::backend::{Result, State};
+use tokio::sync::Notify;
+
+use crate::runtime::clock::Clock;
 
 /// Shared by the apply thread, which compacts, the flusher, which sweeps, and requests that wait
 /// for a physical compaction.
@@ -246,8 +246,9 @@ mod tests {
         task::{Context, Poll, Waker},
     };
 
-    use super::*;
     use quorate_testing::SimulatedClock;
+
+    use super::*;
 
     #[test]
     fn slice_below_the_compact_revision_does_not_finish_the_sweep() {
@@ -310,7 +311,7 @@ mod tests {
     #[test]
     fn wait_fails_only_if_the_sweep_stalls() {
         const LIMIT: Duration = Duration::from_secs(70);
-        let simulated = Arc::new(SimulatedClock::new(crate::clock::now(), 0));
+        let simulated = Arc::new(SimulatedClock::new(crate::runtime::clock::now(), 0));
         let clock = Clock::Custom(simulated.clone());
         let progress = SweepProgress::new(10, 1);
         let mut waiting = pin!(progress.completed_unless_stalled(10, &clock, LIMIT));

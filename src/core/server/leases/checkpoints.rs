@@ -10,10 +10,10 @@
 use std::time::Duration;
 
 use quorate_proto::etcdserverpb::{LeaseCheckpoint, LeaseCheckpointRequest};
+use quorate_state::apply::Command;
 
 use super::renewals::read_lessor;
 use crate::server::handle::ServerHandle;
-use quorate_state::apply::Command;
 
 /// How often remaining times are replicated. Leases with less time left are skipped. Source: etcd
 /// 3.7, `server/lease/lessor.go`.
@@ -106,17 +106,17 @@ pub(crate) async fn clear_outdated_checkpoints(server: &ServerHandle) {
 #[cfg(test)]
 mod tests {
     use futures_util::FutureExt;
+    use quorate_state::{apply::Proposal, membership::Membership};
+    use quorate_storage::backend::Generation;
 
     use super::*;
     use crate::{
-        clock::Clock,
+        runtime::clock::Clock,
         server::{
             consensus::mailbox::Inbox,
             testing::{isolated_parts, isolated_server},
         },
     };
-    use quorate_state::{apply::Proposal, membership::Membership};
-    use quorate_storage::backend::Generation;
 
     /// Regression: after this member had led, etcd renewed a lease of 700 s for only 400 s.
     #[test]

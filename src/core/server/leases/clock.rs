@@ -9,11 +9,11 @@ use std::{
 };
 
 use parking_lot::{Mutex, MutexGuard, RwLock};
+use quorate_state::{apply::Effect, lease::Lessor};
 use tokio::sync::Notify;
 
 use super::deadlines::Deadlines;
-use crate::clock::Clock;
-use quorate_state::{apply::Effect, lease::Lessor};
+use crate::runtime::clock::Clock;
 
 const WAITING_THREADS_MAX: u32 = 16;
 
@@ -240,8 +240,9 @@ fn seconds(secs: i64) -> Duration {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use quorate_storage::backend::Generation;
+
+    use super::*;
 
     const ELECTION: Duration = Duration::from_secs(1);
 

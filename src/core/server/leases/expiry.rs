@@ -21,9 +21,9 @@
 use std::{pin::Pin, time::Duration};
 
 use futures_util::{StreamExt, stream::FuturesUnordered};
+use quorate_state::apply::{Command, LeaseExpiry};
 
 use crate::server::handle::ServerHandle;
-use quorate_state::apply::{Command, LeaseExpiry};
 
 /// How often leases are checked. etcd checks every 500 ms; a shorter interval expires them closer
 /// to their TTL.

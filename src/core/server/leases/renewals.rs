@@ -6,11 +6,11 @@ use quorate_proto::{
     etcdserverpb::{LeaseCheckpoint, LeaseCheckpointRequest},
     peer::LeaseTimeToLiveReply,
 };
+use quorate_state::{apply::Command, lease::Lessor};
 use tokio::task::spawn_blocking;
 
 use super::clock::Renewal;
 use crate::server::{handle::ServerHandle, unavailable::Unavailable};
-use quorate_state::{apply::Command, lease::Lessor};
 
 /// Renews leases if this member leads, else returns `None`. The result is the TTL of each lease
 /// in seconds, 0 for an unknown lease.
@@ -159,19 +159,19 @@ mod tests {
     use std::time::Duration;
 
     use futures_util::FutureExt;
+    use quorate_state::apply::Proposal;
+    use quorate_storage::backend::Generation;
+    use quorate_testing::SimulatedClock;
 
     use super::*;
     use crate::{
-        clock::Clock,
+        runtime::clock::Clock,
         server::{
             consensus::mailbox::Inbox,
             leases::expiry::run_lease_expiry,
             testing::{isolated_server, isolated_server_with},
         },
     };
-    use quorate_state::apply::Proposal;
-    use quorate_storage::backend::Generation;
-    use quorate_testing::SimulatedClock;
 
     /// Returns a leader with the lease 7 of 600 s and the expired lease 8, and a function that lets
     /// seconds pass.

@@ -6,11 +6,12 @@
 
 use std::{sync::atomic::Ordering, time::Duration};
 
-use crate::server::{handle::ServerHandle, unavailable::Unavailable};
 use quorate_state::{
     membership::{Member, MemberChange, Operation, added_member_id, quorum},
     refusal::Refusal,
 };
+
+use crate::server::{handle::ServerHandle, unavailable::Unavailable};
 
 /// How long a member must have been connected to count as connected. Source: etcd 3.7,
 /// `server/etcdserver/server.go`.

@@ -10,7 +10,6 @@
 use std::collections::BTreeMap;
 
 use parking_lot::Mutex;
-
 use quorate_state::membership::{Membership, quorum};
 
 /// The members that disagree with this one about a data directory.
@@ -72,9 +71,10 @@ impl DirectoryConflicts {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use quorate_state::membership::Member;
     use quorate_storage::backend::Generation;
+
+    use super::*;
 
     /// Why member 1 stops, if it does. `others` disagree with it; the flag says whether they knew
     /// it with another directory.

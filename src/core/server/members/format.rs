@@ -2,11 +2,12 @@
 //!
 //! `quorate_state::membership::FORMAT` lists the formats.
 
-use crate::server::handle::ServerHandle;
 use quorate_state::{
     apply::Command,
     membership::{FORMAT, FormatChange, format_of},
 };
+
+use crate::server::handle::ServerHandle;
 
 /// Proposes the format of this build, if every member is connected and knows it. Otherwise it does
 /// nothing, and the leader tries again later.

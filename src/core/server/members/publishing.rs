@@ -6,10 +6,10 @@
 use std::time::Duration;
 
 use quorate_proto::membershippb::{Attributes, ClusterMemberAttrSetRequest};
+use quorate_state::apply::{ClusterOrigin, Command};
 
 use super::format::raise_format;
 use crate::server::{handle::ServerHandle, unavailable::Unavailable};
-use quorate_state::apply::{ClusterOrigin, Command};
 
 /// Pause between two attempts.
 const RETRY_PAUSE: Duration = Duration::from_millis(100);

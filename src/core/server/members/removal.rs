@@ -17,7 +17,6 @@ use std::{
 };
 
 use parking_lot::Mutex;
-
 use quorate_state::membership::{Membership, quorum};
 
 /// After the first voter has refused this member, it waits this long for others.
@@ -94,9 +93,10 @@ impl Confirmations {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use quorate_state::membership::Member;
     use quorate_storage::backend::Generation;
+
+    use super::*;
 
     /// Members 2 to 4 are voters, 5 is a learner, 1 and 6 are removed.
     fn members() -> Membership {

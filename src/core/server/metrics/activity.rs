@@ -11,10 +11,10 @@ use quorate_proto::{
     etcdserverpb::{TxnRequest, request_op::Request},
     storage::{ActivityResponse, Traffic},
 };
+use quorate_state::key_range::parent_path;
 use slab::Slab;
 
 use crate::server::unavailable::Unavailable;
-use quorate_state::key_range::parent_path;
 
 /// Observations at a time.
 const OBSERVERS_MAX: usize = 8;

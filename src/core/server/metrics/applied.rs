@@ -1,12 +1,13 @@
 //! Counts the operations of a batch of applied entries. They are added to the metrics once per
 //! batch.
 
-use super::table::Metrics;
 use quorate_state::{
     apply::{Effect, OpReply, Reply},
     mvcc::{ChangeKind, RevisionChanges},
     refusal::Refusal,
 };
+
+use super::table::Metrics;
 
 /// The operations of one batch.
 #[derive(Debug, Default, PartialEq, Eq)]
@@ -78,8 +79,9 @@ impl AppliedCounts {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use quorate_state::apply::{DeleteReply, PutReply, RangeReply, TxnReply};
+
+    use super::*;
 
     #[test]
     fn nested_operations_count_and_refusals_do_not() {

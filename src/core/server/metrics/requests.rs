@@ -16,7 +16,7 @@ use prometheus::{Histogram, IntCounter};
 use tokio::task::JoinError;
 
 use super::table::Metrics;
-use crate::{background::spawn_task, clock};
+use crate::runtime::{background::spawn_task, clock};
 
 /// Stages that are recorded for one request. Later ones count towards the last of these.
 const STAGES_MAX: usize = 32;

@@ -300,7 +300,7 @@ impl Metrics {
         self.known_format
             .set(quorate_state::membership::FORMAT.into());
         self.server_version
-            .with_label_values(&[crate::limits::SERVER_VERSION])
+            .with_label_values(&[crate::config::limits::SERVER_VERSION])
             .set(1);
         self.v2_writes.with_label_values(&["set"]);
         for api in ["watch", "lease-keepalive"] {

@@ -3,7 +3,6 @@
 
 use std::sync::Arc;
 
-use crate::server::disk::sweep_progress::{Slice, SweepProgress};
 use quorate_raft::Committed;
 use quorate_state::{
     apply::{Applied, Applier, ClosedGeneration, Reads, SharedState, read_applied},
@@ -12,6 +11,8 @@ use quorate_state::{
 use quorate_storage::backend::{Backend, Durable, Table, index};
 use quorate_testing::flat_rows;
 use quorate_verify::model::Model;
+
+use crate::server::disk::sweep_progress::{Slice, SweepProgress};
 
 pub(crate) struct TestMember {
     disk: Arc<dyn Durable>,

@@ -10,11 +10,10 @@ mod wire;
 use std::sync::Arc;
 
 use bytes::Bytes;
-use prost::Message;
-use quorate_proto::etcdserverpb::{RangeRequest, RangeResponse};
-
 use draw::Draw;
 use member::TestMember;
+use prost::Message;
+use quorate_proto::etcdserverpb::{RangeRequest, RangeResponse};
 use quorate_raft::{Committed, EntryKind};
 use quorate_state::{
     apply::{Applied, Command, Proposal, Reply, range_options},

@@ -2,17 +2,19 @@
 
 use prost::Message;
 use quorate_proto::{
-    etcdserverpb::{self as wire, LeaseGrantResponse, LeaseRevokeResponse, ResponseHeader},
+    etcdserverpb::{
+        LeaseGrantResponse, LeaseRevokeResponse, ResponseHeader, {self as wire},
+    },
     mvccpb::{Event, KeyValue, event::EventType},
 };
-
-use crate::api::{grpc::error::ApiError, kv::encoding as stored};
 use quorate_state::{
     apply::{Command, OpReply, RangeReply, Reply},
     mvcc::{ChangeKind, RangeResult, RevisionChanges},
     refusal::Refusal,
 };
 use quorate_verify::history::{Answer, Call};
+
+use crate::api::{grpc::error::ApiError, kv::encoding as stored};
 
 /// The call that a client would make for this command. `None` for commands that only members send.
 pub(crate) fn call(command: &Command) -> Option<Call> {

@@ -3,13 +3,13 @@
 use std::sync::Arc;
 
 use bytes::Bytes;
-
-use crate::watch::{History, HistoryError};
 use quorate_state::{
     key_range::KeyRange,
     mvcc::{MvccStore, Revisions},
 };
 use quorate_storage::backend::BackendError;
+
+use crate::watch::{History, HistoryError};
 
 /// Gives the watch hub access to the store.
 pub struct StoreHistory(pub Arc<MvccStore>);

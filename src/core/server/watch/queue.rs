@@ -5,7 +5,8 @@
 //!   After a refusal, the hub is notified when half of the queue is free.
 //! - When all streams together hold [`WATCH_QUEUES_BYTES`], only empty queues accept events.
 //! - Replies to requests are always accepted. Requests wait while the queue is full, so this adds
-//!   at most [`WATCH_REQUESTS_IN_FLIGHT`](crate::limits::WATCH_REQUESTS_IN_FLIGHT) responses.
+//!   at most [`WATCH_REQUESTS_IN_FLIGHT`](crate::config::limits::WATCH_REQUESTS_IN_FLIGHT)
+//!   responses.
 
 use std::{
     collections::VecDeque,
@@ -21,7 +22,7 @@ use tokio::sync::Notify;
 use tonic::Status;
 
 use crate::{
-    limits::{WATCH_QUEUE_BYTES, WATCH_QUEUE_RESPONSES, WATCH_QUEUES_BYTES},
+    config::limits::{WATCH_QUEUE_BYTES, WATCH_QUEUE_RESPONSES, WATCH_QUEUES_BYTES},
     watch::{Delivery, Full, Notice, Outlet},
 };
 

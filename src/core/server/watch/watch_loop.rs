@@ -28,11 +28,11 @@ use tonic::Status;
 
 use super::queue::{QueuedEvents, WatchQueue};
 use crate::{
-    background::{RETURN_INTERVAL, return_free_memory},
-    limits::{
+    config::limits::{
         WATCH_FEED_BYTES, WATCH_FEED_REVISIONS, WATCH_REQUESTS_IN_FLIGHT, WATCHERS_BYTES,
         WATCHERS_BYTES_GUARANTEED, WATCHERS_BYTES_PER_STREAM,
     },
+    runtime::background::{RETURN_INTERVAL, return_free_memory},
     watch::{
         Delivery, History, HubStats, Interest, Rejection, RevisionChanges, StreamId, WatchFault,
         WatchHub, WatchLimits, WatchSpec,
@@ -477,7 +477,7 @@ mod tests {
 
     use super::*;
     use crate::{
-        limits::WATCH_QUEUE_RESPONSES,
+        config::limits::WATCH_QUEUE_RESPONSES,
         watch::{
             Notice,
             memory::{MemoryHistory, decode, put, show},
@@ -618,7 +618,7 @@ mod tests {
             rig.commit("a", &large);
         }
         until("blocked", || rig.handle.facts().slow_watchers == 1).await;
-        assert!(responses.queued().1 <= crate::limits::WATCH_QUEUE_BYTES);
+        assert!(responses.queued().1 <= crate::config::limits::WATCH_QUEUE_BYTES);
         let mut seen = 0;
         while seen < 20 {
             seen += decode(&next(&mut responses).await.unwrap()).len();

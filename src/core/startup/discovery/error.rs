@@ -1,8 +1,7 @@
 //! The errors of discovery by DNS and by a discovery service.
 
+use quorate_net::tls::connect::UrlRefused;
 use thiserror::Error;
-
-use crate::security::tls::connect::UrlRefused;
 
 /// Largest valid cluster size.
 pub const SIZE_MAX: usize = 1000;

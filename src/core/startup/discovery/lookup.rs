@@ -3,7 +3,9 @@
 use super::{
     error::DiscoveryError,
     resolver::SrvResolver,
-    srv::{self, CLIENT_SERVICE, SERVER_SERVICE, SrvRecord},
+    srv::{
+        CLIENT_SERVICE, SERVER_SERVICE, SrvRecord, {self},
+    },
     url_target::UrlTarget,
 };
 use crate::config::{InitialMember, SrvDiscovery};

@@ -90,11 +90,12 @@ fn only(server: SocketAddr) -> ResolverConfig {
 
 #[cfg(test)]
 mod tests {
+    use quorate_state::membership::parse_url;
+
     use super::{
         super::{srv, url_target::UrlTarget},
         *,
     };
-    use quorate_state::membership::parse_url;
 
     #[test]
     fn mangled_dns_answers_are_handled() {

@@ -8,6 +8,12 @@
 use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
+use quorate_net::{
+    http_limits::{
+        Windows, {self},
+    },
+    tls::{ClientTls, connect},
+};
 use quorate_proto::etcdserverpb::{
     AuthenticateRequest, DeleteRangeRequest, PutRequest, RangeRequest, RangeResponse,
     WatchCreateRequest, WatchRequest,
@@ -26,13 +32,13 @@ use tonic::{
 
 use super::{
     error::DiscoveryError,
-    registry::{self, Registration},
+    registry::{
+        Registration, {self},
+    },
 };
-use crate::http_limits::{self, Windows};
 use crate::{
-    clock,
     config::{InitialMember, ServiceDiscovery},
-    security::tls::{ClientTls, connect},
+    runtime::clock,
 };
 
 /// How long the service may be unreachable.

@@ -3,8 +3,7 @@
 use std::{collections::BTreeSet, net::IpAddr};
 
 use futures_util::future::join_all;
-
-use crate::host_names;
+use quorate_net::host_names;
 use quorate_state::membership::{UrlAddress, parse_url};
 
 /// A URL with the addresses of its host.

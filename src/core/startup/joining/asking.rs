@@ -4,13 +4,15 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use quorate_proto::peer as wire;
+use quorate_raft::term_max;
 
 use crate::{
-    clock,
     config::ServerConfig,
-    peer::{self, AskError},
+    peer::{
+        AskError, {self},
+    },
+    runtime::clock,
 };
-use quorate_raft::term_max;
 
 /// Timeout of the first query. Source: etcd 3.7, `BootstrapTimeoutEffective` in
 /// `server/config/config.go`.

@@ -2,6 +2,8 @@
 
 use std::cmp::Ordering;
 
+use quorate_state::membership::{UNDECIDED_CLUSTER_VERSION, compare_versions, member_id};
+
 use super::{
     super::{
         discovery::url_target::{UrlTarget, same_targets},
@@ -10,11 +12,9 @@ use super::{
     asking::{Answer, KnownMember},
 };
 use crate::{
-    config::{InitialMember, ServerConfig},
-    limits::CLUSTER_VERSION,
+    config::{InitialMember, ServerConfig, limits::CLUSTER_VERSION},
     server::Identity,
 };
-use quorate_state::membership::{UNDECIDED_CLUSTER_VERSION, compare_versions, member_id};
 
 /// Identity of this member in its cluster, and all members.
 #[derive(Clone, Debug, PartialEq, Eq)]

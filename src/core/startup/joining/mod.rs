@@ -22,9 +22,12 @@ mod matching;
 use std::time::Duration;
 
 use futures_util::future::join_all;
+use quorate_state::membership::member_id;
 
 use super::{
-    discovery::{self, DiscoveryError},
+    discovery::{
+        DiscoveryError, {self},
+    },
     error::{JoinError, ServeError},
     new_member::NewMember,
     ports::BoundPorts,
@@ -34,7 +37,6 @@ use crate::{
     peer,
     server::Identity,
 };
-use quorate_state::membership::member_id;
 
 /// How long the members of an existing cluster may be unreachable.
 const JOIN_TIMEOUT: Duration = Duration::from_secs(10);
@@ -219,7 +221,7 @@ async fn join(config: &ServerConfig) -> Result<NewMember, JoinError> {
             name: config.name.clone(),
         });
     }
-    let began = crate::clock::now();
+    let began = crate::runtime::clock::now();
     let mut without_this_member = 0;
     let mut limit = asking::QUERY_TIMEOUT;
     loop {

@@ -10,6 +10,10 @@ use quorate_proto::{
     peer,
     storage::tree_entry::Action,
 };
+use quorate_raft::{AppliedState, Committed, EntryKind};
+use quorate_storage::backend::{
+    BackendError, Durable, DurableRead, Generation, State, Table, table::meta,
+};
 
 use super::{
     super::{
@@ -30,10 +34,6 @@ use super::{
     reads::Reads,
     shared_state::SharedState,
     tree, txn,
-};
-use quorate_raft::{AppliedState, Committed, EntryKind};
-use quorate_storage::backend::{
-    BackendError, Durable, DurableRead, Generation, State, Table, table::meta,
 };
 
 /// Why this member can't continue: it can't apply an entry that other members may have applied.

@@ -25,12 +25,14 @@ use quorate_proto::{
     storage::WriteTreeRequest,
 };
 
-use super::super::{
-    auth::{AuthCommand, Author},
-    membership::FormatChange,
-    tree::TreeWrite,
+use super::{
+    super::{
+        auth::{AuthCommand, Author},
+        membership::FormatChange,
+        tree::TreeWrite,
+    },
+    V2Request,
 };
-use super::V2Request;
 use crate::prefix_quota::PrefixQuotaChange;
 
 /// A replicated command with its origin.
@@ -452,9 +454,9 @@ mod tests {
     use quorate_proto::etcdserverpb::{
         AuthRoleAddRequest, Compare, InternalRaftRequest, LeaseCheckpoint, RequestOp,
     };
+    use quorate_testing::mangle::never_panics;
 
     use super::*;
-    use quorate_testing::mangle::never_panics;
 
     #[test]
     fn the_encoding_is_that_of_the_internal_raft_request() {

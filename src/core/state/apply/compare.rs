@@ -13,10 +13,10 @@ use quorate_proto::etcdserverpb::{
     compare::{CompareResult, CompareTarget, TargetUnion},
     request_op::Request,
 };
+use quorate_storage::backend::Result;
 
 use super::super::mvcc::{Found, RangeBudget, View, value_of};
 use crate::key_range::KeyRange;
-use quorate_storage::backend::Result;
 
 /// What may be read to evaluate compares one by one: a few milliseconds of work.
 const SEPARATE_LIMIT: RangeBudget = RangeBudget {
@@ -396,10 +396,11 @@ impl<'a> Column<'a> {
 mod tests {
     use std::sync::Arc;
 
-    use super::*;
-    use crate::mvcc::{MvccStore, WriteTxn, WriterDisk};
     use quorate_storage::backend::Backend;
     use quorate_testing::MemoryStore;
+
+    use super::*;
+    use crate::mvcc::{MvccStore, WriteTxn, WriterDisk};
 
     const KEYS: [&str; 9] = ["a", "a\0", "b", "ba", "c", "d", "e", "f", "\u{fe}"];
 

@@ -7,6 +7,7 @@ use quorate_proto::etcdserverpb::{
     DeleteRangeRequest, PutRequest, RangeRequest,
     range_request::{SortOrder, SortTarget},
 };
+use quorate_storage::backend::Result;
 
 use super::{
     super::{
@@ -18,7 +19,6 @@ use super::{
     reads::Reads,
 };
 use crate::key_range::KeyRange;
-use quorate_storage::backend::Result;
 
 /// Converts a range request to options. Invalid sort values were refused when the request arrived.
 pub fn range_options(request: &RangeRequest) -> RangeOptions {

@@ -2,6 +2,7 @@
 //! effects for the server.
 
 use bytes::Bytes;
+use quorate_raft::Configuration;
 
 use super::super::{
     alarm::AlarmKind,
@@ -9,7 +10,6 @@ use super::super::{
     refusal::Refusal,
     tree::TreeReply,
 };
-use quorate_raft::Configuration;
 
 /// The result of one entry.
 #[derive(Debug)]

@@ -5,9 +5,9 @@
 //! without these reads. etcd does the same, without the limit (`server/etcdserver/txn/txn.go`).
 
 use bytes::Bytes;
+use quorate_storage::backend::Result;
 
 use super::super::mvcc::{Found, RangeBudget, RangeOptions, RangeResult, View, run_range_within};
-use quorate_storage::backend::Result;
 
 /// What may still be read for one reply.
 #[derive(Debug)]

@@ -3,10 +3,10 @@
 
 use prost::Message;
 use quorate_proto::authpb;
-
-use super::super::{alarm::Alarms, auth::AuthStore, lease::Lessor, membership::Membership};
 use quorate_storage::backend::{Batch, Durable, Table};
 use quorate_testing::MemoryStore;
+
+use super::super::{alarm::Alarms, auth::AuthStore, lease::Lessor, membership::Membership};
 
 /// A row as one byte string, so that its key is mangled like its value: table, length of the key,
 /// key, value.

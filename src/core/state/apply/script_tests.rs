@@ -22,6 +22,9 @@ use quorate_proto::{
     },
     mvccpb::KeyValue,
 };
+use quorate_raft::{Committed, EntryKind};
+use quorate_storage::backend::{Backend, Durable, Table};
+use quorate_testing::MemoryStore;
 
 use super::{
     super::{
@@ -31,9 +34,6 @@ use super::{
     Applied, Applier, ClosedGeneration, Command, OpReply, Proposal, Reads, Reply, SharedState,
     range_options,
 };
-use quorate_raft::{Committed, EntryKind};
-use quorate_storage::backend::{Backend, Durable, Table};
-use quorate_testing::MemoryStore;
 
 struct World {
     disk: Arc<MemoryStore>,
@@ -478,7 +478,7 @@ impl Words {
                         Some(("lease", id)) => put.lease = id.parse().unwrap(),
                         None if word == "prev" => put.prev_kv = true,
                         None if word == "ignore-value" => {
-                            (put.ignore_value, put.value) = (true, Bytes::new())
+                            (put.ignore_value, put.value) = (true, Bytes::new());
                         }
                         None if word == "ignore-lease" => put.ignore_lease = true,
                         _ => panic!("put … {word}"),

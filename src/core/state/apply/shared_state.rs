@@ -4,6 +4,9 @@ use std::sync::Arc;
 
 use parking_lot::RwLock;
 use quorate_proto::etcdserverpb::DeleteRangeRequest;
+use quorate_storage::backend::{
+    Backend, BackendError, Durable, DurableRead, Generation, Table, table::meta,
+};
 
 use super::{
     super::{
@@ -18,9 +21,6 @@ use super::{
     command::Command,
 };
 use crate::prefix_quota::{PlannedWrites, PrefixQuotas};
-use quorate_storage::backend::{
-    Backend, BackendError, Durable, DurableRead, Generation, Table, table::meta,
-};
 
 /// The parts of the replicated state. Apply changes them, and requests read them.
 #[derive(Clone)]
@@ -76,7 +76,7 @@ impl SharedState {
                 }
             }
             Command::LeaseRevoke(revoke) => {
-                auth.check_lease_write(author, revoke.id, &lessor.read())?
+                auth.check_lease_write(author, revoke.id, &lessor.read())?;
             }
             Command::Quota(_) | Command::EndEtcdMode => auth.check_root(author)?,
             // Changes of users, roles and the tree are checked when they are applied.

@@ -5,6 +5,7 @@ use quorate_proto::{
     etcdserverpb::{DeleteRangeRequest, PutRequest, TxnRequest},
     storage::WriteTreeRequest,
 };
+use quorate_storage::backend::BackendError;
 
 use super::{
     super::{
@@ -24,7 +25,6 @@ use super::{
     txn::{check_txn, run_txn},
 };
 use crate::prefix_quota::PlannedWrites;
-use quorate_storage::backend::BackendError;
 
 /// Plans a write and changes keys and records. A refused write changes nothing.
 pub(crate) fn write(
@@ -233,7 +233,7 @@ fn new_versions(records: &Records, changes: Vec<KeyChange>, main: i64) -> Vec<Re
                 created: main,
             }),
             KeyChange::Delete(name) => {
-                versions.extend(records.get(&name, main).map(|(_, record)| deleted(record)))
+                versions.extend(records.get(&name, main).map(|(_, record)| deleted(record)));
             }
             KeyChange::DeleteBelow(name) => {
                 let (start, end) = path::range_below(&name);

@@ -4,6 +4,7 @@
 use quorate_proto::etcdserverpb::{
     PutRequest, RangeRequest, RequestOp, TxnRequest, request_op::Request,
 };
+use quorate_storage::backend::Result;
 
 use super::{
     super::{
@@ -18,7 +19,6 @@ use super::{
     shared_state::SharedState,
 };
 use crate::prefix_quota::PlannedWrites;
-use quorate_storage::backend::Result;
 
 /// The chosen branches: whether the compares of a transaction hold, followed by the same for each
 /// nested transaction in that branch, in order.

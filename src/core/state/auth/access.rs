@@ -306,7 +306,7 @@ impl Permissions<'_> {
         for op in txn.success.iter().chain(&txn.failure) {
             match &op.request {
                 Some(Request::RequestRange(range)) => {
-                    self.may(Access::Read, &range.key, &range.range_end)?
+                    self.may(Access::Read, &range.key, &range.range_end)?;
                 }
                 Some(Request::RequestPut(put)) => self.may_put(put, lessor, checked)?,
                 Some(Request::RequestDeleteRange(delete)) => self.may_delete(delete)?,

@@ -12,13 +12,13 @@ use quorate_proto::{
         AuthUserRevokeRoleRequest, InternalAuthenticateRequest,
     },
 };
+use quorate_storage::backend::Generation;
 
 use super::{
     super::refusal::AuthRefusal, AuthStore, Author, GUEST, ROOT, Token, TokenDigest, TokenIssue,
     TokenRenewal, User, token_digest,
 };
 use crate::key_range::KeyRange;
-use quorate_storage::backend::Generation;
 
 /// A change of users, roles or tokens. It contains password hashes, never passwords.
 #[derive(Clone, Debug, PartialEq)]

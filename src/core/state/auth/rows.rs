@@ -1,7 +1,6 @@
 //! The keys of the rows of users and roles.
 
 use aws_lc_rs::digest::{SHA256, digest};
-
 use quorate_storage::backend::{BackendError, Table, table::BACKEND_KEY_BYTES_MAX};
 
 /// Bytes of a long name that are part of its row's key.

@@ -6,9 +6,9 @@ use std::sync::{
 };
 
 use crossbeam_utils::sync::{ShardedLock, ShardedLockReadGuard};
+use quorate_storage::backend::Generation;
 
 use super::{super::refusal::AuthRefusal, AuthCommand, AuthStore, Author};
-use quorate_storage::backend::Generation;
 
 /// The store, shared by apply and requests. Whether authentication is enabled can be read without a
 /// lock.

@@ -3,7 +3,12 @@
 use std::{collections::BTreeMap, sync::OnceLock};
 
 use prost::Message;
-use quorate_proto::authpb::{self, Role, UserAddOptions, permission::Type};
+use quorate_proto::authpb::{
+    Role, UserAddOptions,
+    permission::Type,
+    {self},
+};
+use quorate_storage::backend::{DurableRead, Generation, Result, Table, table::meta};
 
 use super::{
     Tokens,
@@ -11,7 +16,6 @@ use super::{
     rows::{damaged, row_key},
 };
 use crate::key_range::KeyRange;
-use quorate_storage::backend::{DurableRead, Generation, Result, Table, table::meta};
 
 /// The name of the user, and of the role, that has all permissions.
 pub const ROOT: &str = "root";

@@ -12,17 +12,17 @@ use quorate_proto::{
         RequestOp, TxnRequest, request_op::Request,
     },
 };
+use quorate_storage::{
+    backend::{Durable, Generation, Table},
+    revision::Revision,
+};
+use quorate_testing::MemoryStore;
 
 use super::{
     super::{lease::Lessor, refusal::AuthRefusal},
     tokens::TOKENS_OF_USER_MAX,
     *,
 };
-use quorate_storage::{
-    backend::{Durable, Generation, Table},
-    revision::Revision,
-};
-use quorate_testing::MemoryStore;
 
 /// A store that tests can access as any user.
 struct World {

@@ -22,9 +22,9 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use aws_lc_rs::digest::{SHA256, digest};
 use bytes::Bytes;
+use quorate_storage::backend::{DurableRead, Generation, Result, Table};
 
 use super::rows::damaged;
-use quorate_storage::backend::{DurableRead, Generation, Result, Table};
 
 /// Limit of tokens of one user.
 pub(super) const TOKENS_OF_USER_MAX: usize = 20_000;

@@ -4,6 +4,10 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use prost::Message;
 use quorate_proto::{authpb, mvccpb::KeyValue, storage::Quota};
+use quorate_storage::{
+    bbolt::{Buckets, Database, ReadAt},
+    revision::Revision,
+};
 
 use super::{
     buckets::{
@@ -15,10 +19,6 @@ use super::{
     import::compact_revision,
     inspect::{records, revision_of, revision_of_file, rows_of},
     saved_tree::SavedTree,
-};
-use quorate_storage::{
-    bbolt::{Buckets, Database, ReadAt},
-    revision::Revision,
 };
 
 /// All users and roles.

@@ -16,6 +16,11 @@
 
 use std::collections::{BTreeMap, BTreeSet};
 
+use quorate_storage::{
+    backend::Generation,
+    bbolt::{Database, ReadAt},
+    etcd_log::EtcdLog,
+};
 use serde::{Deserialize, Serialize};
 
 use super::{
@@ -26,11 +31,6 @@ use super::{
 use crate::{
     apply::{Command, Proposal, V2Request},
     membership::{Member, MemberChange, Membership},
-};
-use quorate_storage::{
-    backend::Generation,
-    bbolt::{Database, ReadAt},
-    etcd_log::EtcdLog,
 };
 
 /// A file or directory of the v2 store.

@@ -2,13 +2,13 @@
 
 use bytes::Bytes;
 use prost::Message;
+use quorate_raft::{LogEntry, LogKind, change_entry};
+use quorate_storage::etcd_log::EtcdEntry;
 
 use crate::{
     apply::{Command, Proposal},
     membership::MemberChange,
 };
-use quorate_raft::{LogEntry, LogKind, change_entry};
-use quorate_storage::etcd_log::EtcdEntry;
 
 /// Converts an entry of etcd. `None` if this build cannot apply it.
 pub fn to_log_entry(entry: &EtcdEntry) -> Option<LogEntry> {

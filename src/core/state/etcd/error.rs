@@ -2,8 +2,9 @@
 
 use std::io;
 
-use crate::membership::CLUSTER_VERSION;
 use quorate_storage::{backend::BackendError, bbolt::BboltError};
+
+use crate::membership::CLUSTER_VERSION;
 
 /// Why state could not be converted.
 #[derive(Debug, thiserror::Error)]

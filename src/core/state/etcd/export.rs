@@ -14,6 +14,12 @@ use quorate_proto::{
     etcdserverpb::{AlarmMember, AlarmType},
     storage::Quota,
 };
+use quorate_raft::{AppliedState, Configuration};
+use quorate_storage::{
+    backend::{BackendError, DurableRead, Table, table::meta, unpack_record},
+    bbolt::{Buckets, Database, ReadAt},
+    revision::Revision,
+};
 use serde::Serialize;
 
 use super::{
@@ -30,12 +36,6 @@ use super::{
         META, PREFIX_QUOTAS, SCHEDULED_COMPACTION, TREE,
     },
     error::Result,
-};
-use quorate_raft::{AppliedState, Configuration};
-use quorate_storage::{
-    backend::{BackendError, DurableRead, Table, table::meta, unpack_record},
-    bbolt::{Buckets, Database, ReadAt},
-    revision::Revision,
 };
 
 /// Value of each entry of the bucket `members_removed`.

@@ -7,6 +7,14 @@ use std::sync::Arc;
 
 use prost::Message;
 use quorate_proto::storage::Quota;
+use quorate_storage::{
+    backend::{
+        Backend, Durable, Table,
+        table::TREE_OLDEST_ROW,
+        {self},
+    },
+    bbolt::{Database, ReadAt},
+};
 
 use super::{
     buckets::{CLUSTER, PREFIX_QUOTAS, TREE},
@@ -21,10 +29,6 @@ use crate::{
         Tree, old_format,
         records::{EXPIRY, Record},
     },
-};
-use quorate_storage::{
-    backend::{self, Backend, Durable, Table, table::TREE_OLDEST_ROW},
-    bbolt::{Database, ReadAt},
 };
 
 /// The contents of Quorate's own buckets.

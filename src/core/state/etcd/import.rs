@@ -11,10 +11,26 @@ use quorate_proto::{
     etcdserverpb::{AlarmMember, AlarmType},
     mvccpb::KeyValue,
 };
+use quorate_storage::{
+    backend::{
+        BackendError, Batch, Compressor, Durable, DurableRead, Table, Version,
+        index::{
+            KeyVersion, Summary, Tree, {self},
+        },
+        table::{
+            meta, {self},
+        },
+        unpack_record, {self},
+    },
+    bbolt::{Database, ReadAt},
+    revision::Revision,
+};
 
 use super::{
     super::{
-        alarm::{self, AlarmKind},
+        alarm::{
+            AlarmKind, {self},
+        },
         auth::row_key,
         mvcc::key_in,
     },
@@ -23,16 +39,6 @@ use super::{
         LEASE, LeaseRow, META, SCHEDULED_COMPACTION,
     },
     error::{EtcdFileError, Result, damaged},
-};
-use quorate_storage::{
-    backend::{
-        self, BackendError, Batch, Compressor, Durable, DurableRead, Table, Version,
-        index::{self, KeyVersion, Summary, Tree},
-        table::{self, meta},
-        unpack_record,
-    },
-    bbolt::{Database, ReadAt},
-    revision::Revision,
 };
 
 /// Bytes of records in one commit.
@@ -361,7 +367,7 @@ fn auth_rows(file: &Database<impl ReadAt>) -> Result<Vec<Row>> {
         while let Some((key, value)) = rows.next()? {
             match key {
                 AUTH_ENABLED if value == [1] => {
-                    found.push((Table::Meta, meta::AUTH_ENABLED.to_vec(), vec![1]))
+                    found.push((Table::Meta, meta::AUTH_ENABLED.to_vec(), vec![1]));
                 }
                 AUTH_REVISION => {
                     let revision = value

@@ -6,6 +6,10 @@
 use std::collections::{HashMap, HashSet};
 
 use bytes::Bytes;
+use quorate_storage::{
+    bbolt::{Cursor, Database, ReadAt},
+    revision::Revision,
+};
 
 use super::{
     super::mvcc::key_in,
@@ -14,10 +18,6 @@ use super::{
     import::{compact_revision, parse_record},
 };
 use crate::membership::{CLUSTER_VERSION, compare_versions};
-use quorate_storage::{
-    bbolt::{Cursor, Database, ReadAt},
-    revision::Revision,
-};
 
 /// The summary that `snapshot status` prints. Source: etcd 3.7, `etcdutl/snapshot/v3_snapshot.go`.
 /// Its JSON is that of etcdutl, which prints zero values too.

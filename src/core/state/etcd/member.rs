@@ -2,6 +2,12 @@
 
 use std::sync::Arc;
 
+use quorate_raft::{AppliedState, LogPoint};
+use quorate_storage::{
+    backend::{Backend, Durable, Table, table::meta},
+    bbolt::{Database, ReadAt},
+};
+
 use super::{
     error::{EtcdFileError, Result},
     extensions::Extensions,
@@ -12,11 +18,6 @@ use crate::{
     apply::{Applier, SharedState, encode_applied},
     membership::Membership,
     mvcc::Flush,
-};
-use quorate_raft::{AppliedState, LogPoint};
-use quorate_storage::{
-    backend::{Backend, Durable, Table, table::meta},
-    bbolt::{Database, ReadAt},
 };
 
 /// Fills an empty store with a database, whose cluster has these `members` at position `at` of the

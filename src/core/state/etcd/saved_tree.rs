@@ -8,6 +8,10 @@ use quorate_proto::{
     mvccpb::KeyValue,
     storage::{ReadTreeRequest, TreeEntry, TreeRevision},
 };
+use quorate_storage::{
+    backend::BackendError,
+    bbolt::{Database, ReadAt},
+};
 
 use super::{
     buckets::{CLUSTER, TREE},
@@ -22,10 +26,6 @@ use crate::{
         entries::directory_path,
         records::{Record, is_record},
     },
-};
-use quorate_storage::{
-    backend::BackendError,
-    bbolt::{Database, ReadAt},
 };
 
 /// The bucket with the records of the tree, if there is one. It keeps as much history as a server.

@@ -9,9 +9,10 @@ use std::{
     io,
 };
 
+use quorate_storage::{bbolt::Buckets, revision::Revision};
+
 use super::{buckets::KEY, error::Result};
 use crate::mvcc::key_in;
-use quorate_storage::{bbolt::Buckets, revision::Revision};
 
 /// The records of a database that remain after a compaction.
 pub struct Survivors {

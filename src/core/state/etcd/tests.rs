@@ -6,6 +6,12 @@ use base64::{Engine, engine::general_purpose::STANDARD};
 use bytes::Bytes;
 use flate2::read::GzDecoder;
 use quorate_proto::storage::Quota;
+use quorate_storage::{
+    backend::{Backend, Durable, DurableRead, Table, table::lease_key},
+    bbolt::{Buckets, Database, measure, write},
+    revision::Revision,
+};
+use quorate_testing::MemoryStore;
 use serde_json::{Value, json};
 
 use super::{
@@ -17,12 +23,6 @@ use crate::{
     mvcc::{MvccStore, hash_kv},
     prefix_quota::PrefixQuotas,
 };
-use quorate_storage::{
-    backend::{Backend, Durable, DurableRead, Table, table::lease_key},
-    bbolt::{Buckets, Database, measure, write},
-    revision::Revision,
-};
-use quorate_testing::MemoryStore;
 
 const PLAIN: &[u8] = include_bytes!("../../../../tests/cli/data/etcd/plain-snapshot.db.gz");
 const USERS: &[u8] = include_bytes!("../../../../tests/cli/data/etcd/users-snapshot.db.gz");

@@ -4,7 +4,6 @@
 use std::{collections::BTreeMap, ops::Bound};
 
 use bytes::Bytes;
-
 use quorate_storage::{
     backend::{BackendError, DurableRead, Generation, Result, Table, table},
     revision::Revision,

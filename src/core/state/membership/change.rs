@@ -6,10 +6,10 @@ use std::collections::BTreeSet;
 use bytes::Bytes;
 use prost::Message;
 use quorate_proto::membershippb::{Attributes, RaftAttributes};
-
-use super::{super::refusal::Refusal, Member, Membership};
 use quorate_raft::MembershipChange;
 use quorate_storage::backend::Generation;
+
+use super::{super::refusal::Refusal, Member, Membership};
 
 /// The kind of a membership change.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, prost::Enumeration)]

@@ -3,14 +3,16 @@
 use std::collections::BTreeMap;
 
 use prost::Message;
-use quorate_proto::membershippb::{self, Attributes, RaftAttributes};
+use quorate_proto::membershippb::{
+    Attributes, RaftAttributes, {self},
+};
+use quorate_raft::Configuration;
+use quorate_storage::backend::{BackendError, DurableRead, Generation, Result, Table, table::meta};
 
 use super::{
     compare_versions,
     format::{FormatChange, check_format},
 };
-use quorate_raft::Configuration;
-use quorate_storage::backend::{BackendError, DurableRead, Generation, Result, Table, table::meta};
 
 /// The origin of every converted cluster. etcd's log has no entry by which members could agree on
 /// another.
@@ -306,9 +308,10 @@ impl Membership {
 mod tests {
     use std::sync::Arc;
 
-    use super::*;
     use quorate_storage::backend::Backend;
     use quorate_testing::MemoryStore;
+
+    use super::*;
 
     #[test]
     fn first_origin_of_a_cluster_remains() {

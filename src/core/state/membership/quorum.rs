@@ -59,8 +59,9 @@ impl Membership {
 
 #[cfg(test)]
 mod tests {
-    use super::*;
     use quorate_storage::backend::Generation;
+
+    use super::*;
 
     /// Voters of which the first `started` have started.
     fn members(voters: u64, started: u64) -> Membership {

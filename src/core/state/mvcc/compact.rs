@@ -13,7 +13,6 @@
 //!
 //! A sweep can be interrupted at any point. A new plan begins with the entries that are left.
 
-use super::{count::STEPS_PER_NODE, window::Window};
 use quorate_storage::{
     backend::{
         DurableRead, Result,
@@ -21,6 +20,8 @@ use quorate_storage::{
     },
     revision::Revision,
 };
+
+use super::{count::STEPS_PER_NODE, window::Window};
 
 /// A slice ends when the keys of its entries, which it holds in memory, have this many bytes.
 const KEY_BYTES_PER_SLICE: usize = 8 << 20;
@@ -99,8 +100,8 @@ impl SweepPlan {
             };
             if entry.until.is_some_and(|until| until <= self.to) {
                 slice.entries.push((cursor.key().to_vec(), entry.revision));
-                steps = steps + 1;
-                key_bytes = key_bytes + cursor.key().len();
+                steps += 1;
+                key_bytes += cursor.key().len();
             }
         }
         Ok(slice)

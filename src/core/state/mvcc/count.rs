@@ -5,13 +5,15 @@
 //! adds the changes that are still in memory.
 
 use bytes::Bytes;
+use quorate_storage::backend::{
+    Result,
+    index::{
+        Cursor, Item, Subtree, Tree, Visit, {self},
+    },
+};
 
 use super::view::View;
 use crate::key_range::KeyRange;
-use quorate_storage::backend::{
-    Result,
-    index::{self, Cursor, Item, Subtree, Tree, Visit},
-};
 
 /// Reading a node of the index counts as this many steps of a scan.
 pub(super) const STEPS_PER_NODE: usize = 32;

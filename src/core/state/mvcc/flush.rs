@@ -6,10 +6,11 @@
 
 use std::sync::Arc;
 
-use super::compact::SweepSlice;
 use quorate_storage::backend::{
     Backend, Batch, Durable, Generation, Result, State, Table, index, table::meta,
 };
+
+use super::compact::SweepSlice;
 
 /// A generation that is being written to disk.
 pub struct Flush {

@@ -6,6 +6,10 @@
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+use quorate_storage::{
+    backend::{Result, Table, append_record_crc, table::TREE_OLDEST_ROW},
+    revision::Revision,
+};
 
 use super::{
     store::{MvccStore, RevisionRefusal},
@@ -13,10 +17,6 @@ use super::{
     window::Window,
 };
 use crate::key_range::KeyRange;
-use quorate_storage::{
-    backend::{Result, Table, append_record_crc, table::TREE_OLDEST_ROW},
-    revision::Revision,
-};
 
 /// The name of etcd's bucket, with which every hash begins.
 const BUCKET: &[u8] = b"key";

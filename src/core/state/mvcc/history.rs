@@ -4,6 +4,15 @@
 use std::{ops::RangeInclusive, sync::Arc};
 
 use bytes::Bytes;
+use quorate_storage::{
+    backend::{
+        BackendError, Result,
+        index::{
+            Cursor, Tree, {self},
+        },
+    },
+    revision::Revision,
+};
 
 use super::{
     event::{Change, ChangeKind, RevisionChanges},
@@ -13,13 +22,6 @@ use super::{
     window::Window,
 };
 use crate::key_range::KeyRange;
-use quorate_storage::{
-    backend::{
-        BackendError, Result,
-        index::{self, Cursor, Tree},
-    },
-    revision::Revision,
-};
 
 /// A search for the changes of a range may step over this many versions, and over four more for
 /// each record that it saves reading. The maximum is a few milliseconds of work.
@@ -132,7 +134,7 @@ impl View {
             }
         }
         self.unflushed_changes(range, flushed, &mut steps_left, |at, tombstone, _| {
-            window.add(at.main, (at, tombstone))
+            window.add(at.main, (at, tombstone));
         });
         let mut changes: Changes = window.items.into_iter().map(|(_, change)| change).collect();
         changes.sort_unstable();

@@ -5,12 +5,12 @@ use std::fmt;
 use prost::encoding::{
     WireType, decode_key, decode_varint, encode_key, encode_varint, encoded_len_varint,
 };
-
-use super::record::{record_len, write_record};
 use quorate_storage::{
     backend::{DurableRead, Found, Result, Version, unpack_record_to, unpacked_len},
     revision::Revision,
 };
+
+use super::record::{record_len, write_record};
 
 /// The field number of `kvs` in etcd's `RangeResponse`.
 pub const KVS_FIELD: u32 = 2;

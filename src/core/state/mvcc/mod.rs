@@ -38,6 +38,7 @@ pub use hash::{
 };
 pub use history::Revisions;
 pub use kv_list::{KVS_FIELD, KvList};
+pub use quorate_storage::{backend::Found, revision::Revision};
 pub(crate) use range::SortBy;
 pub use range::{
     RangeBudget, RangeOptions, RangeResult, fits_in_budget, run_range, run_range_if,
@@ -50,5 +51,3 @@ pub use store::{KeptDeletes, MvccStore, RevisionRefusal, StoredRevisions};
 pub use usage::usage_by_prefix;
 pub use view::View;
 pub use write_txn::{WriteTxn, WriterDisk};
-
-pub use quorate_storage::{backend::Found, revision::Revision};

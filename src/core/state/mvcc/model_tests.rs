@@ -6,15 +6,17 @@ use std::{collections::BTreeMap, sync::Arc};
 
 use bytes::Bytes;
 use quorate_proto::storage::PrefixUsage;
+use quorate_storage::backend::{
+    Backend, Durable, Table,
+    index::{
+        FlatVersions, Tree, {self},
+    },
+};
+use quorate_testing::MemoryStore;
 use rand::{Rng, SeedableRng, rngs::StdRng, seq::IndexedRandom};
 
 use super::*;
 use crate::key_range::{KeyRange, parent_path, prefix_end};
-use quorate_storage::backend::{
-    Backend, Durable, Table,
-    index::{self, FlatVersions, Tree},
-};
-use quorate_testing::MemoryStore;
 
 /// Each key with the revisions of its changes, and the size of each value or `None` for a delete.
 type Model = BTreeMap<Bytes, Vec<(Revision, Option<usize>)>>;
@@ -280,10 +282,10 @@ impl World {
             });
             let bytes = key.len() as u64 + u64::from(entry.version.value_bytes);
             let is_current = u64::from(entry.until.is_none());
-            path.keys = path.keys + is_current;
-            path.bytes = path.bytes + is_current * bytes;
-            path.versions = path.versions + 1;
-            path.version_bytes = path.version_bytes + bytes;
+            path.keys += is_current;
+            path.bytes += is_current * bytes;
+            path.versions += 1;
+            path.version_bytes += bytes;
         }
         let mut found = usage_by_prefix(&*disk, &prefix, depth).unwrap().paths;
         found.sort_by(|a, b| a.prefix.cmp(&b.prefix));

@@ -2,6 +2,10 @@
 
 use bytes::Bytes;
 use quorate_proto::mvccpb::KeyValue;
+use quorate_storage::{
+    backend::{Found, Result},
+    revision::Revision,
+};
 
 use super::{
     admission::{Admission, Admit, ResultSize},
@@ -10,10 +14,6 @@ use super::{
     view::{Records, View},
 };
 use crate::key_range::{KeyRange, successor};
-use quorate_storage::{
-    backend::{Found, Result},
-    revision::Revision,
-};
 
 /// The order of the result.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]

@@ -12,7 +12,6 @@ use prost::{
     },
 };
 use quorate_proto::mvccpb::KeyValue;
-
 use quorate_storage::{
     backend::{BackendError, Table, Version},
     revision::Revision,

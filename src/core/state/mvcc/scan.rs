@@ -5,16 +5,18 @@ use std::ops::Bound;
 
 use bytes::Bytes;
 use crossbeam_skiplist::{SkipMap, map::Entry};
-
-use super::{count::STEPS_PER_NODE, view::View};
-use crate::key_range::KeyRange;
 use quorate_storage::{
     backend::{
         DurableRead, Found, IndexKey, OverlayVersion, RangeDelete, Result,
-        index::{self, Cursor, Tree},
+        index::{
+            Cursor, Tree, {self},
+        },
     },
     revision::Revision,
 };
+
+use super::{count::STEPS_PER_NODE, view::View};
+use crate::key_range::KeyRange;
 
 /// After stepping over this many versions of one key, a scan seeks to the next key instead.
 const STEPS_BEFORE_SEEK: usize = 8;

@@ -7,15 +7,15 @@ use std::sync::{
 
 use bytes::Bytes;
 use parking_lot::Mutex;
-
-use super::view::View;
-use crate::key_range::KeyRange;
 use quorate_storage::{
     backend::{
         Backend, BackendError, Durable, DurableRead, Result, Table, etcd_record_bytes, table::meta,
     },
     revision::Revision,
 };
+
+use super::view::View;
+use crate::key_range::KeyRange;
 
 /// Why a revision can't be read.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

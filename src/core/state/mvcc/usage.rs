@@ -5,12 +5,12 @@ use std::{cmp::Reverse, collections::BTreeMap};
 
 use bytes::Bytes;
 use quorate_proto::storage::{PrefixUsage, UsageResponse};
-
-use crate::key_range::{parent_path, prefix_end};
 use quorate_storage::backend::{
     DurableRead, Result,
     index::{Cursor, Item, Subtree, Summary, Tree, Visit},
 };
+
+use crate::key_range::{parent_path, prefix_end};
 
 /// The largest paths are reported, up to this number. The total includes all.
 const PATHS_MAX: usize = 1000;

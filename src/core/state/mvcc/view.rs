@@ -3,20 +3,22 @@
 use std::{borrow::Cow, cell::OnceCell, sync::Arc};
 
 use bytes::Bytes;
+use quorate_storage::{
+    backend::{
+        BackendError, DurableRead, Found, Generation, IndexKey, Result, State, Table,
+        index::{
+            Cursor, {self},
+        },
+        unpack_record, unpacked_len,
+    },
+    revision::Revision,
+};
 
 use super::{
     admission::{Admission, Admit, ResultSize},
     kv_list::KvList,
 };
 use crate::key_range::KeyRange;
-use quorate_storage::{
-    backend::{
-        BackendError, DurableRead, Found, Generation, IndexKey, Result, State, Table,
-        index::{self, Cursor},
-        unpack_record, unpacked_len,
-    },
-    revision::Revision,
-};
 
 /// Above this many bytes, [`View::read_records`] reports the size of a result each time it doubles.
 const RECORDS_REPORTED_BYTES: usize = 1024 * 1024;

@@ -3,6 +3,12 @@
 use std::{cell::RefCell, sync::Arc};
 
 use bytes::Bytes;
+use quorate_storage::{
+    backend::{
+        DurableRead, Found, Generation, OverlayVersion, RangeDelete, Result, State, Version,
+    },
+    revision::Revision,
+};
 
 use super::{
     event::{Change, ChangeKind, RevisionChanges},
@@ -11,12 +17,6 @@ use super::{
     view::{View, get_on_disk},
 };
 use crate::key_range::KeyRange;
-use quorate_storage::{
-    backend::{
-        DurableRead, Found, Generation, OverlayVersion, RangeDelete, Result, State, Version,
-    },
-    revision::Revision,
-};
 
 /// The delete of a range gets a separate layer if it steps over this many versions.
 const LAYER_STEPS_MIN: usize = 1024;

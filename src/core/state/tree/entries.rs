@@ -11,13 +11,13 @@ use quorate_proto::storage::{
     ReadTreeRequest, ReadTreeResponse, TreeChangesRequest, TreeChangesResponse, TreeEntry,
     TreeRevision, tree_entry::Action,
 };
+use quorate_storage::backend::BackendError;
 
 use super::{
     KeyChange, Reader, Records, path,
     records::{DIRECTORY, EXPIRY, Expiry},
 };
 use crate::{mvcc::RevisionRefusal, refusal::Refusal};
-use quorate_storage::backend::BackendError;
 
 /// A response ends after about this many bytes of records, but never within a revision.
 const PAGE_BYTES: usize = 512 * 1024;

@@ -12,11 +12,13 @@
 use std::collections::BTreeSet;
 
 use bytes::Bytes;
+use quorate_storage::{backend::Result, revision::Revision};
 
 use super::{Action, Event, Node, Reader, Scope, path, records::LastWrite};
-use crate::key_range::KeyRange;
-use crate::mvcc::{View, key_in};
-use quorate_storage::{backend::Result, revision::Revision};
+use crate::{
+    key_range::KeyRange,
+    mvcc::{View, key_in},
+};
 
 /// Limits for the children of an event. Above them it has none, and the client must read the
 /// directory.

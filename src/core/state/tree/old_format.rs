@@ -7,6 +7,10 @@
 
 use bytes::Bytes;
 use prost::Message;
+use quorate_storage::{
+    backend::{Generation, Result},
+    revision::Revision,
+};
 
 use super::{
     Records,
@@ -16,10 +20,6 @@ use super::{
 use crate::{
     key_range::KeyRange,
     mvcc::{Change, ChangeKind, Found, View, decode_record},
-};
-use quorate_storage::{
-    backend::{Generation, Result},
-    revision::Revision,
 };
 
 /// Copies the records among the keys of a view. Their history is not copied.

@@ -4,6 +4,7 @@ use std::collections::BTreeSet;
 
 use bytes::Bytes;
 use prost::Message;
+use quorate_storage::backend::Result;
 
 use super::{
     Node, Problem, Scope, Tree, TreeRefusal, path,
@@ -13,7 +14,6 @@ use crate::{
     key_range::KeyRange,
     mvcc::{Found, View, decode_record},
 };
-use quorate_storage::backend::Result;
 
 /// Reads the tree at one revision, as one user sees it.
 #[derive(Clone, Copy)]

@@ -3,10 +3,10 @@
 use std::sync::Arc;
 
 use parking_lot::RwLock;
+use quorate_storage::backend::{Result, Table};
 
 use super::{Reader, Records, Scope, old_format};
 use crate::mvcc::{MvccStore, RevisionRefusal, View};
-use quorate_storage::backend::{Result, Table};
 
 /// How often a read of the current revision is repeated because the records were replaced.
 const READ_ATTEMPTS: usize = 3;

@@ -10,12 +10,6 @@ use std::{
 
 use bytes::Bytes;
 use prost::Message;
-
-use super::{
-    path,
-    records::{DIRECTORY, EXPIRY, Expiry, LAST_WRITE, Record},
-};
-use crate::mvcc::Change;
 use quorate_storage::{
     backend::{
         BackendError, Generation, Result, Row, Table,
@@ -23,6 +17,12 @@ use quorate_storage::{
     },
     revision::Revision,
 };
+
+use super::{
+    path,
+    records::{DIRECTORY, EXPIRY, Expiry, LAST_WRITE, Record},
+};
+use crate::mvcc::Change;
 
 /// Past revisions at which a wait may begin. Source: etcd 3.4, `etcdserver/api/v2store/store.go`.
 pub const HISTORY_REVISIONS: i64 = 1000;

@@ -8,6 +8,9 @@ use quorate_proto::{
     etcdserverpb::{CompactionRequest, DeleteRangeRequest, PutRequest},
     storage::Quota,
 };
+use quorate_raft::{Committed, EntryKind};
+use quorate_storage::backend::{Backend, Durable, Table};
+use quorate_testing::MemoryStore;
 
 use super::{
     Action, Event, EventFilter, HISTORY_REVISIONS, Node, Scope, TreeWrite, old_format,
@@ -21,9 +24,6 @@ use crate::{
     prefix_quota::PrefixQuotaChange,
     refusal::Refusal,
 };
-use quorate_raft::{Committed, EntryKind};
-use quorate_storage::backend::{Backend, Durable, Table};
-use quorate_testing::MemoryStore;
 
 struct World {
     disk: Arc<dyn Durable>,

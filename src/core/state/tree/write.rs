@@ -3,6 +3,7 @@
 
 use bytes::Bytes;
 use prost::Message;
+use quorate_storage::backend::BackendError;
 
 use super::{
     Action, Event, Node, Problem, Reader, Scope, TreeRefusal, path,
@@ -12,7 +13,6 @@ use crate::{
     auth::{AuthStore, Author},
     refusal::AuthRefusal,
 };
-use quorate_storage::backend::BackendError;
 
 /// The replicated command for a write.
 #[derive(Clone, PartialEq, Eq, Message)]

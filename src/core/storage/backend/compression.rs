@@ -305,7 +305,7 @@ impl Compressor {
         if self.passed >= self.sample_interval {
             let sample = sample_of(record);
             self.passed = 0;
-            self.sample_bytes = self.sample_bytes + sample.len();
+            self.sample_bytes += sample.len();
             self.samples.push(sample);
         }
         if self.sample_bytes < TRAINING_BYTES {

@@ -75,7 +75,7 @@ impl StoreCopy {
             for (table, key, value) in std::mem::take(&mut self.changes) {
                 match value {
                     Some(value) if table == Table::Record => {
-                        self.append_record(batch, &key, &value, &value)?
+                        self.append_record(batch, &key, &value, &value)?;
                     }
                     Some(value) => batch.put(table, &key, &value)?,
                     None => batch.delete(table, &key)?,

@@ -9,7 +9,9 @@
 //!
 //! A page is written when it is full, so children come before their parents.
 
-use std::io::{self, Write};
+use std::io::{
+    Write, {self},
+};
 
 use super::{
     layout::{

@@ -10,7 +10,9 @@
 //! After a crash, the next start undoes step 1 or completes step 3.
 
 use std::{
-    fs::{self, File},
+    fs::{
+        File, {self},
+    },
     io,
     os::unix::fs::{MetadataExt, chown},
     path::{Path, PathBuf},
@@ -238,9 +240,9 @@ pub fn settle(root: &Path, wal_dir: Option<&Path>) -> Result<bool> {
     }
     if Mark::FromEtcd.is_set(root) || Mark::ToEtcd.is_set(root) {
         if is_etcds {
-            DataDir::lock(root, wal_dir)?.cancel_conversion()?
+            DataDir::lock(root, wal_dir)?.cancel_conversion()?;
         } else {
-            drop(DataDir::open(root, wal_dir)?)
+            drop(DataDir::open(root, wal_dir)?);
         }
     }
     Ok(is_etcds)

@@ -1,8 +1,12 @@
 //! Lists, writes and removes files, with errors that name them.
 
 use std::{
-    fs::{self, File},
-    io::{self, Write},
+    fs::{
+        File, {self},
+    },
+    io::{
+        Write, {self},
+    },
     os::unix::fs::DirBuilderExt,
     path::{Path, PathBuf},
 };

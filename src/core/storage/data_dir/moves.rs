@@ -4,7 +4,9 @@
 //! files are moved, so the next start continues the work.
 
 use std::{
-    fs::{self, File},
+    fs::{
+        File, {self},
+    },
     os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
 };

@@ -5,7 +5,9 @@
 //! file is locked.
 
 use std::{
-    fs::{self, File},
+    fs::{
+        File, {self},
+    },
     io,
     path::{Path, PathBuf},
     sync::Arc,

@@ -4,9 +4,9 @@
 //! Source: etcd 3.7, `server/etcdserver/api/snap/snapshotter.go`.
 
 use prost::Message;
+use quorate_raft::{AppliedState, LogPoint};
 
 use super::write::ConfState;
-use quorate_raft::{AppliedState, LogPoint};
 
 /// Returns the name of the file for a position.
 pub fn file_name(LogPoint { index, term }: LogPoint) -> String {

@@ -3,15 +3,17 @@
 //! Without the snapshot, etcd would send only the log to a member that joins later. That member
 //! would serve without the data.
 
-use std::io::{self, Write};
+use std::io::{
+    Write, {self},
+};
 
 use prost::Message;
+use quorate_raft::{Configuration, HardState, LogPoint};
 
 use super::{
     CRC, ENTRY, EtcdLog, HARD_STATE, HardStateRecord, METADATA, Metadata, Record, SNAPSHOT,
     SnapshotRecord,
 };
-use quorate_raft::{Configuration, HardState, LogPoint};
 
 /// Name of the first file of a log.
 pub const FIRST_FILE: &str = "0000000000000000-0000000000000000.wal";

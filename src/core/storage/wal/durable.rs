@@ -15,7 +15,9 @@
 
 use std::{
     fs::File,
-    io::{self, Result},
+    io::{
+        Result, {self},
+    },
     os::unix::fs::FileExt,
     path::Path,
 };

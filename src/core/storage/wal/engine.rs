@@ -20,21 +20,25 @@ use std::{
 };
 
 use parking_lot::Mutex;
+use quorate_raft::{HardState, LogEntry, LogFault, LogPoint, LogState, LogStore, LogWrite};
 use raft_engine::{
     Command, Config, Engine, Error, LogBatch, ReadableSize, RecoveryMode, internals::FilePipeLog,
 };
 
 use super::{
-    durable::{self, Marker},
+    durable::{
+        Marker, {self},
+    },
     files::{FirstFailure, LogFiles},
     record::{Entries, RawEntry, decode_hard_state, decode_point, encode_hard_state, encode_point},
-    tail::{self, End},
+    tail::{
+        End, {self},
+    },
 };
 use crate::{
     data_dir::paths::{DURABLE_MARK, log_files},
     disk_space::DiskSpace,
 };
-use quorate_raft::{HardState, LogEntry, LogFault, LogPoint, LogState, LogStore, LogWrite};
 
 /// The engine can store many logs. We use one.
 const REGION: u64 = 1;

@@ -22,7 +22,6 @@ use std::{
 };
 
 use parking_lot::Mutex;
-
 use raft_engine::env::{DefaultFileSystem, FileSystem, Handle, Permission, WriteExt};
 
 use super::{

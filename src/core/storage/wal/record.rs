@@ -16,9 +16,8 @@ use protobuf::{
     Clear, CodedInputStream, CodedOutputStream, Message, ProtobufResult, UnknownFields,
     reflect::MessageDescriptor,
 };
-use raft_engine::MessageExt;
-
 use quorate_raft::{HardState, LogEntry, LogKind, LogPoint};
+use raft_engine::MessageExt;
 
 const HEAD_BYTES: usize = 21;
 

@@ -89,12 +89,12 @@ fn run(log: &dyn LogStore, waiting: &Receiver<LogWrite>, done: &dyn Fn(Result<u6
 
 #[cfg(test)]
 mod tests {
-    use std::sync::mpsc::RecvTimeoutError;
-    use std::time::Duration;
+    use std::{sync::mpsc::RecvTimeoutError, time::Duration};
 
-    use super::*;
     use quorate_raft::HardState;
     use quorate_testing::MemoryLog;
+
+    use super::*;
 
     const TIMEOUT: Duration = Duration::from_secs(120);
 

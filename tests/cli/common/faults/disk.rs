@@ -6,7 +6,9 @@
 
 use std::{
     fs,
-    io::{self, Read, Write},
+    io::{
+        Read, Write, {self},
+    },
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
 };

@@ -5,7 +5,9 @@
 //! connection, and `/proc/PID/fd` the process that owns the socket.
 
 use std::{
-    fs::{self, File},
+    fs::{
+        File, {self},
+    },
     io::{BufRead, BufReader},
 };
 

@@ -1,7 +1,9 @@
 //! Draws faults from a seed. Only the current leader is determined during the run.
 
 use std::{
-    fmt::{self, Display},
+    fmt::{
+        Display, {self},
+    },
     time::Duration,
 };
 

@@ -95,13 +95,9 @@ pub(crate) fn is_linearizable(call: &Call) -> bool {
         Call::Range(range) => !range.serializable,
         Call::Txn(txn) => {
             let mut linearizable = false;
-            each_op(
-                txn,
-                &mut |op| {
-                    linearizable |=
-                        !matches!(op, Request::RequestRange(range) if range.serializable)
-                },
-            );
+            each_op(txn, &mut |op| {
+                linearizable |= !matches!(op, Request::RequestRange(range) if range.serializable);
+            });
             linearizable
         }
         Call::LeaseKeepAlive(_) | Call::LeaseTimeToLive(_) => false,

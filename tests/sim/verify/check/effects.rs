@@ -24,7 +24,9 @@ use super::{
         model::Model,
     },
     content::{Role, WriteIndex, assume_leases, role},
-    finding::{self, Finding, Findings},
+    finding::{
+        Finding, Findings, {self},
+    },
     known::ObservedRevisions,
     pairing::pair,
 };

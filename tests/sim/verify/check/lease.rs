@@ -21,7 +21,9 @@ use super::{
     },
     content::{Role, each_op, role},
     effects::{Cause, Effects},
-    finding::{self, Finding, Findings, seconds},
+    finding::{
+        Finding, Findings, seconds, {self},
+    },
     known::ObservedRevisions,
     options::{Options, Quiet},
 };
@@ -155,10 +157,10 @@ fn record_operation(
             }
         }
         (Call::Put(put), Some(_)) if put.lease != 0 => {
-            leases.entry(put.lease).or_default().alive.push(index)
+            leases.entry(put.lease).or_default().alive.push(index);
         }
         (Call::Put(put), None) if not_found => {
-            leases.entry(put.lease).or_default().missing.push(index)
+            leases.entry(put.lease).or_default().missing.push(index);
         }
         _ => {}
     }
@@ -429,7 +431,7 @@ fn attached_leases(call: &Call, answer: Option<&Answer>) -> Vec<i64> {
             each_op(txn, &mut |op| {
                 // The branch taken by a nested transaction is not determined.
                 put(op);
-            })
+            });
         }
         _ => {}
     }

@@ -37,11 +37,12 @@ pub(crate) mod watch;
 
 use std::fmt;
 
-use super::{history::History, model::Past};
 use effects::Cause;
 pub use finding::Finding;
 use known::ObservedRevisions;
 pub use options::{Options, Quiet};
+
+use super::{history::History, model::Past};
 
 /// The result of a check.
 #[derive(Debug, Default)]

@@ -18,7 +18,9 @@ use super::{
         model::refusal,
     },
     content::{Role, each_op, is_linearizable, role},
-    finding::{self, Finding, Findings, seconds},
+    finding::{
+        Finding, Findings, seconds, {self},
+    },
     known::{Compactions, ObservedRevisions, Witness},
 };
 pub(crate) const STALE: &str = "a read sees what anyone had seen before it began";
@@ -140,7 +142,7 @@ fn collect_reads(txn: &TxnRequest, answer: &TxnResponse, read: &mut Vec<i64>) {
         match (&op.request, &response.response) {
             (Some(Request::RequestRange(range)), _) => read.push(range.revision),
             (Some(Request::RequestTxn(nested)), Some(Response::ResponseTxn(answer))) => {
-                collect_reads(nested, answer, read)
+                collect_reads(nested, answer, read);
             }
             _ => {}
         }

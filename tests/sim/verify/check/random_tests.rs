@@ -251,7 +251,7 @@ impl SimulatedStore {
             Answer::LeaseGrant(granted) => {
                 _ = self
                     .leases
-                    .insert(granted.id, now + granted.ttl as u64 * SECOND)
+                    .insert(granted.id, now + granted.ttl as u64 * SECOND);
             }
             Answer::LeaseKeepAlive(renewed) if renewed.ttl > 0 => {
                 self.leases

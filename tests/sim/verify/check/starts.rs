@@ -7,7 +7,9 @@
 
 use super::{
     super::history::{History, Moment, Start},
-    finding::{self, Finding, Findings, seconds},
+    finding::{
+        Finding, Findings, seconds, {self},
+    },
     known::ObservedRevisions,
 };
 

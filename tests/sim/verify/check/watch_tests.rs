@@ -198,7 +198,7 @@ fn a_changed_event_is_found() {
         (1, |event| event.prev_kv = event.kv.clone()),
         (3, |event| event.prev_kv = None),
         (3, |event| {
-            event.prev_kv.as_mut().unwrap().value = "x".into()
+            event.prev_kv.as_mut().unwrap().value = "x".into();
         }),
         (4, |event| event.kv.as_mut().unwrap().version = 1),
     ];

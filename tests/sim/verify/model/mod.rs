@@ -22,6 +22,7 @@ pub mod users;
 use std::collections::BTreeMap;
 
 use bytes::Bytes;
+pub use past::{Past, View};
 use quorate_proto::{
     etcdserverpb::{
         CompactionRequest, CompactionResponse, LeaseGrantRequest, LeaseGrantResponse,
@@ -30,13 +31,12 @@ use quorate_proto::{
     },
     mvccpb::Event,
 };
+pub use range::range;
 
 use super::{
     history::{Answer, Call, LedgerRevision},
     users::{AuthAnswer, AuthResult},
 };
-pub use past::{Past, View};
-pub use range::range;
 
 /// The error texts of refusals. They are the same as in etcd.
 pub mod refusal {

@@ -51,7 +51,7 @@ pub fn range(view: View<'_>, request: &RangeRequest) -> RangeResponse {
     match request.sort_order() {
         SortOrder::Descend => kept.sort_by(|a, b| compare(target, b, a)),
         SortOrder::Ascend | SortOrder::None if target != SortTarget::Key => {
-            kept.sort_by(|a, b| compare(target, a, b))
+            kept.sort_by(|a, b| compare(target, a, b));
         }
         SortOrder::Ascend | SortOrder::None => {}
     }

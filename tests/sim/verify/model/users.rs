@@ -499,7 +499,7 @@ impl Users {
         {
             match op {
                 Request::RequestRange(range) => {
-                    self.check_access(by, Type::Read, &range.key, &range.range_end)?
+                    self.check_access(by, Type::Read, &range.key, &range.range_end)?;
                 }
                 Request::RequestPut(put) => self.put(by, put, attached)?,
                 Request::RequestDeleteRange(delete) => self.delete(by, delete)?,
@@ -584,7 +584,7 @@ mod tests {
         grants.iter().for_each(|(kind, key, end)| {
             users
                 .change(&root, &grant_permission(*kind, key, end))
-                .unwrap()
+                .unwrap();
         });
         users
     }

@@ -1,14 +1,18 @@
 //! serde_json with the escapes of Go's encoder.
 
-use crate::cmd::support::error::CliError;
+use std::io::{
+    Write, {self},
+};
+
 use prost::Name;
-use quorate_core::message_json::{JsonMessage, Style};
+use quorate_proto::json::{JsonMessage, Style};
 use serde::Serialize;
 use serde_json::{
     Serializer,
     ser::{CompactFormatter, Formatter},
 };
-use std::io::{self, Write};
+
+use crate::cmd::support::error::CliError;
 
 /// Writes a value on one line.
 pub(crate) fn line(out: &mut dyn Write, value: &impl Serialize) -> Result<(), CliError> {

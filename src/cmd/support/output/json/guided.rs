@@ -1,17 +1,18 @@
 //! Plans and detailed member lists. These structures are our own, in the style of etcd's.
 
+use std::io::Write;
+
+use quorate_proto::etcdserverpb::ResponseHeader;
+use serde::Serialize;
+
 use super::{
     encode,
-    view::Json,
-    view::{Header, Member},
+    view::{Header, Json, Member},
 };
 use crate::cmd::support::{
     error::CliError,
     output::{MemberDetail, PlanStep},
 };
-use quorate_proto::etcdserverpb::ResponseHeader;
-use serde::Serialize;
-use std::io::Write;
 
 #[derive(Serialize)]
 pub(crate) struct Plan<'r> {

@@ -3,13 +3,22 @@
 //! The Go client library has its own structures for leases and watches, and wraps the operations
 //! of a transaction. Parts that are plain messages are written by [`JsonMessage`].
 
-use super::encode::{self, plain};
-use crate::cmd::support::{error::CliError, output};
-use base64::{Engine, prelude::BASE64_STANDARD};
-use quorate_core::message_json::JsonMessage;
-use quorate_proto::etcdserverpb::{self as pb, response_op::Response};
-use serde::Serialize;
 use std::io::Write;
+
+use base64::{Engine, prelude::BASE64_STANDARD};
+use quorate_proto::{
+    etcdserverpb::{
+        response_op::Response,
+        {self as pb},
+    },
+    json::JsonMessage,
+};
+use serde::Serialize;
+
+use super::encode::{
+    plain, {self},
+};
+use crate::cmd::support::{error::CliError, output};
 
 #[derive(Serialize)]
 pub(crate) struct Txn {

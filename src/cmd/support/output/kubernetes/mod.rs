@@ -10,12 +10,14 @@
 //! | `nonzero` | a single value that is omitted if it is empty, 0 or false |
 //! | `list`, `map` | repeated values, without and with names |
 
-use super::lossless;
+use std::{collections::HashMap, sync::LazyLock};
+
 use base64::{Engine, prelude::BASE64_STANDARD};
 use jiff::Timestamp;
 use prost::encoding::{WireType, decode_key, decode_varint};
 use serde_json::{Map, Value, json};
-use std::{collections::HashMap, sync::LazyLock};
+
+use super::lossless;
 
 /// Limit of nesting. Deeper values are not decoded.
 const DEPTH_MAX: usize = 64;

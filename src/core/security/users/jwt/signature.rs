@@ -5,12 +5,11 @@ use aws_lc_rs::{
     hmac,
     rand::SystemRandom,
     signature::{
-        self, EcdsaKeyPair, EcdsaSigningAlgorithm, Ed25519KeyPair, KeyPair, ParsedPublicKey,
-        RsaEncoding, RsaKeyPair, VerificationAlgorithm,
+        EcdsaKeyPair, EcdsaSigningAlgorithm, Ed25519KeyPair, KeyPair, ParsedPublicKey, RsaEncoding,
+        RsaKeyPair, VerificationAlgorithm, {self},
     },
 };
-
-use crate::security::tls;
+use quorate_net::tls;
 
 /// An algorithm for signing, with its counterpart for verifying.
 #[derive(Clone, Copy)]

@@ -8,12 +8,10 @@ use std::{
 };
 
 use aws_lc_rs::hmac;
+use quorate_net::file_changes::{QUIET_PERIOD, QUIET_WAIT_MAX};
 
 use super::*;
-use crate::{
-    clock,
-    security::file_changes::{QUIET_PERIOD, QUIET_WAIT_MAX},
-};
+use crate::runtime::clock;
 
 const FAR_MILLIS: u64 = 4_000_000_000_000;
 
@@ -105,7 +103,7 @@ fn private_keys_in_sec1_form_are_read() {
 /// As in etcd, the public key may be in a certificate.
 #[test]
 fn public_keys_are_read_from_certificates() {
-    let file = |name: &str| Some(testdata("../../../tls/testdata/p521").join(name));
+    let file = |name: &str| Some(testdata("../../../../net/tls/testdata/p521").join(name));
     let config = JwtConfig {
         public_key: file("server.pem"),
         private_key: file("server.key"),

@@ -3,9 +3,9 @@
 use std::{collections::VecDeque, time::Instant};
 
 use bytes::Bytes;
+use quorate_raft::{MembershipChange, ProposeError};
 
 use crate::server::consensus::mailbox::ProposedChange;
-use quorate_raft::{MembershipChange, ProposeError};
 
 /// Largest number of queued changes.
 const CHANGES_MAX: usize = 64;

@@ -12,8 +12,9 @@ use std::{
     time::{Duration, Instant},
 };
 
-use crate::server::{consensus::mailbox::ReadWaiter, unavailable::Unavailable};
 use quorate_raft::ReadReady;
+
+use crate::server::{consensus::mailbox::ReadWaiter, unavailable::Unavailable};
 
 /// Rounds without an answer for this long are requested again.
 const RETRY_AFTER: Duration = Duration::from_millis(500);
@@ -125,7 +126,11 @@ impl PendingReads {
 
 #[cfg(test)]
 mod tests {
-    use tokio::sync::oneshot::{self, Receiver, error::TryRecvError};
+    use tokio::sync::oneshot::{
+        Receiver,
+        error::TryRecvError,
+        {self},
+    };
 
     use super::*;
 

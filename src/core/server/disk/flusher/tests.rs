@@ -8,12 +8,6 @@ use std::{
 };
 
 use quorate_proto::etcdserverpb::{CompactionRequest, LeaseGrantRequest, PutRequest};
-
-use super::*;
-use crate::{
-    server::{corruption::compact_hashes::CompactHashes, watch::history::StoreHistory},
-    watch::History,
-};
 use quorate_raft::{Committed, EntryKind};
 use quorate_state::{
     apply::{Command, Proposal, Reads, SharedState},
@@ -22,6 +16,12 @@ use quorate_state::{
 use quorate_storage::{
     backend::{BackendError, Batch, Durable, DurableRead, Lmdb, Table},
     data_dir::DataDir,
+};
+
+use super::*;
+use crate::{
+    server::{corruption::compact_hashes::CompactHashes, watch::history::StoreHistory},
+    watch::History,
 };
 
 type Hook = Mutex<Option<Box<dyn FnOnce() + Send>>>;
@@ -724,7 +724,10 @@ fn defragmentation_begins_anew_if_it_is_requested_again_after_a_sweep() {
 fn commit_metric_has_only_the_time_of_the_disk_and_splits_large_flushes() {
     let world = World::new();
     let (mut flusher, _) = world.flusher();
-    let clock = Arc::new(quorate_testing::SimulatedClock::new(crate::clock::now(), 0));
+    let clock = Arc::new(quorate_testing::SimulatedClock::new(
+        crate::runtime::clock::now(),
+        0,
+    ));
     flusher.clock = Clock::Custom(Arc::clone(&clock) as _);
     let takes = |seconds| -> Option<Box<dyn FnOnce() + Send>> {
         let clock = Arc::clone(&clock);

@@ -376,9 +376,9 @@ pub(super) fn write_history_key(key: &[u8], revision: Revision, out: &mut Vec<u8
     if key.contains(&0) {
         key.iter().for_each(|&byte| {
             if byte == 0 {
-                out.extend([0, 0xff])
+                out.extend([0, 0xff]);
             } else {
-                out.push(byte)
+                out.push(byte);
             }
         });
     } else {

@@ -336,7 +336,7 @@ fn add_unswept_tombstones(store: &dyn Durable) -> Result<()> {
             let mut writer = Writer::open(batch, false)?;
             let mut changes = Changes::default();
             tombstones.iter().for_each(|(key, revision)| {
-                changes.push(key, Some(Entry::new(*revision, Version::TOMBSTONE, None)))
+                changes.push(key, Some(Entry::new(*revision, Version::TOMBSTONE, None)));
             });
             writer.change(Tree::History, &changes)?;
             writer.close().map(|()| end == rows.len())

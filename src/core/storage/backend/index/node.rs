@@ -272,7 +272,7 @@ fn pass<'a>(
             *pairs = rest;
             return Some((passed, Some((shared, suffix, value))));
         }
-        matched = matched + more;
+        matched += more;
         last = value;
     }
 }

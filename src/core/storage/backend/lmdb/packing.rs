@@ -104,11 +104,11 @@ impl Measurement {
                     return Ok(None);
                 }
                 leaf = page;
-                self.leaves = self.leaves + 1;
+                self.leaves += 1;
             }
             let needed = pages::bytes_in_leaf(key.len(), value.len() + CHECKSUM_BYTES, page_bytes);
             if needed > self.free {
-                self.packed_leaves = self.packed_leaves + 1;
+                self.packed_leaves += 1;
                 self.free = page_bytes - pages::PAGE_HEAD;
             }
             self.free -= needed;

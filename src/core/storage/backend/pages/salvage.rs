@@ -79,7 +79,7 @@ pub fn salvage_rows(path: &Path, store: &dyn Durable) -> Result<RowLosses> {
         let recorded = commit.recorded.map(|recorded| recorded[at]);
         // Too many rows show that the list of free pages is incomplete.
         if recorded.is_none_or(|recorded| found + unlinked <= recorded) {
-            found = found + unlinked;
+            found += unlinked;
             certain[at] = Origin::Unlinked;
         }
         if recorded != Some(found) {

@@ -3,9 +3,9 @@
 use std::{fs, path::PathBuf};
 
 use bytes::Bytes;
+use quorate_raft::LogKind;
 
 use super::*;
-use quorate_raft::LogKind;
 
 const SMALL: FileSizes = FileSizes {
     file_bytes: 64 << 10,

@@ -19,12 +19,15 @@ mod search;
 
 use std::collections::BTreeMap;
 
-use super::{
-    super::history::History,
-    finding::{self, Finding, Findings},
-};
 use project::{Projected, project};
 use search::{Verdict, search};
+
+use super::{
+    super::history::History,
+    finding::{
+        Finding, Findings, {self},
+    },
+};
 
 pub(crate) const REGISTER: &str = "the operations on a key have an order consistent with real time";
 

@@ -15,12 +15,14 @@ use quorate_proto::{
 };
 
 use super::{
-    super::super::{
-        history::{Answer, Call, History, Moment, Operation, Outcome},
-        model::refusal,
-        span::Span,
+    super::{
+        super::{
+            history::{Answer, Call, History, Moment, Operation, Outcome},
+            model::refusal,
+            span::Span,
+        },
+        content::each_op,
     },
-    super::content::each_op,
     search::{Action, Step},
 };
 
@@ -148,10 +150,10 @@ fn touched(call: &Call) -> Touched {
             }
         }
         Request::RequestRange(range) if range.range_end.is_empty() => {
-            touched.keys.push(range.key.clone())
+            touched.keys.push(range.key.clone());
         }
         Request::RequestDeleteRange(delete) if delete.range_end.is_empty() => {
-            touched.keys.push(delete.key.clone())
+            touched.keys.push(delete.key.clone());
         }
         Request::RequestDeleteRange(delete) => touched
             .ranges
@@ -236,14 +238,14 @@ impl Projector {
         match (call, answer) {
             (Call::Put(put), Answer::Put(answer)) => self.put(put, Some(answer), alternative),
             (Call::DeleteRange(delete), Answer::DeleteRange(answer)) => {
-                self.delete(delete, Some(answer), key, alternative)
+                self.delete(delete, Some(answer), key, alternative);
             }
             (Call::Range(range), Answer::Range(answer)) if !range.serializable => {
-                self.range(range, answer, alternative)
+                self.range(range, answer, alternative);
             }
             (Call::Txn(txn), Answer::Txn(answer)) => self.txn(txn, answer, key, alternative),
             (Call::LeaseRevoke(revoke), Answer::LeaseRevoke(_)) => {
-                alternative.acts.push(Action::DeleteLeased(revoke.id))
+                alternative.acts.push(Action::DeleteLeased(revoke.id));
             }
             _ => {}
         }
@@ -475,7 +477,7 @@ impl Projector {
                         .for_each(|alternative| self.delete(delete, None, key, alternative));
                 }
                 Some(Request::RequestTxn(nested)) => {
-                    alternatives = self.unknown_txn(nested, key, alternatives)
+                    alternatives = self.unknown_txn(nested, key, alternatives);
                 }
                 _ => {}
             }

@@ -19,7 +19,9 @@ use super::{
         },
         Options,
         content::{Role, is_linearizable, role},
-        finding::{self, Finding, Findings},
+        finding::{
+            Finding, Findings, {self},
+        },
     },
     CHANGED, DENIED, LOGIN, RENEWED, SAME, SERVED, TOKEN,
     age::{TokenAge, token_of},
@@ -166,10 +168,10 @@ impl<'a> Checker<'a> {
             self.judged += 1;
             match (&operation.call, &operation.outcome) {
                 (Call::Auth(call), Outcome::Answered(Answer::Auth(answer))) => {
-                    self.check_auth_answer(&located, call, answer)
+                    self.check_auth_answer(&located, call, answer);
                 }
                 (Call::Auth(call), Outcome::Refused(text)) => {
-                    self.check_auth_refusal(&located, call, text)
+                    self.check_auth_refusal(&located, call, text);
                 }
                 (_, Outcome::Answered(answer)) => self.check_answer(&located, answer),
                 (_, Outcome::Refused(text)) => self.check_refusal(&located, text),
@@ -392,7 +394,7 @@ impl<'a> Checker<'a> {
                     .iter()
                     .any(|expired| expired.token == token) =>
                 {
-                    is_old = true
+                    is_old = true;
                 }
                 None => is_gone = true,
             }

@@ -16,9 +16,10 @@ mod checker;
 mod tests;
 mod timeline;
 
-use super::{super::history::History, Options, finding::Finding};
 use checker::Checker;
 use timeline::Timeline;
+
+use super::{super::history::History, Options, finding::Finding};
 
 pub(crate) const UNALLOWED: &str = "an applied command was permitted when it was applied";
 pub(crate) const LOG: &str = "the ledger follows from the log";

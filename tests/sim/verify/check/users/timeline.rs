@@ -10,7 +10,9 @@ use super::{
             model::{Model, users::Users},
             users::{AppliedEntry, LoggedCommand, Token, UsersHistory},
         },
-        finding::{self, Finding, Findings},
+        finding::{
+            Finding, Findings, {self},
+        },
     },
     LOG, UNALLOWED,
 };

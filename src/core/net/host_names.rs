@@ -1,0 +1,190 @@
+//! Host name lookups through the system's resolver, with a cache.
+//!
+//! The resolver may be slow: each unreachable name server in `resolv.conf` costs a lookup 5 s.
+//! Therefore:
+//!
+//! - a lookup continues after its caller has given up, and later callers share its result
+//! - while a new lookup runs, callers get the last known addresses
+
+use std::{
+    collections::HashMap,
+    io,
+    net::{IpAddr, ToSocketAddrs},
+    sync::{Arc, LazyLock},
+    thread,
+    time::Duration,
+};
+
+use parking_lot::Mutex;
+use tokio::{sync::watch, time::timeout};
+
+/// Timeout of a first lookup: enough for two unreachable name servers with two attempts each.
+const FIRST_TIMEOUT: Duration = Duration::from_secs(20);
+/// Timeout of a repeated lookup. After it, the last known addresses are used.
+const REFRESH_TIMEOUT: Duration = Duration::from_millis(250);
+/// Hosts in the cache. When it is full, an arbitrary idle host is evicted.
+const HOSTS_MAX: usize = 1024;
+
+/// Addresses of a host; never empty.
+pub type Addresses = Arc<[IpAddr]>;
+
+/// Result of a lookup; `None` while it runs.
+type Outcome = Option<Result<Addresses, String>>;
+
+#[derive(Default)]
+struct Host {
+    known: Option<Addresses>,
+    running: Option<watch::Receiver<Outcome>>,
+}
+
+static HOSTS: LazyLock<Mutex<HashMap<String, Host>>> = LazyLock::new(Mutex::default);
+
+/// Looks up the addresses of a host. `host` may be an IP address.
+///
+/// # Errors
+/// `TimedOut` if there is no result yet; the lookup continues, and a later call may get it.
+/// Otherwise the resolver's error.
+pub async fn look_up(host: &str) -> io::Result<Addresses> {
+    if let Ok(address) = host.parse::<IpAddr>() {
+        return Ok([address].into());
+    }
+    let (known, mut running) = begin(host, resolve)?;
+    let limit = if known.is_some() {
+        REFRESH_TIMEOUT
+    } else {
+        FIRST_TIMEOUT
+    };
+    let found = match timeout(limit, running.wait_for(Option::is_some)).await {
+        Ok(Ok(outcome)) => outcome
+            .clone()
+            .expect("waited for")
+            .map_err(io::Error::other),
+        Ok(Err(_)) => Err(io::Error::other("the resolver failed")),
+        Err(_) => Err(io::Error::new(
+            io::ErrorKind::TimedOut,
+            format!("no answer from DNS for {host} yet"),
+        )),
+    };
+    match (found, known) {
+        (Err(error), Some(known)) => {
+            tracing::debug!(host, %error, "using the last known addresses of a host");
+            Ok(known)
+        }
+        (found, _) => found,
+    }
+}
+
+/// Starts a lookup unless one is running. Returns the last known addresses and a receiver for the
+/// result.
+fn begin(
+    host: &str,
+    resolve: impl FnOnce(&str) -> io::Result<Addresses> + Send + 'static,
+) -> io::Result<(Option<Addresses>, watch::Receiver<Outcome>)> {
+    let mut hosts = HOSTS.lock();
+    if hosts.len() >= HOSTS_MAX && !hosts.contains_key(host) {
+        let idle = hosts
+            .iter()
+            .find(|(_, host)| host.running.is_none())
+            .map(|(name, _)| name.clone());
+        let idle = idle.ok_or_else(|| io::Error::other("too many hosts are being looked up"))?;
+        hosts.remove(&idle);
+    }
+    let entry = hosts.entry(host.to_owned()).or_default();
+    // A closed channel means that the lookup thread has failed.
+    if let Some(running) = &entry.running
+        && running.has_changed().is_ok()
+    {
+        return Ok((entry.known.clone(), running.clone()));
+    }
+    let (done, running) = watch::channel(None);
+    let name = host.to_owned();
+    // A separate thread, because the resolver blocks and may outlive the caller's runtime.
+    thread::Builder::new()
+        .name("look-up".into())
+        .spawn(move || {
+            let found = resolve(&name);
+            if let Some(host) = HOSTS.lock().get_mut(&name) {
+                host.running = None;
+                host.known = found.as_ref().ok().cloned().or_else(|| host.known.take());
+            }
+            done.send_replace(Some(found.map_err(|error| error.to_string())));
+        })?;
+    entry.running = Some(running.clone());
+    Ok((entry.known.clone(), running))
+}
+
+fn resolve(host: &str) -> io::Result<Addresses> {
+    let found: Addresses = (host, 0)
+        .to_socket_addrs()?
+        .map(|address| address.ip())
+        .collect();
+    if found.is_empty() {
+        Err(io::Error::other("the host has no address"))
+    } else {
+        Ok(found)
+    }
+}
+
+#[cfg(test)]
+pub mod tests {
+    use std::sync::mpsc;
+
+    use super::*;
+
+    /// Lets lookups of a host wait until the result is dropped.
+    pub fn hold_lookup(host: &str) -> mpsc::Sender<Addresses> {
+        let (answer, answered) = mpsc::channel();
+        begin(host, move |_| answered.recv().map_err(io::Error::other)).unwrap();
+        answer
+    }
+
+    #[tokio::test]
+    async fn names_and_addresses_are_looked_up() {
+        assert!(
+            look_up("localhost")
+                .await
+                .unwrap()
+                .iter()
+                .all(IpAddr::is_loopback)
+        );
+        assert_eq!(
+            *look_up("::1").await.unwrap(),
+            ["::1".parse::<IpAddr>().unwrap()]
+        );
+        assert!(look_up("no such host").await.is_err());
+    }
+
+    /// Regression: every attempt to connect started a new lookup and gave up after 1 s, so a slow
+    /// name server never helped.
+    #[tokio::test]
+    async fn slow_lookup_is_shared_and_old_addresses_serve_meanwhile() {
+        let host = "slow.test";
+        let (answer, answered) = mpsc::channel::<io::Result<Addresses>>();
+        let addresses: Addresses = ["192.0.2.1".parse::<IpAddr>().unwrap()].into();
+        let (known, first) = begin(host, move |_| answered.recv().unwrap()).unwrap();
+        assert_eq!(known, None);
+        drop(first);
+        let (_, mut second) = begin(host, |_| panic!("one is running")).unwrap();
+        answer.send(Ok(Arc::clone(&addresses))).unwrap();
+        assert_eq!(
+            *second.wait_for(Option::is_some).await.unwrap(),
+            Some(Ok(Arc::clone(&addresses)))
+        );
+
+        let (answer, answered) = mpsc::channel::<io::Result<Addresses>>();
+        let (known, mut third) = begin(host, move |_| answered.recv().unwrap()).unwrap();
+        assert_eq!(known.as_ref(), Some(&addresses));
+        assert_eq!(
+            look_up(host).await.unwrap(),
+            addresses,
+            "while there is no answer"
+        );
+        answer.send(Err(io::Error::other("refused"))).unwrap();
+        third.wait_for(Option::is_some).await.unwrap();
+        assert_eq!(
+            begin(host, |_| Err(io::Error::other("refused"))).unwrap().0,
+            Some(addresses),
+            "a failure forgets nothing"
+        );
+    }
+}

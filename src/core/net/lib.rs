@@ -1,0 +1,20 @@
+//! What the connections of clients, members and proxies have in common.
+//!
+//! | module | purpose |
+//! |---|---|
+//! | [`tls`] | certificates, trust, handshakes, and outgoing connections by URL |
+//! | [`host_names`] | lookups through the system's resolver, with a cache |
+//! | [`http_limits`] | the settings of all HTTP connections |
+//! | [`file_changes`] | detects when certificate and key files have changed |
+//! | [`clock`] | the system's clocks |
+
+#![cfg_attr(
+    test,
+    expect(clippy::disallowed_methods, reason = "tests wait with deadlines")
+)]
+
+pub mod clock;
+pub mod file_changes;
+pub mod host_names;
+pub mod http_limits;
+pub mod tls;

@@ -1,0 +1,73 @@
+//! TLS: certificates, trust and handshakes. Files are reloaded while the server runs.
+//!
+//! ```text
+//! TlsSettings ─► files ─► identity, trust, revoked ─► server, client ─► accept, connect
+//!                  ▲                                  (rustls configurations)
+//!               reload: checks the files, replaces the configurations
+//! ```
+//!
+//! | module | purpose |
+//! |---|---|
+//! | [`files`], `identity` | reading PEM files; certificate and key of this side |
+//! | `trust`, `chain`, `signature`, `revoked`, `verify` | verification of the other side's certificate |
+//! | `server`, `client`, `protocols` | rustls configurations, versions, cipher suites |
+//! | [`accept`], [`connect`] | incoming handshakes with limits; outgoing connections by URL |
+//! | [`reload`], `expiry` | reloading of changed files; warnings before they expire |
+//! | [`self_signed`] | certificates for `--auto-tls` |
+//! | [`check`], `handshake_error` | diagnosis of a set of files; error texts |
+//!
+//! rustls and webpki verify chains, signatures and validity. These parts are added for
+//! compatibility with etcd:
+//!
+//! - limits in an authority's own certificate (`trust`)
+//! - certificates whose form webpki rejects (`chain`)
+//! - host names and wildcards as Go compares them (`certificate`)
+//! - revocation lists for every issuer in the bundle (`revoked`), and allowed names (`verify`)
+//!
+//! Servers that demand client certificates do not resume sessions, because a resumed session skips
+//! the revocation check.
+
+pub mod accept;
+mod certificate;
+mod chain;
+pub mod check;
+#[cfg(test)]
+mod check_tests;
+mod client;
+pub mod connect;
+mod expiry;
+pub mod files;
+mod handshake_error;
+mod identity;
+#[cfg(test)]
+mod kinds_tests;
+mod peer_address;
+mod protocols;
+pub mod reload;
+mod revoked;
+pub mod self_signed;
+mod server;
+mod settings;
+mod settings_error;
+mod signature;
+mod stream;
+#[cfg(test)]
+mod tests;
+mod trust;
+#[cfg(test)]
+mod trust_tests;
+mod verify;
+mod webpki_error;
+
+pub use certificate::{PeerCertificate, public_key_of};
+pub use client::{ClientTls, ClientTlsSettings};
+pub use expiry::{Expiries, Expiry};
+pub use handshake_error::{explain, is_rejection};
+pub use peer_address::check_address;
+pub use protocols::{Protocols, TlsVersion};
+pub use server::ServerTls;
+pub use settings::{AutoTls, IdentityFiles, TlsSettings};
+pub use settings_error::TlsError;
+pub use stream::{Socket, Stream};
+
+pub use crate::forward_writes;

@@ -1,0 +1,208 @@
+//! Checks that a member connects from an address that its certificate names.
+
+use std::net::IpAddr;
+
+use futures_util::{FutureExt, StreamExt, stream::FuturesUnordered};
+use hickory_resolver::{
+    TokioResolver,
+    net::NetError,
+    proto::rr::{RData, RecordType},
+};
+
+use super::certificate::PeerCertificate;
+use crate::host_names;
+
+/// Compares the names in a client certificate with the client's address. Source: etcd 3.7,
+/// `client/pkg/transport/listener_tls.go`.
+///
+/// The check succeeds if one of these holds:
+///
+/// 1. The certificate has no names and addresses.
+/// 2. It contains the address.
+/// 3. It contains a host name that resolves to the address.
+/// 4. DNS or the hosts file maps the address to a name in it. Only this works for a wildcard such
+///    as `*.lan`.
+///
+/// # Errors
+/// If none holds; the text lists what was compared.
+pub async fn check_address(certificate: &PeerCertificate, remote: IpAddr) -> Result<(), String> {
+    let resolver =
+        || TokioResolver::builder_tokio().and_then(hickory_resolver::ResolverBuilder::build);
+    check_address_by(certificate, remote, resolver).await
+}
+
+async fn check_address_by(
+    certificate: &PeerCertificate,
+    remote: IpAddr,
+    resolver: impl FnOnce() -> Result<TokioResolver, NetError>,
+) -> Result<(), String> {
+    let names = &certificate.dns_names;
+    let addresses = &certificate.ip_addresses;
+    let remote = remote.to_canonical();
+    if (names.is_empty() && addresses.is_empty())
+        || addresses
+            .iter()
+            .any(|address| address.to_canonical() == remote)
+    {
+        return Ok(());
+    }
+    // All lookups run at the same time. Each may take seconds, and many names may not exist.
+    let by_name = names
+        .iter()
+        .filter(|name| !name.starts_with("*."))
+        .map(|name| check_name(name, remote).left_future());
+    let by_address =
+        (!names.is_empty()).then(|| check_reverse(names, remote, resolver()).right_future());
+    let mut lookups: FuturesUnordered<_> = by_name.chain(by_address).collect();
+    let mut failures = Vec::new();
+    while let Some(checked) = lookups.next().await {
+        let Err(failure) = checked else { return Ok(()) };
+        failures.push(failure);
+    }
+    let because = if failures.is_empty() {
+        String::new()
+    } else {
+        format!(" ({})", failures.join("; "))
+    };
+    Err(format!(
+        "tls: {remote} does not match the names in its certificate, {}{because}; \
+         --peer-skip-client-san-verification disables this check",
+        certificate.hosts().join(", ")
+    ))
+}
+
+async fn check_name(name: &str, remote: IpAddr) -> Result<(), String> {
+    match host_names::look_up(name).await {
+        Ok(found) if found.iter().any(|found| found.to_canonical() == remote) => Ok(()),
+        Ok(_) => Err(format!("{name} has other addresses")),
+        Err(error) => Err(format!("{name}: {error}")),
+    }
+}
+
+async fn check_reverse(
+    names: &[String],
+    remote: IpAddr,
+    resolver: Result<TokioResolver, NetError>,
+) -> Result<(), String> {
+    match names_of(remote, resolver).await {
+        Ok(found)
+            if found
+                .iter()
+                .any(|found| names.iter().any(|name| is_named(name, found))) =>
+        {
+            Ok(())
+        }
+        Ok(found) => Err(format!("{remote} is called {}", found.join(", "))),
+        Err(error) => Err(format!("{remote} has no name: {error}")),
+    }
+}
+
+/// Returns the names that DNS or the hosts file has for an address.
+async fn names_of(
+    address: IpAddr,
+    resolver: Result<TokioResolver, NetError>,
+) -> Result<Vec<String>, NetError> {
+    let found = resolver?.lookup(address, RecordType::PTR).await?;
+    let name = |data: &RData| match data {
+        RData::PTR(name) => Some(name.0.to_utf8().trim_end_matches('.').to_owned()),
+        _ => None,
+    };
+    Ok(found
+        .answers()
+        .iter()
+        .filter_map(|record| name(&record.data))
+        .collect())
+}
+
+/// Compares a name in a certificate with a host name. As in etcd, `*` may replace several labels
+/// here.
+fn is_named(name: &str, found: &str) -> bool {
+    let name = name.to_ascii_lowercase();
+    let found = found.to_ascii_lowercase();
+    name.strip_prefix('*')
+        .filter(|domain| domain.starts_with('.'))
+        .map_or(name == found, |domain| found.ends_with(domain))
+}
+
+#[cfg(test)]
+mod tests {
+    use std::sync::Arc;
+
+    use hickory_resolver::{Hosts, config::ResolverConfig, net::runtime::TokioRuntimeProvider};
+
+    use super::*;
+
+    fn certificate(names: &[&str], addresses: &[&str]) -> PeerCertificate {
+        PeerCertificate {
+            common_name: "m".into(),
+            dns_names: names.iter().map(|&name| name.to_owned()).collect(),
+            ip_addresses: addresses.iter().map(|text| text.parse().unwrap()).collect(),
+        }
+    }
+
+    /// Reads a hosts file and asks no name server.
+    fn resolver() -> TokioResolver {
+        let config = ResolverConfig::from_name_servers(Vec::new());
+        let mut resolver =
+            TokioResolver::builder_with_config(config, TokioRuntimeProvider::default())
+                .build()
+                .unwrap();
+        let mut hosts = Hosts::default();
+        hosts
+            .read_hosts_conf(&b"127.0.0.1 n1.lan\n10.0.0.9 n9.example\n"[..])
+            .unwrap();
+        resolver.set_hosts(Arc::new(hosts));
+        resolver
+    }
+
+    #[tokio::test]
+    async fn certificates_are_compared_with_the_remote_address() {
+        let here: IpAddr = "127.0.0.1".parse().unwrap();
+        for (names, addresses, ok) in [
+            (&[][..], &[][..], true),
+            (&[], &["127.0.0.1"], true),
+            (&[], &["::ffff:127.0.0.1"], true),
+            (&[], &["10.0.0.1"], false),
+            (&["localhost"], &["10.0.0.1"], true),
+            (&["*.example.com"], &[], false),
+            (&["*.lan"], &[], true),
+            (&["*.LAN"], &["10.0.0.1"], true),
+            (&["n1.lan"], &[], true),
+            (&["*.n1.lan"], &[], false),
+            (&["*"], &[], false),
+            (&["*lan"], &[], false),
+        ] {
+            let verdict =
+                check_address_by(&certificate(names, addresses), here, || Ok(resolver())).await;
+            assert_eq!(verdict.is_ok(), ok, "{names:?} {addresses:?}: {verdict:?}");
+        }
+    }
+
+    #[tokio::test]
+    async fn name_without_an_answer_does_not_delay_the_others() {
+        let _unanswered = host_names::tests::hold_lookup("unanswered.test");
+        let certificate = certificate(&["unanswered.test", "localhost"], &[]);
+        let check = check_address_by(
+            &certificate,
+            "127.0.0.1".parse().unwrap(),
+            || Ok(resolver()),
+        );
+        // The first lookup ends only after 20 s.
+        tokio::time::timeout(std::time::Duration::from_secs(15), check)
+            .await
+            .unwrap()
+            .unwrap();
+    }
+
+    #[tokio::test]
+    async fn refusals_list_all_compared_names() {
+        let here: IpAddr = "127.0.0.1".parse().unwrap();
+        let refusal = check_address_by(&certificate(&["*.example"], &["10.0.0.1"]), here, || {
+            Ok(resolver())
+        })
+        .await
+        .unwrap_err();
+        let begin = "tls: 127.0.0.1 does not match the names in its certificate, *.example, 10.0.0.1 (127.0.0.1 is called n1.lan); ";
+        assert!(refusal.starts_with(begin), "{refusal}");
+    }
+}

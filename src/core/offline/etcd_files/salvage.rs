@@ -1,0 +1,359 @@
+//! Writes a backup of all that can be read in a damaged data directory, which is not changed.
+//!
+//! 1. Copy the rows with a valid checksum to a temporary state.
+//! 2. Build the index again, from its leaves and from the records.
+//! 3. Apply the rest of the Raft log. This needs a complete index and complete small tables:
+//!    otherwise a command might have another result than it had. One that needs a lost record
+//!    fails.
+//! 4. Mend the records of deletes from the index, and name the keys whose values are lost.
+//! 5. Export the state.
+
+use std::{fs, io::Write, path::Path, sync::Arc};
+
+use prost::Message;
+use quorate_proto::mvccpb::KeyValue;
+use quorate_state::{
+    apply::read_applied,
+    etcd::{add_empty_record, export},
+    mvcc::StoredRevisions,
+};
+use quorate_storage::{
+    backend::{
+        Backend, Batch, Durable, DurableRead, Lmdb, RowLosses, Table, Version,
+        index::{
+            FlatVersions, {self},
+        },
+        table, unpack_record, {self},
+    },
+    bbolt::{digest::DigestWriter, measure, write},
+    data_dir::{notes, unchanged::DamagedDir},
+    revision::Revision,
+};
+
+use super::{
+    error::{BackupError, at, io_at},
+    export::{create_file, sync},
+};
+use crate::{
+    offline::recovery::{
+        DataPaths, RecoveryError, disk_space,
+        replay::Replay,
+        survivor::{open_log, refuse_inside},
+    },
+    server::corruption::DIFFERS_FROM_PEERS,
+};
+
+/// The tables with the history of keys. They are mended from each other.
+const HISTORY: [Table; 5] = [
+    Table::Record,
+    Table::Node,
+    Table::Index,
+    Table::Long,
+    Table::Dictionary,
+];
+
+/// The result of [`salvage`].
+#[derive(Debug)]
+pub struct Salvaged {
+    pub revision: i64,
+    /// What is lost or uncertain, in one line each. Empty if the backup has all that the member
+    /// had.
+    pub losses: Vec<String>,
+}
+
+/// Writes the backup to `path`. It gets its name when it is complete.
+///
+/// # Errors
+/// If the directory is in use or has no state file, or the backup cannot be written.
+pub fn salvage(from: &DataPaths, path: &Path) -> Result<Salvaged, BackupError> {
+    let folder = path
+        .parent()
+        .filter(|folder| !folder.as_os_str().is_empty())
+        .unwrap_or(Path::new("."));
+    refuse_inside(from, folder)?;
+    let dir = DamagedDir::open(&from.data_dir)?;
+    let scratch = tempfile::Builder::new()
+        .prefix("quorate-salvage-")
+        .tempdir_in(folder)
+        .map_err(io_at(folder))?;
+    let state = Arc::new(Lmdb::open_unsynced(&scratch.path().join("state.mdb"))?);
+    let mut rows = backend::salvage_rows(&dir.state, state.as_ref())?;
+    state.commit(&mut |batch| index::flatten_leaves(state.read()?.as_ref(), batch))?;
+    state.commit(&mut |batch| mend_index(state.read()?.as_ref(), batch, &mut rows))?;
+    let mut losses = table_losses(&rows);
+    state.commit(&mut |batch| check_long_keys(state.read()?.as_ref(), batch, &mut losses))?;
+    index::convert(state.as_ref())?;
+    let replayed = replay(from, &state, losses.is_empty());
+    state.commit(&mut |batch| check_keys(state.read()?.as_ref(), batch, &rows, &mut losses))?;
+    let revision = StoredRevisions::read(state.read()?.as_ref())?.current;
+    state.commit(&mut |batch| make_restorable(state.read()?.as_ref(), batch, &mut losses))?;
+    if let Err(error) = replayed {
+        // The remedy after the semicolon is this command.
+        let reason = error.to_string().split("; ").take(1).collect::<String>();
+        losses.push(format!(
+            "log: changes after revision {revision} may be missing: {reason}"
+        ));
+    }
+    if rows.may_lack_last_commit {
+        losses.push(LAST_COMMIT.into());
+    }
+    if dir.is_guessed {
+        losses.push(format!(
+            "state: its file is missing, so {} was read, which may be an incomplete copy",
+            dir.state.display()
+        ));
+    }
+    if notes::damage(&from.data_dir)
+        .is_ok_and(|reason| reason.is_some_and(|reason| reason.contains(DIFFERS_FROM_PEERS)))
+    {
+        losses.push("state: this member's data has differed from that of the other members, so it may be wrong".into());
+    }
+
+    let disk = state.read()?;
+    let part = scratch.path().join("backup");
+    let bytes = measure(|file| export(disk.as_ref(), file)).map_err(at(&from.data_dir))?;
+    disk_space::check_file(folder, bytes)?;
+    create_file(&part, |file| {
+        let mut file = DigestWriter::new(file);
+        write(&mut file, bytes, |file| export(disk.as_ref(), file))?;
+        Ok(file.write_all(&file.digest())?)
+    })?;
+    fs::rename(&part, path).map_err(io_at(path))?;
+    sync(folder)?;
+    Ok(Salvaged {
+        revision: StoredRevisions::read(disk.as_ref())?.current,
+        losses,
+    })
+}
+
+/// The log replaces a lost commit, unless that commit was the last step of a copy.
+const LAST_COMMIT: &str = "state: its last commit may be unreadable; if that ended a defragmentation or a snapshot, users, roles \
+                           and prefix quotas may be missing";
+
+/// Adds the missing rows of the index. Deletes the records that cannot be unpacked, and the
+/// doubtful ones that a complete index does not list. Those that the index lists are no longer
+/// doubtful.
+fn mend_index(
+    disk: &dyn DurableRead,
+    batch: &mut dyn Batch,
+    rows: &mut RowLosses,
+) -> backend::Result<()> {
+    for row in disk.scan(Table::Record, &[])? {
+        let (at, stored) = row?;
+        let kv = unpack_record(disk, at, stored)
+            .ok()
+            .and_then(|record| KeyValue::decode(&*record).ok());
+        let Some((kv, (revision, tombstone))) = kv.zip(Revision::from_record_key(at)) else {
+            rows.incomplete.entry(Table::Record).or_default();
+            batch.delete(Table::Record, at)?;
+            continue;
+        };
+        let value_bytes = kv.value.len() as u32;
+        let version = Version {
+            create: kv.create_revision,
+            version: kv.version,
+            lease: kv.lease,
+            tombstone,
+            value_bytes,
+        };
+        let (index, key, value) = index::flat_row(&kv.key, revision, &version);
+        if disk.get(index, &key)?.is_some() {
+            rows.doubtful.remove(at);
+        } else if lacks_index(rows) {
+            batch.put(index, &key, &value)?;
+        } else if rows.doubtful.remove(at) {
+            batch.delete(Table::Record, at)?;
+        }
+    }
+    Ok(())
+}
+
+/// Makes up for lost rows without which a restore would fail, go back in time, or lock everybody
+/// out.
+fn make_restorable(
+    disk: &dyn DurableRead,
+    batch: &mut dyn Batch,
+    losses: &mut Vec<String>,
+) -> backend::Result<()> {
+    let StoredRevisions {
+        current, compact, ..
+    } = StoredRevisions::read(disk)?;
+    let tree_oldest = disk
+        .get(Table::Tree, &table::TREE_OLDEST_ROW)?
+        .and_then(|row| row.try_into().ok())
+        .map(i64::from_le_bytes);
+    let tree_last = disk
+        .last(Table::Tree)?
+        .and_then(|(key, _)| table::from_revision_key(key))
+        .map(|last| last.main);
+    let revision = tree_oldest
+        .into_iter()
+        .chain(tree_last)
+        .fold(current, i64::max);
+    let last = disk
+        .last(Table::Record)?
+        .and_then(|(key, _)| Revision::from_record_key(key));
+    if last.map_or(1, |(last, _)| last.main).max(compact) < revision {
+        add_empty_record(batch, revision)?;
+    }
+    if tree_last.is_some() && tree_oldest.is_none() {
+        batch.put(
+            Table::Tree,
+            &table::TREE_OLDEST_ROW,
+            &revision.to_le_bytes(),
+        )?;
+    }
+    if disk.get(Table::Meta, table::meta::AUTH_ENABLED)?.is_some()
+        && disk.get(Table::User, b"root")?.is_none()
+    {
+        batch.delete(Table::Meta, table::meta::AUTH_ENABLED)?;
+        losses.push(
+            "users: root is lost, so AUTHENTICATION IS DISABLED in the backup; add root and enable it before clients connect"
+                .into(),
+        );
+    }
+    Ok(())
+}
+
+/// Whether versions may be missing from the index, in either of its forms.
+fn lacks_index(rows: &RowLosses) -> bool {
+    [Table::Node, Table::Index, Table::Long]
+        .iter()
+        .any(|table| rows.incomplete.contains_key(table))
+}
+
+/// Describes the losses that cannot be named key by key.
+fn table_losses(rows: &RowLosses) -> Vec<String> {
+    let mut losses = Vec::new();
+    let lacks = |table| rows.incomplete.contains_key(&table);
+    if lacks(Table::Record) && lacks_index(rows) {
+        losses.push("keys: records and index are both damaged, so any key may be missing, out of date, or deleted".into());
+    }
+    for (table, (found, recorded)) in rows
+        .incomplete
+        .iter()
+        .filter(|(table, _)| !HISTORY.contains(table))
+    {
+        let recorded = recorded.map_or("an unknown number of".into(), |rows| rows.to_string());
+        let effect = match table {
+            Table::Meta => "; authentication may be disabled in the backup",
+            Table::Tree => {
+                "; a TTL of the HTTP keys API may be missing, or a removed one may be back"
+            }
+            _ => "",
+        };
+        losses.push(format!(
+            "table {}: {found} of {recorded} rows were found{effect}",
+            table.name()
+        ));
+    }
+    losses
+}
+
+/// Applies the rest of the log. After an error, the state is that after some earlier entry.
+fn replay(from: &DataPaths, state: &Arc<Lmdb>, is_complete: bool) -> Result<(), RecoveryError> {
+    let applied = read_applied(state.read()?.as_ref())?;
+    let scratch = tempfile::tempdir().map_err(RecoveryError::Scratch)?;
+    let (log, to) = open_log(from, scratch.path(), &applied)?;
+    match to.last.index - applied.index {
+        0 => Ok(()),
+        entries if !is_complete => Err(RecoveryError::Incomplete { entries }),
+        _ => Replay::begin(Arc::new(Backend::open(Arc::clone(state) as _)?))?
+            .apply_to_disk(log.as_ref(), &to),
+    }
+}
+
+/// Compares the index with the records. Adds the missing records of deletes, and reports the
+/// others.
+fn check_keys(
+    disk: &dyn DurableRead,
+    batch: &mut dyn Batch,
+    rows: &RowLosses,
+    losses: &mut Vec<String>,
+) -> backend::Result<()> {
+    let compact = StoredRevisions::read(disk)?.compact;
+    let has = |revision: Revision, version: Version| {
+        disk.get(
+            Table::Record,
+            revision.record_key(version.tombstone).as_ref(),
+        )
+        .map(|record| record.is_some())
+    };
+    let lacks_lease = |id| {
+        disk.get(Table::Lease, &table::lease_key(id))
+            .map(|lease| lease.is_none() && rows.incomplete.contains_key(&Table::Lease))
+    };
+    let mut previous = None::<(Vec<u8>, Revision)>;
+    let mut older_lost = 0;
+    for found in FlatVersions::after(disk, &[])? {
+        let (
+            key,
+            index::Entry {
+                revision, version, ..
+            },
+        ) = found?;
+        let newer = previous
+            .replace((key.clone(), revision))
+            .filter(|(before, _)| *before == key)
+            .map(|(_, newer)| newer);
+        let mut report =
+            |text: String| losses.push(format!("key \"{}\": {text}", key.escape_ascii()));
+        match (has(revision, version)?, newer) {
+            (false, _) if version.tombstone => {
+                let record = KeyValue {
+                    key: key.into(),
+                    ..KeyValue::default()
+                }
+                .encode_to_vec();
+                batch.put(Table::Record, revision.record_key(true).as_ref(), &record)?;
+            }
+            (false, None) => {
+                report(format!(
+                    "its value of revision {} is lost; the backup has an older one or none",
+                    revision.main
+                ));
+            }
+            // A version that was replaced at or before the compact revision is unreadable anyway.
+            (false, Some(newer)) => older_lost += u64::from(newer.main > compact),
+            (true, None) if rows.doubtful.contains(revision.record_key(false).as_ref()) => {
+                report(format!(
+                    "its value of revision {} may have been replaced or deleted",
+                    revision.main
+                ));
+            }
+            (true, None) if version.lease != 0 && lacks_lease(version.lease)? => {
+                report("its lease is lost, so it will not expire".into());
+            }
+            (true, _) => {}
+        }
+    }
+    if older_lost > 0 {
+        losses.push(format!("history: {older_lost} older values are lost"));
+    }
+    Ok(())
+}
+
+/// Reports and drops the versions of long keys whose records are lost. Their rows do not have the
+/// key.
+fn check_long_keys(
+    disk: &dyn DurableRead,
+    batch: &mut dyn Batch,
+    losses: &mut Vec<String>,
+) -> backend::Result<()> {
+    for row in disk.scan(Table::Long, &[])? {
+        let (at, revision) =
+            row.map(|(at, _)| (at, table::from_revision_key(at).unwrap_or_default()))?;
+        let has = |tombstone| {
+            disk.get(Table::Record, revision.record_key(tombstone).as_ref())
+                .map(|record| record.is_some())
+        };
+        if !has(false)? && !has(true)? {
+            losses.push(format!(
+                "keys: the change of a very long key at revision {} is lost",
+                revision.main
+            ));
+            batch.delete(Table::Long, at)?;
+        }
+    }
+    Ok(())
+}

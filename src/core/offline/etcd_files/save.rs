@@ -1,0 +1,176 @@
+//! Writes a backup that arrives in pieces to a file.
+//!
+//! The pieces go to a temporary file beside it. The file gets its name only when its digest is
+//! correct and it is on disk.
+
+use std::{
+    fs::{
+        File, TryLockError, {self},
+    },
+    io::{
+        Write, {self},
+    },
+    os::unix::fs::{MetadataExt, OpenOptionsExt},
+    path::{Path, PathBuf},
+};
+
+use quorate_storage::{
+    bbolt::digest::{DIGEST_BYTES, DigestWriter},
+    writeback::Writeback,
+};
+
+use super::error::{BackupError, io_at};
+use crate::offline::recovery::disk_space;
+
+/// A backup that is being saved. Dropping it removes the temporary file.
+pub struct IncomingBackup {
+    path: PathBuf,
+    temporary: PathBuf,
+    file: DigestWriter<File>,
+    /// The newest piece. It is written only when the next one arrives, because it may be the
+    /// digest, which must not be hashed.
+    last: Vec<u8>,
+    writeback: Writeback,
+}
+
+impl IncomingBackup {
+    /// Creates the temporary file. `expected` is the size of the backup in bytes.
+    ///
+    /// # Errors
+    /// If the file cannot be created, or there is not enough space.
+    pub fn create(path: &Path, expected: u64) -> Result<Self, BackupError> {
+        let mut temporary = path.as_os_str().to_owned();
+        temporary.push(".part");
+        let temporary = PathBuf::from(temporary);
+        disk_space::check_file(path.parent().unwrap_or(path), expected)?;
+        let file = DigestWriter::new(create_locked(&temporary).map_err(io_at(&temporary))?);
+        Ok(Self {
+            path: path.to_path_buf(),
+            temporary,
+            file,
+            last: Vec::new(),
+            writeback: Writeback::default(),
+        })
+    }
+
+    /// Adds a piece. The last piece must be the digest alone.
+    ///
+    /// # Errors
+    /// If the file cannot be written.
+    pub fn add(&mut self, piece: &[u8]) -> Result<(), BackupError> {
+        self.file
+            .write_all(&self.last)
+            .map_err(io_at(&self.temporary))?;
+        self.writeback.start(self.file.get_mut());
+        piece.clone_into(&mut self.last);
+        Ok(())
+    }
+
+    /// Checks the digest, syncs the file and gives it its name.
+    ///
+    /// # Errors
+    /// [`BackupError::Unfinished`] if the digest is missing, [`BackupError::DamagedInTransit`] if
+    /// it is wrong, or an I/O error.
+    pub fn finish(mut self) -> Result<(), BackupError> {
+        if self.last.len() != DIGEST_BYTES {
+            return Err(BackupError::Unfinished);
+        }
+        if self.last != self.file.digest() {
+            return Err(BackupError::DamagedInTransit);
+        }
+        let file = self.file.get_mut();
+        file.write_all(&self.last)
+            .and_then(|()| file.sync_all())
+            .map_err(io_at(&self.temporary))?;
+        fs::rename(&self.temporary, &self.path).map_err(io_at(&self.path))?;
+        let folder = self
+            .path
+            .parent()
+            .filter(|folder| !folder.as_os_str().is_empty())
+            .unwrap_or(Path::new("."));
+        File::open(folder)
+            .and_then(|folder| folder.sync_all())
+            .map_err(io_at(folder))
+    }
+}
+
+/// Creates or empties a file, unless another command writes to it. The lock keeps two commands from
+/// mixing their bytes.
+fn create_locked(path: &Path) -> io::Result<File> {
+    let file = File::options()
+        .write(true)
+        .create(true)
+        .truncate(false)
+        .mode(0o600)
+        .open(path)?;
+    // Some file systems have no locks. A backup must work there too.
+    if matches!(file.try_lock(), Err(TryLockError::WouldBlock)) || !has_name(&file, path) {
+        return Err(io::Error::other(
+            "another command saves a snapshot under this name; wait for it, or choose another name",
+        ));
+    }
+    file.set_len(0)?;
+    Ok(file)
+}
+
+/// Returns whether `path` still names the open file. Another command may have renamed it.
+fn has_name(file: &File, path: &Path) -> bool {
+    matches!((file.metadata(), fs::metadata(path)), (Ok(open), Ok(named)) if open.ino() == named.ino())
+}
+
+impl Drop for IncomingBackup {
+    fn drop(&mut self) {
+        if has_name(self.file.get_mut(), &self.temporary) {
+            // If the removal fails, the next attempt reuses the file.
+            let _ = fs::remove_file(&self.temporary);
+        }
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use aws_lc_rs::digest::{SHA256, digest};
+
+    use super::*;
+    use crate::offline::recovery::RecoveryError;
+
+    #[test]
+    fn two_snapshots_cannot_be_saved_under_one_name_at_a_time() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("snapshot.db");
+        let _first = IncomingBackup::create(&path, 44).unwrap();
+        assert!(IncomingBackup::create(&path, 44).is_err());
+    }
+
+    #[test]
+    fn only_a_complete_snapshot_gets_its_name() {
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("snapshot.db");
+        let save = |pieces: &[&[u8]]| {
+            let mut incoming = IncomingBackup::create(&path, 44).unwrap();
+            pieces.iter().for_each(|piece| incoming.add(piece).unwrap());
+            incoming.finish()
+        };
+        let sum = digest(&SHA256, b"first second");
+        assert!(matches!(
+            save(&[b"first ", b"second"]),
+            Err(BackupError::Unfinished)
+        ));
+        assert!(matches!(
+            save(&[b"first ", b"Second", sum.as_ref()]),
+            Err(BackupError::DamagedInTransit)
+        ));
+        assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 0);
+        save(&[b"first ", b"second", sum.as_ref()]).unwrap();
+        assert_eq!(
+            fs::read(&path).unwrap(),
+            [b"first second", sum.as_ref()].concat()
+        );
+        assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 1);
+        let error = IncomingBackup::create(&path, u64::MAX).err().unwrap();
+        assert!(
+            matches!(error, BackupError::Recovery(RecoveryError::NoSpace { .. })),
+            "{error}"
+        );
+    }
+}

@@ -1,0 +1,106 @@
+//! Background work: tasks, low-priority threads for long-running work, and the return of free
+//! memory.
+
+use std::{
+    cell::Cell,
+    io, thread,
+    time::{Duration, Instant},
+};
+
+use futures_util::FutureExt;
+use tokio::task::{JoinHandle, JoinSet};
+use tracing::debug;
+
+use crate::runtime::clock;
+
+/// Niceness of background threads. Such a thread gets about a fifth of the CPU time of a busy
+/// normal thread.
+///
+/// Beside four busy threads, the two threads that read and send a snapshot get less than a tenth of
+/// the CPU time. With an even smaller share, a snapshot would take so long that the log entries
+/// after it are discarded meanwhile.
+const NICENESS: i32 = 7;
+/// The shortest time between two returns of a thread's free memory.
+pub(crate) const RETURN_INTERVAL: Duration = Duration::from_secs(5);
+
+/// Returns this thread's free memory to the system, unless it has just done so.
+///
+/// mimalloc looks at the pages of a thread only while that allocates. After a burst, each idle
+/// thread would keep up to 10 MB.
+#[expect(unsafe_code, reason = "the allocators have no safe interface to this")]
+pub(crate) fn return_free_memory() {
+    thread_local!(static DUE: Cell<Option<Instant>> = const { Cell::new(None) });
+    let now = clock::now();
+    if DUE.get().is_none_or(|due| due <= now) {
+        DUE.set(Some(now + RETURN_INTERVAL));
+        // SAFETY: it may be called at any time, and frees only what is not in use.
+        unsafe { libmimalloc_sys::mi_collect(true) };
+        // SAFETY: the same holds for the allocator of the C libraries.
+        #[cfg(target_env = "gnu")]
+        unsafe {
+            libc::malloc_trim(0)
+        };
+    }
+}
+
+/// Runs `work` as a task. The box lets all tasks share tokio's code, which would otherwise be
+/// compiled again for each of them.
+pub(crate) fn spawn_task<T: Send + 'static>(
+    work: impl Future<Output = T> + Send + 'static,
+) -> JoinHandle<T> {
+    tokio::spawn(work.boxed())
+}
+
+/// Frees each task as it ends, until none is left. May be cancelled.
+pub(crate) async fn all_ended(tasks: &mut JoinSet<()>) {
+    while let Some(ended) = tasks.join_next().await {
+        ended.unwrap_or_else(|error| tracing::error!(%error, "a task ended in a panic"));
+    }
+}
+
+/// Runs `work` on a new low-priority thread.
+pub(crate) fn spawn_background(name: &str, work: impl FnOnce() + Send + 'static) -> io::Result<()> {
+    let body = move || {
+        lower_priority();
+        work();
+    };
+    thread::Builder::new()
+        .name(name.into())
+        .spawn(body)
+        .map(drop)
+}
+
+/// Linux has a niceness for each thread. Other systems have one for the process, which must not
+/// change.
+#[cfg(target_os = "linux")]
+fn lower_priority() {
+    if let Err(error) = rustix::process::nice(NICENESS) {
+        debug!(%error, "a background thread keeps its full priority");
+    }
+}
+
+#[cfg(not(target_os = "linux"))]
+fn lower_priority() {
+    debug!(
+        NICENESS,
+        "background threads have full priority on this system"
+    );
+}
+
+#[cfg(test)]
+#[cfg(target_os = "linux")]
+mod tests {
+    use std::sync::mpsc;
+
+    use super::*;
+
+    #[test]
+    fn niceness_changes_only_for_the_background_thread() {
+        let niceness = || rustix::process::getpriority_process(None).unwrap();
+        let before = niceness();
+        let (sender, receiver) = mpsc::channel();
+        spawn_background("test", move || sender.send(niceness()).unwrap()).unwrap();
+        assert_eq!(receiver.recv().unwrap(), (before + NICENESS).min(19));
+        assert_eq!(niceness(), before);
+    }
+}

@@ -1,0 +1,184 @@
+//! The clock of a member, which the simulator can replace.
+//!
+//! Pure code gets the time as an argument. Code that the simulator also runs reads the time and
+//! waits through a [`Clock`]. A server passes the system's clock, and the simulator its own
+//! [`TimeSource`].
+
+use std::{
+    future::{Future, poll_fn},
+    pin::pin,
+    sync::Arc,
+    task::{Context, Poll},
+    time::{Duration, Instant},
+};
+
+pub use quorate_net::clock::{now, unix_millis, wall_time};
+
+/// A source of time that can also wait.
+#[derive(Clone, Default)]
+pub enum Clock {
+    #[default]
+    System,
+    Custom(Arc<dyn TimeSource>),
+}
+
+/// A replacement for the system's clock.
+pub trait TimeSource: Send + Sync {
+    /// Reads the monotonic clock.
+    fn now(&self) -> Instant;
+    /// Reads the wall clock, in milliseconds since 1970.
+    fn unix_millis(&self) -> u64;
+    /// Returns `Ready` if the time has reached `deadline`. Otherwise the task is woken when it
+    /// does.
+    fn poll_reached(&self, deadline: Instant, cx: &mut Context<'_>) -> Poll<()>;
+}
+
+/// The time limit of [`Clock::timeout`] passed before the work was done.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct Elapsed;
+
+impl Clock {
+    /// Reads the monotonic clock.
+    pub fn now(&self) -> Instant {
+        match self {
+            Self::System => now(),
+            Self::Custom(clock) => clock.now(),
+        }
+    }
+
+    /// Reads the wall clock; see [`unix_millis`].
+    pub fn unix_millis(&self) -> u64 {
+        match self {
+            Self::System => unix_millis(),
+            Self::Custom(clock) => clock.unix_millis(),
+        }
+    }
+
+    pub async fn sleep_until(&self, deadline: Instant) {
+        match self {
+            Self::System => tokio::time::sleep_until(deadline.into()).await,
+            Self::Custom(clock) => poll_fn(|cx| clock.poll_reached(deadline, cx)).await,
+        }
+    }
+
+    pub async fn sleep(&self, duration: Duration) {
+        self.sleep_until(self.now() + duration).await;
+    }
+
+    /// Waits for `work`, but no longer than `limit`.
+    ///
+    /// # Errors
+    /// [`Elapsed`] if the limit passes first. `work` is dropped then.
+    pub async fn timeout<T>(
+        &self,
+        limit: Duration,
+        work: impl Future<Output = T>,
+    ) -> Result<T, Elapsed> {
+        let mut work = pin!(work);
+        let mut over = pin!(self.sleep(limit));
+        poll_fn(|cx| match work.as_mut().poll(cx) {
+            Poll::Ready(done) => Poll::Ready(Ok(done)),
+            Poll::Pending => over.as_mut().poll(cx).map(|()| Err(Elapsed)),
+        })
+        .await
+    }
+
+    /// Returns a ticker with this period. The first tick is immediate; a late tick delays the ticks
+    /// after it.
+    pub(crate) fn ticker(&self, period: Duration) -> Ticker {
+        Ticker {
+            clock: self.clone(),
+            period,
+            next: self.now(),
+        }
+    }
+}
+
+/// Wakes a task periodically; created by [`Clock::ticker`].
+pub struct Ticker {
+    clock: Clock,
+    period: Duration,
+    next: Instant,
+}
+
+impl Ticker {
+    /// Waits for the next tick. Cancelling the wait loses no tick.
+    pub async fn tick(&mut self) {
+        self.clock.sleep_until(self.next).await;
+        self.next = self.clock.now().max(self.next) + self.period;
+    }
+}
+
+/// Lets the unit tests of this crate control the time.
+#[cfg(test)]
+impl TimeSource for quorate_testing::SimulatedClock {
+    fn now(&self) -> Instant {
+        self.now()
+    }
+
+    fn unix_millis(&self) -> u64 {
+        self.unix_millis()
+    }
+
+    fn poll_reached(&self, deadline: Instant, cx: &mut Context<'_>) -> Poll<()> {
+        self.poll_reached(deadline, cx)
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use futures_util::FutureExt;
+    use quorate_testing::SimulatedClock;
+
+    use super::*;
+
+    #[test]
+    fn simulated_clock_wakes_sleepers_at_their_deadline() {
+        let origin = now();
+        let simulated = Arc::new(SimulatedClock::new(origin, 5));
+        let clock = Clock::Custom(simulated.clone());
+        let second = Duration::from_secs(1);
+        let mut sleep = Box::pin(clock.sleep(second));
+        assert!(sleep.as_mut().now_or_never().is_none());
+        assert_eq!(simulated.next_wake(), Some(origin + second));
+        simulated.set(origin + second, 3);
+        assert_eq!(
+            (clock.now(), clock.unix_millis(), simulated.next_wake()),
+            (origin + second, 3, None)
+        );
+        assert!(sleep.as_mut().now_or_never().is_some());
+    }
+
+    #[test]
+    fn finished_work_wins_over_an_elapsed_timeout() {
+        let simulated = Arc::new(SimulatedClock::new(now(), 0));
+        let clock = Clock::Custom(simulated);
+        assert_eq!(
+            clock.timeout(Duration::ZERO, async { 7 }).now_or_never(),
+            Some(Ok(7))
+        );
+        assert_eq!(
+            clock
+                .timeout(Duration::ZERO, std::future::pending::<()>())
+                .now_or_never(),
+            Some(Err(Elapsed))
+        );
+    }
+
+    #[test]
+    fn late_tick_delays_the_following_ticks() {
+        let origin = now();
+        let simulated = Arc::new(SimulatedClock::new(origin, 0));
+        let clock = Clock::Custom(simulated.clone());
+        let mut ticker = clock.ticker(Duration::from_secs(1));
+        assert!(ticker.tick().now_or_never().is_some());
+        assert!(ticker.tick().now_or_never().is_none());
+        simulated.set(origin + Duration::from_millis(3500), 0);
+        assert!(ticker.tick().now_or_never().is_some());
+        assert!(ticker.tick().now_or_never().is_none());
+        assert_eq!(
+            simulated.next_wake(),
+            Some(origin + Duration::from_millis(4500))
+        );
+    }
+}

@@ -1,0 +1,4 @@
+//! What all layers of a member need to run: the time, tasks and threads.
+
+pub(crate) mod background;
+pub mod clock;
