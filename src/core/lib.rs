@@ -59,7 +59,6 @@ pub mod client_port {
     pub use crate::listener::{
         gzip::{Decompressed, encode_page, take_gzip_header},
         paths::{redirect_to_clean, unescaped_path},
-        rejections::{RejectionLog, protocol_violation},
         socket::{ClientStream, Protocol},
     };
 }

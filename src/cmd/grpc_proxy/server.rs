@@ -5,24 +5,24 @@ use std::{
     sync::{Arc, atomic::Ordering},
 };
 
-use anyhow::anyhow;
 use futures_util::future::BoxFuture;
 use http::{Request, Response, Version, header::CONTENT_TYPE};
 use hyper::{body::Incoming, service::service_fn};
 use hyper_util::rt::{TokioExecutor, TokioIo};
-use quorate_core::client_port::{ClientStream, Protocol, RejectionLog, protocol_violation};
+use quorate_core::client_port::{ClientStream, Protocol};
 use quorate_net::{
+    accept::{Accepted, Offer, RejectionLog, protocol_violation, remote_name},
     http_limits::{http1_server, http2_server},
     tls::{
-        ServerTls, Socket, Stream,
+        ServerTls, Stream,
         accept::{HALF_OPEN_MAX, HANDSHAKE_TIMEOUT, Handshakes},
     },
 };
-use tokio::time::timeout;
+use tokio::{sync::Notify, time::timeout};
 use tonic::body::Body;
 
 use super::{calls, pages, proxy::Proxy};
-use crate::cmd::support::proxy::listener::{Listener, PORT_IS_FULL};
+use crate::cmd::support::proxy::listener::Listener;
 
 /// What a port serves.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -33,7 +33,7 @@ pub(crate) enum Services {
 
 pub(crate) struct Port {
     proxy: Arc<Proxy>,
-    tls: Option<Arc<ServerTls>>,
+    is_full: Arc<Notify>,
     handshakes: Arc<Handshakes>,
     rejections: RejectionLog,
     services: Services,
@@ -48,23 +48,19 @@ impl Port {
     ) -> anyhow::Result<()> {
         let port = Arc::new(Self {
             proxy: Arc::clone(proxy),
-            tls,
+            is_full: Arc::clone(&listener.is_full),
             handshakes: Handshakes::new(HALF_OPEN_MAX, HANDSHAKE_TIMEOUT),
             rejections: RejectionLog::default(),
             services,
         });
         listener
-            .run(&|socket| Box::pin(Arc::clone(&port).serve(socket)))
+            .run_with_tls(tls, &|accepted| Box::pin(Arc::clone(&port).serve(accepted)))
             .await
     }
 
-    async fn serve(self: Arc<Self>, socket: Socket) -> anyhow::Result<()> {
-        let remote = if let Socket::Tcp(stream) = &socket {
-            stream.peer_addr()?.to_string()
-        } else {
-            "unix".to_owned()
-        };
-        let (protocol, stream) = self.open(socket).await?;
+    async fn serve(self: Arc<Self>, accepted: Accepted) -> anyhow::Result<()> {
+        let remote = remote_name(accepted.remote);
+        let (protocol, stream) = self.open(accepted).await?;
         let flags = &self.proxy.flags;
         let port = Arc::clone(&self);
         let io = TokioIo::new(stream);
@@ -80,7 +76,7 @@ impl Port {
                 tokio::select! {
                     biased;
                     ended = &mut serving => ended,
-                    () = PORT_IS_FULL.notified() => {
+                    () = self.is_full.notified() => {
                         serving.as_mut().graceful_shutdown();
                         serving.await
                     }
@@ -109,16 +105,11 @@ impl Port {
     }
 
     /// Does the TLS handshake if the port has TLS, and detects the protocol.
-    async fn open(&self, socket: Socket) -> anyhow::Result<(Protocol, ClientStream<Stream>)> {
+    async fn open(&self, accepted: Accepted) -> anyhow::Result<(Protocol, ClientStream<Stream>)> {
         let mut half_open = self.handshakes.begin();
-        let stream = match &self.tls {
-            Some(tls) => self
-                .handshakes
-                .open(&mut half_open, socket, false, || tls.both())
-                .await
-                .map_err(|error| anyhow!("{error}"))?,
-            None => Stream::Plain(socket),
-        };
+        let stream = accepted
+            .handshake(&self.handshakes, &mut half_open, Offer::Both)
+            .await?;
         Ok(timeout(HANDSHAKE_TIMEOUT, ClientStream::open(stream)).await??)
     }
 

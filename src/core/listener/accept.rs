@@ -19,7 +19,6 @@ mod tls_tests;
 use std::{
     convert::Infallible,
     future::Future,
-    io,
     pin::{Pin, pin},
     sync::Arc,
     time::Duration,
@@ -31,19 +30,19 @@ use hyper::service::service_fn;
 use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
 use quorate_net::{
+    accept::{Accepted, Acceptor, Offer, protocol_violation, remote_name},
     http_limits::{h2_server, http1_server},
-    tls::{ServerTls, Socket, Stream, accept::HandshakeError},
+    tls::{Stream, accept::HandshakeError},
 };
-use tokio::{
-    sync::oneshot,
-    task::JoinSet,
-    time::{sleep, timeout},
-};
+use tokio::{sync::oneshot, task::JoinSet, time::timeout};
 use tokio_util::sync::CancellationToken;
 use tower_service::Service;
 
+pub(crate) use super::{
+    bind::{ListenError, Listener},
+    limits::ConnectionLimits,
+};
 use super::{
-    bind::Accepted,
     body::{BoxError, ByteBody, Incoming},
     call_metrics::RequestBody,
     calls::{CallQueue, WithCalls},
@@ -51,22 +50,11 @@ use super::{
     connections::CloseReason,
     http::HttpHandler,
     http2::{Http2Connection, wait_until_silent},
-    rejections::protocol_violation,
     requests::{RequestHandler, Serves},
     socket::{ClientStream, Protocol},
 };
-pub(crate) use super::{
-    bind::{ListenError, Listener},
-    limits::ConnectionLimits,
-};
-use crate::{
-    peer::is_connection_error, runtime::background::all_ended, security::users::Source,
-    server::metrics::Metrics,
-};
+use crate::{runtime::background::all_ended, security::users::Source, server::metrics::Metrics};
 
-/// Pause after a failed accept. The usual cause is a lack of file descriptors, so an immediate
-/// retry would fail too.
-const ACCEPT_RETRY_DELAY: Duration = Duration::from_millis(100);
 /// Time for open requests to finish when the server stops.
 const STOP_GRACE: Duration = Duration::from_millis(500);
 
@@ -88,8 +76,7 @@ impl<S, Q, A> ConnectionService<Q, A> for S where
 {
 }
 
-/// What a listener needs to serve a connection. It is cloned for each.
-#[derive(Clone)]
+/// What is needed to serve one connection.
 struct ConnectionServer<G, H> {
     serves: Serves,
     grpc: G,
@@ -97,9 +84,6 @@ struct ConnectionServer<G, H> {
     metrics: Arc<Metrics>,
     limits: ConnectionLimits,
     stop: CancellationToken,
-    tls: Option<Arc<ServerTls>>,
-    /// Whether the listener accepts connections without TLS.
-    plain: bool,
 }
 
 /// Serves a listener until `stop` is triggered: gRPC requests by `grpc`, all others by `http`.
@@ -119,50 +103,27 @@ pub(crate) async fn serve<G, GB, H>(
     GB: ByteBody,
     H: HttpHandler,
 {
-    let tls = listener.tls.clone();
-    let plain = listener.plain;
-    let server = ConnectionServer {
-        serves,
-        grpc,
-        http,
-        metrics,
-        limits,
-        stop,
-        tls,
-        plain,
-    };
-    let mut connections = JoinSet::new();
-    let mut stopped = pin!(server.stop.cancelled());
-    loop {
-        let accepted = tokio::select! {
-            () = &mut stopped => break,
-            accepted = accept_with_slot(&listener, &server.limits) => accepted,
-            never = all_ended(&mut connections).then(|()| std::future::pending()) => never,
-        };
-        let (accepted, slot) = match accepted {
-            Ok(accepted) => accepted,
-            Err(error) if is_connection_error(&error) => continue,
-            Err(error) => {
-                tracing::warn!(url = listener.url(), %error, "accepting connections failed; trying again soon");
-                tokio::select! {
-                    () = &mut stopped => break,
-                    () = sleep(ACCEPT_RETRY_DELAY) => continue,
-                }
-            }
-        };
-        // Each poll of a token takes its lock, so connections do not share one.
+    let slots = Arc::clone(&limits.slots);
+    let stopped = stop.clone().cancelled_owned();
+    let task_for = move |accepted| {
         let server = ConnectionServer {
-            stop: server.stop.child_token(),
-            ..server.clone()
+            serves,
+            grpc: grpc.clone(),
+            http: http.clone(),
+            metrics: Arc::clone(&metrics),
+            limits: limits.clone(),
+            // Each poll of a token takes its lock, so connections do not share one.
+            stop: stop.child_token(),
         };
-        let thread = server.limits.choose_thread();
-        let counted = (slot, Arc::clone(&thread));
-        connections.spawn_on(
-            server.serve_connection(accepted).map(|()| drop(counted)),
-            &thread,
-        );
+        limits.assign_thread(server.serve_connection(accepted))
+    };
+    let acceptor = Acceptor::new(vec![listener.socket]);
+    let mut connections = JoinSet::new();
+    tokio::select! {
+        () = stopped => {}
+        never = acceptor.serve(&slots, &mut connections, task_for) => match never {},
     }
-    drop(listener);
+
     if timeout(STOP_GRACE, all_ended(&mut connections))
         .await
         .is_err()
@@ -177,7 +138,7 @@ pub(crate) async fn serve<G, GB, H>(
 
 impl<G, H: HttpHandler> ConnectionServer<G, H> {
     /// Serves a connection from the TLS handshake until it is closed.
-    async fn serve_connection<GB>(self, Accepted { socket, remote }: Accepted)
+    async fn serve_connection<GB>(self, accepted: Accepted)
     where
         G: ConnectionService<RequestBody, GB>,
         GB: ByteBody,
@@ -189,30 +150,27 @@ impl<G, H: HttpHandler> ConnectionServer<G, H> {
             metrics,
             limits,
             stop,
-            tls,
-            plain,
         } = self;
-        let source = remote
+        let source = accepted
+            .remote
             .map(|remote| Source::from(remote.ip()))
             .unwrap_or_default();
-        let remote = remote.map_or_else(|| "unix".to_owned(), |remote| remote.to_string());
-        let socket = match socket
-            .set_nodelay()
-            .and_then(|()| socket.set_keepalive())
-            .and_then(|()| socket.into_this_runtime())
-        {
-            Ok(socket) => socket,
+        let remote = remote_name(accepted.remote);
+        let accepted = match accepted.prepare() {
+            Ok(accepted) => accepted,
             Err(error) => return tracing::debug!(remote, %error, "a connection closed immediately"),
         };
         let opened = tokio::select! {
             () = stop.cancelled() => return,
-            opened = open(socket, tls, plain, serves, &limits) => opened,
+            opened = open(accepted, serves, &limits) => opened,
         };
         let (protocol, stream) = match opened {
             Ok(opened) => opened,
-            Err(Some(reason)) => return limits.rejections.log(&remote, &reason),
-            // A port check: the client connected and disconnected, or reset the connection.
-            Err(None) => return,
+            Err(OpenError::Rejected(reason)) => {
+                limits.rejections.log(&remote, &reason);
+                return;
+            }
+            Err(OpenError::Disconnected) => return,
         };
         let (usage, close_requested) = limits.connections.add();
         let handler = RequestHandler {
@@ -239,53 +197,45 @@ impl<G, H: HttpHandler> ConnectionServer<G, H> {
     }
 }
 
-/// Accepts a connection as soon as a slot is free.
-async fn accept_with_slot(
-    listener: &Listener,
-    limits: &ConnectionLimits,
-) -> io::Result<(Accepted, impl Drop + use<>)> {
-    let slot = limits.acquire_slot().await;
-    Ok((listener.accept().await?, slot))
+/// Why a connection ended before its first request.
+enum OpenError {
+    /// The client closed or reset the connection, as a port check does. This is not logged.
+    Disconnected,
+    Rejected(String),
+}
+
+impl From<HandshakeError> for OpenError {
+    fn from(error: HandshakeError) -> Self {
+        match error {
+            HandshakeError::Gone => Self::Disconnected,
+            error => Self::Rejected(error.to_string()),
+        }
+    }
 }
 
 /// Does the TLS handshake if the listener has TLS, and detects the protocol.
-///
-/// Fails with the reason for the rejection, or with `None` if the client only disconnected.
 async fn open(
-    socket: Socket,
-    tls: Option<Arc<ServerTls>>,
-    plain: bool,
+    accepted: Accepted,
     serves: Serves,
     limits: &ConnectionLimits,
-) -> Result<(Protocol, ClientStream<Stream>), Option<String>> {
-    let mut half_open = limits.handshakes.begin();
-    let stream = if let Some(tls) = tls {
-        let config = || {
-            if serves == Serves::Grpc {
-                tls.http_2()
-            } else {
-                tls.both()
-            }
-        };
-        limits
-            .handshakes
-            .open(&mut half_open, socket, plain, config)
-            .await
-            .map_err(|error| match error {
-                HandshakeError::Gone => None,
-                error => Some(error.to_string()),
-            })?
+) -> Result<(Protocol, ClientStream<Stream>), OpenError> {
+    let offer = if serves == Serves::Grpc {
+        Offer::Http2
     } else {
-        Stream::Plain(socket)
+        Offer::Both
     };
-    let (protocol, stream) = match half_open.unless_evicted(ClientStream::open(stream)).await {
-        Some(opened) => opened.map_err(|_| None)?,
-        None => return Err(Some(HandshakeError::Evicted.to_string())),
+    let mut half_open = limits.handshakes.begin();
+    let stream = accepted
+        .handshake(&limits.handshakes, &mut half_open, offer)
+        .await?;
+
+    let Some(detected) = half_open.unless_evicted(ClientStream::open(stream)).await else {
+        return Err(HandshakeError::Evicted.into());
     };
+    let (protocol, stream) = detected.map_err(|_| OpenError::Disconnected)?;
     if protocol == Protocol::Http1 && serves == Serves::Grpc {
-        return Err(Some(
-            "only gRPC is served here, but the client uses HTTP/1".to_owned(),
-        ));
+        let reason = "only gRPC is served here, but the client uses HTTP/1";
+        return Err(OpenError::Rejected(reason.to_owned()));
     }
     Ok((protocol, stream))
 }
@@ -313,7 +263,7 @@ async fn handle_requests<G, GB, H>(
         None => {
             let short_calls = io.allow_half_close();
             let service = service_fn(move |request: Request<hyper::body::Incoming>| {
-                let short_call = (!H::may_wait(request.uri())).then(|| short_calls.clone());
+                let short_call = (!H::may_wait(request.uri())).then(|| short_calls.add());
                 handler
                     .handle(request.map(Incoming::Http1), short_call)
                     .map(Ok::<_, Infallible>)
@@ -333,7 +283,6 @@ async fn handle_requests<G, GB, H>(
             }
         }
         Some(calls) => {
-            io.usage = Some(Arc::clone(&info.usage));
             let last_read = Arc::clone(&io.last_read);
             // This does not wait for the client, because its preface has been read.
             let Ok(mut h2) = h2_server(limits.streams_max).handshake(io).await else {

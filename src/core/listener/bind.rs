@@ -8,16 +8,14 @@ use std::{
     sync::Arc,
 };
 
-use quorate_net::tls::{
-    ServerTls, TlsError, {self},
+use quorate_net::{
+    accept,
+    tls::{ServerTls, TlsError},
 };
 use thiserror::Error;
 use tokio::net::{TcpListener, TcpSocket, UnixListener};
 
-use crate::{
-    config::{ListenAddress, ListenUrl, ServerConfig},
-    peer::PeerListener,
-};
+use crate::config::{ListenAddress, ListenUrl, ServerConfig};
 
 /// Connections that may wait in the kernel to be accepted.
 const BACKLOG: u32 = 4096;
@@ -59,30 +57,10 @@ pub enum ListenError {
 
 /// A bound address. The file of a unix socket is removed on drop.
 pub(crate) struct Listener {
-    socket: Socket,
+    pub socket: accept::Listener,
     /// The URL from the configuration, with the actual port if it was 0.
     url: String,
     address: ListenAddress,
-    /// Whether the address also serves connections without TLS.
-    pub(super) plain: bool,
-    pub(super) tls: Option<Arc<ServerTls>>,
-}
-
-enum Socket {
-    Tcp(TcpListener),
-    Unix {
-        listener: UnixListener,
-        _file: SocketFile,
-    },
-}
-
-struct SocketFile(PathBuf);
-
-impl Drop for SocketFile {
-    fn drop(&mut self) {
-        // If this fails, the next start detects the stale file and replaces it.
-        drop(fs::remove_file(&self.0));
-    }
 }
 
 impl Listener {
@@ -98,34 +76,34 @@ impl Listener {
     ) -> Result<Vec<Self>, ListenError> {
         let mut bound: Vec<Self> = Vec::new();
         for url in urls {
-            let tls = match tls {
-                None if url.tls => {
-                    return Err(ListenError::NoCertificate {
-                        flag,
-                        url: url.text.clone(),
-                        prefix,
-                    });
-                }
-                tls => tls.filter(|_| url.tls).cloned(),
-            };
-            let same = |listener: &&mut Self| {
-                listener.address == url.address && listener.address.is_fixed()
-            };
-            if let Some(listener) = bound.iter_mut().find(same) {
-                if matches!(url.address, ListenAddress::Unix(_)) {
+            if url.tls && tls.is_none() {
+                return Err(ListenError::NoCertificate {
+                    flag,
+                    url: url.text.clone(),
+                    prefix,
+                });
+            }
+            let has_same_address =
+                |listener: &Self| listener.address == url.address && listener.address.is_fixed();
+            let index = match bound.iter().position(has_same_address) {
+                Some(_) if matches!(url.address, ListenAddress::Unix(_)) => {
                     return Err(ListenError::MixedSocket {
                         flag,
                         url: url.text.clone(),
                     });
                 }
-                listener.plain |= !url.tls;
-                listener.tls = listener.tls.take().or(tls);
-                continue;
+                Some(index) => index,
+                None => {
+                    bound.push(Self::bind(url, flag, config)?);
+                    bound.len() - 1
+                }
+            };
+            let socket = &mut bound[index].socket;
+            if url.tls {
+                socket.tls = tls.cloned();
+            } else {
+                socket.allows_plain = true;
             }
-            let mut listener = Self::bind(url, flag, config)?;
-            listener.plain = !url.tls;
-            listener.tls = tls;
-            bound.push(listener);
         }
         Ok(bound)
     }
@@ -156,26 +134,18 @@ impl Listener {
                     None => url.text.clone(),
                 };
                 Ok(Self {
-                    socket: Socket::Tcp(listener),
+                    socket: listener.into(),
                     url: text,
                     address: url.address.clone(),
-                    plain: true,
-                    tls: None,
                 })
             }
             ListenAddress::Unix(path) => {
                 clear_stale_socket(path, flag, url)?;
                 let listener = UnixListener::bind(path).map_err(failed)?;
-                let socket = Socket::Unix {
-                    listener,
-                    _file: SocketFile(path.clone()),
-                };
                 Ok(Self {
-                    socket,
+                    socket: listener.into(),
                     url: url.text.clone(),
                     address: url.address.clone(),
-                    plain: true,
-                    tls: None,
                 })
             }
         }
@@ -189,51 +159,8 @@ impl Listener {
     /// The bound TCP address. `None` for a unix socket.
     #[cfg(test)]
     pub(crate) fn local_addr(&self) -> Option<SocketAddr> {
-        match &self.socket {
-            Socket::Tcp(listener) => listener.local_addr().ok(),
-            Socket::Unix { .. } => None,
-        }
+        self.socket.local_addr()
     }
-
-    /// Converts the socket for the peer protocol, which accepts connections itself.
-    pub(crate) fn into_peer(self, handshakes: &tokio::runtime::Handle) -> PeerListener {
-        let peer: PeerListener = match self.socket {
-            Socket::Tcp(listener) => listener.into(),
-            Socket::Unix { listener, _file } => {
-                // The socket file must exist as long as the process runs.
-                #[expect(
-                    clippy::mem_forget,
-                    clippy::used_underscore_binding,
-                    reason = "dropping it would remove the file"
-                )]
-                std::mem::forget(_file);
-                listener.into()
-            }
-        };
-        peer.with_tls(self.tls, self.plain, handshakes.clone())
-    }
-
-    pub(super) async fn accept(&self) -> io::Result<Accepted> {
-        match &self.socket {
-            Socket::Tcp(listener) => {
-                let (stream, remote) = listener.accept().await?;
-                Ok(Accepted {
-                    socket: tls::Socket::Tcp(stream),
-                    remote: Some(remote),
-                })
-            }
-            Socket::Unix { listener, .. } => Ok(Accepted {
-                socket: tls::Socket::Unix(listener.accept().await?.0),
-                remote: None,
-            }),
-        }
-    }
-}
-
-/// An accepted connection. `remote` is `None` for a unix socket.
-pub(super) struct Accepted {
-    pub socket: tls::Socket,
-    pub remote: Option<SocketAddr>,
 }
 
 fn bind_tcp(address: SocketAddr, config: &ServerConfig) -> io::Result<TcpListener> {

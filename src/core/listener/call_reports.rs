@@ -4,12 +4,10 @@
 use std::{sync::Arc, time::Duration};
 
 use http::HeaderMap;
+use quorate_net::log_limiter::LogLimiter;
 use tonic::Code;
 
-use super::{
-    rejections::LogLimit,
-    traces::{CallSpan, Traces},
-};
+use super::traces::{CallSpan, Traces};
 use crate::{
     runtime::clock,
     server::{
@@ -25,10 +23,10 @@ const WAITING_METHODS: [&str; 2] = ["v3lockpb.Lock/Lock", "v3electionpb.Election
 pub(crate) struct CallReports {
     /// A unary call that takes longer is logged (`--warning-unary-request-duration`).
     slow_after: Duration,
-    lines: LogLimit,
+    lines: LogLimiter,
     /// A read that takes longer is logged as a slow apply, as in etcd (`--warning-apply-duration`).
     slow_read_after: Duration,
-    read_lines: LogLimit,
+    read_lines: LogLimiter,
     traces: Option<Arc<Traces>>,
 }
 
@@ -46,9 +44,9 @@ impl CallReports {
     ) -> Self {
         Self {
             slow_after,
-            lines: LogLimit::default(),
+            lines: LogLimiter::for_clients(),
             slow_read_after,
-            read_lines: LogLimit::default(),
+            read_lines: LogLimiter::for_clients(),
             traces,
         }
     }

@@ -3,7 +3,7 @@
 use std::{convert::Infallible, sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use futures_util::future::select_all;
+use futures_util::FutureExt;
 use http::{Request, Response, StatusCode};
 use http_body_util::Full;
 use hyper::{body::Incoming, service::service_fn};
@@ -11,18 +11,21 @@ use hyper_util::{
     rt::{TokioExecutor, TokioIo},
     server::conn::auto,
 };
-use quorate_net::tls::{
-    Stream,
-    accept::{HANDSHAKE_TIMEOUT, Handshakes},
+use quorate_net::{
+    accept::{Accepted, Acceptor, ConnectionTask, Offer, Slots},
+    tls::accept::{HANDSHAKE_TIMEOUT, Handshakes},
 };
 use tokio::{task::JoinSet, time::timeout};
 
-use super::bind::Listener;
+use super::{bind::Listener, body::BoxError};
 
 /// Further connections wait in the kernel's queue.
 const CONNECTIONS_MAX: usize = 256;
 /// Each connection is closed after this time.
 const CONNECTION_TIME: Duration = Duration::from_secs(2);
+
+/// Chooses the status of the response to a request.
+type StatusOf = Arc<dyn Fn(&Request<Incoming>) -> StatusCode + Send + Sync>;
 
 /// The versions of HTTP that are answered.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -36,65 +39,50 @@ pub(crate) enum Versions {
 pub(crate) async fn answer(
     listeners: &[&Listener],
     versions: Versions,
-    status: impl Fn(&Request<Incoming>) -> StatusCode + Clone + Send + Sync + 'static,
+    status: impl Fn(&Request<Incoming>) -> StatusCode + Send + Sync + 'static,
 ) -> Infallible {
-    let mut connections = JoinSet::new();
     let handshakes = Handshakes::new(CONNECTIONS_MAX, HANDSHAKE_TIMEOUT);
-    while !listeners.is_empty() {
-        if connections.len() >= CONNECTIONS_MAX {
-            connections.join_next().await;
-        }
-        let (accepted, at, _) =
-            select_all(listeners.iter().map(|listener| Box::pin(listener.accept()))).await;
-        let Ok(accepted) = accepted else {
-            // File descriptors are the usual cause.
-            tokio::time::sleep(CONNECTION_TIME).await;
-            continue;
+    let status: StatusOf = Arc::new(status);
+    let task_for = |accepted| {
+        let serving = serve_connection(accepted, handshakes.clone(), versions, status.clone());
+        ConnectionTask::on_this_runtime(timeout(CONNECTION_TIME, serving).map(drop))
+    };
+    let sockets = listeners
+        .iter()
+        .map(|listener| listener.socket.clone())
+        .collect();
+    Acceptor::new(sockets)
+        .serve(&Slots::new(CONNECTIONS_MAX), &mut JoinSet::new(), task_for)
+        .await
+}
+
+async fn serve_connection(
+    accepted: Accepted,
+    handshakes: Arc<Handshakes>,
+    versions: Versions,
+    status: StatusOf,
+) -> Result<(), BoxError> {
+    let offer = match versions {
+        Versions::Http1 => Offer::Http1,
+        Versions::Both => Offer::Both,
+    };
+    let stream = accepted
+        .handshake(&handshakes, &mut handshakes.begin(), offer)
+        .await?;
+
+    let service = service_fn(move |request| {
+        let status = status(&request);
+        let text = if status.is_success() {
+            "ok\n"
+        } else {
+            "this member is starting\n"
         };
-        let tls = listeners[at].tls.clone();
-        let plain = listeners[at].plain;
-        let handshakes = handshakes.clone();
-        let status = status.clone();
-        connections.spawn(timeout(CONNECTION_TIME, async move {
-            let stream = match tls {
-                None => Stream::Plain(accepted.socket),
-                Some(tls) => {
-                    let mut config = Arc::unwrap_or_clone(tls.both());
-                    config
-                        .alpn_protocols
-                        .retain(|name| versions == Versions::Both || name != b"h2");
-                    handshakes
-                        .open(&mut handshakes.begin(), accepted.socket, plain, || {
-                            config.into()
-                        })
-                        .await
-                        .ok()?
-                }
-            };
-            let service = service_fn(move |request| {
-                let status = status(&request);
-                let text = if status.is_success() {
-                    "ok\n"
-                } else {
-                    "this member is starting\n"
-                };
-                std::future::ready(
-                    Response::builder()
-                        .status(status)
-                        .body(Full::new(Bytes::from(text))),
-                )
-            });
-            let server = auto::Builder::new(TokioExecutor::new());
-            let server = if versions == Versions::Both {
-                server
-            } else {
-                server.http1_only()
-            };
-            server
-                .serve_connection(TokioIo::new(stream), service)
-                .await
-                .ok()
-        }));
+        let body = Full::new(Bytes::from(text));
+        std::future::ready(Response::builder().status(status).body(body))
+    });
+    let mut server = auto::Builder::new(TokioExecutor::new());
+    if versions == Versions::Http1 {
+        server = server.http1_only();
     }
-    std::future::pending().await
+    server.serve_connection(TokioIo::new(stream), service).await
 }

@@ -2,15 +2,16 @@
 
 use std::{sync::Arc, time::Duration};
 
-use quorate_net::tls::accept::{HALF_OPEN_MAX, HANDSHAKE_TIMEOUT, Handshakes};
-use tokio::{
-    runtime::Handle,
-    sync::{OwnedSemaphorePermit, Semaphore},
+use futures_util::FutureExt;
+use quorate_net::{
+    accept::{ConnectionTask, RejectionLog, Slots},
+    tls::accept::{HALF_OPEN_MAX, HANDSHAKE_TIMEOUT, Handshakes},
 };
+use tokio::runtime::Handle;
 
 use super::{
-    call_reports::CallReports, connections::Connections, host_whitelist::HostWhitelist,
-    rejections::RejectionLog, traces::Traces, unfinished_requests::UnfinishedRequests,
+    call_reports::CallReports, connections::Connections, counter::Counter,
+    host_whitelist::HostWhitelist, traces::Traces, unfinished_requests::UnfinishedRequests,
 };
 use crate::{
     config::ServerConfig,
@@ -46,9 +47,8 @@ const SLOT_INTERVAL: Duration = Duration::from_secs(1);
 /// Limits for client connections, and the state needed to enforce them.
 #[derive(Clone)]
 pub(crate) struct ConnectionLimits {
-    slots: Arc<Semaphore>,
-    /// The runtimes for connections. A connection holds a clone of the one that it runs on.
-    threads: Arc<[Arc<Handle>]>,
+    pub(super) slots: Arc<Slots>,
+    threads: Arc<[ClientThread]>,
     pub(super) streams_max: u32,
     /// The interval and the timeout of pings.
     pub(super) pings: (Duration, Duration),
@@ -62,6 +62,12 @@ pub(crate) struct ConnectionLimits {
     pub(super) pass_certificate: bool,
 }
 
+/// A thread that serves connections.
+struct ClientThread {
+    runtime: Handle,
+    connections: Counter,
+}
+
 impl ConnectionLimits {
     /// Takes the limits from the configuration and the number of file descriptors. Unread responses
     /// count in `budget`. Calls may use about `calls_bytes` of memory.
@@ -71,12 +77,7 @@ impl ConnectionLimits {
         calls_bytes: usize,
     ) -> Self {
         let connections = usize::try_from(connections_max(fd_limit())).unwrap_or(usize::MAX);
-        Self::with_slots(
-            config,
-            budget,
-            calls_bytes,
-            connections.min(Semaphore::MAX_PERMITS),
-        )
+        Self::with_slots(config, budget, calls_bytes, connections)
     }
 
     pub(super) fn with_slots(
@@ -85,8 +86,14 @@ impl ConnectionLimits {
         calls_bytes: usize,
         slots: usize,
     ) -> Self {
+        let unfinished = Arc::new(UnfinishedRequests::new(budget.bytes_max()));
+        let connections = Arc::new(Connections::new(budget, calls_bytes));
+        let close_idlest = {
+            let connections = Arc::clone(&connections);
+            move || connections.close_idlest()
+        };
         Self {
-            slots: Arc::new(Semaphore::new(slots)),
+            slots: Arc::new(Slots::new(slots).closing_idle(SLOT_INTERVAL, close_idlest)),
             threads: Arc::default(),
             streams_max: config.max_concurrent_streams.min(STREAMS_MAX),
             pings: (
@@ -104,8 +111,8 @@ impl ConnectionLimits {
                 HANDSHAKE_TIMEOUT,
             ),
             hosts: Arc::new(HostWhitelist::new(&config.host_whitelist)),
-            unfinished: Arc::new(UnfinishedRequests::new(budget.bytes_max())),
-            connections: Arc::new(Connections::new(budget, calls_bytes)),
+            unfinished,
+            connections,
             pass_certificate: config.client_tls.client_cert_auth,
         }
     }
@@ -124,25 +131,35 @@ impl ConnectionLimits {
 
     /// Spreads the connections over these runtimes. Otherwise they run on that of their listener.
     pub(crate) fn with_threads(self, threads: &[Handle]) -> Self {
-        let spare = self
-            .slots
-            .available_permits()
-            .saturating_sub(CONNECTIONS_MIN as usize);
         self.slots
-            .forget_permits(spare.min(FDS_PER_THREAD * threads.len()));
+            .shrink(FDS_PER_THREAD * threads.len(), CONNECTIONS_MIN as usize);
+        let threads = threads.iter().map(|runtime| ClientThread {
+            runtime: runtime.clone(),
+            connections: Counter::default(),
+        });
         Self {
-            threads: threads.iter().cloned().map(Arc::new).collect(),
+            threads: threads.collect(),
             ..self
         }
     }
 
-    /// Returns the runtime with the fewest connections. A connection counts until the result is
-    /// dropped.
-    pub(super) fn choose_thread(&self) -> Arc<Handle> {
-        self.threads
+    /// Assigns the work of a connection to the thread with the fewest connections.
+    pub(super) fn assign_thread(
+        &self,
+        work: impl Future<Output = ()> + Send + 'static,
+    ) -> ConnectionTask {
+        let least_busy = self
+            .threads
             .iter()
-            .min_by_key(|thread| Arc::strong_count(thread))
-            .map_or_else(|| Handle::current().into(), Arc::clone)
+            .min_by_key(|thread| thread.connections.get());
+        let Some(thread) = least_busy else {
+            return ConnectionTask::on_this_runtime(work);
+        };
+        let counted = thread.connections.add();
+        ConnectionTask {
+            runtime: thread.runtime.clone(),
+            work: work.map(|()| drop(counted)).boxed(),
+        }
     }
 
     /// Closes connections that do not read while memory is short. Must run once, beside the
@@ -159,21 +176,6 @@ impl ConnectionLimits {
             .with_label_values(&["protocol"])
             .inc();
         self.rejections.log(remote, error);
-    }
-
-    /// Waits for a free slot and closes idle connections to get one. Meanwhile new connections wait
-    /// in the kernel.
-    pub(super) async fn acquire_slot(&self) -> OwnedSemaphorePermit {
-        loop {
-            if let Ok(slot) = Arc::clone(&self.slots).try_acquire_owned() {
-                return slot;
-            }
-            self.connections.close_idlest();
-            let waiting = Arc::clone(&self.slots).acquire_owned();
-            if let Ok(slot) = tokio::time::timeout(SLOT_INTERVAL, waiting).await {
-                return slot.expect("the semaphore is never closed");
-            }
-        }
     }
 }
 

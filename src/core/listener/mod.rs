@@ -22,7 +22,7 @@
 //! | does not finish requests | the oldest are cancelled | [`unfinished_requests`] |
 //! | opens calls faster than they start | it is read more slowly | [`socket`] |
 //!
-//! [`call_metrics`] counts gRPC calls and messages. [`rejections`] and [`call_reports`] write to
+//! [`call_metrics`] counts gRPC calls and messages. [`call_reports`] writes to
 //! the log, a limited number of lines per second. [`traces`] sends sampled calls to a collector.
 
 pub(crate) mod accept;
@@ -34,6 +34,7 @@ pub(crate) mod call_reports;
 mod calls;
 pub(crate) mod connection_info;
 pub(crate) mod connections;
+mod counter;
 pub(crate) mod early;
 pub(crate) mod grpc_timeout;
 pub(crate) mod gzip;
@@ -43,7 +44,6 @@ mod http2;
 pub(crate) mod limits;
 pub(crate) mod origins;
 pub(crate) mod paths;
-pub(crate) mod rejections;
 pub(crate) mod requests;
 pub(crate) mod socket;
 pub(crate) mod traces;

@@ -28,8 +28,8 @@ use super::{
     call_metrics::{Call, RequestBody, ResponseBody},
     connection_info::{ConnectionInfo, add_connection},
     connections::{ActiveCall, ConnectionUsage, UnreadCharge, UnreadData},
+    counter::Counted,
     http::{Body as HttpBody, HttpHandler},
-    socket::CallCount,
 };
 use crate::runtime::clock;
 
@@ -70,7 +70,7 @@ where
     pub(crate) fn handle(
         &self,
         request: Request<Incoming>,
-        short_call: Option<CallCount>,
+        short_call: Option<Counted>,
     ) -> impl Future<Output = Response<CountedBody<GB>>> + Unpin + use<G, GB, H> {
         let usage = Arc::clone(&self.connection.usage);
         let call = usage.begin_call();
@@ -210,7 +210,7 @@ pub(crate) struct CountedBody<GB> {
     held: Option<UnreadCharge>,
     _call: Option<ActiveCall>,
     /// Keeps the connection open if the client has closed its sending side.
-    _short_call: Option<CallCount>,
+    _short_call: Option<Counted>,
 }
 
 fn held(body: &impl Body, usage: &Arc<ConnectionUsage>) -> Option<UnreadCharge> {

@@ -23,11 +23,9 @@ use tokio::{
 
 use super::{
     authority::{AnyAuthority, PREFACE},
-    connections::ConnectionUsage,
+    counter::Counter,
 };
-use crate::runtime::clock::{
-    Clock, {self},
-};
+use crate::runtime::clock;
 
 /// Reads in a row before the calls have their turn. One read may contain more than 100 calls, and
 /// the HTTP/2 library reads all available data before it hands out the first call.
@@ -39,12 +37,6 @@ const FIRST_BUFFER_BYTES: usize = 4 * 1024;
 /// Time for a response after the client has closed its sending side. It is above the default
 /// request timeout.
 const HALF_CLOSED_MAX: Duration = Duration::from_secs(10);
-/// A connection that floods the member with writes waits this long after it has read all that had
-/// arrived. Its requests then share system calls, and so do its responses.
-const FLOOD_PAUSE: Duration = Duration::from_millis(25);
-/// It does not pause for this time after it has sent 16 KiB at once. Each flow-control window would
-/// need a pause.
-const TRANSFER_TIME: Duration = Duration::from_secs(1);
 
 /// The version of HTTP that a client speaks.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -60,16 +52,13 @@ pub enum Protocol {
 pub struct ClientStream<IO> {
     io: IO,
     input: AnyAuthority,
+    /// Reads since the connection last let its calls run.
     reads: usize,
     half_close: Option<HalfClose>,
     /// `None` in HTTP/1.
     output: Option<Output>,
     /// When the client last sent something.
     pub(super) last_read: Arc<Mutex<Instant>>,
-    /// Tells whether the connection is flooded with writes.
-    pub(super) usage: Option<Arc<ConnectionUsage>>,
-    pause: Option<Pin<Box<Sleep>>>,
-    transfer_end: Option<Instant>,
 }
 
 /// Frames that are not written yet.
@@ -84,6 +73,7 @@ struct Output {
 }
 
 impl Output {
+    /// Adds frames to the buffer, or writes them directly if they are large.
     fn poll_add(
         &mut self,
         io: &mut (impl AsyncWrite + Unpin),
@@ -105,11 +95,13 @@ impl Output {
             JOINED_BYTES_MAX
         };
         self.bytes.reserve(capacity - self.bytes.len());
-        data.iter()
-            .for_each(|part| self.bytes.extend_from_slice(part));
+        for part in data {
+            self.bytes.extend_from_slice(part);
+        }
         Poll::Ready(Ok(length))
     }
 
+    /// Writes and flushes the whole buffer.
     fn poll_write(
         &mut self,
         io: &mut (impl AsyncWrite + Unpin),
@@ -127,32 +119,23 @@ impl Output {
     }
 }
 
-/// Counts calls of a connection: each holds a clone.
-#[derive(Clone, Default)]
-pub(crate) struct CallCount(Arc<()>);
-
-impl CallCount {
-    /// The connection and the service that creates the calls hold one clone each.
-    fn is_zero(&self) -> bool {
-        Arc::strong_count(&self.0) <= 2
-    }
-}
-
 /// Hides the end of the input until the responses are sent, because hyper drops its call at that
 /// end.
 ///
 /// hyper's own `half_close` would never notice that the client of a watch or a lock is gone.
 #[derive(Default)]
 struct HalfClose {
-    calls: CallCount,
+    /// The calls whose responses the client still waits for.
+    calls: Counter,
     has_unflushed: bool,
     /// Set when the end is first hidden.
     deadline: Option<Pin<Box<Sleep>>>,
 }
 
 impl HalfClose {
+    /// Returns `Ready` when hyper may see the end of the input.
     fn poll_end(&mut self, cx: &mut Context<'_>) -> Poll<()> {
-        if self.calls.is_zero() && !self.has_unflushed {
+        if self.calls.get() == 0 && !self.has_unflushed {
             return Poll::Ready(());
         }
         self.deadline
@@ -163,7 +146,7 @@ impl HalfClose {
 
     fn note_flush(&mut self, cx: &Context<'_>) {
         self.has_unflushed = false;
-        if self.calls.is_zero() && self.deadline.take().is_some() {
+        if self.calls.get() == 0 && self.deadline.take().is_some() {
             cx.waker().wake_by_ref();
         }
     }
@@ -209,9 +192,6 @@ impl<IO> ClientStream<IO> {
             half_close: None,
             output,
             last_read,
-            usage: None,
-            pause: None,
-            transfer_end: None,
         }
     }
 
@@ -220,7 +200,7 @@ impl<IO> ClientStream<IO> {
     }
 
     /// Returns a count for the calls that are answered even if the client stops sending.
-    pub(super) fn allow_half_close(&mut self) -> CallCount {
+    pub(super) fn allow_half_close(&mut self) -> Counter {
         self.half_close.insert(HalfClose::default()).calls.clone()
     }
 
@@ -242,15 +222,10 @@ impl<IO: AsyncRead + AsyncWrite + Unpin> AsyncRead for ClientStream<IO> {
         buffer: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
         let this = &mut *self;
-        if let Some(pause) = &mut this.pause {
-            ready!(pause.as_mut().poll(cx));
-            this.pause = None;
-        }
+
         // If the client does not take all, the connection is woken when it takes more.
-        if let Some(Poll::Ready(written)) = this
-            .output
-            .as_mut()
-            .map(|output| output.poll_write(&mut this.io, cx))
+        if let Some(output) = &mut this.output
+            && let Poll::Ready(written) = output.poll_write(&mut this.io, cx)
         {
             written?;
         }
@@ -258,15 +233,6 @@ impl<IO: AsyncRead + AsyncWrite + Unpin> AsyncRead for ClientStream<IO> {
         let before = buffer.remaining();
         let read = this.input.poll_read(&mut this.io, cx, buffer);
         this.reads = if read.is_ready() { this.reads + 1 } else { 0 };
-        if read.is_pending()
-            && this
-                .usage
-                .as_ref()
-                .is_some_and(|usage| usage.writes().is_flooded(&Clock::System))
-            && this.transfer_end < Some(clock::now())
-        {
-            this.pause = Some(Box::pin(sleep(FLOOD_PAUSE)));
-        }
         ready!(read)?;
         *this.last_read.lock() = clock::now();
         if let Some(half_close) = &mut this.half_close
@@ -298,18 +264,10 @@ impl<IO: AsyncWrite + Unpin> AsyncWrite for ClientStream<IO> {
         if let Some(half_close) = &mut this.half_close {
             half_close.has_unflushed = true;
         }
-        let Some(output) = &mut this.output else {
-            return Pin::new(&mut this.io).poll_write_vectored(cx, data);
-        };
-        let length = ready!(output.poll_add(&mut this.io, cx, data))?;
-        if length.max(output.bytes.len()) >= JOINED_BYTES_MAX / 4 {
-            this.transfer_end = Some(clock::now() + TRANSFER_TIME);
-            // Requests may have arrived during the pause.
-            if this.pause.take().is_some() {
-                cx.waker().wake_by_ref();
-            }
+        match &mut this.output {
+            Some(output) => output.poll_add(&mut this.io, cx, data),
+            None => Pin::new(&mut this.io).poll_write_vectored(cx, data),
         }
-        Poll::Ready(Ok(length))
     }
 
     fn is_write_vectored(&self) -> bool {
@@ -343,12 +301,9 @@ impl<IO: AsyncWrite + Unpin> AsyncWrite for ClientStream<IO> {
 mod tests {
     use std::task::Waker;
 
-    use futures_util::FutureExt;
-    use quorate_testing::SimulatedClock;
     use tokio::io::{AsyncWriteExt, join, repeat, sink};
 
     use super::*;
-    use crate::{listener::connections::Connections, server::ResponseBudget};
 
     #[tokio::test]
     async fn bytes_read_ahead_are_read_first() {
@@ -392,49 +347,6 @@ mod tests {
         let (mut client, server) = tokio::io::duplex(64);
         client.write_all(b"G").await.unwrap();
         assert_eq!(ClientStream::open(server).await.unwrap().0, Protocol::Http1);
-    }
-
-    #[tokio::test]
-    async fn flooded_connection_pauses_unless_it_sends_much() {
-        let (mut client, server) = tokio::io::duplex(1 << 20);
-        let (usage, _close) = Connections::new(ResponseBudget::new(1000), 0).add();
-        let mut stream = ClientStream {
-            usage: Some(Arc::clone(&usage)),
-            ..ClientStream::outgoing(server)
-        };
-        for (refused, bytes, pauses) in [
-            (1, 1, false),
-            (20, 1, true),
-            (0, 1, false),
-            (20, 20_000, false),
-            (20, 1, false),
-        ] {
-            // Times an hour from now do not pass, however slowly this test runs.
-            stream.transfer_end = stream
-                .transfer_end
-                .map(|end| end + Duration::from_secs(3600));
-            let clock = Clock::Custom(Arc::new(SimulatedClock::new(
-                clock::now(),
-                clock::unix_millis() + 3_600_000,
-            )));
-            let mut refusals: Vec<_> = (0..refused)
-                .map(|_| Box::pin(usage.writes().delay_refusal(&clock)))
-                .collect();
-            assert!(
-                refusals
-                    .iter_mut()
-                    .all(|refusal| refusal.now_or_never().is_none())
-            );
-            assert!(stream.read_u8().now_or_never().is_none());
-            client.write_u8(7).await.unwrap();
-            stream.write_all(&vec![8; bytes]).await.unwrap();
-            assert_eq!(stream.read_u8().now_or_never().is_none(), pauses);
-            if pauses {
-                assert!(client.read_u8().now_or_never().is_none());
-                assert_eq!(stream.read_u8().await.unwrap(), 7);
-            }
-            assert_eq!(client.read_u8().await.unwrap(), 8);
-        }
     }
 
     /// Regression: a client that opened 240,000 watches at once delayed all other clients by

@@ -2,10 +2,12 @@
 //!
 //! | module | purpose |
 //! |---|---|
+//! | [`accept`] | the accept loop of all ports |
 //! | [`tls`] | certificates, trust, handshakes, and outgoing connections by URL |
 //! | [`host_names`] | lookups through the system's resolver, with a cache |
 //! | [`http_limits`] | the settings of all HTTP connections |
 //! | [`file_changes`] | detects when certificate and key files have changed |
+//! | [`log_limiter`] | limits the log lines that other programs can cause |
 //! | [`clock`] | the system's clocks |
 
 #![cfg_attr(
@@ -13,8 +15,10 @@
     expect(clippy::disallowed_methods, reason = "tests wait with deadlines")
 )]
 
+pub mod accept;
 pub mod clock;
 pub mod file_changes;
 pub mod host_names;
 pub mod http_limits;
+pub mod log_limiter;
 pub mod tls;

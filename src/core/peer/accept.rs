@@ -14,14 +14,17 @@ use std::{
     task::{Context, Poll, ready},
 };
 
-use quorate_net::tls::{
-    ServerTls, Socket,
-    accept::{HalfOpen, HandshakeError, Handshakes},
-    check_address, {self},
+use quorate_net::{
+    accept::{Accepted, Acceptor, Listener, Offer, remote_name},
+    log_limiter::LogLimiter,
+    tls::{
+        self, PeerCertificate,
+        accept::{HalfOpen, HandshakeError, Handshakes},
+        check_address,
+    },
 };
 use tokio::{
     io::{AsyncRead, ReadBuf},
-    net::{TcpListener, UnixListener},
     runtime::Handle,
     sync::{OwnedSemaphorePermit, Semaphore},
     task::JoinSet,
@@ -33,20 +36,11 @@ use tracing::warn;
 
 use super::{
     keep_alive::{IdleTimeout, LongRequests},
-    limits::{
-        ACCEPT_RETRY_PAUSE, AcceptLimits, KEEP_ALIVE_INTERVAL_SERVER, KEEP_ALIVE_TIMEOUT_BULK,
-    },
-    repeated_warnings::WarningLimiter,
+    limits::{AcceptLimits, KEEP_ALIVE_INTERVAL_SERVER, KEEP_ALIVE_TIMEOUT_BULK},
 };
 
 /// Bytes that every HTTP/2 client sends at once: the preface, and the header of its SETTINGS frame.
 const PREFACE_BYTES: usize = 24 + 9;
-
-/// A bound listener of the peer port.
-pub(crate) struct PeerListener {
-    bound: Bound,
-    tls_access: Option<TlsAccess>,
-}
 
 /// An accepted connection. It holds one of the slots that limit their number.
 pub(crate) struct Connection {
@@ -63,66 +57,11 @@ struct PrefaceWait {
     received_bytes: usize,
 }
 
-enum Bound {
-    Tcp(TcpListener),
-    Unix(UnixListener),
-}
-
-/// The TLS settings of a listener.
-#[derive(Clone)]
-struct TlsAccess {
-    tls: Arc<ServerTls>,
-    /// Whether connections without TLS are accepted too.
-    plain: bool,
-    /// Runs the handshakes. Their signatures would delay heartbeats on the raft thread.
-    runtime: Handle,
-}
-
-impl From<TcpListener> for PeerListener {
-    fn from(listener: TcpListener) -> Self {
-        Self {
-            bound: Bound::Tcp(listener),
-            tls_access: None,
-        }
-    }
-}
-
-impl From<UnixListener> for PeerListener {
-    fn from(listener: UnixListener) -> Self {
-        Self {
-            bound: Bound::Unix(listener),
-            tls_access: None,
-        }
-    }
-}
-
-impl PeerListener {
-    /// Requires a TLS handshake. With `plain`, connections that do not begin one are accepted too.
-    pub(crate) fn with_tls(
-        self,
-        tls: Option<Arc<ServerTls>>,
-        plain: bool,
-        runtime: Handle,
-    ) -> Self {
-        Self {
-            tls_access: tls.map(|tls| TlsAccess {
-                tls,
-                plain,
-                runtime,
-            }),
-            ..self
-        }
-    }
-}
-
 /// The connections of several listeners. The stream never ends.
 pub(crate) struct Incoming {
-    listeners: Vec<PeerListener>,
-    /// The listener to poll first: the one after the last that had a connection.
-    next: usize,
-    /// Set after an accept that failed because resources ran out. Trying again at once would only
-    /// use CPU time.
-    pause: Option<Pin<Box<Sleep>>>,
+    acceptor: Acceptor,
+    /// Runs the TLS handshakes. Their signatures would delay heartbeats on the raft thread.
+    handshake_runtime: Handle,
     opener: Arc<Opener>,
     /// Handshakes in progress.
     opening: JoinSet<Option<Opened>>,
@@ -134,7 +73,7 @@ struct Opener {
     limits: AcceptLimits,
     handshakes: Arc<Handshakes>,
     /// Keyed by remote address.
-    warnings: WarningLimiter<Option<IpAddr>>,
+    warnings: LogLimiter<Option<IpAddr>>,
 }
 
 /// A connection after its TLS handshake, if one was required.
@@ -146,7 +85,11 @@ struct Opened {
 
 impl Incoming {
     /// Merges the connections of `listeners`. Fails with `InvalidInput` if there are none.
-    pub(crate) fn new(listeners: Vec<PeerListener>, limits: AcceptLimits) -> io::Result<Self> {
+    pub(crate) fn new(
+        listeners: Vec<Listener>,
+        handshake_runtime: Handle,
+        limits: AcceptLimits,
+    ) -> io::Result<Self> {
         if listeners.is_empty() {
             return Err(io::Error::new(
                 io::ErrorKind::InvalidInput,
@@ -157,13 +100,12 @@ impl Incoming {
         let opener = Arc::new(Opener {
             limits,
             handshakes,
-            warnings: WarningLimiter::new(),
+            warnings: LogLimiter::for_peers(),
         });
         let slots = Arc::new(Semaphore::new(limits.connections_max));
         Ok(Self {
-            listeners,
-            next: 0,
-            pause: None,
+            acceptor: Acceptor::new(listeners),
+            handshake_runtime,
             opener,
             opening: JoinSet::new(),
             slots,
@@ -171,14 +113,12 @@ impl Incoming {
     }
 
     /// Admits a connection unless there are too many.
-    fn admit(
-        &self,
-        Opened {
+    fn admit(&self, opened: Opened) -> Option<Connection> {
+        let Opened {
             io,
             half_open,
             remote,
-        }: Opened,
-    ) -> Option<Connection> {
+        } = opened;
         let Ok(slot) = Arc::clone(&self.slots).try_acquire_owned() else {
             let limit = self.opener.limits.connections_max;
             self.opener.warn_rejected(
@@ -200,45 +140,12 @@ impl Incoming {
         })
     }
 
-    fn poll_listeners(
-        &mut self,
-        context: &mut Context<'_>,
-    ) -> Poll<io::Result<(Socket, Option<SocketAddr>, usize)>> {
-        for step in 0..self.listeners.len() {
-            let at = (self.next + step) % self.listeners.len();
-            let accepted = match &self.listeners[at].bound {
-                Bound::Tcp(listener) => listener
-                    .poll_accept(context)
-                    .map_ok(|(stream, remote)| (Socket::Tcp(stream), Some(remote), at)),
-                Bound::Unix(listener) => listener
-                    .poll_accept(context)
-                    .map_ok(|(stream, _)| (Socket::Unix(stream), None, at)),
-            };
-            if accepted.is_ready() {
-                self.next = at + 1;
-                return accepted;
-            }
-        }
-        Poll::Pending
-    }
-}
-
-impl Stream for Incoming {
-    type Item = io::Result<Connection>;
-
-    fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
+    /// Returns the next connection that has completed its TLS handshake, or needs none.
+    fn poll_opened(&mut self, context: &mut Context<'_>) -> Poll<Opened> {
         loop {
-            if let Some(pause) = &mut self.pause {
-                ready!(pause.as_mut().poll(context));
-                self.pause = None;
-            }
-            while let Poll::Ready(Some(opened)) = self.opening.poll_join_next(context) {
-                match opened {
-                    Ok(Some(opened)) => {
-                        if let Some(connection) = self.admit(opened) {
-                            return Poll::Ready(Some(Ok(connection)));
-                        }
-                    }
+            while let Poll::Ready(Some(ended)) = self.opening.poll_join_next(context) {
+                match ended {
+                    Ok(Some(opened)) => return Poll::Ready(opened),
                     Ok(None) => {}
                     Err(error) => warn!(%error, "a handshake with a peer ended in a panic"),
                 }
@@ -248,110 +155,103 @@ impl Stream for Incoming {
             if self.opening.len() >= 2 * self.opener.limits.half_open_max {
                 return Poll::Pending;
             }
-            match ready!(self.poll_listeners(context)) {
-                Ok((socket, remote, at)) => {
-                    if let Err(error) = socket.set_nodelay() {
-                        // The connection is already broken. Reading from it returns the error.
-                        tracing::debug!(%error, "cannot set TCP_NODELAY");
-                    }
-                    let half_open = self.opener.handshakes.begin();
-                    let Some(tls_access) = self.listeners[at].tls_access.clone() else {
-                        if let Some(connection) = self.admit(Opened {
-                            io: tls::Stream::Plain(socket),
-                            half_open,
-                            remote,
-                        }) {
-                            return Poll::Ready(Some(Ok(connection)));
-                        }
-                        continue;
-                    };
-                    let opener = Arc::clone(&self.opener);
-                    let runtime = tls_access.runtime.clone();
-                    self.opening.spawn_on(
-                        async move { opener.open(half_open, tls_access, socket, remote).await },
-                        &runtime,
-                    );
-                }
-                Err(error) if is_connection_error(&error) => {}
-                Err(error) => {
-                    warn!(%error, "cannot accept a connection from a peer");
-                    self.pause = Some(Box::pin(tokio::time::sleep(ACCEPT_RETRY_PAUSE)));
-                }
+
+            let accepted = ready!(self.acceptor.poll_accept(context));
+            if let Err(error) = accepted.socket.set_nodelay() {
+                // The connection is already broken. Reading from it returns the error.
+                tracing::debug!(%error, "cannot set TCP_NODELAY");
+            }
+            let half_open = self.opener.handshakes.begin();
+            if accepted.tls.is_none() {
+                return Poll::Ready(Opened {
+                    io: tls::Stream::Plain(accepted.socket),
+                    half_open,
+                    remote: accepted.remote,
+                });
+            }
+            let handshake = Arc::clone(&self.opener).open(accepted, half_open);
+            self.opening.spawn_on(handshake, &self.handshake_runtime);
+        }
+    }
+}
+
+impl Stream for Incoming {
+    type Item = io::Result<Connection>;
+
+    fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
+        loop {
+            let opened = ready!(self.poll_opened(context));
+            if let Some(connection) = self.admit(opened) {
+                return Poll::Ready(Some(Ok(connection)));
             }
         }
     }
 }
 
-/// Returns whether the error concerns only the connection that was about to be accepted.
-pub(crate) fn is_connection_error(error: &io::Error) -> bool {
-    use io::ErrorKind::{ConnectionAborted, ConnectionRefused, ConnectionReset, Interrupted};
-    matches!(
-        error.kind(),
-        ConnectionAborted | ConnectionRefused | ConnectionReset | Interrupted
-    )
-}
-
 impl Opener {
-    /// Does the TLS handshake and checks the caller's address against the names in its certificate.
-    ///
-    /// Returns `None` if the connection was rejected.
-    async fn open(
-        &self,
-        mut half_open: HalfOpen,
-        TlsAccess { tls, plain, .. }: TlsAccess,
-        socket: Socket,
-        remote: Option<SocketAddr>,
-    ) -> Option<Opened> {
-        let opened = async {
-            let opened = self
-                .handshakes
-                .open(&mut half_open, socket, plain, || tls.both())
-                .await;
-            let stream = opened.map_err(|error| {
-                (!matches!(error, HandshakeError::Gone)).then(|| error.to_string())
-            })?;
-            if let (false, Some(certificate), Some(remote)) = (
-                tls.settings().skip_client_san,
-                stream.peer_certificate(),
-                remote,
-            ) {
-                // The connection stays half-open during the check. So a slow DNS lookup has the
-                // same limits as a client that sends nothing.
-                let checking = tokio::time::timeout(
-                    self.limits.half_open_timeout,
-                    check_address(&certificate, remote.ip()),
-                );
-                match half_open.unless_evicted(checking).await {
-                    Some(Ok(verdict)) => verdict.map_err(Some)?,
-                    Some(Err(_)) => {
-                        let names = certificate.hosts().join(", ");
-                        return Err(Some(format!(
-                            "tls: no answer from DNS about the names in its certificate, {names}"
-                        )));
-                    }
-                    None => return Err(Some(HandshakeError::Evicted.to_string())),
-                }
+    /// Does the TLS handshake and checks the caller's address. Returns `None` if either fails.
+    async fn open(self: Arc<Self>, accepted: Accepted, mut half_open: HalfOpen) -> Option<Opened> {
+        let remote = accepted.remote;
+        let checks_address = accepted
+            .tls
+            .as_ref()
+            .is_some_and(|tls| !tls.settings().skip_client_san);
+        let handshake = accepted.handshake(&self.handshakes, &mut half_open, Offer::Both);
+        let io = match handshake.await {
+            Ok(io) => io,
+            Err(HandshakeError::Gone) => return None,
+            Err(error) => {
+                self.warn_rejected(remote, &error.to_string());
+                return None;
             }
-            Ok(stream)
         };
-        match opened.await {
-            Ok(io) => Some(Opened {
-                io,
-                half_open,
-                remote,
-            }),
-            Err(reason) => {
-                if let Some(error) = reason {
-                    self.warn_rejected(remote, &error);
-                }
-                None
+
+        if checks_address
+            && let Some(certificate) = io.peer_certificate()
+            && let Some(address) = remote
+        {
+            let check = self.check_caller(&certificate, address.ip(), &mut half_open);
+            if let Err(reason) = check.await {
+                self.warn_rejected(remote, &reason);
+                return None;
             }
+        }
+        Some(Opened {
+            io,
+            half_open,
+            remote,
+        })
+    }
+
+    /// Checks the caller's address against the names in its certificate.
+    ///
+    /// The connection stays half-open during the check. So a slow DNS lookup has the same limits as
+    /// a client that sends nothing.
+    async fn check_caller(
+        &self,
+        certificate: &PeerCertificate,
+        address: IpAddr,
+        half_open: &mut HalfOpen,
+    ) -> Result<(), String> {
+        let checking = tokio::time::timeout(
+            self.limits.half_open_timeout,
+            check_address(certificate, address),
+        );
+        match half_open.unless_evicted(checking).await {
+            Some(Ok(verdict)) => verdict,
+            Some(Err(_timed_out)) => {
+                let names = certificate.hosts().join(", ");
+                Err(format!(
+                    "tls: no answer from DNS about the names in its certificate, {names}"
+                ))
+            }
+            None => Err(HandshakeError::Evicted.to_string()),
         }
     }
 
     fn warn_rejected(&self, remote: Option<SocketAddr>, error: &str) {
         if self.warnings.is_due(remote.map(|remote| remote.ip())) {
-            let remote = remote.map_or_else(|| "unix".to_owned(), |remote| remote.to_string());
+            let remote = remote_name(remote);
             warn!(
                 "remote-addr" = remote,
                 error, "rejected connection on peer endpoint"

@@ -108,8 +108,6 @@ pub(crate) const FORWARD_TIMEOUT: Duration = Duration::from_secs(7);
 pub(crate) const HASH_TIMEOUT: Duration = Duration::from_secs(300);
 /// How long open calls may take to end when the member stops.
 pub(crate) const STOP_TIMEOUT: Duration = Duration::from_millis(500);
-/// Pause after an accept that failed because file descriptors or memory ran out.
-pub(crate) const ACCEPT_RETRY_PAUSE: Duration = Duration::from_millis(100);
 /// Number of callers that get links although they are not in the member list yet. Further ones get
 /// none.
 pub(crate) const UNKNOWN_CALLERS_MAX: usize = 16;
@@ -117,11 +115,6 @@ pub(crate) const UNKNOWN_CALLERS_MAX: usize = 16;
 pub(crate) const MOVED_MEMBERS_MAX: usize = 64;
 /// Number of URLs of a member that are tried only because other members report them.
 pub(crate) const REPORTED_URLS_MAX: usize = 4;
-/// At most one warning of the same kind about the same peer is logged in this time.
-pub(crate) const WARNING_INTERVAL: Duration = Duration::from_secs(60);
-/// Number of different warnings that are logged within [`WARNING_INTERVAL`]. Further ones are
-/// dropped.
-pub(crate) const WARNING_KEYS_MAX: usize = 64;
 
 const _: () = assert!(REPLICATE_QUEUE_BYTES_MAX < MESSAGE_BYTES_MAX);
 const _: () = assert!(BATCH_BYTES_MAX + MESSAGE_BYTES_MAX < RECEIVE_BYTES_MAX);

@@ -18,6 +18,7 @@ use std::{
 
 use arc_swap::ArcSwapOption;
 use parking_lot::Mutex;
+use quorate_net::log_limiter::LogLimiter;
 use quorate_proto::peer as wire;
 use tokio::sync::Notify;
 use tonic::Streaming;
@@ -39,7 +40,6 @@ use super::{
     },
     message_type::{Route, check, is_urgent, route},
     queue::{Outgoing, PushError, Queue},
-    repeated_warnings::WarningLimiter,
 };
 use crate::runtime::clock;
 
@@ -75,7 +75,7 @@ pub(crate) struct Peer {
     retry: Notify,
     /// Whether a message was dropped since the last [`Peer::flush`].
     dropped: AtomicBool,
-    pub warnings: WarningLimiter<&'static str>,
+    pub warnings: LogLimiter<&'static str>,
 }
 
 impl Peer {
@@ -101,7 +101,7 @@ impl Peer {
             )),
             retry: Notify::new(),
             dropped: AtomicBool::new(false),
-            warnings: WarningLimiter::new(),
+            warnings: LogLimiter::for_peers(),
         }
     }
 

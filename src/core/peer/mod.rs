@@ -52,13 +52,11 @@ mod outbox;
 mod pages;
 mod queue;
 mod repair;
-mod repeated_warnings;
 mod service;
 #[cfg(test)]
 mod tests;
 mod transport;
 
-pub(crate) use accept::{PeerListener, is_connection_error};
 pub(crate) use calls::{HashLink, HashScope, RepairStep};
 pub use calls::{LeaderFuture, LeaderLink};
 pub(crate) use directories::{CLUSTER, Directories, DirectoryIds, DirectoryMismatch};

@@ -15,12 +15,13 @@ use std::{
     time::Duration,
 };
 
-use quorate_net::http_limits;
+use quorate_net::{accept::Listener, http_limits, log_limiter::LogLimiter};
 use quorate_proto::peer::{
     peer_server::{Peer, PeerServer},
     {self as wire},
 };
 use tokio::{
+    runtime::Handle,
     sync::{mpsc, watch},
     time::Interval,
 };
@@ -29,7 +30,7 @@ use tonic::{Request, Response, Status, Streaming, metadata::MetadataMap};
 use tracing::{debug, warn};
 
 use super::{
-    accept::{Incoming, PeerListener},
+    accept::Incoming,
     calls::{HashScope, RepairStep},
     dial::Removal,
     directories::CompareError,
@@ -49,7 +50,6 @@ use super::{
     pages::WithPages,
     queue::Outgoing,
     repair::send_rows,
-    repeated_warnings::WarningLimiter,
     snapshot::{receive, receive_slot::ReceiveSlot},
 };
 use crate::{
@@ -70,7 +70,8 @@ const REMOVAL_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// # Errors
 /// When a listener cannot be used at all. A failed accept is logged and tried again.
 pub(crate) async fn serve(
-    listeners: Vec<PeerListener>,
+    listeners: Vec<Listener>,
+    handshake_runtime: Handle,
     inbound: Arc<dyn Inbound>,
     ids: Ids,
     outbox: Option<Arc<Outbox>>,
@@ -91,7 +92,7 @@ pub(crate) async fn serve(
         outbox,
         slot,
         stopping: stopping.clone(),
-        warnings: Arc::new(WarningLimiter::new()),
+        warnings: Arc::new(LogLimiter::for_peers()),
     };
     let service = WithPages {
         grpc: PeerServer::new(service).max_decoding_message_size(RECEIVE_BYTES_MAX),
@@ -103,7 +104,7 @@ pub(crate) async fn serve(
         .http2_keepalive_timeout(Some(PING_TIMEOUT))
         .serve_with_incoming_shutdown(
             service,
-            Incoming::new(listeners, limits)?,
+            Incoming::new(listeners, handshake_runtime, limits)?,
             stopped(stopping),
         );
     tokio::pin!(serving);
@@ -129,7 +130,7 @@ struct PeerService {
     slot: Arc<ReceiveSlot>,
     stopping: watch::Receiver<bool>,
     /// Keyed by the caller and the cluster id that it sent.
-    warnings: Arc<WarningLimiter<(u64, u64)>>,
+    warnings: Arc<LogLimiter<(u64, u64)>>,
 }
 
 impl PeerService {

@@ -287,13 +287,15 @@ impl BoundPorts {
         let listeners = self
             .peers
             .into_iter()
-            .map(|listener| listener.into_peer(jobs))
+            .map(|listener| listener.socket)
             .collect();
+        let handshake_runtime = jobs.clone();
         let until = async move { close.cancelled().await };
         serving.peers.spawn_on(
             async move {
                 if let Err(error) = peer::serve(
                     listeners,
+                    handshake_runtime,
                     inbound,
                     ids,
                     Some(outbox),

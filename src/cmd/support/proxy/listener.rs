@@ -1,26 +1,22 @@
-//! Accepts the connections of a proxy.
+//! The port of a proxy: its address, and its limit of connections.
 
 use std::{net::SocketAddr, sync::Arc, time::Duration};
 
 use anyhow::Context;
 use futures_util::future::BoxFuture;
-use quorate_net::tls::Socket;
-use rustix::process::{Resource, getrlimit};
-use tokio::{
-    net::TcpListener,
-    sync::{Notify, Semaphore},
-    time::timeout,
+use quorate_net::{
+    accept::{self, Accepted, Acceptor, ConnectionTask, Slots, remote_name},
+    tls::{ServerTls, Socket},
 };
+use rustix::process::{Resource, getrlimit};
+use tokio::{net::TcpListener, sync::Notify, task::JoinSet};
 
 /// Limit of connections. It is lower if file descriptors are scarce. Further clients wait.
 const CONNECTIONS_MAX: u64 = 1 << 20;
 /// File descriptors that are not used for connections.
 const RESERVED_FILES: u64 = 32;
-/// Pause after a failure to accept, and while the port is full.
-const ACCEPT_PAUSE: Duration = Duration::from_millis(100);
-
-/// Notified when a port has reached its limit of connections, so that idle ones can close.
-pub(crate) static PORT_IS_FULL: Notify = Notify::const_new();
+/// Interval at which [`Listener::is_full`] is repeated, for connections that became idle since.
+const FULL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The work of serving one connection.
 pub(crate) type Serving = BoxFuture<'static, anyhow::Result<()>>;
@@ -29,6 +25,8 @@ pub(crate) type Serving = BoxFuture<'static, anyhow::Result<()>>;
 pub(crate) struct Listener {
     socket: TcpListener,
     pub address: SocketAddr,
+    /// Notified when the port has reached its limit of connections, so that idle ones can close.
+    pub is_full: Arc<Notify>,
 }
 
 impl Listener {
@@ -45,52 +43,47 @@ impl Listener {
         Ok(Self {
             address: socket.local_addr()?,
             socket,
+            is_full: Arc::default(),
         })
     }
 
     /// Serves each connection in a separate task.
     pub(crate) async fn run(self, serve: &dyn Fn(Socket) -> Serving) -> anyhow::Result<()> {
-        let files = getrlimit(Resource::Nofile)
-            .current
-            .unwrap_or(u64::MAX)
-            .saturating_sub(RESERVED_FILES);
-        // A client may need a second connection, to a member.
-        let slots = Arc::new(Semaphore::new(
-            (files / 2).clamp(1, CONNECTIONS_MAX) as usize
-        ));
-        loop {
-            if slots.available_permits() == 0 {
-                PORT_IS_FULL.notify_waiters();
-            }
-            // The notification is repeated for connections that have sent their first request
-            // since.
-            let Ok(slot) = timeout(ACCEPT_PAUSE, Arc::clone(&slots).acquire_owned()).await else {
-                continue;
-            };
-            let slot = slot?;
-            match self.accept().await {
-                Ok((socket, client)) => {
-                    let serving = serve(socket);
-                    tokio::spawn(async move {
-                        if let Err(error) = serving.await {
-                            tracing::debug!(%client, %error, "a connection has failed");
-                        }
-                        drop(slot);
-                    });
-                }
-                Err(error) => {
-                    tracing::warn!(%error, "cannot accept a connection");
-                    tokio::time::sleep(ACCEPT_PAUSE).await;
-                }
-            }
-        }
+        self.run_with_tls(None, &|accepted| serve(accepted.socket))
+            .await
     }
 
-    async fn accept(&self) -> std::io::Result<(Socket, SocketAddr)> {
-        let (stream, client) = self.socket.accept().await?;
-        let socket = Socket::Tcp(stream);
-        socket.set_nodelay()?;
-        socket.set_keepalive()?;
-        Ok((socket, client))
+    /// Like [`Self::run`], for a port that may have TLS. `serve` does the handshake.
+    pub(crate) async fn run_with_tls(
+        self,
+        tls: Option<Arc<ServerTls>>,
+        serve: &dyn Fn(Accepted) -> Serving,
+    ) -> anyhow::Result<()> {
+        let mut listener = accept::Listener::from(self.socket);
+        listener.tls = tls;
+        let slots = Slots::new(connections_max())
+            .closing_idle(FULL_INTERVAL, move || self.is_full.notify_waiters());
+        let task_for = |accepted: Accepted| {
+            let client = remote_name(accepted.remote);
+            let serving = accepted.prepare().map(serve);
+            ConnectionTask::on_this_runtime(async move {
+                let ended = match serving {
+                    Ok(serving) => serving.await,
+                    Err(error) => Err(error.into()),
+                };
+                if let Err(error) = ended {
+                    tracing::debug!(%client, %error, "a connection has failed");
+                }
+            })
+        };
+        let acceptor = Acceptor::new(vec![listener]);
+        match acceptor.serve(&slots, &mut JoinSet::new(), task_for).await {}
     }
+}
+
+fn connections_max() -> usize {
+    let files_max = getrlimit(Resource::Nofile).current.unwrap_or(u64::MAX);
+    let files = files_max.saturating_sub(RESERVED_FILES);
+    // A client may need a second connection, to a member.
+    (files / 2).clamp(1, CONNECTIONS_MAX) as usize
 }

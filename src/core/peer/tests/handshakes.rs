@@ -3,7 +3,10 @@
 use std::{sync::Arc, task::Poll};
 
 use futures_util::{StreamExt, future::poll_fn};
-use quorate_net::tls::{IdentityFiles, ServerTls, TlsSettings};
+use quorate_net::{
+    accept::Listener,
+    tls::{IdentityFiles, ServerTls, TlsSettings},
+};
 use quorate_testing::certificates::{Authority, Files, Leaf};
 use tokio::{
     net::{TcpListener, TcpStream},
@@ -12,7 +15,7 @@ use tokio::{
 };
 
 use super::LIMITS;
-use crate::peer::{PeerListener, accept::Incoming};
+use crate::peer::accept::Incoming;
 
 #[test]
 fn limited_number_of_handshakes_wait_for_their_own_runtime() {
@@ -37,9 +40,9 @@ fn limited_number_of_handshakes_wait_for_their_own_runtime() {
                     .unwrap(),
             );
         }
-        let listener =
-            PeerListener::from(listener).with_tls(Some(tls), false, jobs.handle().clone());
-        let mut incoming = Incoming::new(vec![listener], LIMITS).unwrap();
+        let mut listener = Listener::from(listener);
+        listener.tls = Some(tls);
+        let mut incoming = Incoming::new(vec![listener], jobs.handle().clone(), LIMITS).unwrap();
         unconstrained(poll_fn(|cx| {
             if incoming.poll_next_unpin(cx).is_pending() && tasks() == [0, 0] {
                 Poll::Pending

@@ -433,6 +433,7 @@ async fn members_reach_each_other_through_a_unix_socket() {
     let listener = UnixListener::bind(&path).unwrap();
     let serving = serve(
         vec![listener.into()],
+        Handle::current(),
         Arc::new(recorded.clone()),
         ids,
         None,

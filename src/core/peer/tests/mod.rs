@@ -446,6 +446,7 @@ impl Member {
         let shutdown = async { stopped.await.unwrap_or_default() };
         let serving = tokio::spawn(serve(
             vec![listener.into()],
+            Handle::current(),
             Arc::new(recorded.clone()),
             ids,
             Some(Arc::clone(&outbox)),

@@ -14,8 +14,7 @@
 //!   once, because clients would send it again at once, and the refusals would use up the CPU.
 //! - After a refusal, the queue of that connection is limited to the number of its writes that were
 //!   admitted in half that time. Further puts and transactions are refused without being decoded,
-//!   after a wait of 1 to 4 s. While many of them wait, the listener reads that connection in
-//!   batches.
+//!   after a wait of 1 to 4 s.
 //!
 //! The part that a write takes is an estimate of the work that it causes on every member
 //! ([`cost_of`]). A small request can cause much work: it may compare a million keys, or write a
@@ -25,7 +24,7 @@ use std::{
     pin::pin,
     sync::{
         Arc,
-        atomic::{AtomicU64, AtomicUsize, Ordering::Relaxed},
+        atomic::{AtomicUsize, Ordering::Relaxed},
     },
     time::Duration,
 };
@@ -55,9 +54,6 @@ const DELAY_PER_REFUSAL: Duration = Duration::from_millis(5);
 const REFUSAL_DELAY_MAX: Duration = Duration::from_secs(4);
 /// Refusals end together, at multiples of this time, so that each does not wake its thread.
 const REFUSAL_STEP_MILLIS: u64 = 100;
-/// A connection with this many waiting refusals is flooded, until none has begun for this time.
-const FLOOD_REFUSALS: usize = 16;
-const FLOOD_MILLIS: u64 = 250;
 /// With at most this many waiting writes, the member is slow but not overloaded. They wait for the
 /// request timeout.
 const SHORT_QUEUE: usize = 256;
@@ -98,20 +94,12 @@ pub struct WriteQueue {
     useful_length: AtomicUsize,
     /// The writes in [`Self::delay_refusal`].
     refused: AtomicUsize,
-    /// When the last of them began, in milliseconds since 1970.
-    last_refusal: AtomicU64,
 }
 
 impl WriteQueue {
     /// Whether another write would time out in this queue. Such a write need not be decoded then.
     pub fn is_full(&self) -> bool {
         (1..=self.waiting.load(Relaxed)).contains(&self.useful_length.load(Relaxed))
-    }
-
-    /// Whether the client goes on sending writes that must be refused.
-    pub(crate) fn is_flooded(&self, clock: &Clock) -> bool {
-        self.refused.load(Relaxed) >= FLOOD_REFUSALS
-            && clock.unix_millis() < self.last_refusal.load(Relaxed) + FLOOD_MILLIS
     }
 
     /// Waits before a write is refused without being decoded. The more of them wait, the longer. A
@@ -121,7 +109,6 @@ impl WriteQueue {
         scopeguard::defer! { self.refused.fetch_sub(1, Relaxed); }
         let now = clock.unix_millis();
         let delay = REFUSAL_DELAY_MAX.min(WAIT_MAX + DELAY_PER_REFUSAL * others);
-        self.last_refusal.store(now, Relaxed);
         clock
             .sleep(Duration::from_millis(
                 (now + delay.as_millis() as u64).next_multiple_of(REFUSAL_STEP_MILLIS) - now,
@@ -423,28 +410,22 @@ mod tests {
     }
 
     #[test]
-    fn flood_ends_before_its_refusals_which_end_together() {
+    fn refusals_end_together() {
         let start = now();
         let time = Arc::new(SimulatedClock::new(start, 0));
         let queue = WriteQueue::default();
         let clock = Clock::Custom(time.clone());
-        let mut refusals: Vec<_> = (0..FLOOD_REFUSALS)
+        let mut refusals: Vec<_> = (0..16)
             .map(|_| Box::pin(queue.delay_refusal(&clock).fuse()))
             .collect();
         let steps = [10, 300, 1099, 1100].map(|millis| {
             time.set(start + Duration::from_millis(millis), millis);
-            (
-                refusals
-                    .iter_mut()
-                    .filter_map(FutureExt::now_or_never)
-                    .count(),
-                queue.is_flooded(&clock),
-            )
+            refusals
+                .iter_mut()
+                .filter_map(FutureExt::now_or_never)
+                .count()
         });
-        assert_eq!(
-            steps,
-            [(0, true), (0, false), (0, false), (FLOOD_REFUSALS, false)]
-        );
+        assert_eq!(steps, [0, 0, 0, 16]);
     }
 
     #[test]

@@ -1,0 +1,161 @@
+//! A listening socket with its TLS settings, and a connection that it has accepted.
+
+use std::{
+    fs, io,
+    net::SocketAddr,
+    sync::Arc,
+    task::{Context, Poll, ready},
+};
+
+use tokio::net::{TcpListener, UnixListener};
+
+use crate::tls::{
+    ServerTls, Socket, Stream,
+    accept::{HalfOpen, HandshakeError, Handshakes},
+};
+
+/// A listening TCP or Unix socket. The last clone closes it, and removes the file of a Unix socket.
+#[derive(Clone)]
+pub struct Listener {
+    socket: Arc<ListeningSocket>,
+    /// The settings for TLS handshakes. `None` on a port without TLS.
+    pub tls: Option<Arc<ServerTls>>,
+    /// Whether a port with TLS also accepts connections without it.
+    pub allows_plain: bool,
+}
+
+enum ListeningSocket {
+    Tcp(TcpListener),
+    Unix(UnixListener),
+}
+
+/// A connection from which nothing has been read yet.
+pub struct Accepted {
+    /// The connection.
+    pub socket: Socket,
+    /// The address of the other side. `None` for a Unix socket.
+    pub remote: Option<SocketAddr>,
+    /// The TLS settings of the listener.
+    pub tls: Option<Arc<ServerTls>>,
+    allows_plain: bool,
+}
+
+/// The versions of HTTP that a TLS handshake offers.
+#[derive(Clone, Copy, Debug)]
+pub enum Offer {
+    /// Only HTTP/1.1.
+    Http1,
+    /// Only HTTP/2.
+    Http2,
+    /// HTTP/1.1 and HTTP/2.
+    Both,
+}
+
+impl From<TcpListener> for Listener {
+    fn from(listener: TcpListener) -> Self {
+        Self::new(ListeningSocket::Tcp(listener))
+    }
+}
+
+impl From<UnixListener> for Listener {
+    fn from(listener: UnixListener) -> Self {
+        Self::new(ListeningSocket::Unix(listener))
+    }
+}
+
+impl Listener {
+    fn new(socket: ListeningSocket) -> Self {
+        Self {
+            socket: Arc::new(socket),
+            tls: None,
+            allows_plain: false,
+        }
+    }
+
+    /// Returns the bound TCP address, or `None` for a Unix socket.
+    pub fn local_addr(&self) -> Option<SocketAddr> {
+        match &*self.socket {
+            ListeningSocket::Tcp(listener) => listener.local_addr().ok(),
+            ListeningSocket::Unix(_) => None,
+        }
+    }
+
+    pub(super) fn poll_accept(&self, cx: &mut Context<'_>) -> Poll<io::Result<Accepted>> {
+        let accepted = |socket, remote| Accepted {
+            socket,
+            remote,
+            tls: self.tls.clone(),
+            allows_plain: self.allows_plain,
+        };
+        match &*self.socket {
+            ListeningSocket::Tcp(listener) => {
+                let (stream, remote) = ready!(listener.poll_accept(cx))?;
+                Poll::Ready(Ok(accepted(Socket::Tcp(stream), Some(remote))))
+            }
+            ListeningSocket::Unix(listener) => {
+                let (stream, _) = ready!(listener.poll_accept(cx))?;
+                Poll::Ready(Ok(accepted(Socket::Unix(stream), None)))
+            }
+        }
+    }
+}
+
+impl Drop for ListeningSocket {
+    fn drop(&mut self) {
+        if let Self::Unix(listener) = self
+            && let Ok(address) = listener.local_addr()
+            && let Some(path) = address.as_pathname()
+        {
+            // If this fails, the next start detects the stale file and replaces it.
+            drop(fs::remove_file(path));
+        }
+    }
+}
+
+impl Accepted {
+    /// Sets the TCP options for a client, and moves the socket to the current runtime.
+    ///
+    /// # Errors
+    /// The connection is already broken.
+    pub fn prepare(mut self) -> io::Result<Self> {
+        self.socket.set_nodelay()?;
+        self.socket.set_keepalive()?;
+        self.socket = self.socket.into_this_runtime()?;
+        Ok(self)
+    }
+
+    /// Does the TLS handshake if the listener has TLS.
+    ///
+    /// # Errors
+    /// The handshake failed, or reached a limit of `handshakes`.
+    pub async fn handshake(
+        self,
+        handshakes: &Handshakes,
+        half_open: &mut HalfOpen,
+        offer: Offer,
+    ) -> Result<Stream, HandshakeError> {
+        let Some(tls) = self.tls else {
+            return Ok(Stream::Plain(self.socket));
+        };
+        let config = || match offer {
+            Offer::Both => tls.both(),
+            Offer::Http2 => tls.http_2(),
+            Offer::Http1 => {
+                let mut config = Arc::unwrap_or_clone(tls.both());
+                config.alpn_protocols.retain(|name| name != b"h2");
+                Arc::new(config)
+            }
+        };
+        handshakes
+            .open(half_open, self.socket, self.allows_plain, config)
+            .await
+    }
+}
+
+/// Formats [`Accepted::remote`] for the log.
+pub fn remote_name(remote: Option<SocketAddr>) -> String {
+    match remote {
+        Some(address) => address.to_string(),
+        None => "unix".to_owned(),
+    }
+}
