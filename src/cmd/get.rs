@@ -119,7 +119,7 @@ impl Args {
         let has_rows = context.global.output.is_some()
             || output.is_for_person() && !request.range_end.is_empty() && !values_only;
         let is_ours = context.personality == Personality::Quorate
-            && (has_rows || output.format() == Format::Simple);
+            && (has_rows || output.format() == Some(Format::Simple));
         let keys_only = request.keys_only;
         let mut list = output.list();
         let mut print = |kvs: Vec<KeyValue>| {
@@ -162,12 +162,12 @@ impl Args {
         if is_ours {
             return print(reply.kvs).and_then(|()| list.end());
         }
-        if count_only && session.output.format() != Format::Fields {
+        if count_only && session.output.format() != Some(Format::Fields) {
             return Err(CliError::bad_args(
                 "--count-only is only for `--write-out=fields`",
             ));
         }
-        if values_only && session.output.format() != Format::Simple {
+        if values_only && session.output.format() != Some(Format::Simple) {
             return Err(CliError::bad_args(
                 "print-value-only is only for `--write-out=simple`",
             ));

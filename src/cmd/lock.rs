@@ -156,7 +156,7 @@ impl Args {
             }
             return Ok(());
         }
-        if let Some(guard) = guard.filter(|_| session.output.format() == Format::Simple) {
+        if let Some(guard) = guard.filter(|_| session.output.format() == Some(Format::Simple)) {
             output::line(&guard.compare())?;
         }
         tokio::select! {

@@ -69,10 +69,7 @@ async fn wait_for_details(
         let (stdout, _) =
             expect_success(endpoints, &["member", "list", "--detail", "-w", "json"]).await;
         let list: Value = serde_json::from_str(&stdout).expect("the list is JSON");
-        let members = list["members"]
-            .as_array()
-            .expect("the list has members")
-            .clone();
+        let members = list.as_array().expect("the list has members").clone();
         condition(&members).then_some(members)
     })
     .await
@@ -84,7 +81,7 @@ async fn all_healthy(endpoints: &[String], size: usize) -> Vec<Value> {
         members.len() == size
             && members
                 .iter()
-                .all(|member| member["health"] == true && member["lag"].is_u64())
+                .all(|member| member["health"] == "healthy" && member["lag"].is_u64())
     })
     .await
 }
@@ -108,7 +105,7 @@ fn id_of(members: &[Value], name: &str) -> String {
         .iter()
         .find(|member| member["name"] == name)
         .expect("the member is in the list");
-    format!("{:x}", member["ID"].as_u64().expect("an id is a number"))
+    member["id"].as_str().expect("an id is text").to_owned()
 }
 
 /// A guided change in progress.
@@ -200,14 +197,14 @@ async fn detailed_list_shows_roles_and_unreachable_members() {
     assert_eq!(kinds, ["follower", "follower", "leader"]);
     for member in &members {
         assert!(
-            member["dbSize"].as_u64() > Some(0) && member["dbSizeInUse"].as_u64() > Some(0),
+            member["db_size"].as_u64() > Some(0) && member["in_use"].as_u64() > Some(0),
             "{member}"
         );
         assert!(
-            member["version"].is_string() && member["raftTerm"].as_u64() > Some(0),
+            member["version"].is_string() && member["term"].as_u64() > Some(0),
             "{member}"
         );
-        assert_eq!(member["endpoint"], member["clientURLs"][0]);
+        assert_eq!(member["endpoint"], member["client_urls"][0]);
     }
 
     let leader = cluster.leader().await;
@@ -216,7 +213,7 @@ async fn detailed_list_shows_roles_and_unreachable_members() {
     let members = wait_for_details(&endpoints, "the others have a leader", |members| {
         members
             .iter()
-            .filter(|member| member["health"] == true)
+            .filter(|member| member["health"] == "healthy")
             .count()
             == 2
     })
@@ -270,7 +267,7 @@ async fn removal_that_loses_quorum_is_refused() {
     wait_for_details(&endpoints, "the others have a leader", |members| {
         members
             .iter()
-            .filter(|member| member["health"] == true)
+            .filter(|member| member["health"] == "healthy")
             .count()
             == 2
     })
@@ -415,7 +412,7 @@ async fn dry_run_prints_steps_and_changes_nothing() {
     )
     .await;
     let steps: Value = serde_json::from_str(&json).unwrap();
-    let kinds: Vec<&str> = steps["steps"]
+    let kinds: Vec<&str> = steps
         .as_array()
         .unwrap()
         .iter()
@@ -423,7 +420,7 @@ async fn dry_run_prints_steps_and_changes_nothing() {
         .collect();
     assert_eq!(kinds, ["add-learner", "wait-for-start", "promote"]);
     assert_eq!(
-        steps["steps"][2]["after"],
+        steps[2]["after"],
         serde_json::json!({"voters": 4, "quorum": 3, "healthy": 4})
     );
 
@@ -609,7 +606,7 @@ async fn replaced_leader_leaves_after_new_member_votes() {
     wait_for_details(&rest, "the others have a leader", |members| {
         members
             .iter()
-            .filter(|member| member["health"] == true)
+            .filter(|member| member["health"] == "healthy")
             .count()
             == 2
     })
@@ -634,7 +631,7 @@ async fn dead_member_is_replaced_under_its_old_name() {
     wait_for_details(&endpoints, "the others have a leader", |members| {
         members
             .iter()
-            .filter(|member| member["health"] == true)
+            .filter(|member| member["health"] == "healthy")
             .count()
             == 2
     })

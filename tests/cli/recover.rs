@@ -306,7 +306,10 @@ async fn cluster_is_recovered_from_one_of_three_members() {
     );
     assert!(found.contains("quorate member remove"), "{found}");
 
-    let found = expect_stdout(&quorate(&["recover", "plan", path(&kept), "-w", "json"]), 0);
+    let found = expect_stdout(
+        &quorate(&["recover", "plan", path(&kept), "-o", "ndjson"]),
+        0,
+    );
     let found: Value = serde_json::from_str(&found).unwrap();
     assert_eq!(
         (
@@ -324,7 +327,7 @@ async fn cluster_is_recovered_from_one_of_three_members() {
 
     // Run the printed command in a shell, as an operator does.
     let script = format!(
-        "exec {} {} -w json",
+        "exec {} {} -o ndjson",
         env!("CARGO_BIN_EXE_quorate"),
         command.strip_prefix("quorate ").unwrap()
     );
@@ -420,8 +423,8 @@ async fn members_join_recovered_cluster_with_empty_directories() {
         path(&to),
         &name,
         &urls,
-        "-w",
-        "json",
+        "-o",
+        "ndjson",
     ];
     let made: Value = serde_json::from_str(&expect_stdout(&quorate(&args), 0)).unwrap();
     let alone = format!("{}={}", member.name, peer(member));
@@ -516,7 +519,7 @@ async fn three_members_are_recovered_from_one_survivor() {
             &urls,
             &initial,
         ];
-        let made = expect_stdout(&quorate(&[&args[..], &["-w", "json"]].concat()), 0);
+        let made = expect_stdout(&quorate(&[&args[..], &["-o", "ndjson"]].concat()), 0);
         let made: Value = serde_json::from_str(&made).unwrap();
         let token = made["token"].as_str().unwrap().to_owned();
         let flags = with_flags(
@@ -760,7 +763,11 @@ async fn interrupted_recovery_can_be_repeated() {
             "--wal-dir",
             path(&log),
         ];
-        let args = [&["recover", "apply", &name, &urls, "-w", "json"], &dirs[..]].concat();
+        let args = [
+            &["recover", "apply", &name, &urls, "-o", "ndjson"],
+            &dirs[..],
+        ]
+        .concat();
         // The command can be faster than the kill. At least the first stage must be interrupted.
         let is_interrupted = wait_for("a recovery is interrupted", async || {
             let is_interrupted =
@@ -800,8 +807,8 @@ async fn interrupted_recovery_can_be_repeated() {
                 path(&to),
                 "--wal-dir",
                 path(&log),
-                "-w",
-                "json",
+                "-o",
+                "ndjson",
             ]),
             3,
         ))

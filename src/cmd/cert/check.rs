@@ -11,10 +11,9 @@ use quorate_net::tls::check::{CheckRequest, Report, check};
 use serde_json::{Value, json};
 
 use crate::cmd::support::{
+    args::output_flags::OutputFlags,
     error::CliError,
-    output::{
-        Layout, Output, ReportFormat, {self},
-    },
+    output::{Row, row},
 };
 
 const SECS_PER_DAY: i64 = 24 * 3600;
@@ -54,18 +53,8 @@ pub(crate) struct Args {
     )]
     role: Role,
 
-    /// Output format
-    #[arg(
-        short,
-        long,
-        value_name = "FORMAT",
-        value_enum,
-        default_value = "simple"
-    )]
-    write_out: ReportFormat,
-    /// Print the result as a row with named fields
-    #[arg(short, long, value_name = "LAYOUT")]
-    output: Option<Layout>,
+    #[command(flatten)]
+    output: OutputFlags,
 }
 
 /// The role of the certificate's owner.
@@ -97,13 +86,9 @@ impl Args {
             as_client: self.role != Role::Server,
         };
         let report = check(&request, now);
-        match self.write_out {
-            _ if let Some(layout) = self.output => {
-                Output::in_layout(layout).document(&to_json(&report, now.cast_signed()))?
-            }
-            ReportFormat::Simple => output::line(text(&report, now.cast_signed()).trim_end())?,
-            ReportFormat::Json => output::line(&to_json(&report, now.cast_signed()).to_string())?,
-        }
+        let text = text(&report, now.cast_signed());
+        let row = report_row(&report, now.cast_signed());
+        self.output.open().result(text.trim_end(), row)?;
         Ok(if report.is_ok() {
             ExitCode::SUCCESS
         } else {
@@ -158,7 +143,7 @@ fn text(report: &Report, now: i64) -> String {
     text
 }
 
-fn to_json(report: &Report, now: i64) -> Value {
+fn report_row(report: &Report, now: i64) -> Row<'static> {
     let certificates: Vec<Value> = report
         .certificates
         .iter()
@@ -190,5 +175,5 @@ fn to_json(report: &Report, now: i64) -> Value {
             json!({"level": level, "problem": finding.problem, "text": finding.text})
         })
         .collect();
-    json!({"ok": report.is_ok(), "certificates": certificates, "expiries": expiries, "findings": findings})
+    row!["ok" => report.is_ok(), "certificates" => certificates, "expiries" => expiries, "findings" => findings]
 }

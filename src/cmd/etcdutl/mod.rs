@@ -22,6 +22,7 @@ use super::{
     },
     version,
 };
+use crate::cmd::support::output::Mode;
 
 /// Work with snapshots of etcd and quorate; no server is needed
 #[derive(Debug, Parser)]
@@ -68,10 +69,9 @@ enum SnapshotVerb {
 impl Cli {
     pub(crate) fn run(self) -> Result<ExitCode, CliError> {
         let format = Format::by_name(&self.write_out);
-        let output = Output::new(
-            format.ok_or_else(|| CliError::new(Kind::Unsupported, "unsupported output format"))?,
-            false,
-        );
+        let format =
+            format.ok_or_else(|| CliError::new(Kind::Unsupported, "unsupported output format"))?;
+        let output = Output::new(Mode::Etcdctl(format), Default::default());
         match &self.verb {
             Verb::Hashkv(args) => args
                 .args

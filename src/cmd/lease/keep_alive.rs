@@ -60,7 +60,7 @@ impl Args {
             );
             return Err(CliError::new(Kind::Connection, text));
         }
-        if session.output.format() == Format::Simple {
+        if session.output.format() == Some(Format::Simple) {
             output::line(&format!("lease {} expired or revoked.", Hex16(id)))?;
         }
         Ok(())

@@ -5,19 +5,15 @@ use std::{ffi::OsString, time::Duration};
 use quorate_proto::etcdserverpb::MemberAddRequest;
 
 use super::{
-    describe, guided,
+    describe,
+    dry_run::PlanStep,
+    guided,
     peer_urls::peer_urls,
     plan::{Goal, NewMember},
 };
 use crate::cmd::support::{
-    args::extensions,
-    client::call,
-    cluster::view::View,
-    context::Context,
-    error::CliError,
-    gotext::parse_duration,
-    key,
-    output::{PlanStep, Reply},
+    args::extensions, client::call, cluster::view::View, context::Context, error::CliError,
+    gotext::parse_duration, key, output::Reply,
 };
 
 const GUIDED: &str = "With --wait, the member is added as a learner, which has no vote. The command prints the settings for its start, \

@@ -1,11 +1,11 @@
 //! Describes steps as text, with the votes before and after: for progress on stderr and for dry
 //! runs.
 
-use super::plan::{Goal, Obstacle, Step, UNASSIGNED_ID, after, plan};
-use crate::cmd::support::{
-    cluster::view::{MemberView, View, VoteCount},
-    output::{PlanStep, Votes},
+use super::{
+    dry_run::{PlanStep, Votes},
+    plan::{Goal, Obstacle, Step, UNASSIGNED_ID, after, plan},
 };
+use crate::cmd::support::cluster::view::{MemberView, View, VoteCount};
 
 /// Limit of the steps in a printed plan. Only a plan that never ends, which is a bug, could exceed
 /// it.

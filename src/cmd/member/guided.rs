@@ -18,6 +18,7 @@ use tokio::time::{Instant, sleep};
 
 use super::{
     describe,
+    dry_run::{PlanStep, print_plan},
     failures::{
         FailureKind, {self},
     },
@@ -32,7 +33,7 @@ use crate::cmd::support::{
     context::Context,
     error::{CliError, Kind, note},
     gotext::format_duration,
-    output::{Format, Output, PlanStep, Reply, unsupported},
+    output::{Format, Output, Reply, unsupported},
     signals::Signals,
 };
 
@@ -69,7 +70,7 @@ pub(crate) async fn run(
     make: impl FnOnce(&ClusterStatus) -> Result<Goal, CliError>,
 ) -> Result<(), CliError> {
     let output = context.output()?;
-    check_format(output.format(), options.dry_run)?;
+    check_format(&output, options.dry_run)?;
     let mut collector =
         StatusCollector::new(context)?.checking_removal_of(options.possibly_removed.clone());
     let first = first_status(&mut collector).await?;
@@ -121,28 +122,28 @@ pub(crate) async fn print_step(
     plan: impl FnOnce(&View) -> Result<PlanStep, CliError>,
 ) -> Result<(), CliError> {
     let output = context.output()?;
-    check_format(output.format(), true)?;
+    output.check_rows()?;
     let view = first_status(&mut StatusCollector::new(context)?)
         .await?
         .view;
-    output.print(Reply::Plan(&[plan(&view)?]))
+    print_plan(&output, &[plan(&view)?])
 }
 
 /// Refuses formats that cannot print the results, before anything is changed.
-fn check_format(format: Format, dry_run: bool) -> Result<(), CliError> {
-    let name = match format {
-        Format::Simple | Format::Json => return Ok(()),
-        Format::Protobuf if !dry_run => return Ok(()),
-        Format::Protobuf => "protobuf",
-        Format::Fields => "fields",
-        Format::Table => "table",
-    };
-    Err(unsupported(name))
+fn check_format(output: &Output, dry_run: bool) -> Result<(), CliError> {
+    if dry_run {
+        return output.check_rows();
+    }
+    match output.format() {
+        Some(Format::Fields) => Err(unsupported("fields")),
+        Some(Format::Table) => Err(unsupported("table")),
+        _ => Ok(()),
+    }
 }
 
 fn dry_run(output: &Output, view: &View, goal: &Goal) -> Result<(), CliError> {
     let (steps, refusal) = describe::all_steps(view, goal);
-    output.print(Reply::Plan(&steps))?;
+    print_plan(output, &steps)?;
     match refusal {
         None => Ok(()),
         Some(refusal) => Err(failures::explain_obstacle(view, &refusal)),

@@ -7,16 +7,20 @@ use crate::cmd::{
     support::{
         args::{extensions, unused_args::UnusedArgs},
         client::call,
-        cluster::status::{ClusterStatus, StatusCollector},
+        cluster::{
+            status::StatusCollector,
+            view::{MemberView, View},
+        },
         context::Context,
         error::{CliError, note},
-        output::{Format, MemberDetail, Reply, unsupported},
+        output::{Cell, Layout, Reply, Row, health_cell, row},
     },
 };
 
-const DETAILED: &str = "With --detail every member is asked at its own address, all at the same time. In the output format simple: \
-                        id, name, role, health, entries behind the leader, raft term, version, size of the database, the part in \
-                        use, endpoint that answered.";
+const DETAILED: &str = "With --detail every member is asked at its own address, all at the same \
+    time. The columns are: id, name, role, health, entries behind the leader, raft term, version, \
+    size of the database, the part in use, endpoint that answered, error. JSON and YAML also have \
+    the member's URLs, and whether it is a learner.";
 
 /// List the members of the cluster
 ///
@@ -53,9 +57,7 @@ impl Args {
 /// used, because the operator needs it most then.
 async fn detail(context: &Context, linearizable: bool) -> Result<(), CliError> {
     let output = context.output()?;
-    if output.format() == Format::Protobuf {
-        return Err(unsupported("protobuf"));
-    }
+    output.check_rows()?;
     let mut collector = StatusCollector::new(context)?;
     let cluster = match collector.fetch(linearizable).await {
         Err(error) if linearizable => match collector.fetch(false).await {
@@ -69,42 +71,52 @@ async fn detail(context: &Context, linearizable: bool) -> Result<(), CliError> {
         },
         cluster => cluster?,
     };
-    output.print(Reply::MemberDetails {
-        header: &cluster.reply.header,
-        members: &details(&cluster),
-    })
+
+    let has_all_fields = matches!(
+        output.layout(),
+        Layout::Json | Layout::Ndjson | Layout::Yaml
+    );
+    let mut rows = Vec::new();
+    for (listed, member) in cluster.reply.members.iter().zip(&cluster.view.members) {
+        let mut row = status_row(&cluster.view, member);
+        if has_all_fields {
+            row.extend(row![
+                "peer_urls" => listed.peer_ur_ls.clone(),
+                "client_urls" => listed.client_ur_ls.clone(),
+                "is_learner" => listed.is_learner,
+            ]);
+        }
+        rows.push(row);
+    }
+    output.rows(&rows)
 }
 
-fn details(cluster: &ClusterStatus) -> Vec<MemberDetail<'_>> {
-    let view = &cluster.view;
-    let leader = view.leader();
-    let detail = |(member, seen): (_, &crate::cmd::support::cluster::view::MemberView)| {
-        let status = seen.status();
-        let role = match seen {
-            _ if !seen.is_started() => "unstarted",
-            _ if seen.is_learner => "learner",
-            _ if leader == Some(seen.id) => "leader",
-            // No leader is known.
-            _ if leader.is_none() => "voter",
-            _ => "follower",
-        };
-        MemberDetail {
-            member,
-            role,
-            problem: view.problem(seen),
-            lag: view.lag(seen),
-            term: status.map(|status| status.term),
-            version: status.map(|status| status.version.clone()),
-            db_size: status.map(|status| status.db_size),
-            db_size_in_use: status.map(|status| status.db_size_in_use),
-            endpoint: status.map(|status| status.endpoint.clone()),
+/// Describes a member. The cells of its status are null if it did not answer.
+fn status_row(view: &View, member: &MemberView) -> Row<'static> {
+    let role = if !member.is_started() {
+        "unstarted"
+    } else if member.is_learner {
+        "learner"
+    } else {
+        match view.leader() {
+            Some(leader) if leader == member.id => "leader",
+            Some(_) => "follower",
+            None => "voter",
         }
     };
-    cluster
-        .reply
-        .members
-        .iter()
-        .zip(&view.members)
-        .map(detail)
-        .collect()
+    let status = member.status();
+    let problem = view.problem(member);
+    row![
+        "id" => Cell::member(member.id),
+        "name" => member.name.as_str(),
+        "role" => role,
+        "health" => health_cell(problem.is_none()),
+        "lag" => view.lag(member),
+        "term" => status.map(|status| status.term),
+        "version" => status.map(|status| status.version.as_str()),
+        "db_size" => status.map_or(Cell::NULL, |status| Cell::Size(status.db_size)),
+        "in_use" => status.map_or(Cell::NULL, |status| Cell::Size(status.db_size_in_use)),
+        "endpoint" => status.map(|status| status.endpoint.as_str()),
+        "error" => problem,
+    ]
 }

@@ -14,6 +14,7 @@
 
 mod add;
 mod describe;
+mod dry_run;
 mod failures;
 mod guided;
 mod id;
@@ -26,6 +27,7 @@ mod repair;
 mod replace;
 mod update;
 
+use dry_run::PlanStep;
 pub(crate) use guided::print_step;
 use id::unknown_id;
 
@@ -33,7 +35,6 @@ use super::support::{
     cluster::view::View,
     context::Context,
     error::{CliError, Kind},
-    output::PlanStep,
 };
 
 /// List and change the members of the cluster

@@ -4,14 +4,14 @@ use std::ffi::OsString;
 
 use quorate_proto::etcdserverpb::MemberPromoteRequest;
 
-use super::{describe, guided, id::member_id};
+use super::{describe, dry_run::PlanStep, guided, id::member_id};
 use crate::cmd::support::{
     args::extensions,
     client::call,
     cluster::view::View,
     context::Context,
     error::{CliError, Kind},
-    output::{PlanStep, Reply},
+    output::Reply,
 };
 
 /// Promote a learner to a voting member

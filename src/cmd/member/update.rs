@@ -4,14 +4,14 @@ use std::ffi::OsString;
 
 use quorate_proto::etcdserverpb::MemberUpdateRequest;
 
-use super::{describe, guided, id::member_id, peer_urls::peer_urls};
+use super::{describe, dry_run::PlanStep, guided, id::member_id, peer_urls::peer_urls};
 use crate::cmd::support::{
     args::extensions,
     client::call,
     cluster::view::View,
     context::Context,
     error::{CliError, Kind},
-    output::{PlanStep, Reply},
+    output::Reply,
 };
 
 /// Change the peer URLs of a member

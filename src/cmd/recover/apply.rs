@@ -5,19 +5,19 @@ use std::{path::PathBuf, process::ExitCode};
 use clap::ArgAction;
 use quorate_core::{
     config::InitialMember,
-    offline::recovery::{DataPaths, Rebuild, rebuild},
+    offline::recovery::{DataPaths, Rebuild, Rebuilt, rebuild},
 };
 
 use super::{
-    json,
-    report::{failure, print},
+    report::{facts_json, failure, hex_id},
     text,
 };
 use crate::cmd::{
     serve::initial_cluster,
     support::{
+        args::output_flags::OutputFlags,
         error::{CliError, Kind},
-        output::{Layout, Output, ReportFormat},
+        output::{Row, row},
         urls,
     },
 };
@@ -72,36 +72,22 @@ pub(crate) struct Args {
     /// Check everything and print what would be written
     #[arg(long)]
     dry_run: bool,
-    /// Set the output format
-    #[arg(
-        short,
-        long = "write-out",
-        value_name = "FORMAT",
-        default_value = "simple"
-    )]
-    write_out: ReportFormat,
-    /// Print the result as a row with named fields
-    #[arg(short, long, value_name = "LAYOUT")]
-    output: Option<Layout>,
+    #[command(flatten)]
+    output: OutputFlags,
 }
 
 impl Args {
     pub(crate) fn run(self) -> Result<ExitCode, CliError> {
         let dry_run = self.dry_run;
-        let format = self.write_out;
-        let layout = self.output;
+        let output = self.output.open();
         let wanted = self.wanted()?;
         let rebuilt = rebuild(&wanted, dry_run).map_err(failure)?;
-        match format {
-            _ if let Some(layout) = layout => {
-                Output::in_layout(layout).document(&json::rebuilt(&wanted, &rebuilt, dry_run))?
-            }
-            ReportFormat::Simple => print(&text::rebuilt(&wanted, &rebuilt, dry_run))?,
-            ReportFormat::Json => print(&json::rebuilt(&wanted, &rebuilt, dry_run).to_string())?,
-        }
+        let text = text::rebuilt(&wanted, &rebuilt, dry_run);
+        output.result(text.trim_end(), result_row(&wanted, &rebuilt, dry_run))?;
         Ok(ExitCode::SUCCESS)
     }
 
+    /// Parses the flags that describe the new cluster.
     fn wanted(self) -> Result<Rebuild, CliError> {
         let bad = |flag: &str, error: &dyn std::fmt::Display| {
             CliError::new(Kind::BadArgs, format!("--{flag}: {error}"))
@@ -136,4 +122,21 @@ impl Args {
             mark_compacted: self.mark_compacted,
         })
     }
+}
+
+fn result_row(wanted: &Rebuild, rebuilt: &Rebuilt, dry_run: bool) -> Row<'static> {
+    row![
+        "from" => facts_json(&rebuilt.facts),
+        "dataDir" => wanted.to.data_dir.to_string_lossy(),
+        "clusterId" => hex_id(rebuilt.cluster_id),
+        "memberId" => hex_id(rebuilt.member_id),
+        "name" => wanted.name.as_str(),
+        "token" => rebuilt.token.as_str(),
+        "revision" => rebuilt.revision,
+        "compacted" => wanted.mark_compacted,
+        "neededBytes" => rebuilt.needed_bytes,
+        "dryRun" => dry_run,
+        "already" => rebuilt.already,
+        "serve" => text::serve_made(wanted, rebuilt),
+    ]
 }

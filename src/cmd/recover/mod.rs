@@ -3,12 +3,11 @@
 //! - [`plan`] reads the surviving data directories and recommends what to do.
 //! - [`apply`] writes a new data directory.
 //! - [`salvage`] writes a backup from a damaged data directory.
-//! - [`text`] and [`json`] print the results.
+//! - [`text`] explains the results, and names the next commands.
 //!
 //! All commands work on data directories that no running server uses.
 
 mod apply;
-mod json;
 mod plan;
 mod report;
 mod salvage;

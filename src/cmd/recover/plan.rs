@@ -4,17 +4,18 @@
 use std::{path::PathBuf, process::ExitCode};
 
 use quorate_core::offline::recovery::{
-    DataPaths, {self},
+    DataPaths, Plan, {self},
 };
+use serde_json::{Value, json};
 
 use super::{
-    json,
-    report::{failure, print},
+    report::{facts_json, failure, hex_id},
     text,
 };
 use crate::cmd::support::{
+    args::output_flags::OutputFlags,
     error::CliError,
-    output::{Layout, Output, ReportFormat},
+    output::{Row, row},
 };
 
 /// Inspect the surviving data directories and print a recovery plan
@@ -32,17 +33,8 @@ pub(crate) struct Args {
     /// order
     #[arg(long, value_name = "DIR")]
     wal_dir: Vec<PathBuf>,
-    /// Set the output format
-    #[arg(
-        short,
-        long = "write-out",
-        value_name = "FORMAT",
-        default_value = "simple"
-    )]
-    write_out: ReportFormat,
-    /// Print the result as a row with named fields
-    #[arg(short, long, value_name = "LAYOUT")]
-    output: Option<Layout>,
+    #[command(flatten)]
+    output: OutputFlags,
 }
 
 /// Exit code if the quorum is not lost.
@@ -65,17 +57,51 @@ impl Args {
             })
             .collect();
         let plan = recovery::plan(&places).map_err(failure)?;
-        match self.write_out {
-            _ if let Some(layout) = self.output => {
-                Output::in_layout(layout).document(&json::plan(&plan))?
-            }
-            ReportFormat::Simple => print(&text::plan(&plan))?,
-            ReportFormat::Json => print(&json::plan(&plan).to_string())?,
-        }
+        let output = self.output.open();
+        output.result(text::plan(&plan).trim_end(), plan_row(&plan))?;
         Ok(match &plan.quorum {
             None => ExitCode::FAILURE,
             Some(quorum) if !quorum.is_lost() => ExitCode::from(NOT_LOST),
             Some(_) => ExitCode::SUCCESS,
         })
     }
+}
+
+fn plan_row(plan: &Plan) -> Row<'static> {
+    let mut directories = Vec::new();
+    for found in &plan.found {
+        directories.push(json!({
+            "dataDir": found.place.data_dir.to_string_lossy(),
+            "walDir": found.place.wal_dir.as_ref().map(|path| path.to_string_lossy()),
+            "facts": found.facts.as_ref().ok().map(facts_json),
+            "error": found.facts.as_ref().err().map(ToString::to_string),
+        }));
+    }
+    let hex_ids = |ids: &[u64]| ids.iter().copied().map(hex_id).collect::<Value>();
+    let quorum = plan.quorum.as_ref().map(|quorum| {
+        json!({
+            "voters": hex_ids(&quorum.voters),
+            "surviving": hex_ids(&quorum.surviving),
+            "needed": quorum.needed(),
+            "lost": quorum.is_lost(),
+        })
+    });
+
+    let best = plan.best.map(|at| &plan.found[at]);
+    let is_lost = plan.quorum.as_ref().is_some_and(|quorum| quorum.is_lost());
+    let command = if is_lost
+        && let Some(best) = best
+        && let Ok(facts) = &best.facts
+    {
+        Some(text::apply_command(&best.place, facts))
+    } else {
+        None
+    };
+    row![
+        "directories" => directories,
+        "best" => best.map(|best| best.place.data_dir.to_string_lossy()),
+        "quorum" => quorum,
+        "token" => plan.token.clone(),
+        "apply" => command,
+    ]
 }

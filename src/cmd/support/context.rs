@@ -8,7 +8,7 @@ use super::{
     args::{command_line::Line, global::Global},
     client::Client,
     error::CliError,
-    output::{FirstRow, Format, Output, RowOptions},
+    output::{FirstRow, Format, Mode, Output, OutputOptions},
     personality::Personality,
 };
 
@@ -89,11 +89,14 @@ impl Context {
         let is_for_person =
             self.personality == Personality::Quorate && !has_format && io::stdout().is_terminal();
         let first_row = self.shell.as_ref().map(|shell| shell.first_row.clone());
-        Ok(Output::new(format, self.global.hex).with(RowOptions {
-            layout,
-            decode,
-            is_for_person,
-            first_row,
-        }))
+        Ok(Output::new(
+            Mode::of_flags(format, layout),
+            OutputOptions {
+                hex: self.global.hex,
+                decode,
+                is_for_person,
+                first_row,
+            },
+        ))
     }
 }

@@ -296,7 +296,7 @@ async fn cert_check_prints_text_and_json() {
     let output =
         output(quorate(&["cert", "check", "-w", "json", "--host=db.example"]).args(&bad)).await;
     assert_eq!(output.status.code(), Some(1));
-    let json: serde_json::Value = serde_json::from_slice(&output.stdout).unwrap();
+    let [json]: [serde_json::Value; 1] = serde_json::from_slice(&output.stdout).unwrap();
     let problems: Vec<&str> = json["findings"]
         .as_array()
         .unwrap()

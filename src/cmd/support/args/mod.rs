@@ -2,6 +2,7 @@
 //!
 //! - [`command_line`] reads a command line and passes it to clap in one canonical form.
 //! - [`global`] has the flags of every client command, and their `ETCDCTL_` variables.
+//! - [`output_flags`] has `-w` and `-o` for commands without the global flags.
 //! - [`extensions`] hides the flags that etcdctl does not have, when the binary runs as etcdctl.
 //! - [`ignored`] refuses input that a command would ignore, or warns of it.
 //! - [`operands`] knows which arguments are keys, members, leases, users or roles.
@@ -14,5 +15,6 @@ pub(crate) mod extensions;
 pub(crate) mod global;
 pub(crate) mod ignored;
 pub(crate) mod operands;
+pub(crate) mod output_flags;
 pub(crate) mod unused_args;
 pub(crate) mod words;

@@ -26,7 +26,7 @@ pub(crate) enum Cell {
 
 /// Builds a [`Row`]: `row!["name" => "a", "size" => Cell::Size(3)]`.
 macro_rules! row {
-    ($($name:literal => $cell:expr),* $(,)?) => { vec![$(($name, $crate::cmd::output::Cell::from($cell))),*] };
+    ($($name:literal => $cell:expr),* $(,)?) => { vec![$(($name, $crate::cmd::support::output::Cell::from($cell))),*] };
 }
 pub(crate) use row;
 
@@ -37,6 +37,9 @@ impl<T: Into<Value>> From<T> for Cell {
 }
 
 impl Cell {
+    /// An unknown or absent value.
+    pub(crate) const NULL: Self = Self::Data(Value::Null);
+
     /// A member id, in the form that commands accept.
     pub(crate) fn member(id: u64) -> Self {
         format!("{id:x}").into()

@@ -6,7 +6,7 @@ use std::io::{
 
 use serde::{Serialize, Serializer};
 
-use super::{Decode, Row, table::PagedTable, yaml};
+use super::{cell::Row, decode::Decode, table::PagedTable, yaml};
 use crate::cmd::support::gotext::quote;
 
 /// A layout of rows.

@@ -1,55 +1,37 @@
-//! Prints replies. A command passes a [`Reply`] and never formats it itself; each format is a
-//! [`reply::Printer`].
+//! Prints the results of commands.
 //!
-//! | format | for |
-//! |---|---|
-//! | `simple` | people and pipes |
-//! | `fields` | tools that read lines |
-//! | `json`, `protobuf` | programs |
-//! | `table` | lists of members and endpoints |
+//! ```text
+//! etcdctl's commands ─► Reply ─┬─► etcdctl/     the exact formats of --write-out
+//!                              └─► reply_rows ─┐
+//! our own commands ───► Row ───────────────────┴─► layout: table, JSON, YAML, CSV, plain
+//! ```
 //!
-//! The texts are exactly those of etcdctl, because scripts parse them. As in etcdctl, a format that
-//! cannot print a reply fails after the request has been executed.
-//!
-//! `--output` is our own. It prints rows of named cells in any [`Layout`]. Replies are converted to
-//! rows by [`reply_rows`]. Commands that etcdctl does not have pass rows directly:
+//! [`Output`] chooses the path by its [`Mode`]. Our own commands pass rows of named cells:
 //!
 //! ```text
 //! output.rows(&[row!["name" => name, "size" => Cell::Size(bytes)]])   a short list
 //! output.list(), then push and end                                    a list of any length
 //! output.result("Moved 3 keys", row!["keys" => 3])                    a sentence, or a row with -o
 //! ```
+//!
+//! [`decode`] shows the bytes of keys and values, with the help of [`kubernetes`].
 
-mod auth;
 mod cell;
 mod decode;
-mod fields;
-mod format;
-mod guided;
-mod json;
+mod etcdctl;
+mod grid;
 mod kubernetes;
 mod layout;
-mod list;
 mod lossless;
-mod protobuf;
-mod reply;
 mod reply_rows;
-mod rows;
-mod simple;
+mod stdout;
 mod table;
 mod yaml;
 
-pub(crate) use auth::{AuthReply, write_range};
 pub(crate) use cell::{Cell, Row, row};
 pub(crate) use decode::{Decode, printable};
-pub(crate) use format::{Format, ReportFormat, unsupported};
-pub(crate) use guided::{MemberDetail, PlanStep, Votes};
+pub(crate) use etcdctl::{AuthReply, Format, Health, Reply, unsupported, write_range};
 pub(crate) use layout::Layout;
-pub(crate) use list::{FirstRow, List, Output, RowOptions, clear_screen, line};
 pub(crate) use lossless::{from_lossless, lossless};
-pub(crate) use reply::Reply;
-pub(crate) use reply_rows::{event_cell, key_row};
-pub(crate) use rows::Health;
-
-#[cfg(test)]
-pub(crate) mod samples;
+pub(crate) use reply_rows::{event_cell, health_cell, key_row};
+pub(crate) use stdout::{FirstRow, List, Mode, Output, OutputOptions, clear_screen, line};

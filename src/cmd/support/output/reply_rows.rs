@@ -5,23 +5,20 @@ use quorate_proto::{
     etcdserverpb::{Member, ResponseHeader, TxnResponse, response_op::Response},
     mvccpb::{Event, KeyValue, event::EventType},
 };
-use serde_json::{Value, json};
+use serde_json::Value;
 
-use super::{AuthReply, Cell, Row, lossless, reply::Reply, row};
+use super::{
+    cell::{Cell, Row, row},
+    etcdctl::{AuthReply, Reply, initial_cluster},
+    lossless::lossless,
+};
 
 /// Whether a terminal shows the reply as a table by default.
 pub(crate) fn is_list(reply: Reply<'_>) -> bool {
-    use Reply::{Alarm, FileHash, FileStatus, HashKv, Health, MemberDetails, MemberList, Status};
+    use Reply::{Alarm, FileHash, FileStatus, HashKv, Health, MemberList, Status};
     matches!(
         reply,
-        MemberList(_)
-            | MemberDetails { .. }
-            | Health(_)
-            | Status(_)
-            | HashKv(_)
-            | Alarm(_)
-            | FileStatus(_)
-            | FileHash(_)
+        MemberList(_) | Health(_) | Status(_) | HashKv(_) | Alarm(_) | FileStatus(_) | FileHash(_)
     )
 }
 
@@ -61,7 +58,7 @@ pub(crate) fn rows(reply: Reply<'_>) -> Vec<Row<'static>> {
             reply,
         } => {
             let id = reply.member.as_ref().map_or(0, |member| member.id);
-            let cluster = super::rows::initial_cluster(name, reply);
+            let cluster = initial_cluster(name, reply);
             vec![
                 row!["id" => Cell::member(id), "name" => name, "peer_urls" => peer_urls, "initial_cluster" => cluster],
             ]
@@ -79,22 +76,9 @@ pub(crate) fn rows(reply: Reply<'_>) -> Vec<Row<'static>> {
             vec![row!["id" => Cell::member(id), "result" => "promoted"]]
         }
         Reply::MemberList(reply) => each(&reply.members, member),
-        Reply::MemberDetails { members, .. } => each(members, |detail| {
-            let size = |size: Option<i64>| size.map_or(Value::Null.into(), Cell::Size);
-            row![
-                "id" => Cell::member(detail.member.id), "name" => &*detail.member.name, "role" => detail.role,
-                "health" => health(detail.problem.is_none()), "lag" => detail.lag, "term" => detail.term,
-                "version" => detail.version.clone(), "db_size" => size(detail.db_size), "in_use" => size(detail.db_size_in_use),
-                "endpoint" => detail.endpoint.clone(), "error" => detail.problem.clone(),
-            ]
-        }),
-        Reply::Plan(steps) => each(
-            steps,
-            |step| row!["step" => step.step, "text" => &*step.text, "before" => json!(step.before), "after" => json!(step.after)],
-        ),
         Reply::Health(list) => each(
             list,
-            |of| row!["endpoint" => &*of.endpoint, "health" => health(of.error.is_none()), "took" => &*of.took, "error" => of.error.clone()],
+            |of| row!["endpoint" => &*of.endpoint, "health" => health_cell(of.error.is_none()), "took" => &*of.took, "error" => of.error.clone()],
         ),
         Reply::Status(list) => each(list, |(endpoint, status)| {
             let id = status.header.unwrap_or_default().member_id;
@@ -106,7 +90,7 @@ pub(crate) fn rows(reply: Reply<'_>) -> Vec<Row<'static>> {
             };
             // Before 3.6, etcd does not report its space quota.
             let quota = if status.db_size_quota == 0 {
-                Value::Null.into()
+                Cell::NULL
             } else {
                 Cell::Size(status.db_size_quota)
             };
@@ -178,7 +162,8 @@ fn revision(header: &Option<ResponseHeader>) -> i64 {
     header.unwrap_or_default().revision
 }
 
-fn health(is_healthy: bool) -> Cell {
+/// The health of a member or an endpoint.
+pub(crate) fn health_cell(is_healthy: bool) -> Cell {
     if is_healthy {
         Cell::Coloured(Color::Green, "healthy".into())
     } else {
@@ -187,7 +172,7 @@ fn health(is_healthy: bool) -> Cell {
 }
 
 fn value(kv: Option<&KeyValue>) -> Cell {
-    kv.map_or(Value::Null.into(), |kv| Cell::Value(kv.value.clone()))
+    kv.map_or(Cell::NULL, |kv| Cell::Value(kv.value.clone()))
 }
 
 /// The result of a write, repeated for each previous pair that was requested.
@@ -230,7 +215,7 @@ fn transaction(reply: &TxnResponse) -> Vec<Row<'static>> {
     let row = |operation: Option<&str>, count: i64, kv: Option<&KeyValue>| {
         row![
             "succeeded" => reply.succeeded, "revision" => revision(&reply.header), "operation" => operation, "count" => count,
-            "key" => kv.map_or(Value::Null.into(), |kv| Cell::Key(kv.key.clone())), "value" => value(kv),
+            "key" => kv.map_or(Cell::NULL, |kv| Cell::Key(kv.key.clone())), "value" => value(kv),
         ]
     };
     let mut rows = Vec::new();

@@ -1,4 +1,4 @@
-//! The replies that commands print, and the interface of the formats that print them.
+//! The replies that etcdctl's commands print, and the interface of the formats that print them.
 
 use std::io::Write;
 
@@ -7,15 +7,11 @@ use quorate_proto::etcdserverpb::{
     AlarmResponse, DeleteRangeResponse, DowngradeResponse, HashKvResponse, LeaseGrantResponse,
     LeaseKeepAliveResponse, LeaseLeasesResponse, LeaseRevokeResponse, LeaseTimeToLiveResponse,
     MemberAddResponse, MemberListResponse, MemberPromoteResponse, MemberRemoveResponse,
-    MemberUpdateResponse, MoveLeaderResponse, PutResponse, RangeResponse, ResponseHeader,
-    StatusResponse, TxnResponse, WatchResponse,
+    MemberUpdateResponse, MoveLeaderResponse, PutResponse, RangeResponse, StatusResponse,
+    TxnResponse, WatchResponse,
 };
 
-use super::{
-    auth::AuthReply,
-    guided::{MemberDetail, PlanStep},
-    rows::Health,
-};
+use super::{auth::AuthReply, columns::Health};
 use crate::cmd::support::error::CliError;
 
 #[derive(Clone, Copy, Debug)]
@@ -60,12 +56,6 @@ pub(crate) enum Reply<'r> {
         text: &'static str,
         reply: &'r MemberListResponse,
     },
-    MemberDetails {
-        header: &'r Option<ResponseHeader>,
-        members: &'r [MemberDetail<'r>],
-    },
-    /// The plan of a dry run.
-    Plan(&'r [PlanStep]),
     MemberRemove {
         id: u64,
         reply: &'r MemberRemoveResponse,

@@ -6,9 +6,8 @@ use quorate_proto::{
 };
 
 use super::{
-    MemberDetail, PlanStep, Votes,
+    columns::Health,
     reply::{Printer, Reply},
-    rows::Health,
 };
 use crate::cmd::support::error::Kind;
 
@@ -202,53 +201,6 @@ pub(crate) fn member_added() -> MemberAddResponse {
         member: Some(added.clone()),
         members: vec![member(), added],
     }
-}
-
-pub(crate) fn detail(member: &Member) -> MemberDetail<'_> {
-    MemberDetail {
-        member,
-        role: "leader",
-        problem: None,
-        lag: Some(0),
-        term: Some(2),
-        version: Some("3.7.1".to_owned()),
-        db_size: Some(20_480),
-        db_size_in_use: Some(16_384),
-        endpoint: Some("http://a:2".to_owned()),
-    }
-}
-
-pub(crate) fn silent(member: &Member) -> MemberDetail<'_> {
-    MemberDetail {
-        member,
-        role: "follower",
-        problem: Some("no answer".to_owned()),
-        lag: None,
-        term: None,
-        version: None,
-        db_size: None,
-        db_size_in_use: None,
-        endpoint: None,
-    }
-}
-
-pub(crate) fn plan() -> Vec<PlanStep> {
-    let before = Votes {
-        voters: 3,
-        quorum: 2,
-        healthy: 3,
-    };
-    let after = Votes {
-        voters: 4,
-        quorum: 3,
-        healthy: 4,
-    };
-    vec![PlanStep {
-        step: "promote",
-        text: "promote m2: voters 3 → 4".to_owned(),
-        before,
-        after,
-    }]
 }
 
 pub(crate) fn statuses() -> Vec<(String, StatusResponse)> {

@@ -18,7 +18,7 @@ use serde::Serialize;
 use super::encode::{
     plain, {self},
 };
-use crate::cmd::support::{error::CliError, output};
+use crate::cmd::support::{error::CliError, output::etcdctl::columns};
 
 #[derive(Serialize)]
 pub(crate) struct Txn {
@@ -197,7 +197,7 @@ impl Json {
         encode::line(out, &view)
     }
 
-    pub(super) fn header(&self, header: pb::ResponseHeader) -> Header {
+    fn header(&self, header: pb::ResponseHeader) -> Header {
         if !self.hex {
             return Header {
                 cluster_id: None,
@@ -217,7 +217,7 @@ impl Json {
         }
     }
 
-    pub(super) fn member(&self, member: &pb::Member) -> Member {
+    fn member(&self, member: &pb::Member) -> Member {
         if !self.hex {
             return Member {
                 id: None,
@@ -244,7 +244,7 @@ pub(crate) struct Health<'r> {
 }
 
 impl<'r> Health<'r> {
-    pub(crate) fn of(health: &'r output::Health) -> Self {
+    pub(crate) fn of(health: &'r columns::Health) -> Self {
         let error = health.error.as_deref();
         Self {
             endpoint: &health.endpoint,

@@ -51,9 +51,7 @@ impl Printer for Protobuf {
             | Reply::Status(_)
             | Reply::HashKv(_)
             | Reply::FileStatus(_)
-            | Reply::FileHash(_)
-            | Reply::MemberDetails { .. }
-            | Reply::Plan(_) => return Err(unsupported("protobuf")),
+            | Reply::FileHash(_) => return Err(unsupported("protobuf")),
         };
         Ok(out.write_all(&bytes)?)
     }
@@ -68,7 +66,7 @@ mod tests {
     use quorate_proto::etcdserverpb::RangeResponse;
 
     use super::*;
-    use crate::cmd::support::output::samples::*;
+    use crate::cmd::support::output::etcdctl::samples::*;
 
     #[test]
     fn a_reply_can_be_decoded_again() {

@@ -32,10 +32,3 @@ pub(crate) fn unsupported(format: &str) -> CliError {
         format!("{format} not supported as output format"),
     )
 }
-
-/// Output format of the commands that work without a server.
-#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
-pub(crate) enum ReportFormat {
-    Simple,
-    Json,
-}

@@ -16,7 +16,6 @@ use quorate_proto::{
 };
 
 use super::{
-    MemberDetail,
     auth::AuthReply,
     format::unsupported,
     reply::{Printer, Reply},
@@ -123,14 +122,9 @@ impl Printer for Fields {
                     .try_for_each(|role| write!(to.out, " {}", quote(role.as_bytes())))?;
                 to.blank()?;
             }
-            Reply::MemberDetails { header, members } => {
-                to.header(header)?;
-                members.iter().try_for_each(|detail| to.detail(detail))?;
-            }
             Reply::MemberAdd { .. }
             | Reply::MemberAwaitingStart { .. }
             | Reply::MemberUnchanged { .. }
-            | Reply::Plan(_)
             | Reply::Auth(AuthReply::User { .. } | AuthReply::Users(_) | AuthReply::Status(_))
             | Reply::MemberRemove { .. }
             | Reply::MemberUpdate { .. }
@@ -250,33 +244,6 @@ impl Writer<'_> {
         self.field("TTL", ttl)
     }
 
-    fn detail(&mut self, detail: &MemberDetail<'_>) -> io::Result<()> {
-        self.id("ID", detail.member.id)?;
-        self.text("Name", detail.member.name.as_bytes())?;
-        self.text("Role", detail.role.as_bytes())?;
-        self.field("Health", detail.problem.is_none())?;
-        if let Some(problem) = &detail.problem {
-            self.text("Error", problem.as_bytes())?;
-        }
-        let numbers = [
-            ("Lag", detail.lag.map(|lag| lag.to_string())),
-            ("RaftTerm", detail.term.map(|term| term.to_string())),
-            ("DBSize", detail.db_size.map(|size| size.to_string())),
-            (
-                "DBSizeInUse",
-                detail.db_size_in_use.map(|size| size.to_string()),
-            ),
-        ];
-        for (name, number) in numbers {
-            number.map_or(Ok(()), |number| self.field(name, number))?;
-        }
-        for (name, text) in [("Version", &detail.version), ("Endpoint", &detail.endpoint)] {
-            text.as_ref()
-                .map_or(Ok(()), |text| self.text(name, text.as_bytes()))?;
-        }
-        self.blank()
-    }
-
     fn members(&mut self, reply: &MemberListResponse) -> io::Result<()> {
         self.header(&reply.header)?;
         for member in &reply.members {
@@ -322,7 +289,7 @@ impl Writer<'_> {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use crate::cmd::support::output::samples::*;
+    use crate::cmd::support::output::etcdctl::samples::*;
 
     const HEADER: &str =
         "\"ClusterID\" : 1\n\"MemberID\" : 42\n\"Revision\" : 7\n\"RaftTerm\" : 2\n";
@@ -411,20 +378,6 @@ mod tests {
             fields(Reply::Alarm(&alarms())),
             format!("{HEADER}\"MemberID\" : 42\n\"AlarmType\" : NOSPACE\n\n")
         );
-    }
-
-    #[test]
-    fn unknown_details_are_omitted() {
-        let member = member();
-        let list = [detail(&member), silent(&member)];
-        let text = fields(Reply::MemberDetails {
-            header: &header(),
-            members: &list,
-        });
-        let known = "\"ID\" : 42\n\"Name\" : \"m1\"\n\"Role\" : \"leader\"\n\"Health\" : true\n\"Lag\" : 0\n\"RaftTerm\" : 2\n\
-                     \"DBSize\" : 20480\n\"DBSizeInUse\" : 16384\n\"Version\" : \"3.7.1\"\n\"Endpoint\" : \"http://a:2\"\n\n";
-        let silent = "\"ID\" : 42\n\"Name\" : \"m1\"\n\"Role\" : \"follower\"\n\"Health\" : false\n\"Error\" : \"no answer\"\n\n";
-        assert_eq!(text, format!("{HEADER}{known}{silent}"));
     }
 
     #[test]

@@ -7,7 +7,6 @@
 //! - `<`, `>` and `&` are escaped.
 
 mod encode;
-mod guided;
 mod view;
 
 use std::io::Write;
@@ -75,8 +74,6 @@ impl Printer for Json {
                 reply.members.iter().find(|member| member.id == id),
                 &reply.members,
             ),
-            Reply::MemberDetails { header, members } => self.details(out, header, members),
-            Reply::Plan(steps) => encode::line(out, &guided::Plan { steps }),
             Reply::MemberRemove { reply, .. } => {
                 self.members(out, &reply.header, None, &reply.members)
             }
@@ -126,7 +123,7 @@ mod tests {
     use quorate_proto::etcdserverpb::{AlarmResponse, PutResponse, RangeResponse, WatchResponse};
 
     use super::*;
-    use crate::cmd::support::output::samples::*;
+    use crate::cmd::support::output::etcdctl::samples::*;
 
     const HEADER: &str = r#"{"cluster_id":1,"member_id":42,"revision":7,"raft_term":2}"#;
     const FLAT: &str = r#""cluster_id":1,"member_id":42,"revision":7,"raft_term":2"#;
@@ -261,37 +258,6 @@ mod tests {
             r#"{{"header":{header},"member":{added},"members":[{{"ID":"2a",{urls}}},{added}]}}"#
         );
         assert_eq!(text.trim_end(), expected);
-    }
-
-    #[test]
-    fn unknown_details_are_omitted() {
-        let member = member();
-        let list = [detail(&member), silent(&member)];
-        let urls =
-            r#""name":"m1","peerURLs":["http://a:1","http://b:1"],"clientURLs":["http://a:2"]"#;
-        let known = format!(
-            r#"{{"ID":42,{urls},"role":"leader","health":true,"endpoint":"http://a:2","lag":0,"raftTerm":2,"version":"3.7.1","dbSize":20480,"dbSizeInUse":16384}}"#
-        );
-        let silent =
-            format!(r#"{{"ID":42,{urls},"role":"follower","health":false,"error":"no answer"}}"#);
-        let text = json(Reply::MemberDetails {
-            header: &header(),
-            members: &list,
-        });
-        assert_eq!(
-            text,
-            format!(r#"{{"header":{HEADER},"members":[{known},{silent}]}}"#)
-        );
-    }
-
-    #[test]
-    fn plans_have_the_votes_before_and_after() {
-        let votes = r#""before":{"voters":3,"quorum":2,"healthy":3},"after":{"voters":4,"quorum":3,"healthy":4}"#;
-        let step = format!(r#"{{"step":"promote","text":"promote m2: voters 3 → 4",{votes}}}"#);
-        assert_eq!(
-            json(Reply::Plan(&plan())),
-            format!(r#"{{"steps":[{step}]}}"#)
-        );
     }
 
     #[test]
