@@ -66,6 +66,7 @@ const CRATES: &[&str] = &[
     "src/core/storage/",
     "src/core/state/",
     "src/core/",
+    "src/client/",
     "src/",
 ];
 

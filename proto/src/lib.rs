@@ -14,6 +14,7 @@
 )]
 
 pub mod json;
+pub mod tree_path;
 mod unary;
 
 pub use unary::Encoded;

@@ -77,7 +77,7 @@ impl Args {
             tree::set_value_if(client, compare, &key, value, exists).await?
         };
         if !reply.succeeded {
-            return Err(requests::conflict(client, &key).await);
+            return Err(requests::conflict(client, &key).await.into());
         }
         let text = if self.dry_run {
             "The condition holds; nothing was written"

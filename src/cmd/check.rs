@@ -270,7 +270,7 @@ impl<'a> Writer<'a> {
         let mut connections = Vec::new();
         let mut rotated = global.clone();
         for _ in 0..CONNECTIONS_MAX {
-            let client = Client::new(&rotated)?;
+            let client = rotated.client()?;
             // This read also connects and logs in, which must not count as latency.
             let request = RangeRequest {
                 limit: 1,
@@ -369,7 +369,7 @@ impl<'a> Writer<'a> {
                 .remark(&format!("Compacted with revision {revision}"))?;
         }
         for endpoint in self.global.endpoints.iter().filter(|_| cleanup.auto_defrag) {
-            let member = Client::for_endpoint(&self.global, endpoint)?;
+            let member = self.global.client_of(endpoint)?;
             let name = quote(endpoint.as_bytes());
             self.output.remark(&format!("Defragmenting {name}"))?;
             member.connection(member.deadline()).await?;

@@ -7,7 +7,7 @@ use quorate_proto::etcdserverpb::DefragmentRequest;
 
 use super::support::{
     args::unused_args::UnusedArgs,
-    client::{Client, call},
+    client::call,
     cluster::endpoints::endpoints,
     context::Context,
     error::{CliError, Kind, note},
@@ -40,7 +40,7 @@ impl Args {
         let mut failed = false;
         let mut rows = Vec::new();
         for endpoint in endpoints(context, self.cluster).await? {
-            let client = Client::for_endpoint(&context.global, &endpoint)?;
+            let client = context.global.client_of(&endpoint)?;
             let start = Instant::now();
             let result = call!(
                 client,

@@ -130,7 +130,9 @@ async fn delete_if(
             }))
         }
         _ if reply.succeeded => list_keys(session, request).await,
-        _ => Err(requests::conflict(&session.client, &request.key).await),
+        _ => Err(requests::conflict(&session.client, &request.key)
+            .await
+            .into()),
     }
 }
 

@@ -6,7 +6,6 @@ use quorate_proto::mvccpb::KeyValue;
 
 use super::support::{
     args::global::Global,
-    client::Client,
     context::Session,
     error::{CliError, Kind},
     key,
@@ -57,10 +56,11 @@ impl Args {
         let prefix = key::bytes(self.prefix.clone().unwrap_or_default());
         let other = match &self.from_endpoints[..] {
             [] => client.clone(),
-            endpoints => Client::new(&Global {
+            endpoints => Global {
                 endpoints: endpoints.to_vec(),
                 ..global.clone()
-            })?,
+            }
+            .client()?,
         };
         let mut old_side = match &self.from_snapshot {
             Some(path) => OldSide::Snapshot(BackupKeys::read(path, &prefix)?),
@@ -114,7 +114,7 @@ enum OldSide<'c> {
 impl OldSide<'_> {
     async fn next(&mut self) -> Result<Option<KeyValue>, CliError> {
         match self {
-            Self::Cluster(scan) => scan.next().await,
+            Self::Cluster(scan) => Ok(scan.next().await?),
             Self::Snapshot(keys) => keys.pop(),
         }
     }

@@ -3,16 +3,16 @@
 use std::{ffi::OsString, time::Duration};
 
 use bytes::Bytes;
+use quorate_client::{Lease, keys::requests, rpc_error};
 use quorate_proto::{
     etcdserverpb::RangeResponse,
-    v3electionpb::{CampaignRequest, LeaderRequest, LeaderResponse},
+    v3electionpb::{LeaderRequest, LeaderResponse},
 };
 use tokio::time::sleep;
 
 use super::support::{
     client::{Connection, Retry, RpcError},
     context::{Context, Session},
-    coordination,
     error::{CliError, Kind},
     key,
     output::Reply,
@@ -61,37 +61,26 @@ impl Args {
 async fn campaign(context: &Context, name: Bytes, value: Bytes) -> Result<(), CliError> {
     let session = context.session()?;
     let mut signals = Signals::listen()?;
-    let request = |lease| CampaignRequest {
-        name: name.clone(),
-        lease,
-        value: value.clone(),
+    let campaign = session
+        .client
+        .campaign(name, value, Lease::DEFAULT_TTL_SECS, signals.wait());
+    let mut leadership = match campaign.await {
+        Err(RpcError::LeaseLost) => return Err(CliError::new(Kind::General, SESSION_EXPIRED)),
+        won => won?,
     };
-    let rpc = async |connection: Connection, request| connection.election().campaign(request).await;
-    let (won, mut lease) = coordination::acquire(
-        &session,
-        context,
-        coordination::DEFAULT_TTL_SECS,
-        SESSION_EXPIRED,
-        &mut signals,
-        request,
-        rpc,
-    )
-    .await?;
     let lead = async {
-        let reply =
-            coordination::get_key(&session.client, won.leader.unwrap_or_default().key).await?;
+        let reply = requests::range(&session.client, requests::with_key(&leadership.key)).await?;
         session.output.print(Reply::Get {
             reply: &reply,
             values_only: false,
         })?;
         tokio::select! {
             () = signals.wait() => Ok(()),
-            () = lease.until_lost() => Err(CliError::new(Kind::General, SESSION_EXPIRED)),
+            () = leadership.lease.until_lost() => Err(CliError::new(Kind::General, SESSION_EXPIRED)),
         }
     };
     let led = lead.await;
-    // Revoking the lease resigns the leadership.
-    let ended = lease.revoke().await;
+    let ended = leadership.release().await.map_err(CliError::from);
     led.and(ended)
 }
 
@@ -119,7 +108,7 @@ async fn print_leaders(session: &Session, name: Bytes) -> Result<(), CliError> {
             .await
         {
             Ok(leaders) => leaders,
-            Err(RpcError::Status(status)) if !coordination::is_unavailable(&status) => {
+            Err(RpcError::Status(status)) if !rpc_error::is_unavailable(&status) => {
                 return Err(lost());
             }
             Err(error) => return Err(error.into()),
@@ -131,7 +120,7 @@ async fn print_leaders(session: &Session, name: Bytes) -> Result<(), CliError> {
                 Err(status) => break status,
             }
         };
-        if !coordination::is_unavailable(&status) {
+        if !rpc_error::is_unavailable(&status) {
             return Err(lost());
         }
         session.client.fail_over(status.message());

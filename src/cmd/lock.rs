@@ -8,16 +8,12 @@ use std::{
 };
 
 use bytes::Bytes;
-use quorate_proto::v3lockpb::{LockRequest, LockResponse};
+use quorate_client::{Client, Error, Lease, Lock, keys::requests};
 use tokio::process::Command;
 
 use super::support::{
     args::extensions,
-    client::{Client, Connection},
     context::{Context, Session},
-    coordination::{
-        Lease, {self},
-    },
     error::{CliError, Kind, note},
     gotext::{flag_int, quote},
     key,
@@ -74,38 +70,27 @@ impl Args {
         let name = key::bytes(self.args.remove(0));
         let session = context.session()?;
         let mut signals = Signals::listen()?;
-        let request = |lease| LockRequest {
-            name: name.clone(),
-            lease,
-        };
-        let rpc = async |connection: Connection, request| connection.lock().lock(request).await;
         // A TTL of 0 or less means the default. Source: etcd 3.7,
         // `client/v3/concurrency/session.go`.
         let ttl = if self.ttl > 0 {
             self.ttl
         } else {
-            coordination::DEFAULT_TTL_SECS
+            Lease::DEFAULT_TTL_SECS
         };
-        let (lock, mut lease) = coordination::acquire(
-            &session,
-            context,
-            ttl,
-            "mutex: session is expired",
-            &mut signals,
-            request,
-            rpc,
-        )
-        .await?;
+        let mut lock = match session
+            .client
+            .lock_or_cancel(name, ttl, signals.wait())
+            .await
+        {
+            Err(Error::LeaseLost) => {
+                return Err(CliError::new(Kind::General, "mutex: session is expired"));
+            }
+            acquired => acquired?,
+        };
         let held = self
-            .hold(
-                &session,
-                context.personality,
-                &lock,
-                &mut lease,
-                &mut signals,
-            )
+            .hold(&session, context.personality, &mut lock, &mut signals)
             .await;
-        let ended = lease.revoke().await;
+        let ended = lock.release().await.map_err(CliError::from);
         held.and(ended)
     }
 
@@ -114,20 +99,16 @@ impl Args {
         &self,
         session: &Session,
         personality: Personality,
-        lock: &LockResponse,
-        lease: &mut Lease<'_>,
+        lock: &mut Lock,
         signals: &mut Signals,
     ) -> Result<(), CliError> {
         let mut variables = vec![
             ("ETCD_LOCK_KEY", OsStr::from_bytes(&lock.key).to_owned()),
-            (
-                "ETCD_LOCK_REV",
-                lock.header.unwrap_or_default().revision.to_string().into(),
-            ),
+            ("ETCD_LOCK_REV", lock.revision.to_string().into()),
         ];
         let mut guard = None;
         if self.fenced || self.args.is_empty() {
-            let reply = coordination::get_key(&session.client, lock.key.clone()).await?;
+            let reply = requests::range(&session.client, requests::with_key(&lock.key)).await?;
             let Some(kv) = reply.kvs.first() else {
                 return Err(CliError::new(Kind::General, "lock lost on init"));
             };
@@ -144,10 +125,10 @@ impl Args {
         }
         if let Some((program, args)) = self.args.split_first() {
             variables.extend(guard.iter().flat_map(Guard::variables));
-            run(program, args, variables, lease).await?;
+            run(program, args, variables, &mut lock.lease).await?;
             let fails_on_loss = self.fenced || personality == Personality::Quorate;
             if fails_on_loss
-                && (lease.is_lost() || !is_held(&session.client, lock, guard.as_ref()).await?)
+                && (lock.lease.is_lost() || !is_held(&session.client, lock, guard.as_ref()).await?)
             {
                 return Err(CliError::new(
                     Kind::General,
@@ -161,7 +142,7 @@ impl Args {
         }
         tokio::select! {
             () = signals.wait() => Ok(()),
-            () = lease.until_lost() => Err(CliError::new(Kind::General, "session expired")),
+            () = lock.lease.until_lost() => Err(CliError::new(Kind::General, "session expired")),
         }
     }
 }
@@ -188,12 +169,8 @@ impl Guard {
     }
 }
 
-async fn is_held(
-    client: &Client,
-    lock: &LockResponse,
-    guard: Option<&Guard>,
-) -> Result<bool, CliError> {
-    let reply = coordination::get_key(client, lock.key.clone()).await?;
+async fn is_held(client: &Client, lock: &Lock, guard: Option<&Guard>) -> Result<bool, CliError> {
+    let reply = requests::range(client, requests::with_key(&lock.key)).await?;
     Ok(reply
         .kvs
         .first()
@@ -206,7 +183,7 @@ async fn run(
     program: &OsStr,
     args: &[OsString],
     variables: Vec<(&'static str, OsString)>,
-    lease: &mut Lease<'_>,
+    lease: &mut Lease,
 ) -> Result<(), CliError> {
     let mut child = Command::new(program)
         .args(args)

@@ -76,7 +76,7 @@ impl Args {
                 versions.extend(requests::get(client, &key, reached).await?.0);
                 watcher = Watcher::of_key(client, &key, reached + 1);
             } else if reply.canceled {
-                return Err(watcher::cancellation(&reply));
+                return Err(watcher::cancellation(&reply).into());
             } else if versions.is_empty() && last.version == 0 {
                 reached = reply.header.unwrap_or_default().revision;
             }

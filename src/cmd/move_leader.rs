@@ -8,7 +8,7 @@ use super::{
     member,
     support::{
         args::extensions,
-        client::{Client, call},
+        client::call,
         context::Context,
         error::{CliError, Kind},
         gotext::parse_uint,
@@ -43,7 +43,7 @@ impl Args {
         }
         // Only the leader can transfer leadership, so it must be one of the endpoints.
         for endpoint in &context.global.endpoints {
-            let client = Client::for_endpoint(&context.global, endpoint)?;
+            let client = context.global.client_of(endpoint)?;
             let status = call!(client, Idempotent, maintenance.status(StatusRequest {})).await?;
             let from = status.leader;
             if status.header.unwrap_or_default().member_id == from {

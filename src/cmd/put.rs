@@ -171,7 +171,7 @@ async fn show_change(session: &Session, put: PutRequest) -> Result<(), CliError>
     let (action, old) = match requests::get(&session.client, &put.key, 0).await?.0 {
         Some(kv) => ("would replace", Cell::Value(kv.value)),
         None if put.ignore_value || put.ignore_lease => {
-            return Err(requests::conflict(&session.client, &put.key).await);
+            return Err(requests::conflict(&session.client, &put.key).await.into());
         }
         None => ("would create", serde_json::Value::Null.into()),
     };

@@ -54,7 +54,7 @@ impl Args {
         if self.watch && !context.line.has("command-timeout") {
             context.global.command_timeout = WATCH_TIMEOUT;
         }
-        let mut collector = StatusCollector::new(&context)?;
+        let mut collector = StatusCollector::new(context.global.client()?);
         let view = overview::view(&mut collector).await?;
         if !self.watch {
             print_page(&context, &view, None)?;

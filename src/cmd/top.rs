@@ -7,7 +7,7 @@ use futures_util::future::join_all;
 use quorate_proto::storage::{ActivityRequest, Traffic};
 
 use super::support::{
-    client::{Client, call, own_call_error},
+    client::{call, own_call_error},
     cluster::endpoints::endpoints,
     context::Context,
     error::{CliError, Kind, note},
@@ -38,7 +38,7 @@ impl Args {
         let endpoints = endpoints(context, self.cluster).await?;
         let clients = endpoints
             .iter()
-            .map(|endpoint| Client::for_endpoint(&context.global, endpoint))
+            .map(|endpoint| context.global.client_of(endpoint))
             .collect::<Result<Vec<_>, _>>()?;
         let request = ActivityRequest {
             millis: 1000,

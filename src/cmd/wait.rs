@@ -135,7 +135,7 @@ impl Condition {
                 watcher = Watcher::of_key(client, &first.key, revision + 1);
                 vec![kv]
             } else if reply.canceled {
-                return Err(watcher::cancellation(&reply));
+                return Err(watcher::cancellation(&reply).into());
             } else {
                 reply
                     .events

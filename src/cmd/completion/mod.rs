@@ -19,9 +19,7 @@ use super::support::{
         },
         operands::Operand,
     },
-    client::{
-        Client, {self},
-    },
+    client::{self},
     error::{CliError, Kind},
     key, output,
 };
@@ -89,7 +87,7 @@ fn look_up(operand: Operand, mut line: Line, word: &str) -> Result<Vec<String>, 
     let runtime = super::support::runtime::runtime()?;
     let names = runtime.block_on(async {
         client::discover_endpoints(&mut global).await?;
-        Ok(candidates::look_up(&Client::new(&global)?, operand, b"", word).await)
+        Ok(candidates::look_up(&global.client()?, operand, b"", word).await)
     });
     runtime.shutdown_background();
     names

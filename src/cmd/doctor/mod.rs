@@ -25,7 +25,6 @@ use quorate_core::config::limits::ETCD_HASH_BYTES_MAX;
 pub(super) use report::print;
 
 use super::support::{
-    client::Client,
     cluster::{
         overview,
         status::StatusCollector,
@@ -91,7 +90,7 @@ pub(super) async fn examine(
     context: &Context,
     hashes: Option<HashEtcd>,
 ) -> Result<(View, Vec<Finding>), CliError> {
-    let mut collector = StatusCollector::new(context)?;
+    let mut collector = StatusCollector::new(context.global.client()?);
     Ok(match settled_view(&mut collector).await {
         Ok(mut view) => {
             let members = measure_members(context, &view, hashes).await?;
@@ -140,11 +139,7 @@ async fn measure_members(
     let mut reachable = Vec::new();
     for member in &view.members {
         if let Some(status) = member.status() {
-            reachable.push((
-                Client::for_endpoint(&context.global, &status.endpoint)?,
-                member,
-                status,
-            ));
+            reachable.push((context.global.client_of(&status.endpoint)?, member, status));
         }
     }
     reachable.sort_by_key(|(_, member, _)| &member.name);

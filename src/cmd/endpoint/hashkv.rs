@@ -4,7 +4,7 @@ use quorate_proto::etcdserverpb::HashKvRequest;
 
 use crate::cmd::support::{
     args::unused_args::UnusedArgs,
-    client::{Client, call},
+    client::call,
     cluster::endpoints::endpoints,
     context::Context,
     error::{CliError, note},
@@ -30,7 +30,7 @@ impl Args {
         let mut list = Vec::new();
         let mut failure = None;
         for endpoint in endpoints(context, cluster).await? {
-            let client = Client::for_endpoint(&context.global, &endpoint)?;
+            let client = context.global.client_of(&endpoint)?;
             let request = HashKvRequest { revision: self.rev };
             match call!(client, Idempotent, maintenance.hash_kv(request)).await {
                 Ok(reply) => list.push((endpoint, reply)),

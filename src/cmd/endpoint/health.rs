@@ -33,7 +33,7 @@ impl Args {
         let mut checks = JoinSet::new();
         let endpoints = find_endpoints(context, cluster).await?;
         for (at, endpoint) in endpoints.urls.into_iter().enumerate() {
-            let client = Client::for_endpoint(&context.global, &endpoint)?;
+            let client = context.global.client_of(&endpoint)?;
             checks.spawn(async move { (at, check(&client, endpoint).await) });
         }
         let mut list = checks.join_all().await;

@@ -4,7 +4,7 @@ use quorate_proto::etcdserverpb::StatusRequest;
 
 use crate::cmd::support::{
     args::unused_args::UnusedArgs,
-    client::{Client, call},
+    client::call,
     cluster::endpoints::endpoints,
     context::Context,
     error::{CliError, Kind, note},
@@ -29,7 +29,7 @@ impl Args {
         let mut list = Vec::new();
         let mut failed = false;
         for endpoint in endpoints(context, cluster).await? {
-            let client = Client::for_endpoint(&context.global, &endpoint)?;
+            let client = context.global.client_of(&endpoint)?;
             match call!(client, Idempotent, maintenance.status(StatusRequest {})).await {
                 Ok(status) => list.push((endpoint, status)),
                 Err(error) => {

@@ -410,5 +410,5 @@ fn exists(text: String) -> CliError {
 }
 
 fn unsupported(key: &[u8]) -> CliError {
-    tree::unsupported(key).hint(EXPIRING_HINT)
+    CliError::from(tree::unsupported(key)).hint(EXPIRING_HINT)
 }

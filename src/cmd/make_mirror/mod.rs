@@ -9,7 +9,6 @@ use mirror::Mirror;
 
 use super::support::{
     args::global::Global,
-    client::Client,
     context::Context,
     error::CliError,
     gotext::{flag_int, parse_bool},
@@ -117,7 +116,9 @@ impl Args {
         };
         let keeps_prefix = !self.no_dest_prefix && self.dest_prefix.is_empty();
         let mirror = Mirror {
-            destination: Client::new(&destination.with_password("Destination Password: ")?)?,
+            destination: destination
+                .with_password("Destination Password: ")?
+                .client()?,
             source: context.session()?.client,
             new_prefix: key::bytes(if keeps_prefix {
                 self.prefix.clone()

@@ -83,7 +83,7 @@ pub(crate) fn classify(error: &RpcError) -> FailureKind {
 pub(crate) fn explain_server_error(view: &View, goal: &Goal, error: RpcError) -> CliError {
     let message = match &error {
         RpcError::Status(status) | RpcError::Login(status) => status.message().to_owned(),
-        RpcError::Deadline { .. } => String::new(),
+        _ => String::new(),
     };
     let cli = CliError::from(error);
     let unhealthy = describe::unhealthy(view);
@@ -174,7 +174,7 @@ mod tests {
         assert_eq!(
             classify(&RpcError::Deadline {
                 last: None,
-                advice: None
+                diagnosis: None
             }),
             FailureKind::Transient
         );

@@ -71,8 +71,8 @@ pub(crate) async fn run(
 ) -> Result<(), CliError> {
     let output = context.output()?;
     check_format(&output, options.dry_run)?;
-    let mut collector =
-        StatusCollector::new(context)?.checking_removal_of(options.possibly_removed.clone());
+    let mut collector = StatusCollector::new(context.global.client()?)
+        .checking_removal_of(options.possibly_removed.clone());
     let first = first_status(&mut collector).await?;
     let goal = make(&first)?;
     if options.dry_run {
@@ -123,7 +123,7 @@ pub(crate) async fn print_step(
 ) -> Result<(), CliError> {
     let output = context.output()?;
     output.check_rows()?;
-    let view = first_status(&mut StatusCollector::new(context)?)
+    let view = first_status(&mut StatusCollector::new(context.global.client()?))
         .await?
         .view;
     print_plan(&output, &[plan(&view)?])
@@ -303,7 +303,7 @@ impl GuidedChange {
                 let leader = self
                     .collector
                     .client_of(&status.endpoint)
-                    .map_err(StepError::Output)?;
+                    .map_err(|error| StepError::Output(error.into()))?;
                 let request = MoveLeaderRequest { target_id: to };
                 call!(leader, AtMostOnce, maintenance.move_leader(request))
                     .await

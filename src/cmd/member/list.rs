@@ -58,7 +58,7 @@ impl Args {
 async fn detail(context: &Context, linearizable: bool) -> Result<(), CliError> {
     let output = context.output()?;
     output.check_rows()?;
-    let mut collector = StatusCollector::new(context)?;
+    let mut collector = StatusCollector::new(context.global.client()?);
     let cluster = match collector.fetch(linearizable).await {
         Err(error) if linearizable => match collector.fetch(false).await {
             Ok(cluster) => {

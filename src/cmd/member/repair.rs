@@ -37,7 +37,7 @@ impl Args {
     pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         let output = context.output()?;
         output.check_rows()?;
-        let mut collector = StatusCollector::new(context)?;
+        let mut collector = StatusCollector::new(context.global.client()?);
         let view = guided::first_status(&mut collector).await?.view;
         let name = &self.member;
         // `alarm list` prints ids in decimal.

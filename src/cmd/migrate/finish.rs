@@ -41,7 +41,7 @@ impl Args {
             global: context.global.clone().with_password("Password: ")?,
             ..context.clone()
         };
-        let mut collector = StatusCollector::new(&context)?;
+        let mut collector = StatusCollector::new(context.global.client()?);
         let began = Instant::now();
         let mut reported = String::new();
         loop {

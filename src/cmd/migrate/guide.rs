@@ -13,7 +13,7 @@ use crate::cmd::{
         Finding, HashEtcd, Severity, Verdict, {self},
     },
     support::{
-        client::{Client, call, fetch_page},
+        client::{call, fetch_page},
         cluster::{
             overview,
             view::{MemberStatus, MemberView, View},
@@ -174,7 +174,7 @@ async fn member_lists(context: &Context, view: &View) -> Result<Verdict, CliErro
         .voters()
         .filter_map(|voter| Some((voter, voter.status()?)))
     {
-        let client = Client::for_endpoint(&context.global, &status.endpoint)?;
+        let client = context.global.client_of(&status.endpoint)?;
         let members = match call!(
             client,
             AtMostOnce,
@@ -234,8 +234,10 @@ async fn page(
     status: &MemberStatus,
     path: &str,
 ) -> Result<anyhow::Result<Response<String>>, CliError> {
-    let connector =
-        Client::for_endpoint(&context.global, &status.endpoint)?.connector(&status.endpoint);
+    let connector = context
+        .global
+        .client_of(&status.endpoint)?
+        .connector(&status.endpoint);
     Ok(fetch_page(
         &connector.map_err(|error| CliError::new(Kind::General, error))?,
         path,

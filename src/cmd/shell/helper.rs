@@ -44,7 +44,7 @@ pub(crate) struct Helper {
 
 impl Helper {
     pub(crate) fn new(context: &Context, scope: &Scope) -> Result<Self, CliError> {
-        let client = Client::new(&completion::lookup_flags(&context.global, &context.line))?;
+        let client = completion::lookup_flags(&context.global, &context.line).client()?;
         Ok(Self {
             commands: scope.commands.clone(),
             client,

@@ -200,7 +200,7 @@ impl Interpreter {
             let request = transaction::parse(&self.scope, rest)?;
             let output = self.context(Line::default())?.output()?;
             return output.print(Reply::Txn(
-                &until_signal(requests::txn(&self.client, request)).await?,
+                &until_signal(async { Ok(self.client.txn(request).await?) }).await?,
             ));
         }
         if tokens

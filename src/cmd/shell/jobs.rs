@@ -97,7 +97,7 @@ impl Jobs {
                 shell: None,
                 ..context.clone()
             },
-            Client::new(&context.global)?,
+            context.global.client()?,
             runtime()?,
         );
         note(format_args!("[{number}] {}", job.title()));
@@ -168,10 +168,12 @@ impl Job {
         };
         let mut watcher = Watcher::new(&session.client);
         match self {
-            Self::Watch(watch) => watcher.add(watch),
+            Self::Watch(watch) => {
+                watcher.add(watch);
+            }
             Self::Lease(id) => {
                 renew_until_expired(&session.client, id, context.global.command_timeout, |_| {
-                    Ok(())
+                    Ok::<_, CliError>(())
                 })
                 .await?;
                 return Err(CliError::new(
@@ -183,7 +185,7 @@ impl Job {
         loop {
             let (_, reply) = watcher.next().await;
             if reply.canceled {
-                return Err(watcher::cancellation(&reply));
+                return Err(watcher::cancellation(&reply).into());
             }
             let text = events(number, &session.output, &reply)?;
             printer.lock()(text)?;

@@ -9,7 +9,7 @@ use tonic::Response;
 
 use crate::cmd::support::{
     backup::{object_at, one_path, progress_bar, restrict_new_files},
-    client::{Client, Retry},
+    client::Retry,
     context::Context,
     error::{CliError, Kind},
     keys::progress::until_signal,
@@ -79,7 +79,7 @@ async fn save_anywhere(context: &Context, path: &Path) -> Result<String, CliErro
 /// # Errors
 /// If the server cannot be reached or sends no complete backup, or the file cannot be written.
 pub(crate) async fn save(context: &Context, path: &Path) -> Result<String, CliError> {
-    let client = Client::new(&context.global)?;
+    let client = context.global.client()?;
     let deadline = context
         .line
         .has("command-timeout")

@@ -67,7 +67,7 @@ impl Context {
         let shared = self.shell.as_ref().and_then(|shell| shell.client.clone());
         Ok(Session {
             output: self.output()?,
-            client: shared.map_or_else(|| Client::new(&self.global), Ok)?,
+            client: shared.map_or_else(|| self.global.client(), Ok)?,
         })
     }
 

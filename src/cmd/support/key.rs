@@ -6,6 +6,7 @@ use std::{
 };
 
 use bytes::Bytes;
+pub(crate) use quorate_client::keys::range::prefix_end;
 
 use super::error::CliError;
 
@@ -79,19 +80,6 @@ pub(crate) fn open_range(key: Bytes, prefix: bool, from_key: bool) -> (Bytes, By
         (true, _) => (key.clone(), prefix_end(&key)),
         (_, true) => (key, every),
         (false, false) => (key, Bytes::new()),
-    }
-}
-
-/// The first key after all keys that begin with `prefix`. If there is none, a single zero byte,
-/// which means no end.
-pub(crate) fn prefix_end(prefix: &[u8]) -> Bytes {
-    match prefix.iter().rposition(|byte| *byte < 0xff) {
-        Some(at) => {
-            let mut end = prefix[..=at].to_vec();
-            end[at] += 1;
-            end.into()
-        }
-        None => Bytes::from_static(&[0]),
     }
 }
 

@@ -5,7 +5,7 @@
 //! | reading the command line | [`args`], [`personality`], [`key`], [`urls`], [`gotext`], [`terminal`] |
 //! | running a command | [`context`], [`runtime`], [`signals`], [`error`] |
 //! | talking to a cluster | [`client`], [`rpc_error`], [`name_server`], [`cluster`] |
-//! | keys, watches, leases and locks | [`keys`], [`watcher`], [`lease_renewal`], [`coordination`] |
+//! | keys, watches, leases and locks | [`keys`], [`watcher`], [`lease_renewal`] |
 //! | backup files | [`backup`] |
 //! | printing results | [`output`] |
 //! | servers and proxies | [`logging`], [`notify`], [`proxy`] |
@@ -15,21 +15,18 @@ pub(crate) mod backup;
 pub(crate) mod client;
 pub(crate) mod cluster;
 pub(crate) mod context;
-pub(crate) mod coordination;
 pub(crate) mod error;
-pub(crate) mod gotext;
 pub(crate) mod key;
 pub(crate) mod keys;
-pub(crate) mod lease_renewal;
 pub(crate) mod logging;
 pub(crate) mod name_server;
 pub(crate) mod notify;
 pub(crate) mod output;
 pub(crate) mod personality;
 pub(crate) mod proxy;
-pub(crate) mod rpc_error;
 pub(crate) mod runtime;
 pub(crate) mod signals;
 pub(crate) mod terminal;
 pub(crate) mod urls;
-pub(crate) mod watcher;
+
+pub(crate) use quorate_client::{gotext, lease_renewal, rpc_error, watcher};

@@ -52,6 +52,14 @@ struct InteractiveLine {
     options: Options,
 }
 
+/// A watch, and the command to run for each of its events.
+#[derive(Debug, PartialEq, Eq)]
+pub(crate) struct WatchCommand {
+    pub watch: Watch,
+    /// The program and its arguments; empty for none.
+    pub command: Vec<OsString>,
+}
+
 /// The watch in the arguments of the command line. `before_dashes` is the number of arguments
 /// before a `--`.
 ///
@@ -62,7 +70,7 @@ pub(crate) fn from_arguments(
     before_dashes: Option<usize>,
     options: &Options,
     environment: &Environment,
-) -> Result<Watch, CliError> {
+) -> Result<WatchCommand, CliError> {
     let (args, command) = split(args, before_dashes)?;
     watch(args, command, options, environment)?
 }
@@ -75,7 +83,7 @@ pub(crate) fn from_arguments(
 pub(crate) fn from_line(
     words: &[OsString],
     environment: &Environment,
-) -> Result<Result<Watch, CliError>, CliError> {
+) -> Result<Result<WatchCommand, CliError>, CliError> {
     let (_, read, line) = command_line::parse::<InteractiveLine>(words)
         .map_err(|error| CliError::bad_args(error.to_string()))?;
     let (args, command) = split(line.args, read.before_dashes)?;
@@ -103,7 +111,7 @@ fn watch(
     command: Vec<OsString>,
     options: &Options,
     environment: &Environment,
-) -> Result<Result<Watch, CliError>, CliError> {
+) -> Result<Result<WatchCommand, CliError>, CliError> {
     let args = match &environment.key {
         Some(_) if !args.is_empty() => return Err(CliError::bad_args(CONFLICT)),
         Some(key) => std::iter::once(key.clone())
@@ -125,14 +133,14 @@ fn watch(
         Some(end) => (key, end),
         None => open_range(key, options.prefix, false),
     };
-    Ok(Ok(Watch {
+    let watch = Watch {
         key,
         range_end,
         start_revision: options.rev,
         prev_kv: options.prev_kv,
         progress_notify: options.progress_notify,
-        command,
-    }))
+    };
+    Ok(Ok(WatchCommand { watch, command }))
 }
 
 /// The flags that an interactive `watch` line takes, too.
@@ -172,7 +180,7 @@ mod tests {
         }
     }
 
-    fn of(words: &str, dashes: Option<usize>, key: &str) -> Result<Watch, String> {
+    fn of(words: &str, dashes: Option<usize>, key: &str) -> Result<WatchCommand, String> {
         from_arguments(list(words), dashes, &Options::default(), &environment(key)).map_err(
             |error| {
                 assert_eq!(error.kind(), crate::cmd::support::error::Kind::BadArgs);
@@ -185,14 +193,16 @@ mod tests {
         clippy::unnecessary_wraps,
         reason = "compared with what parsing answers"
     )]
-    fn expected(key: &str, end: &str, command: &str) -> Result<Watch, String> {
+    fn expected(key: &str, end: &str, command: &str) -> Result<WatchCommand, String> {
         let key = Bytes::from(key.to_owned());
         let range_end = Bytes::from(end.to_owned());
-        Ok(Watch {
-            key,
-            range_end,
+        Ok(WatchCommand {
+            watch: Watch {
+                key,
+                range_end,
+                ..Watch::default()
+            },
             command: list(command),
-            ..Default::default()
         })
     }
 
@@ -235,12 +245,13 @@ mod tests {
     #[test]
     fn interactive_line_has_flags() {
         let words = list("--rev=5 a/ --prefix -- echo x");
-        let watch = from_line(&words, &Environment::default()).unwrap().unwrap();
+        let WatchCommand { watch, command } =
+            from_line(&words, &Environment::default()).unwrap().unwrap();
         assert_eq!(
             (watch.start_revision, watch.range_end.as_ref()),
             (5, b"a0".as_slice())
         );
-        assert_eq!(watch.command, list("echo x"));
+        assert_eq!(command, list("echo x"));
         assert!(from_line(&list("a --nosuch"), &Environment::default()).is_err());
         assert!(
             from_line(&list("a b --prefix"), &Environment::default())

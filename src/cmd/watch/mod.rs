@@ -8,9 +8,9 @@
 mod args;
 mod exec;
 
-use std::{env, ffi::OsString, os::unix::ffi::OsStrExt};
+use std::{collections::HashMap, env, ffi::OsString, os::unix::ffi::OsStrExt};
 
-use args::Options;
+use args::{Options, WatchCommand};
 use quorate_proto::etcdserverpb::WatchResponse;
 use tokio::io::{AsyncBufReadExt, BufReader};
 
@@ -21,7 +21,7 @@ use super::support::{
     error::{CliError, Kind, note},
     output::Reply,
     personality::Personality,
-    watcher::{Watch, Watcher, reason},
+    watcher::{Watch, WatchId, Watcher, reason},
 };
 
 /// Watch a key or a range of keys
@@ -55,6 +55,7 @@ impl Args {
             &self.options,
             &args::Environment::default(),
         )
+        .map(|parsed| parsed.watch)
     }
 
     pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
@@ -67,7 +68,7 @@ impl Args {
         if self.interactive {
             return interactive(&context.session()?, &environment, context.personality).await;
         }
-        let watch = args::from_arguments(
+        let WatchCommand { watch, command } = args::from_arguments(
             self.args,
             context.line.before_dashes,
             &self.options,
@@ -78,8 +79,8 @@ impl Args {
         let mut watcher = Watcher::new(&session.client);
         watcher.add(watch);
         while watcher.is_watching() {
-            let (watch, reply) = watcher.next().await;
-            show(&session, &watch, &reply).await?;
+            let (_, reply) = watcher.next().await;
+            show(&session, &command, &reply).await?;
         }
         Err(CliError::new(
             Kind::Interrupted,
@@ -96,6 +97,7 @@ async fn interactive(
 ) -> Result<(), CliError> {
     let mut lines = BufReader::new(tokio::io::stdin()).split(b'\n');
     let mut watcher = Watcher::new(&session.client);
+    let mut commands = HashMap::new();
     loop {
         tokio::select! {
             line = lines.next_segment() => {
@@ -103,9 +105,9 @@ async fn interactive(
                 let Some(line) = line else {
                     return Err(CliError::new(Kind::InvalidInput, "error reading watch request line: EOF"));
                 };
-                command(&line, &mut watcher, environment, personality)?;
+                command(&line, &mut watcher, &mut commands, environment, personality)?;
             }
-            (watch, reply) = watcher.next() => show(session, &watch, &reply).await?,
+            (watch, reply) = watcher.next() => show(session, &commands[&watch], &reply).await?,
         }
     }
 }
@@ -116,7 +118,8 @@ async fn interactive(
 /// A `watch` line with wrong arguments ends the program: exit code 128.
 fn command(
     line: &[u8],
-    watcher: &mut Watcher<'_>,
+    watcher: &mut Watcher,
+    commands: &mut HashMap<WatchId, Vec<OsString>>,
     environment: &args::Environment,
     personality: Personality,
 ) -> Result<(), CliError> {
@@ -132,7 +135,10 @@ fn command(
                 return Ok(());
             }
             match args::from_line(&words, environment)? {
-                Ok(watch) => watcher.add(watch),
+                Ok(WatchCommand { watch, command }) => {
+                    let id = watcher.add(watch);
+                    commands.insert(id, command);
+                }
                 Err(error) => note(format_args!("Invalid command {line} ({error})")),
             }
         }
@@ -146,7 +152,11 @@ fn command(
 }
 
 /// Prints one reply and runs the command for its events.
-async fn show(session: &Session, watch: &Watch, reply: &WatchResponse) -> Result<(), CliError> {
+async fn show(
+    session: &Session,
+    command: &[OsString],
+    reply: &WatchResponse,
+) -> Result<(), CliError> {
     if reply.canceled {
         if let Some(refused) = session.client.login_error() {
             return Err(RpcError::Login(Box::new(refused)).into());
@@ -166,7 +176,7 @@ async fn show(session: &Session, watch: &Watch, reply: &WatchResponse) -> Result
     }
     session.output.print(Reply::Watch(reply))?;
     for event in &reply.events {
-        exec::run(&watch.command, revision, event).await?;
+        exec::run(command, revision, event).await?;
     }
     Ok(())
 }

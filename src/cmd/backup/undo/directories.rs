@@ -188,7 +188,7 @@ impl TreeUndo {
             nodes.find(|(key, ttl)| ttl.is_some() && !self.expiring.has_expired(key, **ttl))
         {
             let hint = "Restore the moment with --data-dir and serve it. Then use `quorate export`, and `quorate import --expiring`.";
-            return Err(tree::unsupported(key).hint(hint));
+            return Err(CliError::from(tree::unsupported(key)).hint(hint));
         }
         if !std::mem::take(&mut self.changes).is_empty() {
             note(

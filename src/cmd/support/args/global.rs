@@ -3,7 +3,7 @@
 use std::{ffi::OsString, path::PathBuf, time::Duration};
 
 use clap::{Arg, ArgAction, Args, Command};
-use quorate_net::tls::{ClientTls, ClientTlsSettings, IdentityFiles, TlsError};
+use quorate_net::tls::{ClientTls, ClientTlsSettings, IdentityFiles};
 
 use super::command_line::Line;
 use crate::cmd::support::{
@@ -250,6 +250,12 @@ impl Global {
     /// # Errors
     /// A file that cannot be read or used, or a certificate without its key: exit code 128.
     pub(crate) fn tls(&self) -> Result<ClientTls, CliError> {
+        ClientTls::new(&self.tls_settings()?)
+            .map_err(|error| quorate_client::Error::Tls(Box::new(error)).into())
+    }
+
+    /// Like [`Global::tls`], but does not read the files.
+    pub(crate) fn tls_settings(&self) -> Result<ClientTlsSettings, CliError> {
         let path =
             |text: &String| Some(PathBuf::from(text)).filter(|path| !path.as_os_str().is_empty());
         let identity = match (path(&self.cert), path(&self.key)) {
@@ -261,23 +267,12 @@ impl Global {
                 ));
             }
         };
-        let settings = ClientTlsSettings {
+        Ok(ClientTlsSettings {
             identity,
             ca: path(&self.cacert),
             server_name: self.tls_domain().map(str::to_owned),
             skip_verify: self.insecure_skip_tls_verify,
             ..ClientTlsSettings::default()
-        };
-        ClientTls::new(&settings).map_err(|error| {
-            let is_of_machine = matches!(error, TlsError::NoSystemAuthorities(_));
-            CliError::caused(
-                if is_of_machine {
-                    Kind::General
-                } else {
-                    Kind::BadArgs
-                },
-                error,
-            )
         })
     }
 

@@ -3,7 +3,7 @@
 use quorate_proto::etcdserverpb::MemberListRequest;
 
 use crate::cmd::support::{
-    client::{Client, call},
+    client::call,
     context::Context,
     error::{CliError, Kind, note},
 };
@@ -36,7 +36,7 @@ pub(crate) async fn find_endpoints(
         });
     }
     let request = MemberListRequest { linearizable: true };
-    let client = Client::new(&context.global)?;
+    let client = context.global.client()?;
     let list = call!(client, Idempotent, cluster.member_list(request))
         .await
         .map_err(|error| {

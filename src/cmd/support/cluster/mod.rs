@@ -6,5 +6,5 @@
 
 pub(crate) mod endpoints;
 pub(crate) mod overview;
-pub(crate) mod status;
-pub(crate) mod view;
+
+pub(crate) use quorate_client::cluster::{status, view};

@@ -16,7 +16,6 @@ pub(crate) mod children;
 pub(crate) mod copy;
 mod copy_tree;
 pub(crate) mod progress;
-pub(crate) mod requests;
-pub(crate) mod scan;
 pub(crate) mod text_diff;
-pub(crate) mod tree;
+
+pub(crate) use quorate_client::keys::{requests, scan, tree};

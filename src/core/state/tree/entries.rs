@@ -11,6 +11,7 @@ use quorate_proto::storage::{
     ReadTreeRequest, ReadTreeResponse, TreeChangesRequest, TreeChangesResponse, TreeEntry,
     TreeRevision, tree_entry::Action,
 };
+pub use quorate_proto::tree_path::is_entry_key;
 use quorate_storage::backend::BackendError;
 
 use super::{
@@ -27,11 +28,6 @@ const RECORD_BYTES: usize = 64;
 /// Returns the path of the directory that the key of an entry names. `None` for a file.
 pub fn directory_path(key: &Bytes) -> Option<Bytes> {
     key.strip_suffix(b"/").map(|path| key.slice_ref(path))
-}
-
-/// Whether a key can have an entry.
-pub fn is_entry_key(key: &[u8]) -> bool {
-    path::is_valid(key.strip_suffix(b"/").unwrap_or(key))
 }
 
 impl Records {

@@ -1,19 +1,8 @@
 //! Paths of the tree. A path is a sequence of `/NAME`, so the path of the root is empty.
 
 use bytes::Bytes;
-
-/// The longest path in bytes. Longer ones are refused, and such keys are not part of the tree.
-pub const BYTES_MAX: usize = 4096;
-/// The most names in a path. It is limited because a write may create a directory for each name.
-pub const DEPTH_MAX: usize = 64;
-
-/// Whether a key is the path of a node other than the root.
-pub fn is_valid(key: &[u8]) -> bool {
-    key.len() <= BYTES_MAX
-        && key.starts_with(b"/")
-        && names(key).count() <= DEPTH_MAX
-        && names(key).all(|name| !matches!(name, b"" | b"." | b".."))
-}
+use quorate_proto::tree_path::names;
+pub use quorate_proto::tree_path::{BYTES_MAX, DEPTH_MAX, is_valid};
 
 /// Removes empty names, `.` and `..`.
 pub fn clean(path: &[u8]) -> Vec<u8> {
@@ -59,8 +48,4 @@ pub fn in_order(directory: &[u8], index: i64) -> Bytes {
 
 pub fn concat(first: &[u8], second: &[u8]) -> Bytes {
     [first, second].concat().into()
-}
-
-fn names(path: &[u8]) -> impl Iterator<Item = &[u8]> {
-    path.split(|byte| *byte == b'/').skip(1)
 }

@@ -15,16 +15,15 @@ use tokio::{task::JoinSet, time::Instant};
 use tonic::{Code, metadata::MetadataValue};
 
 use super::view::{Answer, MemberStatus, MemberView, View};
-use crate::cmd::support::{
-    args::global::Global,
-    client::{Client, Retry, RpcError, call},
-    context::Context,
-    error::{CliError, Kind},
+use crate::{
+    call,
+    client::{Client, Retry},
+    error::Error,
 };
 
 /// The status of a cluster at one moment: the member list as received, and its assessment.
 #[derive(Clone, Debug)]
-pub(crate) struct ClusterStatus {
+pub struct ClusterStatus {
     pub reply: MemberListResponse,
     pub view: View,
     /// Whether [`StatusCollector::checking_removal_of`]'s member was removed from the cluster.
@@ -34,42 +33,36 @@ pub(crate) struct ClusterStatus {
 
 /// Fetches the cluster's status repeatedly, and learns the addresses of the members on the way.
 #[derive(Debug)]
-pub(crate) struct StatusCollector {
-    global: Global,
-    /// Uses the endpoints of the command line and those that members have published, because the
+pub struct StatusCollector {
+    /// The endpoints that the caller has named.
+    given_endpoints: Vec<String>,
+    /// Uses the given endpoints and those that members have published, because the
     /// given endpoint may belong to the member that is removed.
     client: Client,
-    endpoints: Vec<String>,
     failed_checks: BTreeMap<u64, u32>,
     /// A member that may have been removed: its id in hexadecimal, or its name.
     possibly_removed: Option<String>,
 }
 
 impl StatusCollector {
-    /// A collector for the endpoints of the command line. Does not connect yet.
-    ///
-    /// # Errors
-    /// As [`Client::new`].
-    pub(crate) fn new(context: &Context) -> Result<Self, CliError> {
-        let global = context.global.clone();
-        let client = Client::new(&global)?;
-        Ok(Self {
-            endpoints: global.endpoints.clone(),
-            global,
+    /// Creates a collector that begins with the endpoints of a client. Does not connect yet.
+    pub fn new(client: Client) -> Self {
+        Self {
+            given_endpoints: client.options().endpoints.clone(),
             client,
             failed_checks: BTreeMap::new(),
             possibly_removed: None,
-        })
+        }
     }
 
     /// Also asks the server each time whether this member was removed: its id in hexadecimal, or
     /// its name.
-    pub(crate) fn checking_removal_of(mut self, member: Option<String>) -> Self {
+    pub fn checking_removal_of(mut self, member: Option<String>) -> Self {
         self.possibly_removed = member;
         self
     }
 
-    pub(crate) fn client(&self) -> &Client {
+    pub fn client(&self) -> &Client {
         &self.client
     }
 
@@ -77,8 +70,8 @@ impl StatusCollector {
     ///
     /// # Errors
     /// As [`Client::for_endpoint`].
-    pub(crate) fn client_of(&self, endpoint: &str) -> Result<Client, CliError> {
-        Client::for_endpoint(&self.global, endpoint)
+    pub fn client_of(&self, endpoint: &str) -> Result<Client, Error> {
+        self.client.for_endpoint(endpoint)
     }
 
     /// Fetches the member list, then the status of each member. Each of the two may take the
@@ -86,7 +79,7 @@ impl StatusCollector {
     ///
     /// # Errors
     /// The member list cannot be fetched.
-    pub(crate) async fn fetch(&mut self, linearizable: bool) -> Result<ClusterStatus, RpcError> {
+    pub async fn fetch(&mut self, linearizable: bool) -> Result<ClusterStatus, Error> {
         let request = MemberListRequest { linearizable };
         let was_removed = Mutex::new(None);
         let list = self
@@ -117,9 +110,9 @@ impl StatusCollector {
         let deadline = self.client.deadline();
         let mut probes = JoinSet::new();
         for (at, member) in reply.members.iter().enumerate() {
-            let global = self.global.clone();
+            let client = self.client.clone();
             let member = member.clone();
-            probes.spawn(async move { (at, probe(&global, &member, cluster, deadline).await) });
+            probes.spawn(async move { (at, probe(&client, &member, cluster, deadline).await) });
         }
         let mut answers = probes.join_all().await;
         answers.sort_by_key(|(at, _)| *at);
@@ -143,21 +136,20 @@ impl StatusCollector {
     ///
     /// # Errors
     /// One of them belongs to another cluster.
-    pub(crate) async fn with_given_endpoints(
+    pub async fn with_given_endpoints(
         &self,
         ClusterStatus {
             reply, mut view, ..
         }: ClusterStatus,
-    ) -> Result<View, CliError> {
+    ) -> Result<View, Error> {
         let urls = reply.members.iter().flat_map(|member| &member.client_ur_ls);
         let others = self
-            .global
-            .endpoints
+            .given_endpoints
             .iter()
             .filter(|endpoint| !urls.clone().any(|url| names_url(endpoint, url)));
         let answers =
             join_all(others.map(|endpoint| {
-                fetch_status(&self.global, endpoint, false, self.client.deadline())
+                fetch_status(&self.client, endpoint, false, self.client.deadline())
             }))
             .await;
         for ((cluster, id), status) in answers.into_iter().flatten() {
@@ -169,7 +161,7 @@ impl StatusCollector {
                     "{} belongs to another cluster than the other endpoints",
                     status.endpoint
                 );
-                return Err(CliError::new(Kind::General, text));
+                return Err(Error::Other(text));
             }
             if let Some(member) = view
                 .members
@@ -183,25 +175,21 @@ impl StatusCollector {
     }
 
     fn learn_endpoints(&mut self, members: &[Member]) {
-        let mut endpoints = self.global.endpoints.clone();
+        let mut endpoints = self.given_endpoints.clone();
         for url in members
             .iter()
             .filter(|member| !member.is_learner)
             .flat_map(|member| &member.client_ur_ls)
         {
             let known = endpoints.iter().any(|endpoint| names_url(endpoint, url));
-            if !known && Client::for_endpoint(&self.global, url).is_ok() {
+            if !known && self.client.for_endpoint(url).is_ok() {
                 endpoints.push(url.clone());
             }
         }
-        if endpoints != self.endpoints
-            && let Ok(client) = Client::new(&Global {
-                endpoints: endpoints.clone(),
-                ..self.global.clone()
-            })
+        if endpoints != self.client.options().endpoints
+            && let Ok(client) = self.client.with_endpoints(endpoints)
         {
             self.client = client;
-            self.endpoints = endpoints;
         }
     }
 
@@ -248,7 +236,7 @@ fn member_view(member: &Member, answer: Answer) -> MemberView {
 }
 
 /// Asks one member at all its client URLs. The first successful response counts.
-async fn probe(global: &Global, member: &Member, cluster: u64, deadline: Instant) -> Answer {
+async fn probe(client: &Client, member: &Member, cluster: u64, deadline: Instant) -> Answer {
     if member.name.is_empty() {
         return Answer::Unreachable("not started".to_owned());
     }
@@ -257,10 +245,10 @@ async fn probe(global: &Global, member: &Member, cluster: u64, deadline: Instant
     }
     let mut requests = JoinSet::new();
     for url in &member.client_ur_ls {
-        let global = global.clone();
+        let client = client.clone();
         let url = url.clone();
         let is_learner = member.is_learner;
-        requests.spawn(async move { fetch_status(&global, &url, is_learner, deadline).await });
+        requests.spawn(async move { fetch_status(&client, &url, is_learner, deadline).await });
     }
     let mut reasons = Vec::new();
     while let Some(answer) = requests.join_next().await {
@@ -282,12 +270,14 @@ async fn probe(global: &Global, member: &Member, cluster: u64, deadline: Instant
 
 /// Asks one address for its cluster id, member id and status.
 async fn fetch_status(
-    global: &Global,
+    client: &Client,
     url: &str,
     is_learner: bool,
     deadline: Instant,
 ) -> Result<((u64, u64), MemberStatus), String> {
-    let client = Client::for_endpoint(global, url).map_err(|error| error.to_string())?;
+    let client = client
+        .for_endpoint(url)
+        .map_err(|error| error.to_string())?;
     let connected = tokio::time::timeout_at(deadline, client.connect_once())
         .await
         .ok()
@@ -369,9 +359,9 @@ async fn check_read(client: &Client, deadline: Instant) -> Option<String> {
     }
 }
 
-fn reason(error: &RpcError) -> String {
+fn reason(error: &Error) -> String {
     match error {
-        RpcError::Deadline { .. } => "no answer in time".to_owned(),
-        RpcError::Status(_) | RpcError::Login(_) => error.to_string(),
+        Error::Deadline { .. } => "no answer in time".to_owned(),
+        _ => error.to_string(),
     }
 }

@@ -3,7 +3,7 @@
 const UNITS: [&str; 7] = ["B", "kB", "MB", "GB", "TB", "PB", "EB"];
 
 /// Formats a size, with one decimal below ten and none above.
-pub(crate) fn human_bytes(bytes: u64) -> String {
+pub fn human_bytes(bytes: u64) -> String {
     if bytes < 10 {
         return format!("{bytes} B");
     }

@@ -6,7 +6,7 @@ mod number;
 mod quote;
 mod size;
 
-pub(crate) use duration::{format_duration, from_nanos, parse_duration, parse_nanos};
-pub(crate) use number::{Hex16, flag_int, parse_bool, parse_int, parse_uint};
-pub(crate) use quote::{quote, unquote};
-pub(crate) use size::human_bytes;
+pub use duration::{format_duration, from_nanos, parse_duration, parse_nanos};
+pub use number::{Hex16, flag_int, parse_bool, parse_int, parse_uint};
+pub use quote::{quote, unquote};
+pub use size::human_bytes;

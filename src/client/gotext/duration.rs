@@ -20,12 +20,12 @@ const UNITS: [(&str, i128); 8] = [
 ///
 /// # Errors
 /// As [`parse_nanos`].
-pub(crate) fn parse_duration(text: &str) -> Result<Duration, String> {
+pub fn parse_duration(text: &str) -> Result<Duration, String> {
     parse_nanos(text).map(from_nanos)
 }
 
 /// Converts nanoseconds. A negative value becomes zero.
-pub(crate) fn from_nanos(nanos: i64) -> Duration {
+pub fn from_nanos(nanos: i64) -> Duration {
     Duration::from_nanos(u64::try_from(nanos).unwrap_or(0))
 }
 
@@ -33,7 +33,7 @@ pub(crate) fn from_nanos(nanos: i64) -> Duration {
 ///
 /// # Errors
 /// Go's text for what is wrong.
-pub(crate) fn parse_nanos(text: &str) -> Result<i64, String> {
+pub fn parse_nanos(text: &str) -> Result<i64, String> {
     let invalid = || format!("time: invalid duration {}", quote(text.as_bytes()));
     let negative = text.starts_with('-');
     let mut rest = text.strip_prefix(['-', '+']).unwrap_or(text);
@@ -99,7 +99,7 @@ fn split_number(number: &str) -> Option<(i128, i128, i128)> {
 }
 
 /// Formats a duration in the largest unit in which it is at least one: `1.5ms`, `2m0.25s`.
-pub(crate) fn format_duration(duration: Duration) -> String {
+pub fn format_duration(duration: Duration) -> String {
     let nanos = duration.as_nanos();
     match nanos {
         0 => "0s".to_owned(),

@@ -7,7 +7,7 @@ use super::quote;
 /// Why a text is not a number, with the error text of Go.
 #[derive(Clone, Debug, PartialEq, Eq, thiserror::Error)]
 #[error("strconv.{function}: parsing {}: {reason}", quote(.input.as_bytes()))]
-pub(crate) struct NumberError {
+pub struct NumberError {
     function: &'static str,
     input: String,
     reason: &'static str,
@@ -17,7 +17,7 @@ const SYNTAX: &str = "invalid syntax";
 const RANGE: &str = "value out of range";
 
 /// Parses the value of an integer flag. A prefix such as `0x` chooses the base.
-pub(crate) fn flag_int(text: &str) -> Result<i64, NumberError> {
+pub fn flag_int(text: &str) -> Result<i64, NumberError> {
     parse_int(text, 0)
 }
 
@@ -26,7 +26,7 @@ pub(crate) fn flag_int(text: &str) -> Result<i64, NumberError> {
 ///
 /// # Errors
 /// [`NumberError`] if the text is malformed or the value does not fit into 64 bits.
-pub(crate) fn parse_int(text: &str, base: u32) -> Result<i64, NumberError> {
+pub fn parse_int(text: &str, base: u32) -> Result<i64, NumberError> {
     let fail = |reason| NumberError {
         function: "ParseInt",
         input: text.to_owned(),
@@ -43,7 +43,7 @@ pub(crate) fn parse_int(text: &str, base: u32) -> Result<i64, NumberError> {
 ///
 /// # Errors
 /// [`NumberError`] if the text is malformed or the value does not fit into 64 bits.
-pub(crate) fn parse_uint(text: &str, base: u32) -> Result<u64, NumberError> {
+pub fn parse_uint(text: &str, base: u32) -> Result<u64, NumberError> {
     magnitude(text, base).map_err(|reason| NumberError {
         function: "ParseUint",
         input: text.to_owned(),
@@ -52,7 +52,7 @@ pub(crate) fn parse_uint(text: &str, base: u32) -> Result<u64, NumberError> {
 }
 
 /// A lease id as Go's `%016x` prints it: sixteen characters, including the sign of a negative id.
-pub(crate) struct Hex16(pub i64);
+pub struct Hex16(pub i64);
 
 impl fmt::Display for Hex16 {
     fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
@@ -69,7 +69,7 @@ impl fmt::Display for Hex16 {
 ///
 /// # Errors
 /// [`NumberError`] for anything else.
-pub(crate) fn parse_bool(text: &str) -> Result<bool, NumberError> {
+pub fn parse_bool(text: &str) -> Result<bool, NumberError> {
     match text {
         "1" | "t" | "T" | "TRUE" | "true" | "True" => Ok(true),
         "0" | "f" | "F" | "FALSE" | "false" | "False" => Ok(false),

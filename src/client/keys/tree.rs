@@ -6,31 +6,25 @@
 use std::collections::{BTreeMap, HashMap, VecDeque};
 
 use bytes::Bytes;
-use quorate_core::runtime::clock;
+use quorate_net::clock;
 use quorate_proto::{
-    etcdserverpb::{
-        Compare, RangeRequest, RequestOp, TxnRequest, TxnResponse, request_op::Request,
-    },
+    etcdserverpb::{Compare, RangeRequest, TxnResponse, request_op::Request},
     mvccpb::KeyValue,
     storage::{
         ReadTreeRequest, TreeChangesRequest, TreeChangesResponse, TreeEntry, TreeRevision,
         WriteTreeRequest, tree_entry::Action,
     },
+    tree_path::is_entry_key,
 };
 use tonic::Code;
 
 use super::requests;
-use crate::cmd::support::{
-    client::{Client, RpcError, call},
-    error::{CliError, Kind},
-    gotext::quote,
-    rpc_error::REQUIRED_COMPACTED,
-};
+use crate::{call, client::Client, error::Error, gotext::quote, rpc_error::REQUIRED_COMPACTED};
 
 /// The directories and TTLs of some keys at one revision. It also has the directories above them
 /// that have a TTL.
 #[derive(Default)]
-pub(crate) struct Tree {
+pub struct Tree {
     /// The TTL of each directory. A directory comes before those in it.
     pub directories: BTreeMap<Bytes, Option<u64>>,
     pub files: HashMap<Bytes, TreeEntry>,
@@ -40,11 +34,7 @@ pub(crate) struct Tree {
 
 impl Tree {
     /// Reads the entries below a prefix at a revision, or the newest for 0.
-    pub(crate) async fn of_prefix(
-        client: &Client,
-        prefix: &Bytes,
-        revision: i64,
-    ) -> Result<Self, CliError> {
+    pub async fn of_prefix(client: &Client, prefix: &Bytes, revision: i64) -> Result<Self, Error> {
         Self::read(
             client,
             ReadTreeRequest {
@@ -57,11 +47,7 @@ impl Tree {
     }
 
     /// Reads the entries with exactly these keys at a revision, or the newest for 0.
-    pub(crate) async fn of_keys(
-        client: &Client,
-        keys: Vec<Bytes>,
-        revision: i64,
-    ) -> Result<Self, CliError> {
+    pub async fn of_keys(client: &Client, keys: Vec<Bytes>, revision: i64) -> Result<Self, Error> {
         if keys.is_empty() {
             return Ok(Self::default());
         }
@@ -76,7 +62,7 @@ impl Tree {
         .await
     }
 
-    pub(crate) fn add(&mut self, entries: Vec<TreeEntry>) {
+    pub fn add(&mut self, entries: Vec<TreeEntry>) {
         for entry in entries {
             if is_directory(&entry.key) {
                 self.directories.insert(entry.key, entry.expires_millis);
@@ -87,14 +73,14 @@ impl Tree {
     }
 
     /// Returns the TTL of a version of a key.
-    pub(crate) fn ttl(&self, kv: &KeyValue) -> Option<u64> {
+    pub fn ttl(&self, kv: &KeyValue) -> Option<u64> {
         self.files
             .get(&kv.key)
             .filter(|file| file.revision == kv.mod_revision)?
             .expires_millis
     }
 
-    async fn read(client: &Client, mut request: ReadTreeRequest) -> Result<Self, CliError> {
+    async fn read(client: &Client, mut request: ReadTreeRequest) -> Result<Self, Error> {
         let mut tree = Self::default();
         loop {
             let page = match Box::pin(call!(
@@ -111,8 +97,7 @@ impl Tree {
                     });
                 }
                 Err(error) if is_forgotten(&error) => {
-                    let hint = "The directories and TTLs of that revision are no longer kept. Use a later revision.";
-                    return Err(CliError::from(error).hint(hint));
+                    return Err(Error::TreeForgotten);
                 }
                 page => page?,
             };
@@ -128,7 +113,7 @@ impl Tree {
 
 /// The directories with a TTL that a command writes keys into. No such key may become permanent.
 #[derive(Default)]
-pub(crate) struct ExpiringDirectories {
+pub struct ExpiringDirectories {
     /// The target has these directories with their TTLs.
     copied: HashMap<Bytes, u64>,
     /// The target does not get these TTLs, so each copied node in the directory inherits it.
@@ -136,17 +121,17 @@ pub(crate) struct ExpiringDirectories {
 }
 
 impl ExpiringDirectories {
-    pub(crate) fn add_copied(&mut self, directory: &Bytes, ttl: Option<u64>) {
+    pub fn add_copied(&mut self, directory: &Bytes, ttl: Option<u64>) {
         self.copied.extend(ttl.map(|ttl| (directory.clone(), ttl)));
     }
 
-    pub(crate) fn add_inherited(&mut self, directory: &Bytes, ttl: Option<u64>) {
+    pub fn add_inherited(&mut self, directory: &Bytes, ttl: Option<u64>) {
         self.inherited
             .extend(ttl.map(|ttl| (directory.clone(), ttl)));
     }
 
     /// Returns the TTL for the copy of a node that has the TTL `own`.
-    pub(crate) fn ttl(&self, key: &Bytes, own: Option<u64>) -> Option<u64> {
+    pub fn ttl(&self, key: &Bytes, own: Option<u64>) -> Option<u64> {
         above(&self.inherited, key)
             .map(|(_, ttl)| ttl)
             .chain(own)
@@ -155,7 +140,7 @@ impl ExpiringDirectories {
 
     /// Whether a node with the TTL `own`, or a directory above it, has expired by this machine's
     /// clock.
-    pub(crate) fn has_expired(&self, key: &Bytes, own: Option<u64>) -> bool {
+    pub fn has_expired(&self, key: &Bytes, own: Option<u64>) -> bool {
         above(&self.copied, key)
             .map(|(_, ttl)| ttl)
             .chain(self.ttl(key, own))
@@ -164,7 +149,7 @@ impl ExpiringDirectories {
 
     /// Returns the entries to write together with these nodes. If a copied directory has expired
     /// meanwhile, they create it again, so that it takes the nodes with it.
-    pub(crate) fn guards<'k>(&self, keys: impl Iterator<Item = &'k Bytes>) -> Vec<TreeEntry> {
+    pub fn guards<'k>(&self, keys: impl Iterator<Item = &'k Bytes>) -> Vec<TreeEntry> {
         let directories: BTreeMap<_, _> = keys.flat_map(|key| above(&self.copied, key)).collect();
         directories
             .into_iter()
@@ -174,7 +159,7 @@ impl ExpiringDirectories {
 }
 
 /// The changes of directories and TTLs, for a command that follows a watch.
-pub(crate) struct TreeChanges {
+pub struct TreeChanges {
     /// Its `after` is the last revision whose changes have arrived.
     request: TreeChangesRequest,
     /// At most one response.
@@ -182,7 +167,7 @@ pub(crate) struct TreeChanges {
 }
 
 impl TreeChanges {
-    pub(crate) fn new(request: TreeChangesRequest) -> Self {
+    pub fn new(request: TreeChangesRequest) -> Self {
         Self {
             request,
             queue: VecDeque::new(),
@@ -191,25 +176,25 @@ impl TreeChanges {
 
     /// Returns the request that must be answered before [`Self::pop`] is called for this revision
     /// of the watch.
-    pub(crate) fn request(&self, seen: i64) -> Option<TreeChangesRequest> {
+    pub fn request(&self, seen: i64) -> Option<TreeChangesRequest> {
         (self.queue.is_empty() && self.request.after < seen).then(|| TreeChangesRequest {
             seen,
             ..self.request.clone()
         })
     }
 
-    pub(crate) fn add(&mut self, response: TreeChangesResponse) {
+    pub fn add(&mut self, response: TreeChangesResponse) {
         self.request.after = self.request.after.max(response.revision);
         self.queue.extend(response.revisions);
     }
 
     /// Returns the next revision with changes, unless it is after `last`.
-    pub(crate) fn pop(&mut self, last: i64) -> Option<TreeRevision> {
+    pub fn pop(&mut self, last: i64) -> Option<TreeRevision> {
         self.queue.pop_front_if(|changed| changed.revision <= last)
     }
 }
 
-pub(crate) fn entry(action: Action, key: Bytes, expires_millis: Option<u64>) -> TreeEntry {
+pub fn entry(action: Action, key: Bytes, expires_millis: Option<u64>) -> TreeEntry {
     TreeEntry {
         key,
         expires_millis,
@@ -219,45 +204,45 @@ pub(crate) fn entry(action: Action, key: Bytes, expires_millis: Option<u64>) -> 
 }
 
 /// Returns the entry that gives a file a TTL, if it is to have one.
-pub(crate) fn file_entry(key: &Bytes, ttl: Option<u64>) -> Option<TreeEntry> {
+pub fn file_entry(key: &Bytes, ttl: Option<u64>) -> Option<TreeEntry> {
     ttl.map(|_| entry(Action::Set, key.clone(), ttl))
 }
 
 /// Whether the key of an entry names a directory.
-pub(crate) fn is_directory(key: &[u8]) -> bool {
+pub fn is_directory(key: &[u8]) -> bool {
     key.ends_with(b"/")
 }
 
 /// Whether this key can have a TTL as a file.
-pub(crate) fn is_path(key: &[u8]) -> bool {
-    !is_directory(key) && quorate_core::is_entry_key(key)
+pub fn is_path(key: &[u8]) -> bool {
+    !is_directory(key) && is_entry_key(key)
 }
 
 /// Whether a TTL has ended by this machine's clock.
-pub(crate) fn has_passed(ttl: u64) -> bool {
+pub fn has_passed(ttl: u64) -> bool {
     ttl <= clock::unix_millis()
 }
 
-pub(crate) fn is_unsupported(error: &RpcError) -> bool {
+pub fn is_unsupported(error: &Error) -> bool {
     error.code() == Code::Unimplemented
 }
 
 /// Whether the cluster no longer has the directories and TTLs of a revision.
-pub(crate) fn is_forgotten(error: &RpcError) -> bool {
+pub fn is_forgotten(error: &Error) -> bool {
     error.to_string() == REQUIRED_COMPACTED
 }
 
 /// The error for a TTL that the cluster cannot keep.
-pub(crate) fn unsupported(key: &[u8]) -> CliError {
+pub fn unsupported(key: &[u8]) -> Error {
     let text = format!(
         "{} has a TTL of the HTTP keys API, which etcd and a cluster in etcd mode cannot keep",
         quote(key)
     );
-    CliError::new(Kind::Unsupported, text)
+    Error::Unsupported(text)
 }
 
 /// Whether a directory has a key. Then it exists, even without an entry.
-pub(crate) async fn has_keys(client: &Client, directory: &Bytes) -> Result<bool, CliError> {
+pub async fn has_keys(client: &Client, directory: &Bytes) -> Result<bool, Error> {
     let request = RangeRequest {
         count_only: true,
         ..requests::with_prefix(directory, 0)
@@ -267,23 +252,13 @@ pub(crate) async fn has_keys(client: &Client, directory: &Bytes) -> Result<bool,
 
 /// Runs the operations and writes the entries in one revision, if all compares hold. It is sent at
 /// most once.
-pub(crate) async fn run_if(
+pub async fn run_if(
     client: &Client,
     compare: Vec<Compare>,
     operations: Vec<Request>,
     entries: Vec<TreeEntry>,
-) -> Result<TxnResponse, RpcError> {
-    let success = operations
-        .into_iter()
-        .map(|request| RequestOp {
-            request: Some(request),
-        })
-        .collect();
-    let txn = TxnRequest {
-        compare,
-        success,
-        failure: Vec::new(),
-    };
+) -> Result<TxnResponse, Error> {
+    let txn = requests::conditional(compare, operations);
     if entries.is_empty() {
         return Box::pin(call!(client, AtMostOnce, kv.txn(txn))).await;
     }
@@ -299,13 +274,13 @@ pub(crate) async fn run_if(
 }
 
 /// Writes a value if the compare holds. A key that exists keeps its lease and its TTL.
-pub(crate) async fn set_value_if(
+pub async fn set_value_if(
     client: &Client,
     compare: Compare,
     key: &Bytes,
     value: Bytes,
     exists: bool,
-) -> Result<TxnResponse, RpcError> {
+) -> Result<TxnResponse, Error> {
     let write = |entries| {
         run_if(
             client,

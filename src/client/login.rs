@@ -3,12 +3,11 @@
 //! - A user logs in on each new connection, and again when the server reports the token as invalid.
 //!   The refused request had no effect and is sent again.
 //! - A server without authentication gives no token and needs none.
-//! - A JWT from the command line is sent as it is.
+//! - A JWT from the options is sent as it is.
 
 use std::sync::Arc;
 
 use parking_lot::RwLock;
-use quorate_core::config::UserPassword;
 use quorate_proto::etcdserverpb::{AuthenticateRequest, auth_client::AuthClient};
 use tonic::{
     Request, Status,
@@ -17,7 +16,7 @@ use tonic::{
     transport::Channel,
 };
 
-use crate::cmd::support::{args::global::Global, error::CliError, terminal};
+use crate::{error::Error, options::Credentials};
 
 /// Metadata key of the token.
 const TOKEN: &str = "token";
@@ -40,34 +39,22 @@ const REFRESH_WITHOUT_TOKEN: [&str; 2] = [
 
 /// The token that all requests of a client carry, and the user to get a new one for.
 #[derive(Clone, Debug, Default)]
-pub(crate) struct Login {
-    user: Option<UserPassword>,
+pub struct Login {
+    /// Is never [`Credentials::Token`].
+    user: Option<Credentials>,
     token: Arc<RwLock<Option<MetadataValue<Ascii>>>>,
 }
 
 impl Login {
-    /// Reads the credentials from the flags. Asks for the password if only a user is given. A token
-    /// takes precedence over a user.
-    ///
-    /// # Errors
-    /// The password cannot be read, or the token is malformed: exit code 128.
-    pub(crate) fn new(global: &Global) -> Result<Self, CliError> {
-        // A login needs both a name and a password. Source: etcd 3.7, `client/v3/client.go`.
-        let user = user(global)?.filter(|user| !user.name.is_empty() && !user.password.is_empty());
-        if global.auth_jwt_token.is_empty() {
-            return Ok(Self {
-                user,
-                token: Arc::default(),
-            });
+    pub(crate) fn new(credentials: Option<Credentials>) -> Result<Self, Error> {
+        let mut login = Self::default();
+        match credentials {
+            Some(Credentials::Token(token)) => {
+                *login.token.write() = Some(token.parse().map_err(|_| Error::BadToken)?)
+            }
+            user => login.user = user,
         }
-        let token = global
-            .auth_jwt_token
-            .parse()
-            .map_err(|_| CliError::bad_args("--auth-jwt-token is not a valid token"))?;
-        Ok(Self {
-            user: None,
-            token: Arc::new(RwLock::new(Some(token))),
-        })
+        Ok(login)
     }
 
     /// Logs in, if there is a user, and stores the token.
@@ -76,7 +63,7 @@ impl Login {
     /// # Errors
     /// The server refuses the login. Disabled authentication is no error.
     pub(crate) async fn log_in(&self, channel: Channel) -> Result<Option<u64>, Status> {
-        let Some(UserPassword { name, password }) = self.user.clone() else {
+        let Some(Credentials::User { name, password }) = self.user.clone() else {
             return Ok(None);
         };
         let request = AuthenticateRequest { name, password };
@@ -97,9 +84,10 @@ impl Login {
     }
 
     /// Whether the request was refused only because users or roles have changed meanwhile. That
-    /// never ends for a token from the command line.
+    /// never ends for a token from the options.
     pub(crate) fn was_overtaken(&self, status: &Status) -> bool {
-        status.message() == OLD_REVISION && (self.user.is_some() || self.token.read().is_none())
+        let has_fixed_token = self.user.is_none() && self.token.read().is_some();
+        status.message() == OLD_REVISION && !has_fixed_token
     }
 
     /// Whether a new token may help after this refusal.
@@ -109,25 +97,6 @@ impl Login {
             || (REFRESH_WITHOUT_TOKEN.contains(&text) && self.token.read().is_none());
         self.user.is_some() && may_help
     }
-}
-
-fn user(global: &Global) -> Result<Option<UserPassword>, CliError> {
-    let (name, password) = match global.user.split_once(':') {
-        _ if global.user.is_empty() => return Ok(None),
-        _ if !global.password.is_empty() => (global.user.as_str(), global.password.clone()),
-        Some((name, password)) => (name, password.to_owned()),
-        None => {
-            let asked = terminal::ask_password("Password: ");
-            let asked = asked.map_err(|error| {
-                CliError::bad_args(format!("failed to ask for the password: {error}"))
-            })?;
-            (global.user.as_str(), asked)
-        }
-    };
-    Ok(Some(UserPassword {
-        name: name.to_owned(),
-        password,
-    }))
 }
 
 impl Interceptor for Login {
@@ -154,7 +123,7 @@ mod tests {
 
     #[test]
     fn users_log_in_after_authentication_was_enabled() {
-        let user = UserPassword {
+        let user = Credentials::User {
             name: "root".to_owned(),
             password: "secret".to_owned(),
         };

@@ -23,7 +23,7 @@ const PAGE_BYTES_MAX: usize = 32 * 1024 * 1024;
 /// # Errors
 /// No complete and successful response arrives in time. The error of an unsuccessful response
 /// contains its [`http::StatusCode`].
-pub(crate) async fn fetch_page(
+pub async fn fetch_page(
     connector: &Connector,
     path: &str,
     within: Duration,

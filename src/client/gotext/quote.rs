@@ -2,7 +2,7 @@
 
 /// Formats bytes as a Go string literal. Printable text is not changed, everything else is escaped,
 /// invalid UTF-8 as `\xNN`.
-pub(crate) fn quote(bytes: &[u8]) -> String {
+pub fn quote(bytes: &[u8]) -> String {
     let mut out = String::with_capacity(bytes.len() + 2);
     out.push('"');
     for chunk in bytes.utf8_chunks() {
@@ -47,7 +47,7 @@ fn is_printable(c: char) -> bool {
 
 /// Parses a quoted string at the start of `text`: `"…"` with escapes, or `` `…` `` without. Returns
 /// its bytes and the text after the closing quote, or `None` if there is no such string.
-pub(crate) fn unquote(text: &[u8]) -> Option<(Vec<u8>, &[u8])> {
+pub fn unquote(text: &[u8]) -> Option<(Vec<u8>, &[u8])> {
     if let Some(raw) = text.strip_prefix(b"`") {
         let end = raw.iter().position(|&byte| byte == b'`')?;
         return Some((

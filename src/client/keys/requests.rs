@@ -10,74 +10,73 @@ use quorate_proto::{
     mvccpb::KeyValue,
 };
 
-use crate::cmd::support::{
-    client::{Client, call},
-    error::{CliError, Kind},
-    gotext::quote,
-    key,
-};
+use super::range::prefix_range;
+use crate::{call, client::Client, error::Error, gotext::quote};
 
 /// Keys in one transaction. Each may need two operations, and servers allow 128 by default.
-pub(crate) const BATCH_KEYS_MAX: usize = 64;
+pub const BATCH_KEYS_MAX: usize = 64;
 /// Bytes in one transaction, unless a single key is larger. Servers allow 1.5 MiB by default.
-pub(crate) const BATCH_BYTES_MAX: usize = 1_000_000;
+pub const BATCH_BYTES_MAX: usize = 1_000_000;
 
-pub(crate) async fn range(
-    client: &Client,
-    request: RangeRequest,
-) -> Result<RangeResponse, CliError> {
-    Ok(Box::pin(call!(client, Idempotent, kv.range(request))).await?)
+/// Reads a range in one response.
+pub async fn range(client: &Client, request: RangeRequest) -> Result<RangeResponse, Error> {
+    Box::pin(call!(client, Idempotent, kv.range(request))).await
 }
 
 /// Reads a key at a revision, or the newest for 0. Also returns the store's current revision.
-pub(crate) async fn get(
+pub async fn get(
     client: &Client,
     key: &Bytes,
     revision: i64,
-) -> Result<(Option<KeyValue>, i64), CliError> {
-    let mut reply = range(
-        client,
-        RangeRequest {
-            key: key.clone(),
-            revision,
-            ..Default::default()
-        },
-    )
-    .await?;
+) -> Result<(Option<KeyValue>, i64), Error> {
+    let request = RangeRequest {
+        revision,
+        ..with_key(key)
+    };
+    let mut reply = range(client, request).await?;
     Ok((reply.kvs.pop(), reply.header.unwrap_or_default().revision))
 }
 
 /// Sends a transaction at most once.
-pub(crate) async fn txn(client: &Client, request: TxnRequest) -> Result<TxnResponse, CliError> {
-    Ok(Box::pin(call!(client, AtMostOnce, kv.txn(request))).await?)
+pub async fn txn(client: &Client, request: TxnRequest) -> Result<TxnResponse, Error> {
+    Box::pin(call!(client, AtMostOnce, kv.txn(request))).await
 }
 
 /// Runs the operations if all compares hold.
-pub(crate) async fn run_if(
+pub async fn run_if(
     client: &Client,
     compare: Vec<Compare>,
     operations: Vec<Request>,
-) -> Result<TxnResponse, CliError> {
+) -> Result<TxnResponse, Error> {
+    txn(client, conditional(compare, operations)).await
+}
+
+/// Returns the transaction that runs the operations if all compares hold.
+pub fn conditional(compare: Vec<Compare>, operations: Vec<Request>) -> TxnRequest {
     let success = operations
         .into_iter()
         .map(|request| RequestOp {
             request: Some(request),
         })
         .collect();
-    txn(
-        client,
-        TxnRequest {
-            compare,
-            success,
-            failure: Vec::new(),
-        },
-    )
-    .await
+    TxnRequest {
+        compare,
+        success,
+        failure: Vec::new(),
+    }
+}
+
+/// The request for the newest version of one key.
+pub fn with_key(key: &Bytes) -> RangeRequest {
+    RangeRequest {
+        key: key.clone(),
+        ..RangeRequest::default()
+    }
 }
 
 /// The request for all keys with a prefix.
-pub(crate) fn with_prefix(prefix: &Bytes, revision: i64) -> RangeRequest {
-    let (key, range_end) = key::open_range(prefix.clone(), true, false);
+pub fn with_prefix(prefix: &Bytes, revision: i64) -> RangeRequest {
+    let (key, range_end) = prefix_range(prefix.clone());
     RangeRequest {
         key,
         range_end,
@@ -87,7 +86,7 @@ pub(crate) fn with_prefix(prefix: &Bytes, revision: i64) -> RangeRequest {
 }
 
 /// Holds if the key was last changed at this revision. For 0, it holds if the key does not exist.
-pub(crate) fn modified_at(key: &Bytes, revision: i64) -> Compare {
+pub fn modified_at(key: &Bytes, revision: i64) -> Compare {
     let target_union = Some(TargetUnion::ModRevision(revision));
     Compare {
         key: key.clone(),
@@ -98,7 +97,7 @@ pub(crate) fn modified_at(key: &Bytes, revision: i64) -> Compare {
 }
 
 /// Writes a value. A key that exists keeps its lease.
-pub(crate) fn set_value(key: &Bytes, value: Bytes, exists: bool) -> Request {
+pub fn set_value(key: &Bytes, value: Bytes, exists: bool) -> Request {
     Request::RequestPut(PutRequest {
         key: key.clone(),
         value,
@@ -108,14 +107,14 @@ pub(crate) fn set_value(key: &Bytes, value: Bytes, exists: bool) -> Request {
 }
 
 /// The error for a failed condition, with the present state of the key.
-pub(crate) async fn conflict(client: &Client, key: &Bytes) -> CliError {
+pub async fn conflict(client: &Client, key: &Bytes) -> Error {
     let state = match get(client, key, 0).await {
         Ok((Some(kv), _)) => format!("was last changed at revision {}", kv.mod_revision),
         Ok((None, _)) => "does not exist".to_owned(),
         Err(error) => format!("cannot be read ({error})"),
     };
-    CliError::new(
-        Kind::Unmet,
-        format!("the condition does not hold: {} {state}", quote(key)),
-    )
+    Error::Conflict(format!(
+        "the condition does not hold: {} {state}",
+        quote(key)
+    ))
 }

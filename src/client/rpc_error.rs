@@ -48,7 +48,7 @@ const KNOWN: [&str; 57] = [
     "etcdserver: invalid auth token",
     "etcdserver: invalid auth management",
     "etcdserver: revision of auth store is old",
-    "etcdserver: no leader",
+    NO_LEADER,
     "etcdserver: not leader",
     "etcdserver: leader changed",
     "etcdserver: not capable",
@@ -68,15 +68,16 @@ const KNOWN: [&str; 57] = [
 ];
 
 /// A watch or read below the compact revision.
-pub(crate) const REQUIRED_COMPACTED: &str =
-    "etcdserver: mvcc: required revision has been compacted";
+pub const REQUIRED_COMPACTED: &str = "etcdserver: mvcc: required revision has been compacted";
 /// A watch or read above the current revision.
-pub(crate) const REQUIRED_FUTURE: &str = "etcdserver: mvcc: required revision is a future revision";
+pub const REQUIRED_FUTURE: &str = "etcdserver: mvcc: required revision is a future revision";
+/// The member has no leader.
+pub const NO_LEADER: &str = "etcdserver: no leader";
 /// The lease does not exist, or no longer.
-pub(crate) const LEASE_NOT_FOUND: &str = "etcdserver: requested lease not found";
+pub const LEASE_NOT_FOUND: &str = "etcdserver: requested lease not found";
 
 /// The text printed after `Error: `.
-pub(crate) fn text(status: &Status) -> String {
+pub fn text(status: &Status) -> String {
     if KNOWN.contains(&status.message()) {
         return status.message().to_owned();
     }
@@ -90,7 +91,7 @@ pub(crate) fn text(status: &Status) -> String {
 }
 
 /// The status code that gRPC clients in Go report. tonic has none for lost connections.
-pub(crate) fn code(status: &Status) -> Code {
+pub fn code(status: &Status) -> Code {
     if lost_connection(status).is_some() {
         Code::Unavailable
     } else {
@@ -107,17 +108,16 @@ fn lost_connection(status: &Status) -> Option<String> {
             return Some(error.to_string());
         }
         if let Some(error) = error.downcast_ref::<h2::Error>() {
-            // The first bytes from the server were not HTTP/2.
-            let is_other = error.is_go_away() && error.is_library();
-            let other = || {
+            if let Some(error) = error.get_io() {
+                return Some(error.to_string());
+            }
+            // The HTTP/2 library closes the connection if it cannot parse the first bytes.
+            let is_other_protocol = error.is_go_away() && error.is_library();
+            return is_other_protocol.then(|| {
                 format!(
                     "{error}: the response is not HTTP/2; the server may require TLS (https://)"
                 )
-            };
-            return error
-                .get_io()
-                .map(ToString::to_string)
-                .or_else(|| is_other.then(other));
+            });
         }
         cause = error.source();
     }
@@ -125,8 +125,25 @@ fn lost_connection(status: &Status) -> Option<String> {
 }
 
 /// Whether the status was created on this side after a connection failure, not sent by a server.
-pub(crate) fn is_connection_error(status: &Status) -> bool {
+pub fn is_connection_error(status: &Status) -> bool {
     std::error::Error::source(status).is_some()
+}
+
+/// Whether the connection is lost, or the member cannot serve requests at present.
+pub fn is_unavailable(status: &Status) -> bool {
+    is_connection_error(status) || status.code() == Code::Unavailable
+}
+
+/// Whether the same request would be refused again.
+pub fn is_permanent(status: &Status) -> bool {
+    matches!(
+        status.code(),
+        Code::FailedPrecondition
+            | Code::InvalidArgument
+            | Code::PermissionDenied
+            | Code::Unauthenticated
+            | Code::Unimplemented
+    )
 }
 
 /// Whether the server has certainly not processed the request.
@@ -135,7 +152,7 @@ pub(crate) fn is_connection_error(status: &Status) -> bool {
 /// - The server closed the connection with a GOAWAY without an error. Such a frame names the last
 ///   request that was processed, and this one came later. Source: RFC 9113, section 6.8.
 /// - The server reset the stream with `REFUSED_STREAM`. Source: RFC 9113, section 8.7.
-pub(crate) fn was_not_processed(status: &Status) -> bool {
+pub fn was_not_processed(status: &Status) -> bool {
     let mut cause = std::error::Error::source(status);
     while let Some(error) = cause {
         if error.is::<tonic::ConnectError>()
@@ -208,7 +225,8 @@ mod tests {
         );
         let lost = Status::from_error(Box::new(cause));
         assert_eq!(code(&lost), Code::Unavailable);
-        let expected = "rpc error: code = Unavailable desc = error reading from server: remote error: tls: certificate required";
+        let expected = "rpc error: code = Unavailable desc = error reading from server: \
+                        remote error: tls: certificate required";
         assert_eq!(text(&lost), expected);
         assert_eq!(code(&Status::internal("from the server")), Code::Internal);
     }

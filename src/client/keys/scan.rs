@@ -4,11 +4,16 @@ use std::collections::VecDeque;
 
 use bytes::Bytes;
 use prost::Message;
-use quorate_proto::{etcdserverpb::RangeRequest, mvccpb::KeyValue};
+use quorate_proto::{
+    etcdserverpb::{RangeRequest, RangeResponse},
+    mvccpb::KeyValue,
+};
+use tonic::{Code, Request, Response, Status};
 
-use crate::cmd::support::{
+use crate::{
     client::{Client, Retry},
-    error::{CliError, Kind},
+    connection::Connection,
+    error::Error,
 };
 
 const FIRST_PAGE_KEYS: i64 = 128;
@@ -18,9 +23,13 @@ const PAGE_KEYS_MAX: i64 = 20_000;
 const PAGE_BYTES: usize = 4 << 20;
 /// A larger page is rejected and requested again with fewer keys.
 const PAGE_BYTES_MAX: usize = 64 << 20;
+/// After a rejected page, the number of keys is divided by this.
+const PAGE_SHRINK_FACTOR: i64 = 16;
+/// A page has at most this many times the keys of the previous one.
+const PAGE_GROWTH_FACTOR: i64 = 8;
 
 /// A position in a range.
-pub(crate) struct Scan<'c> {
+pub struct Scan<'c> {
     client: &'c Client,
     /// The request for the next page.
     request: RangeRequest,
@@ -29,12 +38,13 @@ pub(crate) struct Scan<'c> {
     buffer: VecDeque<KeyValue>,
     /// The number of keys in the range.
     pub count: u64,
+    /// The cluster that has answered.
     pub cluster_id: u64,
 }
 
 impl<'c> Scan<'c> {
     /// Reads the first page. The request must not have a sort order.
-    pub(crate) async fn start(client: &'c Client, request: RangeRequest) -> Result<Self, CliError> {
+    pub async fn start(client: &'c Client, request: RangeRequest) -> Result<Self, Error> {
         let remaining = if request.limit > 0 {
             request.limit
         } else {
@@ -57,31 +67,32 @@ impl<'c> Scan<'c> {
     }
 
     /// The revision of all pages.
-    pub(crate) fn revision(&self) -> i64 {
+    pub fn revision(&self) -> i64 {
         self.request.revision
     }
 
     /// Returns the next key without consuming it.
-    pub(crate) async fn peek(&mut self) -> Result<Option<&KeyValue>, CliError> {
+    pub async fn peek(&mut self) -> Result<Option<&KeyValue>, Error> {
         while self.needs_request() {
             Box::pin(self.fetch()).await?;
         }
         Ok(self.buffer.front())
     }
 
-    pub(crate) async fn next(&mut self) -> Result<Option<KeyValue>, CliError> {
+    /// Returns the next key, or `None` at the end of the range.
+    pub async fn next(&mut self) -> Result<Option<KeyValue>, Error> {
         self.peek().await?;
         Ok(self.buffer.pop_front())
     }
 
     /// Returns the next keys, at least one.
-    pub(crate) async fn page(&mut self) -> Result<Option<Vec<KeyValue>>, CliError> {
+    pub async fn page(&mut self) -> Result<Option<Vec<KeyValue>>, Error> {
         let has_keys = self.peek().await?.is_some();
         Ok(has_keys.then(|| self.buffer.drain(..).collect()))
     }
 
     /// Skips the keys before `end`. Returns their number, if it is known without a request.
-    pub(crate) fn skip_to(&mut self, end: Bytes) -> Option<usize> {
+    pub fn skip_to(&mut self, end: Bytes) -> Option<usize> {
         let count = self.buffer.partition_point(|kv| kv.key < end);
         self.buffer.drain(..count);
         if self.needs_request() {
@@ -96,57 +107,45 @@ impl<'c> Scan<'c> {
         self.buffer.is_empty() && self.remaining > 0
     }
 
-    async fn fetch(&mut self) -> Result<(), CliError> {
+    /// Requests the next page. If it is too large, only the size of the next request changes.
+    async fn fetch(&mut self) -> Result<(), Error> {
         let limit = self.request.limit.min(self.remaining);
-        let rpc = self.client.call(
-            Retry::Idempotent,
-            RangeRequest {
-                limit,
-                ..self.request.clone()
-            },
-            async |to, request| {
-                let mut kv = if request.get_ref().limit > 1 {
-                    to.kv().max_decoding_message_size(PAGE_BYTES_MAX)
-                } else {
-                    to.kv()
-                };
-                kv.range(request).await
-            },
-        );
-        let reply = match rpc.await {
-            Err(error)
-                if limit > 1
-                    && (error.code() == tonic::Code::ResourceExhausted
-                        || error.to_string().contains("too large")) =>
-            {
-                self.request.limit = (limit / 16).max(1);
+        let request = RangeRequest {
+            limit,
+            ..self.request.clone()
+        };
+        let reply = match self
+            .client
+            .call(Retry::Idempotent, request, read_page)
+            .await
+        {
+            Err(error) if limit > 1 && is_too_large(&error) => {
+                self.request.limit = (limit / PAGE_SHRINK_FACTOR).max(1);
                 return Ok(());
             }
             Err(error) if self.count > 0 && error.to_string().ends_with("has been compacted") => {
-                return Err(CliError::from(error).hint(
-                    "A compaction has overtaken this command. Run it again, and let it write to a file, not to a slow reader.",
-                ));
+                return Err(Error::ScanOvertaken);
             }
             reply => reply?,
         };
         let header = reply.header.unwrap_or_default();
         if self.cluster_id != 0 && self.cluster_id != header.cluster_id {
-            return Err(CliError::new(Kind::General, "another cluster has answered")
-                .hint("Check --endpoints."));
+            return Err(Error::ClusterChanged);
         }
         if self.request.revision <= 0 {
             self.request.revision = header.revision;
         }
         self.count = self.count.max(reply.count as u64);
         self.cluster_id = header.cluster_id;
-        match reply.kvs.last().filter(|_| reply.more) {
-            Some(last) => {
+        match reply.kvs.last() {
+            Some(last) if reply.more => {
                 let fitting = (PAGE_BYTES * reply.kvs.len() / reply.encoded_len()) as i64;
-                self.request.limit = fitting.clamp(1, PAGE_KEYS_MAX.min(limit * 8));
+                self.request.limit =
+                    fitting.clamp(1, PAGE_KEYS_MAX.min(limit * PAGE_GROWTH_FACTOR));
                 self.request.key = after(&last.key);
                 self.remaining -= reply.kvs.len() as i64;
             }
-            None => self.remaining = 0,
+            _ => self.remaining = 0,
         }
         self.buffer = reply.kvs.into();
         Ok(())
@@ -154,6 +153,22 @@ impl<'c> Scan<'c> {
 }
 
 /// The smallest key that is greater than `key`.
-pub(crate) fn after(key: &[u8]) -> Bytes {
+pub fn after(key: &[u8]) -> Bytes {
     [key, &[0]].concat().into()
+}
+
+/// Reads a page, with a limit on its size unless it has only one key.
+async fn read_page(
+    connection: Connection,
+    request: Request<RangeRequest>,
+) -> Result<Response<RangeResponse>, Status> {
+    let mut kv = connection.kv();
+    if request.get_ref().limit > 1 {
+        kv = kv.max_decoding_message_size(PAGE_BYTES_MAX);
+    }
+    kv.range(request).await
+}
+
+fn is_too_large(error: &Error) -> bool {
+    error.code() == Code::ResourceExhausted || error.to_string().contains("too large")
 }

@@ -11,21 +11,20 @@ use tokio::{
     time::{Instant, sleep},
 };
 use tokio_stream::wrappers::ReceiverStream;
-use tonic::{Code, Request, Response, Status};
+use tonic::{Request, Response, Status};
 
-use super::{
-    client::{Client, Connection, Retry, require_leader},
-    error::{CliError, Kind},
-    rpc_error::{
-        LEASE_NOT_FOUND, {self},
-    },
+use crate::{
+    client::{Client, Retry},
+    connection::{Connection, require_leader},
+    error::Error,
+    rpc_error::{self, LEASE_NOT_FOUND},
 };
 
 /// Pause after a broken stream. Source: etcd 3.7, `client/v3/lease.go`.
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
 
 /// Renews the lease once, on a separate stream.
-pub(crate) async fn renew_once(
+pub async fn renew_once(
     connection: Connection,
     request: Request<LeaseKeepAliveRequest>,
 ) -> Result<Response<LeaseKeepAliveResponse>, Status> {
@@ -49,13 +48,13 @@ pub(crate) async fn renew_once(
 /// renewal.
 ///
 /// # Errors
-/// A refusal by the server (exit code 2), and errors of `on_renewal`.
-pub(crate) async fn renew_until_expired(
+/// [`Error::Renewal`], and errors of `on_renewal`.
+pub async fn renew_until_expired<E: From<Error>>(
     client: &Client,
     id: i64,
     dial_timeout: Duration,
-    mut on_renewal: impl FnMut(&LeaseKeepAliveResponse) -> Result<(), CliError>,
-) -> Result<(), CliError> {
+    mut on_renewal: impl FnMut(&LeaseKeepAliveResponse) -> Result<(), E>,
+) -> Result<(), E> {
     // The time to live is unknown before the first response. Until then, the limit is the dial
     // timeout and one second.
     let mut ttl = dial_timeout + Duration::from_secs(1);
@@ -65,7 +64,7 @@ pub(crate) async fn renew_until_expired(
         let reply = tokio::select! {
             biased;
             Some(reply) = renewed.recv() => reply,
-            refusal = &mut streams => return Err(refusal),
+            refusal = &mut streams => return Err(refusal.into()),
             Some(reply) = Box::pin(renew_elsewhere(client, id, ttl / 2)) => reply,
             () = sleep(ttl) => return Ok(()),
         };
@@ -106,13 +105,13 @@ async fn renew_on_streams(
     client: &Client,
     id: i64,
     renewals: &mpsc::Sender<LeaseKeepAliveResponse>,
-) -> CliError {
+) -> Error {
     loop {
         let Err(status) = renew_on_stream(client, id, renewals).await;
         if client.has_outdated_credentials(&status) && client.login_error().is_none() {
             client.reconnect(&rpc_error::text(&status));
-        } else if is_refusal(&status) && !client.can_leave_learner(&status) {
-            return CliError::new(Kind::Connection, rpc_error::text(&status));
+        } else if rpc_error::is_permanent(&status) && !client.can_leave_learner(&status) {
+            return Error::Renewal(Box::new(status));
         } else {
             client.fail_over(&rpc_error::text(&status));
         }
@@ -120,17 +119,7 @@ async fn renew_on_streams(
     }
 }
 
-/// Whether the same renewal would fail again. etcd's client tries again after every error.
-fn is_refusal(status: &Status) -> bool {
-    use Code::{
-        FailedPrecondition, InvalidArgument, PermissionDenied, Unauthenticated, Unimplemented,
-    };
-    matches!(
-        status.code(),
-        FailedPrecondition | InvalidArgument | PermissionDenied | Unauthenticated | Unimplemented
-    )
-}
-
+/// Renews on one stream until it fails.
 async fn renew_on_stream(
     client: &Client,
     id: i64,

@@ -1,27 +1,30 @@
 //! Watches that survive the loss of their connection.
 //!
-//! All watches of the program share one stream. When it is lost, the next endpoint is dialed. Every
-//! watch is created again at the revision after the last one delivered, so that no event is missed
-//! or repeated. The server confirms creations in the order of the requests; this order assigns the
-//! server's watch ids to our watches.
+//! All watches of a [`Watcher`] share one stream. When it is lost, the next endpoint is dialed.
+//! Every watch is created again at the revision after the last one delivered, so that no event is
+//! missed or repeated. The server confirms creations in the order of the requests; this order
+//! assigns the server's watch ids to our watches.
 
-use std::{collections::VecDeque, ffi::OsString, time::Duration};
+use std::{collections::VecDeque, time::Duration};
 
 use bytes::Bytes;
-use quorate_proto::etcdserverpb::{
-    WatchCreateRequest, WatchProgressRequest, WatchRequest, WatchResponse,
-    watch_request::RequestUnion,
+use quorate_proto::{
+    etcdserverpb::{
+        RangeRequest, WatchCreateRequest, WatchProgressRequest, WatchRequest, WatchResponse,
+        watch_request::RequestUnion,
+    },
+    mvccpb::Event,
 };
 use tokio::{sync::mpsc, time::sleep};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Code, Request, Status, Streaming};
 
-use super::{
-    client::{Client, require_leader},
-    error::{CliError, Kind, note},
-    rpc_error::{
-        REQUIRED_COMPACTED, REQUIRED_FUTURE, {self},
-    },
+use crate::{
+    client::Client,
+    connection::require_leader,
+    error::Error,
+    keys::{range::prefix_range, requests},
+    rpc_error::{self, REQUIRED_COMPACTED, REQUIRED_FUTURE},
 };
 
 /// Pause before a broken stream is replaced.
@@ -34,25 +37,87 @@ const REQUESTS_MAX: usize = 16;
 /// The watch id of progress notifications for all watches of a stream.
 const EVERY_WATCH: i64 = -1;
 
-/// The watches of this program on one cluster.
-pub(crate) struct Watcher<'c> {
-    client: &'c Client,
+/// The keys to watch, and the revision to start at.
+#[derive(Clone, Debug, Default, PartialEq, Eq)]
+pub struct Watch {
+    /// The only key, or the first one of the range.
+    pub key: Bytes,
+    /// The first key after the range; empty for a single key.
+    pub range_end: Bytes,
+    /// First revision to watch; 0 means from now on.
+    pub start_revision: i64,
+    /// Whether events include the previous value.
+    pub prev_kv: bool,
+    /// Whether the server reports its revision periodically while there are no events.
+    pub progress_notify: bool,
+}
+
+impl Watch {
+    /// Watches one key.
+    pub fn key(key: impl Into<Bytes>) -> Self {
+        Self {
+            key: key.into(),
+            ..Self::default()
+        }
+    }
+
+    /// Watches all keys with a prefix.
+    pub fn prefix(prefix: impl Into<Bytes>) -> Self {
+        let (key, range_end) = prefix_range(prefix.into());
+        Self {
+            key,
+            range_end,
+            ..Self::default()
+        }
+    }
+}
+
+impl Client {
+    /// Starts a watch. It delivers every change after this call, or from its start revision on.
+    pub async fn watch(&self, mut watch: Watch) -> Result<Watcher, Error> {
+        // The stream opens only when the watcher is polled. So the start is fixed here.
+        if watch.start_revision == 0 {
+            let request = RangeRequest {
+                key: watch.key.clone(),
+                count_only: true,
+                ..RangeRequest::default()
+            };
+            let reply = requests::range(self, request).await?;
+            watch.start_revision = reply.header.unwrap_or_default().revision + 1;
+        }
+        let mut watcher = Watcher::new(self);
+        watcher.add(watch);
+        Ok(watcher)
+    }
+}
+
+/// Identifies a watch within its [`Watcher`], across all connections.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, Hash)]
+pub struct WatchId(u64);
+
+/// Watches that share a stream, and resume after its loss without missing or repeating an event.
+pub struct Watcher {
+    client: Client,
+    /// The number of watches that were ever added.
+    added: u64,
     entries: Vec<Entry>,
     stream: Option<Stream>,
     /// Replies to return next. A progress notification gives one for each watch.
-    ready: VecDeque<(Watch, WatchResponse)>,
+    ready: VecDeque<(WatchId, WatchResponse)>,
     /// Requests that are not in the stream's channel yet: at most one for each watch, and one for
     /// progress.
     unsent: VecDeque<WatchRequest>,
+    /// Whether the user was told that there is no connection.
     warned: bool,
     /// After this time without a reply, a progress notification is requested.
     pub progress_after: Option<Duration>,
 }
 
 struct Entry {
+    id: WatchId,
     watch: Watch,
     /// The watch id on the current stream, assigned by the server.
-    id: Option<i64>,
+    server_id: Option<i64>,
 }
 
 struct Stream {
@@ -62,10 +127,12 @@ struct Stream {
     pending: VecDeque<usize>,
 }
 
-impl<'c> Watcher<'c> {
-    pub(crate) fn new(client: &'c Client) -> Self {
+impl Watcher {
+    /// Creates a watcher without watches.
+    pub fn new(client: &Client) -> Self {
         Self {
-            client,
+            client: client.clone(),
+            added: 0,
             entries: Vec::new(),
             stream: None,
             ready: VecDeque::new(),
@@ -76,7 +143,7 @@ impl<'c> Watcher<'c> {
     }
 
     /// Watches one key from a revision on.
-    pub(crate) fn of_key(client: &'c Client, key: &Bytes, start_revision: i64) -> Self {
+    pub fn of_key(client: &Client, key: &Bytes, start_revision: i64) -> Self {
         let mut watcher = Self::new(client);
         watcher.add(Watch {
             key: key.clone(),
@@ -86,16 +153,24 @@ impl<'c> Watcher<'c> {
         watcher
     }
 
-    pub(crate) fn add(&mut self, watch: Watch) {
+    /// Adds a watch. It is sent to the server during [`Watcher::next`].
+    pub fn add(&mut self, watch: Watch) -> WatchId {
         if let Some(stream) = &mut self.stream {
             stream.pending.push_back(self.entries.len());
             self.unsent.push_back(create_request(&watch));
         }
-        self.entries.push(Entry { watch, id: None });
+        let id = WatchId(self.added);
+        self.added += 1;
+        self.entries.push(Entry {
+            id,
+            watch,
+            server_id: None,
+        });
+        id
     }
 
     /// Requests a progress notification. It arrives as a reply without events.
-    pub(crate) fn ask_progress(&mut self) {
+    pub fn ask_progress(&mut self) {
         let request = progress_request();
         // One queued request is enough, because it is answered with the progress at that later
         // time.
@@ -105,13 +180,29 @@ impl<'c> Watcher<'c> {
     }
 
     /// Whether there is a watch that the server has not cancelled.
-    pub(crate) fn is_watching(&self) -> bool {
+    pub fn is_watching(&self) -> bool {
         !self.entries.is_empty() || !self.ready.is_empty()
+    }
+
+    /// Waits for the next events, at least one. Cancel-safe.
+    ///
+    /// # Errors
+    /// [`Error::WatchCanceled`], for example because the next revision has been compacted.
+    pub async fn events(&mut self) -> Result<Vec<Event>, Error> {
+        loop {
+            let (_, reply) = self.next().await;
+            if reply.canceled {
+                return Err(cancellation(&reply));
+            }
+            if !reply.events.is_empty() {
+                return Ok(reply.events);
+            }
+        }
     }
 
     /// Returns the next reply and its watch. Waits without a time limit, and for ever if there are
     /// no watches. A lost stream is replaced meanwhile. Cancel-safe.
-    pub(crate) async fn next(&mut self) -> (Watch, WatchResponse) {
+    pub async fn next(&mut self) -> (WatchId, WatchResponse) {
         loop {
             if let Some(reply) = self.ready.pop_front() {
                 return reply;
@@ -120,15 +211,18 @@ impl<'c> Watcher<'c> {
                 self.open().await;
                 continue;
             };
+            let wants_progress = self.progress_after.is_some() && self.unsent.is_empty();
             let message = tokio::select! {
                 permit = stream.requests.reserve(), if !self.unsent.is_empty() => {
-                    if let (Ok(permit), Some(request)) = (permit, self.unsent.pop_front()) {
+                    let request = self.unsent.pop_front().expect("the queue is not empty");
+                    // If the stream is closed, its replacement creates all watches again.
+                    if let Ok(permit) = permit {
                         permit.send(request);
                     }
                     continue;
                 }
                 message = stream.replies.message() => message,
-                () = sleep(self.progress_after.unwrap_or_default()), if self.progress_after.is_some() && self.unsent.is_empty() => {
+                () = sleep(self.progress_after.unwrap_or_default()), if wants_progress => {
                     self.unsent.push_back(progress_request());
                     continue;
                 }
@@ -136,7 +230,7 @@ impl<'c> Watcher<'c> {
             match message {
                 Ok(Some(reply)) => self.deliver(reply),
                 Ok(None) => self.reconnect("the stream ended").await,
-                Err(status) if is_retryable(self.client, &status) => {
+                Err(status) if is_retryable(&self.client, &status) => {
                     self.reconnect(&rpc_error::text(&status)).await
                 }
                 Err(status) => self.cancel_all(&rpc_error::text(&status)),
@@ -144,6 +238,7 @@ impl<'c> Watcher<'c> {
         }
     }
 
+    /// Makes one attempt to open a stream with all watches.
     async fn open(&mut self) {
         if self.entries.is_empty() {
             // There is nothing to watch.
@@ -154,7 +249,7 @@ impl<'c> Watcher<'c> {
             () = sleep(WARN_AFTER), if !self.warned => {
                 self.warned = true;
                 if let Some(error) = self.client.last_error() {
-                    note(format_args!("Waiting for a connection: {error}"));
+                    self.client.warn(&format!("Waiting for a connection: {error}"));
                 }
                 return;
             }
@@ -184,7 +279,7 @@ impl<'c> Watcher<'c> {
                     !matches!(request.request_union, Some(RequestUnion::CreateRequest(_)))
                 });
             }
-            Err(status) if is_retryable(self.client, &status) => {
+            Err(status) if is_retryable(&self.client, &status) => {
                 self.reconnect(&rpc_error::text(&status)).await
             }
             Err(status) => self.cancel_all(&rpc_error::text(&status)),
@@ -204,7 +299,7 @@ impl<'c> Watcher<'c> {
                 return;
             }
             let entry = &mut self.entries[at];
-            entry.id = Some(reply.watch_id);
+            entry.server_id = Some(reply.watch_id);
             // A stream that replaces this one must start after this revision, not at a later "now".
             if entry.watch.start_revision == 0 {
                 entry.watch.start_revision = revision + 1;
@@ -212,16 +307,20 @@ impl<'c> Watcher<'c> {
             return;
         }
         if reply.watch_id == EVERY_WATCH && !reply.canceled {
-            for entry in self.entries.iter_mut().filter(|entry| entry.id.is_some()) {
+            for entry in self
+                .entries
+                .iter_mut()
+                .filter(|entry| entry.server_id.is_some())
+            {
                 entry.mark_delivered(revision);
-                self.ready.push_back((entry.watch.clone(), reply.clone()));
+                self.ready.push_back((entry.id, reply.clone()));
             }
             return;
         }
         let Some(at) = self
             .entries
             .iter()
-            .position(|entry| entry.id == Some(reply.watch_id))
+            .position(|entry| entry.server_id == Some(reply.watch_id))
         else {
             return;
         };
@@ -242,12 +341,13 @@ impl<'c> Watcher<'c> {
             .and_then(|event| event.kv.as_ref())
             .map_or(revision, |kv| kv.mod_revision);
         entry.mark_delivered(last);
-        self.ready.push_back((entry.watch.clone(), reply));
+        self.ready.push_back((entry.id, reply));
     }
 
     /// Removes a watch that the server has cancelled.
     fn remove(&mut self, at: usize, reply: WatchResponse) {
         let entry = self.entries.remove(at);
+        // The entries behind the removed one have moved up.
         for later in self
             .stream
             .iter_mut()
@@ -256,7 +356,7 @@ impl<'c> Watcher<'c> {
         {
             *later -= 1;
         }
-        self.ready.push_back((entry.watch, reply));
+        self.ready.push_back((entry.id, reply));
     }
 
     fn cancel_all(&mut self, reason: &str) {
@@ -267,13 +367,15 @@ impl<'c> Watcher<'c> {
                 cancel_reason: reason.to_owned(),
                 ..Default::default()
             };
-            self.ready.push_back((entry.watch, reply));
+            self.ready.push_back((entry.id, reply));
         }
     }
 
     async fn reconnect(&mut self, reason: &str) {
         self.stream = None;
-        self.entries.iter_mut().for_each(|entry| entry.id = None);
+        self.entries
+            .iter_mut()
+            .for_each(|entry| entry.server_id = None);
         self.client.fail_over(reason);
         sleep(RETRY_PAUSE).await;
     }
@@ -314,28 +416,13 @@ fn is_retryable(client: &Client, status: &Status) -> bool {
         || matches!(status.code(), Code::Unavailable | Code::Internal)
 }
 
-/// A watch and its command.
-#[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct Watch {
-    pub key: Bytes,
-    pub range_end: Bytes,
-    /// First revision to watch; 0 means from now on.
-    pub start_revision: i64,
-    pub prev_kv: bool,
-    pub progress_notify: bool,
-    /// Command to run for each event; empty for none.
-    pub command: Vec<OsString>,
+/// Returns the error for a watch that the server has cancelled.
+pub fn cancellation(reply: &WatchResponse) -> Error {
+    Error::WatchCanceled(reason(reply).to_owned())
 }
 
-/// The error for a watch that the server has cancelled.
-pub(crate) fn cancellation(reply: &WatchResponse) -> CliError {
-    CliError::new(
-        Kind::Interrupted,
-        format!("watch was canceled ({})", reason(reply)),
-    )
-}
-
-pub(crate) fn reason(reply: &WatchResponse) -> &str {
+/// Returns why the server has cancelled a watch, in the words of etcd's client.
+pub fn reason(reply: &WatchResponse) -> &str {
     match reply.cancel_reason.as_str() {
         _ if reply.compact_revision != 0 => REQUIRED_COMPACTED,
         "" => REQUIRED_FUTURE,

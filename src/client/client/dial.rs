@@ -14,37 +14,30 @@ use std::time::Duration;
 
 use futures_util::{StreamExt, stream::FuturesUnordered};
 use quorate_net::{
-    http_limits::{
-        Windows, {self},
-    },
-    tls::connect::Connector,
+    http_limits::Windows,
+    tls::connect::{Connector, root_cause},
 };
-use quorate_proto::etcdserverpb::StatusRequest;
-use tokio::time::{sleep, timeout};
-use tonic::{Code, Request, Status};
+use tokio::time::timeout;
+use tonic::Status;
 
-use super::{Client, Connection, address::address, require_leader, root_cause};
-use crate::cmd::support::rpc_error;
+use super::Client;
+use crate::{
+    address::address,
+    connection::{Connection, SILENCE_MAX},
+    rpc_error::{self, NO_LEADER},
+};
 
 /// Time after which the next endpoint is tried in parallel.
 const NEXT_ENDPOINT_AFTER: Duration = Duration::from_millis(200);
-/// How often a slow request checks whether its member still has a leader.
-const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(500);
-/// If a member does not answer such a check within this time, another endpoint is used.
-const SILENCE_MAX: Duration = Duration::from_secs(2);
-const NO_LEADER: &str = "etcdserver: no leader";
-/// Least time between keep-alive pings, as in Go's gRPC clients. etcd closes connections that ping
-/// more often.
-const KEEPALIVE_TIME_MIN: Duration = Duration::from_secs(10);
 
 impl Client {
     /// Returns an open connection after at most one attempt for each endpoint.
     /// [`Client::last_error`] has the reason for a failure.
-    pub(crate) async fn connect_once(&self) -> Option<Connection> {
+    pub async fn connect_once(&self) -> Option<Connection> {
         let (at, connection) = self.choose_endpoint().await?;
-        let login_error = self.attempt(at, self.log_in(&connection)).await;
+        let answered = self.attempt(at, self.log_in(&connection)).await;
         let mut state = self.state.lock();
-        let Some(login_error) = login_error else {
+        let Some(login_error) = answered else {
             state.next = at + 1;
             return None;
         };
@@ -56,7 +49,7 @@ impl Client {
 
     /// Connects to this cluster if one of its members has a leader. Otherwise the next connection
     /// may lead to any cluster.
-    pub(crate) async fn prefer_cluster(&self, cluster: u64) {
+    pub async fn prefer_cluster(&self, cluster: u64) {
         if !self.has_other_endpoints() {
             return;
         }
@@ -75,7 +68,7 @@ impl Client {
     }
 
     /// Allows the next connection to lead to another cluster than the earlier ones.
-    pub(crate) fn forget_cluster(&self) {
+    pub fn forget_cluster(&self) {
         self.state.lock().cluster = None;
     }
 
@@ -86,35 +79,50 @@ impl Client {
     }
 
     /// Returns a connector to an endpoint, with this client's TLS settings.
-    pub(crate) fn connector(&self, endpoint: &str) -> Result<Connector, String> {
+    pub fn connector(&self, endpoint: &str) -> Result<Connector, String> {
         let address =
-            address(endpoint, self.global.tls_by_default()).map_err(|error| error.to_string())?;
+            address(endpoint, self.options.tls_by_default).map_err(|error| error.to_string())?;
         Connector::new(&address, self.tls.as_ref()).map_err(|error| error.to_string())
     }
 
+    /// Returns the index of the best endpoint and a connection to it, by the table above.
     async fn choose_endpoint(&self) -> Option<(usize, Connection)> {
         let first = self.state.lock().next;
-        let count = self.endpoints.len();
+        let count = self.options.endpoints.len();
         let mut untried = (first..first + count).map(|at| at % count);
         let mut attempts = FuturesUnordered::new();
         let mut leaderless = None;
         loop {
             if let Some(at) = untried.next() {
-                let record = move |error: &String| {
-                    drop(self.state.lock().dial_errors.insert(at, error.clone()))
-                };
-                let dial = async move { self.dial(&self.endpoints[at]).await.inspect_err(record) };
-                attempts.push(async move { (at, self.attempt(at, dial).await) });
+                attempts.push(self.try_endpoint(at));
             }
-            match timeout(NEXT_ENDPOINT_AFTER, attempts.next()).await {
-                Ok(Some((at, Some(Dialed::Usable(connection))))) => return Some((at, connection)),
-                Ok(Some((at, Some(Dialed::Leaderless(connection))))) => {
-                    leaderless = leaderless.or(Some((at, connection)))
+            let Ok(finished) = timeout(NEXT_ENDPOINT_AFTER, attempts.next()).await else {
+                // The attempts are slow. They continue beside the next one.
+                continue;
+            };
+            let Some((at, dialed)) = finished else {
+                return leaderless;
+            };
+            match dialed {
+                Some(Dialed::Usable(connection)) => return Some((at, connection)),
+                Some(Dialed::Leaderless(connection)) => {
+                    leaderless.get_or_insert((at, connection));
                 }
-                Ok(Some((_, None))) | Err(_) => {}
-                Ok(None) => return leaderless,
+                None => {}
             }
         }
+    }
+
+    /// Dials the endpoint with the index `at`, and returns that index with the result.
+    async fn try_endpoint(&self, at: usize) -> (usize, Option<Dialed>) {
+        let dial = async {
+            let dialed = self.dial(&self.options.endpoints[at]).await;
+            if let Err(error) = &dialed {
+                self.state.lock().dial_errors.insert(at, error.clone());
+            }
+            dialed
+        };
+        (at, self.attempt(at, dial).await)
     }
 
     /// Runs a step of connecting to an endpoint within the dial timeout, and records its error.
@@ -123,14 +131,14 @@ impl Client {
         at: usize,
         step: impl Future<Output = Result<T, String>>,
     ) -> Option<T> {
-        let done = match self.global.dial_timeout {
+        let done = match self.options.dial_timeout {
             Duration::ZERO => step.await,
             limit => timeout(limit, step)
                 .await
                 .unwrap_or_else(|_| Err("no answer in time".to_owned())),
         };
         if let Err(error) = &done {
-            let error = format!("{}: {error}", self.endpoints[at]);
+            let error = format!("{}: {error}", self.options.endpoints[at]);
             self.debug(|| error.clone());
             self.state.lock().last_error = Some(error);
         }
@@ -140,19 +148,19 @@ impl Client {
     async fn dial(&self, endpoint: &str) -> Result<Dialed, String> {
         self.debug(|| format!("dialing {endpoint}"));
         let connector = self.connector(endpoint)?;
-        let channel = http_limits::endpoint(connector.uri(), Windows::CLIENT)
-            .http2_keep_alive_interval(self.global.keepalive_time.max(KEEPALIVE_TIME_MIN))
-            .keep_alive_timeout(self.global.keepalive_timeout)
+        let channel = self
+            .options
+            .channel_settings(&connector, Windows::CLIENT)
             .connect_with_connector(connector)
             .await
             .map_err(|error| root_cause(&error).to_string())?;
         let connection = Connection {
             channel,
             login: self.login.clone(),
-            request_bytes_max: self.global.request_bytes_max(),
-            response_bytes_max: self.global.response_bytes_max(),
+            request_bytes_max: self.options.request_bytes_max,
+            response_bytes_max: self.options.response_bytes_max,
         };
-        if self.endpoints.len() == 1 {
+        if self.options.endpoints.len() == 1 {
             return Ok(Dialed::Usable(connection));
         }
         match connection.check_leader().await {
@@ -170,10 +178,11 @@ impl Client {
     /// Refuses an endpoint whose cluster differs from that of the first one. etcdctl has no such
     /// check.
     fn check_cluster(&self, cluster: u64) -> Result<(), String> {
-        if self.global.explains_timeouts
-            && self.has_other_endpoints()
-            && *self.state.lock().cluster.get_or_insert(cluster) != cluster
-        {
+        if !self.options.stays_in_cluster || !self.has_other_endpoints() {
+            return Ok(());
+        }
+        let first_cluster = *self.state.lock().cluster.get_or_insert(cluster);
+        if cluster != first_cluster {
             return Err(format!("it belongs to another cluster, {cluster:x}"));
         }
         Ok(())
@@ -182,12 +191,7 @@ impl Client {
     /// Logs in. Returns the server's refusal, if there is one.
     async fn log_in(&self, connection: &Connection) -> Result<Option<Status>, String> {
         match self.login.log_in(connection.channel.clone()).await {
-            Err(status)
-                if rpc_error::is_connection_error(&status)
-                    || status.code() == Code::Unavailable =>
-            {
-                Err(rpc_error::text(&status))
-            }
+            Err(status) if rpc_error::is_unavailable(&status) => Err(rpc_error::text(&status)),
             Err(status) if self.can_leave_learner(&status) => Err(rpc_error::text(&status)),
             Ok(Some(cluster)) => self.check_cluster(cluster).map(|()| None),
             answer => Ok(answer.err()),
@@ -198,30 +202,4 @@ impl Client {
 enum Dialed {
     Usable(Connection),
     Leaderless(Connection),
-}
-
-impl Connection {
-    /// Returns when the member stops answering or has no leader. A member that was just cut off
-    /// from the others needs an election timeout to notice that.
-    async fn until_unusable(&self) -> Status {
-        loop {
-            sleep(LEADER_CHECK_INTERVAL).await;
-            match timeout(SILENCE_MAX, self.check_leader()).await {
-                Ok(Err(status)) if status.message() == NO_LEADER => return status,
-                Err(_) => return Status::unavailable("no answer in time"),
-                Ok(_) => {}
-            }
-        }
-    }
-
-    /// Checks that the member has a leader, and returns the id of the cluster.
-    async fn check_leader(&self) -> Result<u64, Status> {
-        let mut request = Request::new(StatusRequest {});
-        require_leader(&mut request);
-        self.clone()
-            .maintenance()
-            .status(request)
-            .await
-            .map(|status| status.get_ref().header.unwrap_or_default().cluster_id)
-    }
 }

@@ -2,7 +2,6 @@
 
 use std::{pin::Pin, sync::Arc, time::Duration};
 
-use clap::Parser;
 use quorate_proto::etcdserverpb::{
     CompactionRequest, CompactionResponse, DeleteRangeRequest, DeleteRangeResponse, PutRequest,
     PutResponse, RangeRequest, RangeResponse, RangeStreamResponse, TxnRequest, TxnResponse,
@@ -18,20 +17,23 @@ use tonic::transport::{Endpoint, Server};
 
 use super::*;
 
-#[derive(Parser)]
-struct Flags {
-    #[command(flatten)]
-    global: Global,
+fn options(fakes: &[&Fake]) -> Options {
+    Options {
+        dial_timeout: Duration::from_millis(500),
+        ..Options::new(fakes.iter().map(|fake| &fake.endpoint))
+    }
 }
 
-fn client(endpoints: &[&Fake], flags: &[&str]) -> Client {
-    let endpoints: Vec<&str> = endpoints
-        .iter()
-        .map(|fake| fake.endpoint.as_str())
-        .collect();
-    let endpoints = format!("--endpoints={}", endpoints.join(","));
-    let words = [&["quorate", &endpoints, "--dial-timeout=500ms"], flags].concat();
-    Client::new(&Flags::try_parse_from(words).unwrap().global).unwrap()
+fn client(fakes: &[&Fake]) -> Client {
+    Client::new(options(fakes)).unwrap()
+}
+
+fn client_with_timeout(fake: &Fake, request_timeout: Duration) -> Client {
+    Client::new(Options {
+        request_timeout,
+        ..options(&[fake])
+    })
+    .unwrap()
 }
 
 /// A server that counts requests, fails a configured number, and sends empty responses to the
@@ -153,7 +155,7 @@ impl Kv for FakeKv {
     }
 }
 
-async fn get(client: &Client) -> Result<RangeResponse, RpcError> {
+async fn get(client: &Client) -> Result<RangeResponse, Error> {
     client
         .call(
             Retry::Idempotent,
@@ -163,7 +165,7 @@ async fn get(client: &Client) -> Result<RangeResponse, RpcError> {
         .await
 }
 
-async fn put(client: &Client) -> Result<PutResponse, RpcError> {
+async fn put(client: &Client) -> Result<PutResponse, Error> {
     client
         .call(
             Retry::AtMostOnce,
@@ -176,7 +178,7 @@ async fn put(client: &Client) -> Result<PutResponse, RpcError> {
 #[tokio::test]
 async fn read_is_repeated_while_server_is_unavailable() {
     let fake = Fake::start(vec![Status::unavailable("etcdserver: no leader"); 3]).await;
-    get(&client(&[&fake], &[])).await.unwrap();
+    get(&client(&[&fake])).await.unwrap();
     assert_eq!(fake.requests(), 4);
 }
 
@@ -187,7 +189,7 @@ async fn write_is_sent_once() {
         3
     ])
     .await;
-    let error = put(&client(&[&fake], &[])).await.unwrap_err();
+    let error = put(&client(&[&fake])).await.unwrap_err();
     assert_eq!(
         (error.code(), error.to_string().as_str()),
         (Code::Unavailable, "etcdserver: request timed out")
@@ -199,7 +201,7 @@ async fn write_is_sent_once() {
 async fn refused_read_is_not_repeated() {
     let fake = Fake::start(vec![Status::out_of_range(rpc_error::REQUIRED_FUTURE)]).await;
     assert_eq!(
-        get(&client(&[&fake], &[])).await.unwrap_err().to_string(),
+        get(&client(&[&fake])).await.unwrap_err().to_string(),
         rpc_error::REQUIRED_FUTURE
     );
     assert_eq!(fake.requests(), 1);
@@ -210,12 +212,12 @@ async fn request_refused_by_learner_goes_to_next_endpoint() {
     let refusal = Status::failed_precondition("etcdserver: rpc not supported for learner");
     let learner = Fake::start(vec![refusal.clone()]).await;
     let voter = Fake::start(Vec::new()).await;
-    put(&client(&[&learner, &voter], &[])).await.unwrap();
+    put(&client(&[&learner, &voter])).await.unwrap();
     assert_eq!((learner.requests(), voter.requests()), (1, 1));
 
     let alone = Fake::start(vec![refusal]).await;
     assert_eq!(
-        put(&client(&[&alone], &[])).await.unwrap_err().code(),
+        put(&client(&[&alone])).await.unwrap_err().code(),
         Code::FailedPrecondition
     );
 }
@@ -224,8 +226,8 @@ async fn request_refused_by_learner_goes_to_next_endpoint() {
 async fn unreachable_endpoint_is_skipped() {
     let stopped = Fake::stopped().await;
     let fake = Fake::start(Vec::new()).await;
-    put(&client(&[&stopped, &fake], &[])).await.unwrap();
-    get(&client(&[&stopped, &fake], &[])).await.unwrap();
+    put(&client(&[&stopped, &fake])).await.unwrap();
+    get(&client(&[&stopped, &fake])).await.unwrap();
     assert_eq!(fake.requests(), 2);
 }
 
@@ -233,7 +235,7 @@ async fn unreachable_endpoint_is_skipped() {
 async fn write_goes_to_the_next_endpoint_if_its_connection_cannot_be_restored() {
     let stopped = Fake::stopped().await;
     let fake = Fake::start(Vec::new()).await;
-    let client = client(&[&stopped, &fake], &[]);
+    let client = client(&[&stopped, &fake]);
     // Like a channel whose member has stopped: it connects again at the next request.
     let channel = Endpoint::try_from(format!("http://{}", stopped.endpoint))
         .unwrap()
@@ -252,13 +254,13 @@ async fn write_goes_to_the_next_endpoint_if_its_connection_cannot_be_restored() 
 async fn deadline_is_sent_and_enforced() {
     let fake = Fake::start(Vec::new()).await;
     fake.state.lock().silent = true;
-    let error = get(&client(&[&fake], &["--command-timeout=200ms"]))
+    let error = get(&client_with_timeout(&fake, Duration::from_millis(200)))
         .await
         .unwrap_err();
-    assert!(matches!(error, RpcError::Deadline { .. }), "{error:?}");
+    assert!(matches!(error, Error::Deadline { .. }), "{error:?}");
     // That request may not have arrived in time.
     let answering = Fake::start(Vec::new()).await;
-    get(&client(&[&answering], &["--command-timeout=1h"]))
+    get(&client_with_timeout(&answering, Duration::from_hours(1)))
         .await
         .unwrap();
     assert!(answering.state.lock().deadline.is_some());
@@ -268,11 +270,11 @@ async fn deadline_is_sent_and_enforced() {
 async fn deadline_error_names_last_connection_error() {
     let stopped = Fake::stopped().await;
     let start = Instant::now();
-    let error = get(&client(&[&stopped], &["--command-timeout=2s"]))
+    let error = get(&client_with_timeout(&stopped, Duration::from_secs(2)))
         .await
         .unwrap_err();
     assert!(start.elapsed() >= Duration::from_secs(2));
-    let RpcError::Deadline {
+    let Error::Deadline {
         last: Some(last), ..
     } = error
     else {
@@ -284,20 +286,24 @@ async fn deadline_error_names_last_connection_error() {
 #[tokio::test]
 async fn connecting_has_a_deadline_even_if_the_call_has_none() {
     let stopped = Fake::stopped().await;
-    let client = client(&[&stopped], &["--command-timeout=200ms"]);
+    let client = client_with_timeout(&stopped, Duration::from_millis(200));
     let rpc = client.call_until(
         None,
         Retry::AtMostOnce,
         TxnRequest::default(),
         async |connection, request| connection.kv().txn(request).await,
     );
-    assert!(matches!(rpc.await.unwrap_err(), RpcError::Deadline { .. }));
+    assert!(matches!(rpc.await.unwrap_err(), Error::Deadline { .. }));
 }
 
 #[tokio::test]
 async fn too_large_request_is_not_sent() {
     let fake = Fake::start(Vec::new()).await;
-    let client = client(&[&fake], &["--max-request-bytes=100"]);
+    let client = Client::new(Options {
+        request_bytes_max: 100,
+        ..options(&[&fake])
+    })
+    .unwrap();
     let request = PutRequest {
         value: vec![0; 200].into(),
         ..Default::default()
@@ -359,15 +365,10 @@ async fn until_request(stream: &mut TcpStream) {
     }
 }
 
-async fn put_through(last_frame: &'static [u8]) -> (Result<PutResponse, RpcError>, usize) {
+async fn put_through(last_frame: &'static [u8]) -> (Result<PutResponse, Error>, usize) {
     let fake = Fake::start(Vec::new()).await;
     let (address, task) = closing_proxy(&fake, last_frame).await;
-    let words = [
-        "quorate",
-        "--dial-timeout=500ms",
-        &format!("--endpoints={address}"),
-    ];
-    let answer = put(&Client::new(&Flags::try_parse_from(words).unwrap().global).unwrap()).await;
+    let answer = put(&client(&[&fake]).for_endpoint(&address).unwrap()).await;
     task.abort();
     (answer, fake.requests())
 }
@@ -385,4 +386,18 @@ async fn write_is_repeated_only_if_the_server_has_not_processed_it() {
         assert!(answer.is_err());
         assert_eq!(arrived, 0, "it may have taken effect");
     }
+}
+
+#[test]
+fn futures_can_be_spawned() {
+    fn require_send(_: impl Future<Output = Result<(), Error>> + Send + 'static) {}
+    let client = Client::new(Options::new(["127.0.0.1:1"])).unwrap();
+    require_send(async move {
+        client.put("a", "b").await?;
+        client.get("a").await?;
+        client.get_prefix("a").await?;
+        client.delete("a").await?;
+        client.watch(crate::Watch::key("a")).await?.events().await?;
+        client.lock("a", 10).await?.release().await
+    });
 }

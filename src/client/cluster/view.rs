@@ -10,12 +10,12 @@ use std::{collections::BTreeMap, fmt};
 
 /// The members and their status.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct View {
+pub struct View {
     pub members: Vec<MemberView>,
 }
 
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) struct MemberView {
+pub struct MemberView {
     pub id: u64,
     /// Empty until the first start, when the member publishes its name.
     pub name: String,
@@ -29,7 +29,7 @@ pub(crate) struct MemberView {
 
 /// The result of asking a member for its status.
 #[derive(Clone, Debug, PartialEq, Eq)]
-pub(crate) enum Answer {
+pub enum Answer {
     /// There is no status, for this reason.
     Unreachable(String),
     Status(MemberStatus),
@@ -37,7 +37,7 @@ pub(crate) enum Answer {
 
 /// The status that a member reports.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub(crate) struct MemberStatus {
+pub struct MemberStatus {
     /// The client URL that answered.
     pub endpoint: String,
     /// Id of the leader that it follows, 0 for none.
@@ -67,7 +67,7 @@ pub(crate) struct MemberStatus {
 
 impl MemberStatus {
     /// `quorate`, or `etcd` with its version.
-    pub(crate) fn program(&self) -> String {
+    pub fn program(&self) -> String {
         if self.is_quorate {
             "quorate".to_owned()
         } else {
@@ -78,19 +78,19 @@ impl MemberStatus {
 
 /// The number of voters, and how many of them are healthy.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) struct VoteCount {
+pub struct VoteCount {
     pub voters: usize,
     pub healthy: usize,
 }
 
 impl VoteCount {
     /// The number of voters that must agree.
-    pub(crate) fn quorum(self) -> usize {
+    pub fn quorum(self) -> usize {
         self.voters / 2 + 1
     }
 
     /// Whether the healthy voters are a quorum.
-    pub(crate) fn has_quorum(self) -> bool {
+    pub fn has_quorum(self) -> bool {
         self.healthy >= self.quorum()
     }
 }
@@ -109,7 +109,7 @@ impl fmt::Display for VoteCount {
 
 /// The result of looking up a member by an argument.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub(crate) enum Found {
+pub enum Found {
     One(u64),
     Missing,
     /// Several members have this name.
@@ -118,18 +118,18 @@ pub(crate) enum Found {
 
 impl MemberView {
     /// Whether the member has been started at least once.
-    pub(crate) fn is_started(&self) -> bool {
+    pub fn is_started(&self) -> bool {
         !self.name.is_empty()
     }
 
     /// Whether it runs, but has refused the login because it is a learner. Its status is unknown
     /// then.
-    pub(crate) fn refuses_login_as_learner(&self) -> bool {
+    pub fn refuses_login_as_learner(&self) -> bool {
         matches!(&self.answer, Answer::Unreachable(reason) if reason.ends_with("rpc not supported for learner"))
     }
 
     /// Its status, if it answered.
-    pub(crate) fn status(&self) -> Option<&MemberStatus> {
+    pub fn status(&self) -> Option<&MemberStatus> {
         match &self.answer {
             Answer::Status(status) => Some(status),
             Answer::Unreachable(_) => None,
@@ -137,7 +137,7 @@ impl MemberView {
     }
 
     /// Name and id for messages.
-    pub(crate) fn title(&self) -> String {
+    pub fn title(&self) -> String {
         if self.is_started() {
             format!("{} ({:x})", self.name, self.id)
         } else {
@@ -147,16 +147,16 @@ impl MemberView {
 }
 
 impl View {
-    pub(crate) fn get(&self, id: u64) -> Option<&MemberView> {
+    pub fn get(&self, id: u64) -> Option<&MemberView> {
         self.members.iter().find(|member| member.id == id)
     }
 
-    pub(crate) fn voters(&self) -> impl Iterator<Item = &MemberView> {
+    pub fn voters(&self) -> impl Iterator<Item = &MemberView> {
         self.members.iter().filter(|member| !member.is_learner)
     }
 
     /// `leader`, `follower`, `learner` or `down`.
-    pub(crate) fn role(&self, member: &MemberView) -> &'static str {
+    pub fn role(&self, member: &MemberView) -> &'static str {
         match member.status() {
             None => "down",
             Some(_) if member.is_learner => "learner",
@@ -166,7 +166,7 @@ impl View {
     }
 
     /// The voter that most of the answering voters follow.
-    pub(crate) fn leader(&self) -> Option<u64> {
+    pub fn leader(&self) -> Option<u64> {
         let mut votes = BTreeMap::<u64, (usize, u64)>::new();
         for status in self.voters().filter_map(MemberView::status) {
             let (count, term) = votes.entry(status.leader).or_default();
@@ -179,12 +179,12 @@ impl View {
         named.max_by_key(|(_, votes)| *votes).map(|(id, _)| id)
     }
 
-    pub(crate) fn is_healthy(&self, member: &MemberView) -> bool {
+    pub fn is_healthy(&self, member: &MemberView) -> bool {
         self.problem(member).is_none()
     }
 
     /// Why a member is not healthy.
-    pub(crate) fn problem(&self, member: &MemberView) -> Option<String> {
+    pub fn problem(&self, member: &MemberView) -> Option<String> {
         match &member.answer {
             Answer::Unreachable(reason) => Some(reason.clone()),
             Answer::Status(MemberStatus {
@@ -201,7 +201,7 @@ impl View {
     }
 
     /// The votes of the present members.
-    pub(crate) fn tally(&self) -> VoteCount {
+    pub fn tally(&self) -> VoteCount {
         VoteCount {
             voters: self.voters().count(),
             healthy: self.voters().filter(|voter| self.is_healthy(voter)).count(),
@@ -209,7 +209,7 @@ impl View {
     }
 
     /// The votes after the removal of `member`.
-    pub(crate) fn tally_without(&self, member: &MemberView) -> VoteCount {
+    pub fn tally_without(&self, member: &MemberView) -> VoteCount {
         let VoteCount { voters, healthy } = self.tally();
         if member.is_learner {
             return VoteCount { voters, healthy };
@@ -221,7 +221,7 @@ impl View {
     }
 
     /// The votes after the promotion of the learner `member`.
-    pub(crate) fn tally_with(&self, member: &MemberView) -> VoteCount {
+    pub fn tally_with(&self, member: &MemberView) -> VoteCount {
         let VoteCount { voters, healthy } = self.tally();
         let will_vote = self.is_healthy(member) || member.refuses_login_as_learner();
         VoteCount {
@@ -231,7 +231,7 @@ impl View {
     }
 
     /// The votes after adding a voter that has not been started.
-    pub(crate) fn tally_with_unstarted(&self) -> VoteCount {
+    pub fn tally_with_unstarted(&self) -> VoteCount {
         let VoteCount { voters, healthy } = self.tally();
         VoteCount {
             voters: voters + 1,
@@ -241,7 +241,7 @@ impl View {
 
     /// Index of the last committed entry: as the leader reports it, or else the highest that any
     /// member reports.
-    pub(crate) fn committed(&self) -> Option<u64> {
+    pub fn committed(&self) -> Option<u64> {
         let leader = self.leader().and_then(|id| self.get(id)?.status());
         leader.map(|status| status.committed).or_else(|| {
             self.members
@@ -253,12 +253,12 @@ impl View {
     }
 
     /// Number of committed entries that a member has yet to apply, if it answered.
-    pub(crate) fn lag(&self, member: &MemberView) -> Option<u64> {
+    pub fn lag(&self, member: &MemberView) -> Option<u64> {
         Some(self.committed()?.saturating_sub(member.status()?.applied))
     }
 
     /// Finds a member by its id in hexadecimal, or else by its name.
-    pub(crate) fn find(&self, text: &str) -> Found {
+    pub fn find(&self, text: &str) -> Found {
         if let Ok(id) = u64::from_str_radix(text, 16)
             && self.get(id).is_some()
         {

@@ -1,0 +1,52 @@
+//! The URL for an endpoint as users write it.
+
+use crate::error::Error;
+
+/// The URL of `host:port`, `http://host:port`, `https://host:port`, `unix:///path` or
+/// `unixs:///path`. `tls_by_default` decides whether an endpoint without a scheme uses TLS.
+///
+/// # Errors
+/// [`Error::BadEndpoint`].
+pub fn address(endpoint: &str, tls_by_default: bool) -> Result<String, Error> {
+    if endpoint.starts_with("unix:") || endpoint.starts_with("unixs:") {
+        return Ok(endpoint.to_owned());
+    }
+    let (scheme, host) = match endpoint.split_once("://") {
+        Some((scheme @ ("http" | "https"), host)) => (scheme, host),
+        _ => (if tls_by_default { "https" } else { "http" }, endpoint),
+    };
+    let host = host.strip_suffix('/').unwrap_or(host);
+    if host.is_empty() || host.contains(['/', ' ', '@']) {
+        return Err(Error::BadEndpoint(endpoint.to_owned()));
+    }
+    Ok(format!("{scheme}://{host}"))
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn endpoint_scheme_is_optional() {
+        let plain = |endpoint| address(endpoint, false).unwrap();
+        assert_eq!(plain("127.0.0.1:2379"), "http://127.0.0.1:2379");
+        assert_eq!(plain("http://[::1]:2379/"), "http://[::1]:2379");
+        assert_eq!(
+            plain("unix:///run/quorate.sock"),
+            "unix:///run/quorate.sock"
+        );
+        assert_eq!(plain("https://a:1"), "https://a:1");
+        assert_eq!(address("a:1", true).unwrap(), "https://a:1");
+        assert_eq!(address("http://a:1", true).unwrap(), "http://a:1");
+    }
+
+    #[test]
+    fn malformed_endpoints_are_refused() {
+        for bad in ["", "nourl://", "ftp://a:1", "a:1/path"] {
+            assert!(
+                matches!(address(bad, false), Err(Error::BadEndpoint(_))),
+                "{bad}"
+            );
+        }
+    }
+}

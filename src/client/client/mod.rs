@@ -1,0 +1,404 @@
+//! The connection to a cluster: one endpoint at a time, the next one after a failure, with
+//! deadlines.
+//!
+//! When a request may be sent again:
+//!
+//! - Before a connection is open, nothing has been sent. Every request moves on to the next
+//!   endpoint.
+//! - After that, idempotent requests are repeated ([`Retry::Idempotent`]).
+//! - Other requests are repeated only if the server certainly did not process them. A write whose
+//!   response was lost may have taken effect, so the failure is reported.
+//!
+//! These are the rules of etcd 3.7's `client/v3/retry.go` and `retry_interceptor.go`, with the
+//! exceptions in `docs/differences-from-etcd.md`.
+//!
+//! [`dial`] chooses the endpoint.
+
+mod diagnosis;
+mod dial;
+
+use std::{collections::BTreeMap, sync::Arc, time::Duration};
+
+use backon::{ExponentialBuilder, Retryable};
+use futures_util::future::BoxFuture;
+use parking_lot::Mutex;
+use quorate_net::tls::{ClientTls, connect::root_cause};
+use tokio::time::{Instant, sleep, timeout_at};
+use tonic::{Code, Request, Response, Status};
+
+use crate::{
+    connection::{Connection, announce_version},
+    error::Error,
+    login::Login,
+    options::Options,
+    rpc_error,
+};
+
+/// Limit of attempts for an idempotent request. Source: etcd 3.7, `client/v3/options.go`.
+const ATTEMPTS_MAX: u32 = 100;
+/// Limit of logins for one request.
+const LOGINS_MAX: u32 = 3;
+/// Pause before a request is sent again. Source: etcd 3.7, `client/v3/options.go`.
+const RETRY_PAUSE: Duration = Duration::from_millis(25);
+/// Longest pause between two rounds of connection attempts.
+const ROUND_PAUSE_MAX: Duration = Duration::from_secs(1);
+
+/// Adds the message to a request, sends it on a connection, and stores the response.
+type Rpc<'r, 'f> =
+    &'r (dyn Fn(Connection, Request<()>) -> BoxFuture<'f, Result<(), Status>> + Sync);
+
+/// When a request may be sent again after its response was lost.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub enum Retry {
+    /// Always: a repetition does no harm. At worst, it grants a second lease that expires unused.
+    Idempotent,
+    /// Never, unless the server certainly did not process it.
+    AtMostOnce,
+}
+
+/// A client of a cluster. It connects at the first request. Clones share the connection.
+#[derive(Clone, Debug)]
+pub struct Client {
+    options: Arc<Options>,
+    tls: Option<Arc<ClientTls>>,
+    login: Login,
+    state: Arc<Mutex<State>>,
+}
+
+#[derive(Debug, Default)]
+struct State {
+    /// Index of the endpoint to try first.
+    next: usize,
+    open: Option<Connection>,
+    last_error: Option<String>,
+    has_response: bool,
+    /// The cluster of the first usable endpoint. The client must not continue in another one.
+    cluster: Option<u64>,
+    /// Why endpoints could not be dialed, by their index. Timeouts are not included.
+    dial_errors: BTreeMap<usize, String>,
+    /// Why the server refused the login on the open connection.
+    login_error: Option<Status>,
+}
+
+/// Calls one method of a service: `call!(client, Idempotent, kv.range(request))`.
+///
+/// This is short for [`Client::call`], or with `until = deadline` for [`Client::call_until`].
+#[macro_export]
+macro_rules! call {
+    ($client:expr, $retry:ident, $service:ident.$method:ident($message:expr)) => {
+        $client.call($crate::Retry::$retry, $message, async |to, request| {
+            to.$service().$method(request).await
+        })
+    };
+    ($client:expr, $retry:ident, $service:ident.$method:ident($message:expr), until = $at:expr) => {
+        $client.call_until($at, $crate::Retry::$retry, $message, async |to, request| {
+            to.$service().$method(request).await
+        })
+    };
+}
+
+impl Client {
+    /// Creates a client. It does not connect yet.
+    ///
+    /// # Errors
+    /// [`Error::BadEndpoint`], [`Error::Tls`] or [`Error::BadToken`].
+    pub fn new(options: Options) -> Result<Self, Error> {
+        if options.endpoints.is_empty() {
+            return Err(Error::BadEndpoint(String::new()));
+        }
+        Ok(Self {
+            tls: options.load_tls()?,
+            login: Login::new(options.credentials.clone())?,
+            options: Arc::new(options),
+            state: Arc::default(),
+        })
+    }
+
+    /// Creates a separate client with the same settings and other endpoints.
+    pub fn with_endpoints(&self, endpoints: Vec<String>) -> Result<Self, Error> {
+        Self::new(Options {
+            endpoints,
+            ..self.options().clone()
+        })
+    }
+
+    /// Creates a separate client with the same settings, for the member at one endpoint.
+    pub fn for_endpoint(&self, endpoint: &str) -> Result<Self, Error> {
+        self.with_endpoints(vec![endpoint.to_owned()])
+    }
+
+    /// Returns the settings that the client was created with.
+    pub fn options(&self) -> &Options {
+        &self.options
+    }
+
+    /// Whether there is an endpoint to fail over to.
+    pub fn has_other_endpoints(&self) -> bool {
+        self.options.endpoints.len() > 1
+    }
+
+    /// The deadline of a request that starts now.
+    pub fn deadline(&self) -> Instant {
+        Instant::now() + self.options.request_timeout
+    }
+
+    /// Sends a request and waits for its response, at most for the request timeout.
+    pub async fn call<Q, A, F, Fut>(&self, retry: Retry, message: Q, rpc: F) -> Result<A, Error>
+    where
+        Q: Clone + Sync,
+        A: Send,
+        F: Fn(Connection, Request<Q>) -> Fut + Sync,
+        Fut: Future<Output = Result<Response<A>, Status>> + Send,
+    {
+        self.call_until(Some(self.deadline()), retry, message, rpc)
+            .await
+    }
+
+    /// Sends a request and waits for its response until `deadline`. Without a deadline, only
+    /// connecting is limited, by the request timeout.
+    pub async fn call_until<Q, A, F, Fut>(
+        &self,
+        deadline: Option<Instant>,
+        retry: Retry,
+        message: Q,
+        rpc: F,
+    ) -> Result<A, Error>
+    where
+        Q: Clone + Sync,
+        A: Send,
+        F: Fn(Connection, Request<Q>) -> Fut + Sync,
+        Fut: Future<Output = Result<Response<A>, Status>> + Send,
+    {
+        // This function is compiled once for each caller. So it only hides the types of the request
+        // and the response, and leaves the work to a function that is not generic.
+        let response = &Mutex::new(None);
+        let send = |connection, request: Request<()>| {
+            let sent = rpc(connection, request.map(|()| message.clone()));
+            Box::pin(async move {
+                let received = sent.await?;
+                *response.lock() = Some(received.into_inner());
+                Ok(())
+            }) as BoxFuture<'_, _>
+        };
+        let sending: BoxFuture<'_, _> = Box::pin(self.send_with_retries(deadline, retry, &send));
+        sending.await?;
+        Ok(response
+            .lock()
+            .take()
+            .expect("a successful attempt stores its response"))
+    }
+
+    /// Calls `rpc` until it succeeds or must not be repeated.
+    async fn send_with_retries(
+        &self,
+        deadline: Option<Instant>,
+        retry: Retry,
+        rpc: Rpc<'_, '_>,
+    ) -> Result<(), Error> {
+        let mut attempt = 0;
+        let mut logins = 0;
+        loop {
+            attempt += 1;
+            let connect_by = deadline.unwrap_or_else(|| self.deadline());
+            let connection = self.connection(connect_by).await?;
+            if let Some(status) = self.login_error() {
+                return Err(Error::Login(Box::new(status)));
+            }
+
+            let may_duplicate =
+                retry == Retry::Idempotent && attempt == 1 && self.has_other_endpoints();
+            let answer = match deadline {
+                Some(deadline) if may_duplicate => {
+                    timeout_at(deadline, self.send_with_fallback(rpc, connection, deadline)).await
+                }
+                Some(deadline) => timeout_at(deadline, send(rpc, connection, Some(deadline))).await,
+                None => Ok(send(rpc, connection, None).await),
+            };
+            let Err(status) = answer.map_err(|_| self.deadline_error())? else {
+                self.state.lock().has_response = true;
+                return Ok(());
+            };
+
+            let is_late = deadline.is_some_and(|deadline| Instant::now() >= deadline);
+            if is_late && is_timeout(&status) {
+                return Err(self.deadline_error());
+            }
+            if attempt == ATTEMPTS_MAX {
+                return Err(Error::Status(Box::new(status)));
+            }
+
+            if self.login.was_overtaken(&status) {
+                self.log_in_again(&status);
+            } else if logins < LOGINS_MAX && self.login.can_refresh_token(&status) {
+                logins += 1;
+                self.log_in_again(&status);
+            } else if self.may_send_again(retry, &status) {
+                self.debug(|| format!("sending again after: {}", rpc_error::text(&status)));
+                self.fail_over(&failure_text(&status));
+                sleep(RETRY_PAUSE).await;
+            } else {
+                return Err(Error::Status(Box::new(status)));
+            }
+        }
+    }
+
+    /// Sends a request, and also sends it to another member if the first one becomes unusable. The
+    /// first request continues, because its member may only be slow.
+    async fn send_with_fallback(
+        &self,
+        rpc: Rpc<'_, '_>,
+        connection: Connection,
+        deadline: Instant,
+    ) -> Result<(), Status> {
+        let elsewhere = Box::pin(async {
+            let other = Box::pin(self.replace_if_unusable(&connection)).await;
+            send(rpc, other, Some(deadline)).await
+        });
+        tokio::select! {
+            answer = send(rpc, connection.clone(), Some(deadline)) => answer,
+            answer = elsewhere => answer,
+        }
+    }
+
+    fn log_in_again(&self, refusal: &Status) {
+        let reason = rpc_error::text(refusal);
+        self.debug(|| format!("logging in again after: {reason}"));
+        self.reconnect(&reason);
+    }
+
+    fn may_send_again(&self, retry: Retry, status: &Status) -> bool {
+        // A timeout before our deadline is that of the server, or of a proxy in front of it.
+        let lost = status.code() == Code::Unavailable
+            || is_timeout(status)
+            || rpc_error::is_connection_error(status);
+        self.can_leave_learner(status)
+            || (lost && retry == Retry::Idempotent)
+            || rpc_error::was_not_processed(status)
+    }
+
+    /// Whether a learner has refused the request, and another endpoint may serve it.
+    pub fn can_leave_learner(&self, status: &Status) -> bool {
+        status.message() == "etcdserver: rpc not supported for learner"
+            && self.has_other_endpoints()
+    }
+
+    /// Returns the open connection, or connects to the first endpoint that responds, in rounds
+    /// until `deadline`.
+    ///
+    /// # Errors
+    /// [`Error::Deadline`].
+    pub async fn connection(&self, deadline: Instant) -> Result<Connection, Error> {
+        let connecting = async {
+            self.check_reachable().await?;
+            Ok(self.connection_without_deadline().await)
+        };
+        timeout_at(deadline, Box::pin(connecting))
+            .await
+            .map_err(|_| self.deadline_error())?
+    }
+
+    /// As [`Client::connection`], without a deadline.
+    pub async fn connection_without_deadline(&self) -> Connection {
+        let pauses = ExponentialBuilder::new()
+            .with_min_delay(RETRY_PAUSE)
+            .with_max_delay(ROUND_PAUSE_MAX)
+            .without_max_times();
+        let round = || async {
+            if let Some(connection) = self.state.lock().open.clone() {
+                return Ok(connection);
+            }
+            self.connect_once().await.ok_or(())
+        };
+        let rounds: BoxFuture<'_, _> = Box::pin(round.retry(pauses));
+        rounds.await.expect("the rounds have no limit")
+    }
+
+    /// Why the server refused the login on the open connection.
+    pub fn login_error(&self) -> Option<Status> {
+        self.state.lock().login_error.clone()
+    }
+
+    /// Whether a new connection, with a new login, may help after this refusal.
+    pub fn has_outdated_credentials(&self, status: &Status) -> bool {
+        self.login.can_refresh_token(status) || self.login.was_overtaken(status)
+    }
+
+    /// Drops the open connection. The same endpoint is dialed again, with a new login.
+    pub fn reconnect(&self, reason: &str) {
+        let mut state = self.state.lock();
+        if state.open.take().is_some() {
+            let at = state.next % self.options.endpoints.len();
+            state.last_error = Some(format!("{}: {reason}", self.options.endpoints[at]));
+        }
+    }
+
+    /// Drops the open connection. The next endpoint is dialed instead.
+    pub fn fail_over(&self, reason: &str) {
+        let mut state = self.state.lock();
+        if state.open.take().is_some() {
+            let at = state.next % self.options.endpoints.len();
+            state.last_error = Some(format!("{}: {reason}", self.options.endpoints[at]));
+            state.next = at + 1;
+        }
+    }
+
+    /// Returns why the last connection has failed, with its endpoint.
+    pub fn last_error(&self) -> Option<String> {
+        self.state.lock().last_error.clone()
+    }
+
+    fn deadline_error(&self) -> Error {
+        Error::Deadline {
+            last: self.last_error(),
+            diagnosis: self
+                .options
+                .explains_timeouts
+                .then(|| self.diagnose_timeout()),
+        }
+    }
+
+    fn debug(&self, text: impl FnOnce() -> String) {
+        if let Some(on_debug) = self.options.on_debug {
+            on_debug(&text());
+        }
+    }
+
+    /// Passes a message for the user to [`Options::on_warning`].
+    pub fn warn(&self, text: &str) {
+        if let Some(on_warning) = self.options.on_warning {
+            on_warning(text);
+        }
+    }
+}
+
+/// Sends a request once, and tells the server its deadline.
+fn send<'f>(
+    rpc: Rpc<'_, 'f>,
+    connection: Connection,
+    deadline: Option<Instant>,
+) -> BoxFuture<'f, Result<(), Status>> {
+    let mut request = Request::new(());
+    announce_version(&mut request);
+    if let Some(deadline) = deadline {
+        request.set_timeout(deadline.saturating_duration_since(Instant::now()));
+    }
+    rpc(connection, request)
+}
+
+/// The text of a failed call. tonic's own text is vague, so the root cause is added.
+fn failure_text(status: &Status) -> String {
+    let text = rpc_error::text(status);
+    let cause = root_cause(status).to_string();
+    if rpc_error::is_connection_error(status) && !text.contains(&cause) {
+        format!("{text}: {cause}")
+    } else {
+        text
+    }
+}
+
+fn is_timeout(status: &Status) -> bool {
+    matches!(status.code(), Code::DeadlineExceeded | Code::Cancelled)
+}
+
+#[cfg(test)]
+mod tests;

@@ -1,0 +1,6 @@
+//! Finds out which members a cluster has and what state they are in.
+//!
+//! [`status::StatusCollector`] asks each member for its status. The result is a [`view::View`].
+
+pub mod status;
+pub mod view;

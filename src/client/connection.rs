@@ -1,0 +1,110 @@
+//! An open connection to one member: the clients of its services, and the check of its health.
+
+use std::time::Duration;
+
+use quorate_proto::{
+    etcdserverpb::{
+        StatusRequest, auth_client::AuthClient, cluster_client::ClusterClient, kv_client::KvClient,
+        lease_client::LeaseClient, maintenance_client::MaintenanceClient,
+        watch_client::WatchClient,
+    },
+    storage::storage_client::StorageClient,
+    v3electionpb::election_client::ElectionClient,
+    v3lockpb::lock_client::LockClient,
+};
+use tokio::time::{sleep, timeout};
+use tonic::{
+    Request, Status, metadata::MetadataValue, service::interceptor::InterceptedService,
+    transport::Channel,
+};
+
+use crate::{login::Login, rpc_error::NO_LEADER};
+
+/// API version that is sent to the server, which counts clients by it.
+const API_VERSION: &str = "3.7";
+
+/// How often a slow request checks whether its member still has a leader.
+const LEADER_CHECK_INTERVAL: Duration = Duration::from_millis(500);
+/// If a member does not answer such a check within this time, another endpoint is used.
+pub(crate) const SILENCE_MAX: Duration = Duration::from_secs(2);
+
+/// An open connection to one endpoint.
+#[derive(Clone, Debug)]
+pub struct Connection {
+    pub(crate) channel: Channel,
+    pub(crate) login: Login,
+    pub(crate) request_bytes_max: usize,
+    pub(crate) response_bytes_max: usize,
+}
+
+macro_rules! services {
+    ($($(#[$doc:meta])* $name:ident: $client:ident),+ $(,)?) => {
+        impl Connection {
+            $($(#[$doc])*
+            pub fn $name(self) -> $client<InterceptedService<Channel, Login>> {
+                $client::with_interceptor(self.channel, self.login)
+                    .max_encoding_message_size(self.request_bytes_max)
+                    .max_decoding_message_size(self.response_bytes_max)
+            })+
+        }
+    };
+}
+
+services! {
+    kv: KvClient,
+    watch: WatchClient,
+    lease: LeaseClient,
+    cluster: ClusterClient,
+    /// Operations on one member.
+    maintenance: MaintenanceClient,
+    /// Usage, prefix quotas and repair. Only Quorate has this service.
+    storage: StorageClient,
+    auth: AuthClient,
+    /// Locks. The server waits until a lock is free.
+    lock: LockClient,
+    /// Elections. The server waits until the campaign is won.
+    election: ElectionClient,
+}
+
+impl Connection {
+    /// Returns when the member stops answering or has no leader. A member that was just cut off
+    /// from the others needs an election timeout to notice that.
+    pub(crate) async fn until_unusable(&self) -> Status {
+        loop {
+            sleep(LEADER_CHECK_INTERVAL).await;
+            match timeout(SILENCE_MAX, self.check_leader()).await {
+                Ok(Err(status)) if status.message() == NO_LEADER => return status,
+                Err(_) => return Status::unavailable("no answer in time"),
+                Ok(_) => {}
+            }
+        }
+    }
+
+    /// Checks that the member has a leader, and returns the id of the cluster.
+    pub(crate) async fn check_leader(&self) -> Result<u64, Status> {
+        let mut request = Request::new(StatusRequest {});
+        require_leader(&mut request);
+        self.clone()
+            .maintenance()
+            .status(request)
+            .await
+            .map(|status| status.get_ref().header.unwrap_or_default().cluster_id)
+    }
+}
+
+/// Adds the API version, which every request carries.
+pub(crate) fn announce_version<T>(request: &mut Request<T>) {
+    request.metadata_mut().insert(
+        "client-api-version",
+        MetadataValue::from_static(API_VERSION),
+    );
+}
+
+/// Makes the server refuse the stream while it has no leader. So a stream to a partitioned member
+/// ends instead of going silent.
+pub fn require_leader<T>(request: &mut Request<T>) {
+    announce_version(request);
+    request
+        .metadata_mut()
+        .insert("hasleader", MetadataValue::from_static("true"));
+}

@@ -1,0 +1,120 @@
+//! A lease that a background task keeps alive.
+
+use std::time::Duration;
+
+use quorate_proto::etcdserverpb::{LeaseGrantRequest, LeaseRevokeRequest};
+use tokio::{
+    task::JoinHandle,
+    time::{Instant, sleep},
+};
+
+use crate::{
+    call, client::Client, error::Error, lease_renewal::renew_until_expired,
+    rpc_error::LEASE_NOT_FOUND,
+};
+
+/// Pause between attempts to revoke a lease.
+const RETRY_PAUSE: Duration = Duration::from_millis(500);
+
+/// A lease that is renewed until this value is dropped. Then it expires after its time to live.
+#[derive(Debug)]
+pub struct Lease {
+    client: Client,
+    id: i64,
+    ttl: Duration,
+    /// Ends when the lease is lost.
+    renewals: JoinHandle<Result<(), Error>>,
+}
+
+impl Client {
+    /// Grants a lease with a time to live in seconds, and keeps it alive.
+    pub async fn lease(&self, ttl_secs: i64) -> Result<Lease, Error> {
+        let request = LeaseGrantRequest {
+            ttl: ttl_secs,
+            id: 0,
+        };
+        let id = call!(self, Idempotent, lease.lease_grant(request))
+            .await?
+            .id;
+        let ttl = Duration::from_secs(ttl_secs.unsigned_abs());
+
+        // The first renewal may take as long as the lease lives. The renewal adds one second to
+        // this limit, so one is subtracted here.
+        let first_timeout = ttl
+            .saturating_sub(Duration::from_secs(1))
+            .max(self.options().dial_timeout);
+        let client = self.clone();
+        let renewals = tokio::spawn(async move {
+            renew_until_expired(&client, id, first_timeout, |_| Ok(())).await
+        });
+        Ok(Lease {
+            client: self.clone(),
+            id,
+            ttl,
+            renewals,
+        })
+    }
+}
+
+impl Lease {
+    /// The time to live that etcd's clients use for locks and elections, in seconds.
+    /// Source: etcd 3.7, `client/v3/concurrency/session.go`.
+    pub const DEFAULT_TTL_SECS: i64 = 60;
+
+    /// Returns the id, by which keys are attached to the lease.
+    pub fn id(&self) -> i64 {
+        self.id
+    }
+
+    /// Whether the lease has expired, may have expired, or can no longer be renewed.
+    pub fn is_lost(&self) -> bool {
+        self.renewals.is_finished()
+    }
+
+    /// Waits until the lease is lost. Cancel-safe.
+    pub async fn until_lost(&mut self) {
+        if !self.is_lost() {
+            // Whatever the result, the lease is no longer renewed.
+            let _ = (&mut self.renewals).await;
+        }
+    }
+
+    /// Revokes the lease, which deletes the keys attached to it. A lost lease is no error.
+    pub async fn revoke(self) -> Result<(), Error> {
+        // Another client may hold the lock by now, so the caller must not be delayed.
+        if self.is_lost() {
+            return Ok(());
+        }
+        self.renewals.abort();
+        self.try_revoke().await
+    }
+
+    /// Revokes the lease after a lost connection, with retries for as long as it may live.
+    pub(crate) async fn revoke_with_retries(self) -> Result<(), Error> {
+        self.renewals.abort();
+        let until = Instant::now() + self.ttl;
+        loop {
+            // A server also needs a moment to notice that the old call has ended.
+            sleep(RETRY_PAUSE).await;
+            let revoked = self.try_revoke().await;
+            if revoked.is_ok() || Instant::now() >= until {
+                return revoked;
+            }
+        }
+    }
+
+    async fn try_revoke(&self) -> Result<(), Error> {
+        let request = LeaseRevokeRequest { id: self.id };
+        // Idempotent: a second revocation finds no such lease.
+        match call!(self.client, Idempotent, lease.lease_revoke(request)).await {
+            Err(error) if error.to_string() != LEASE_NOT_FOUND => Err(error),
+            _ => Ok(()),
+        }
+    }
+}
+
+impl Drop for Lease {
+    fn drop(&mut self) {
+        self.renewals.abort();
+    }
+}

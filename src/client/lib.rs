@@ -1,0 +1,71 @@
+//! A client of Quorate and etcd. It dials, fails over, retries, logs in and resumes watches.
+//!
+//! ```no_run
+//! use quorate_client::{Client, Options, Watch};
+//!
+//! # async fn example() -> Result<(), quorate_client::Error> {
+//! let client = Client::new(Options::new(["127.0.0.1:2379"]))?;
+//! let mut watcher = client.watch(Watch::prefix("jobs/")).await?;
+//!
+//! let lock = client.lock("scheduler", 10).await?;
+//! client.put("jobs/1", "waiting").await?;
+//! lock.release().await?;
+//!
+//! assert!(client.get("jobs/1").await?.is_some());
+//! assert_eq!(watcher.events().await?.len(), 1);
+//! # Ok(())
+//! # }
+//! ```
+//!
+//! | task | start at |
+//! |---|---|
+//! | endpoints, TLS, users, timeouts | [`Options`] |
+//! | reading and writing | [`Client::get`], [`Client::put`], [`Client::delete`], [`Client::txn`] |
+//! | large ranges, directories, copies | [`keys`] |
+//! | following changes | [`Client::watch`] |
+//! | leases, locks, elections | [`Client::lease`], [`Client::lock`], [`Client::campaign`] |
+//! | the health of all members | [`cluster`] |
+//! | any other method | [`call!`], with the messages in [`proto`] |
+//!
+//! # Failures
+//!
+//! A client uses one endpoint at a time, and the next one after a failure. A read is repeated until
+//! its deadline. A write is repeated only if the server certainly did not process it. So a write
+//! that fails with a timeout or a lost connection may have taken effect.
+//!
+//! The crate needs a Tokio runtime. It never prints or prompts.
+
+#![expect(
+    clippy::disallowed_methods,
+    reason = "deadlines need the clock, and a client is never simulated"
+)]
+
+mod address;
+mod client;
+pub mod cluster;
+mod connection;
+mod error;
+pub mod gotext;
+mod http_page;
+pub mod keys;
+mod lease;
+pub mod lease_renewal;
+mod lock;
+mod login;
+mod options;
+pub mod rpc_error;
+pub mod watcher;
+
+pub use address::address;
+pub use client::{Client, Retry};
+pub use connection::{Connection, require_leader};
+pub use error::{Diagnosis, Error, Stage};
+pub use http_page::fetch_page;
+pub use lease::Lease;
+pub use lock::Lock;
+pub use login::Login;
+pub use options::{Credentials, Options};
+pub use quorate_net::tls::{ClientTlsSettings, IdentityFiles};
+pub use quorate_proto as proto;
+pub use tonic::{Code, Status};
+pub use watcher::{Watch, WatchId, Watcher};

@@ -1,0 +1,59 @@
+//! Finds the endpoints through `--discovery-srv`.
+
+use quorate_core::{config::SrvDiscovery, startup::discovery};
+
+use crate::cmd::support::{
+    args::global::Global,
+    error::{CliError, Kind, note},
+    name_server::name_server,
+};
+
+/// Replaces the endpoints by those found through `--discovery-srv`, if it is given. If DNS has no
+/// usable endpoints, `--endpoints` applies. Source: etcd 3.7, `etcdctl/ctlv3/command/global.go`.
+///
+/// # Errors
+/// The DNS lookup fails: exit code 1.
+pub(crate) async fn discover_endpoints(global: &mut Global) -> Result<(), CliError> {
+    if global.discovery_srv.is_empty() {
+        return Ok(());
+    }
+    let from = SrvDiscovery {
+        domain: global.discovery_srv.clone(),
+        service_name: global.discovery_srv_name.clone(),
+        name_server: name_server().map_err(|error| CliError::caused(Kind::General, error))?,
+    };
+    let found = discovery::client_endpoints(&from)
+        .await
+        .map_err(|error| CliError::caused(Kind::General, error))?;
+    let found = usable(found, global.insecure_discovery);
+    if !found.is_empty() {
+        global.endpoints = found;
+    }
+    Ok(())
+}
+
+/// Removes endpoints without TLS, unless they are accepted. Otherwise forged DNS records could
+/// redirect the client.
+fn usable(found: Vec<String>, insecure: bool) -> Vec<String> {
+    let (usable, ignored): (Vec<_>, Vec<_>) = found
+        .into_iter()
+        .partition(|url| insecure || url.starts_with("https://"));
+    for url in ignored {
+        note(format_args!(
+            "ignoring discovered insecure endpoint {url:?}"
+        ));
+    }
+    usable
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn discovered_endpoints_without_tls_are_ignored_by_default() {
+        let found = vec!["https://a:1".to_owned(), "http://b:1".to_owned()];
+        assert_eq!(usable(found.clone(), true), found);
+        assert_eq!(usable(found, false), ["https://a:1"]);
+    }
+}

@@ -1,0 +1,93 @@
+//! The exit codes for the errors of the client, and remedies that name the commands' flags.
+
+use quorate_client::{Code, Diagnosis, Error, Stage};
+use quorate_net::tls::TlsError;
+
+use crate::cmd::support::error::{CliError, Kind};
+
+const START: &str =
+    "Is the server running? Start one with `quorate serve`, or name another with --endpoints.";
+const TLS: &str = "Check the scheme of the endpoint, --cacert, --cert and --key. \
+    `quorate cert check` explains certificates.";
+/// Parts of error texts, with their remedies.
+const REMEDIES: [(&str, &str); 6] = [
+    ("refused", START),
+    ("No such file", START),
+    ("lookup", "Check the host name in --endpoints."),
+    ("ertificate", TLS),
+    ("corrupt message", TLS),
+    ("handshake", TLS),
+];
+
+impl From<Error> for CliError {
+    fn from(error: Error) -> Self {
+        let kind = match &error {
+            Error::BadToken => return Self::bad_args("--auth-jwt-token is not a valid token"),
+            // In etcdctl, a refused login means that no client is created.
+            Error::Login(_) | Error::Renewal(_) => Kind::Connection,
+            Error::Tls(cause) if matches!(**cause, TlsError::NoSystemAuthorities(_)) => {
+                Kind::General
+            }
+            Error::Tls(_) => Kind::BadArgs,
+            Error::WatchCanceled(_) => Kind::Interrupted,
+            Error::Conflict(_) => Kind::Unmet,
+            Error::Unsupported(_) => Kind::Unsupported,
+            _ => Kind::General,
+        };
+        match hint(&error) {
+            Some(hint) => Self::caused(kind, error).hint(hint),
+            None => Self::caused(kind, error),
+        }
+    }
+}
+
+/// Converts the error of a call that etcd does not have.
+pub(crate) fn own_call_error(error: Error) -> CliError {
+    if error.code() == Code::Unimplemented {
+        return CliError::new(
+            Kind::Unsupported,
+            "this command needs a current quorate server; etcd does not support it",
+        );
+    }
+    error.into()
+}
+
+fn hint(error: &Error) -> Option<String> {
+    let hint = match error {
+        Error::Deadline {
+            diagnosis: Some(diagnosis),
+            ..
+        } => remedy(diagnosis),
+        Error::Deadline {
+            last: Some(last), ..
+        } => &format!("Last connection error: {last}"),
+        Error::BadEndpoint(_) => {
+            "Write host:port, http://host:port, https://host:port, unix:///path or unixs:///path"
+        }
+        Error::ScanOvertaken => {
+            "A compaction has overtaken this command. Run it again, and let it write to a file, \
+             not to a slow reader."
+        }
+        Error::ClusterChanged => "Check --endpoints.",
+        Error::TreeForgotten => {
+            "The directories and TTLs of that revision are no longer kept. Use a later revision."
+        }
+        _ => return None,
+    };
+    Some(hint.to_owned())
+}
+
+fn remedy(diagnosis: &Diagnosis) -> &'static str {
+    let specific = REMEDIES
+        .iter()
+        .find(|(part, _)| diagnosis.problem.contains(part))
+        .map(|(_, remedy)| *remedy);
+    match diagnosis.stage {
+        Stage::Unreachable => specific.unwrap_or("Check --endpoints and the network."),
+        Stage::NoConnection => specific.unwrap_or("Check --endpoints, the server and the network."),
+        Stage::NoResponse => {
+            "A write may still take effect. Check the cluster with `quorate endpoint health`, or \
+             raise --command-timeout."
+        }
+    }
+}
