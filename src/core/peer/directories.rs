@@ -61,7 +61,8 @@ fn describe(about: &[u64]) -> String {
         return "its data belongs to another cluster that was created with the same flags".into();
     }
     format!(
-        "it knows other data directories of the members {}: one of these lost its data, or the cluster was recreated with the same flags",
+        "it knows other data directories of the members {}: one of these lost its data, or the \
+         cluster was recreated with the same flags",
         members.join(", ")
     )
 }

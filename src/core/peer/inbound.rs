@@ -5,7 +5,7 @@ use std::time::Duration;
 use quorate_proto::peer as wire;
 
 use super::{
-    calls::{HashScope, LeaderFuture, RepairStep},
+    calls::traits::{HashScope, LeaderFuture, RepairStep},
     directories::DirectoryMismatch,
     snapshot::traits::SnapshotSink,
 };

@@ -43,7 +43,7 @@ pub(crate) const CONTROL_QUEUE_MESSAGES_MAX: usize = 4096;
 /// Bytes that may wait for one peer on its control stream.
 pub(crate) const CONTROL_QUEUE_BYTES_MAX: usize = 4 * 1024 * 1024;
 /// Largest backlog that is sent over a peer's new connection at once. A larger one waits for the
-/// next attempt to connect to that peer: see [`super::queue`].
+/// next attempt to connect to that peer: see [`super::links::queue`].
 pub(crate) const RETURN_BACKLOG_BYTES_MAX: usize = 64 * 1024;
 /// Maximum number of messages in one batch.
 pub(crate) const BATCH_MESSAGES_MAX: usize = 1024;

@@ -35,40 +35,35 @@ pub(crate) mod snapshot;
 
 mod accept;
 mod calls;
-mod connectivity;
-mod dial;
 mod directories;
 pub(crate) mod etcd;
-mod forward;
 mod inbound;
-mod information;
 mod introduction;
 mod keep_alive;
 mod limits;
-mod link;
+mod links;
+mod message_stream;
 pub mod message_type;
-mod moved_members;
-mod outbox;
 mod pages;
-mod queue;
-mod repair;
 mod service;
 #[cfg(test)]
 mod tests;
 mod transport;
 
-pub(crate) use calls::{HashLink, HashScope, RepairStep};
-pub use calls::{LeaderFuture, LeaderLink};
+pub use calls::traits::{LeaderFuture, LeaderLink};
+pub(crate) use calls::{
+    information::{AskError, ask_cluster, unsupported_etcd},
+    repair::RepairClient,
+    traits::{HashLink, HashScope, RepairStep},
+};
 pub(crate) use directories::{CLUSTER, Directories, DirectoryIds, DirectoryMismatch};
 pub use etcd::codec::{StreamDecoder, StreamKind};
 pub use inbound::{EtcdMode, Inbound};
 pub(crate) use inbound::{LinkEvent, SnapshotTransferEvent};
-pub(crate) use information::{AskError, ask_cluster, unsupported_etcd};
 pub(crate) use introduction::{Ids, is_call_for};
 pub(crate) use limits::{AcceptLimits, RETRY_PAUSE_UNREACHABLE};
-pub(crate) use outbox::Outbox;
+pub(crate) use links::outbox::Outbox;
 pub(crate) use pages::version_page;
-pub(crate) use repair::RepairClient;
 pub(crate) use service::serve;
 pub use snapshot::{receiver::SnapshotReceiver, sender::SnapshotSender};
 pub(crate) use snapshot::{

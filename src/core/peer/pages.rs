@@ -7,12 +7,13 @@ use std::task::{Context, Poll};
 
 use futures_util::future::{BoxFuture, Either};
 use http::{HeaderValue, Method, Request, Response, StatusCode, Version, header};
-use quorate_proto::peer as wire;
-use quorate_state::membership::Member;
 use tonic::body::Body;
 use tower_service::Service;
 
-use super::etcd::{client::CLUSTER_ID, serve::EtcdService};
+use super::etcd::{
+    client::CLUSTER_ID,
+    serve::{EtcdService, members_page},
+};
 use crate::config::limits::{CLUSTER_VERSION, SERVER_VERSION};
 
 /// Serves the pages. Other requests go to the gRPC service in HTTP/2, and else to that for members
@@ -107,29 +108,4 @@ async fn answer(etcd: EtcdService, request: Request<Body>) -> Response<Body> {
     response
         .body(Body::new(body))
         .expect("the headers are valid")
-}
-
-pub(super) fn members_page(members: &[wire::ClusterMember]) -> String {
-    let listed = members.iter().cloned().map(
-        |wire::ClusterMember {
-             id,
-             name,
-             peer_urls,
-             client_urls,
-             is_learner,
-         }| {
-            Member {
-                id,
-                name,
-                peer_urls,
-                client_urls,
-                is_learner,
-            }
-            .to_json()
-        },
-    );
-    format!(
-        "[{}]\n",
-        String::from_utf8_lossy(&listed.collect::<Vec<_>>().join(&b','))
-    )
 }

@@ -2,65 +2,44 @@
 //!
 //! Every call is checked first: is it for this member of this cluster, and is the caller still a
 //! member?
-//!
-//! A stream of messages needs no separate task. Polling the response stream delivers the incoming
-//! messages. The response stream also carries messages of this member to the caller, as long as
-//! this member cannot connect to it.
 
-use std::{
-    io,
-    pin::Pin,
-    sync::Arc,
-    task::{Context, Poll},
-    time::Duration,
-};
+use std::{io, sync::Arc};
 
 use quorate_net::{accept::Listener, http_limits, log_limiter::LogLimiter};
-use quorate_proto::peer::{
-    peer_server::{Peer, PeerServer},
-    {self as wire},
+use quorate_proto::{
+    peer as wire,
+    peer::peer_server::{Peer, PeerServer},
 };
 use tokio::{
     runtime::Handle,
     sync::{mpsc, watch},
-    time::Interval,
 };
-use tokio_stream::{Stream, wrappers::ReceiverStream};
+use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Request, Response, Status, Streaming, metadata::MetadataMap};
 use tracing::{debug, warn};
 
 use super::{
     accept::Incoming,
-    calls::{HashScope, RepairStep},
-    dial::Removal,
+    calls::{
+        repair::send_rows,
+        traits::{HashScope, RepairStep},
+    },
     directories::CompareError,
     etcd::serve::EtcdService,
-    inbound::{Inbound, LinkEvent},
+    inbound::Inbound,
     introduction::{Ids, Mismatch, accepts_return_path, check, dialled_url},
     keep_alive::PING_TIMEOUT,
     limits::{
         AcceptLimits, KEEP_ALIVE_INTERVAL_SERVER, RECEIVE_BYTES_MAX, SNAPSHOT_REPORTS_QUEUED_MAX,
         SNAPSHOT_RESUME_TIMEOUT, STOP_TIMEOUT,
     },
-    link::Peer as LinkedPeer,
-    message_type::{
-        Route, {self},
-    },
-    outbox::Outbox,
+    links::outbox::Outbox,
+    message_stream::{MessageStream, removed_status},
+    message_type::Route,
     pages::WithPages,
-    queue::Outgoing,
-    repair::send_rows,
     snapshot::{receive, receive_slot::ReceiveSlot},
 };
-use crate::{
-    config::limits::PEER_VERSION,
-    runtime::{background::spawn_task, clock},
-};
-
-/// Batches that one stream delivers before other streams on the same thread get their turn.
-const BATCHES_PER_TURN: usize = 32;
-/// Interval at which a stream sends an empty batch and checks whether the peer was removed.
-const REMOVAL_CHECK_INTERVAL: Duration = Duration::from_secs(1);
+use crate::{config::limits::PEER_VERSION, runtime::background::spawn_task};
 
 /// Serves the peer protocol on bound listeners until `shutdown` completes.
 ///
@@ -138,9 +117,18 @@ impl PeerService {
     fn admit(&self, metadata: &MetadataMap) -> Result<u64, Status> {
         let from = check(metadata, self.ids).map_err(|mismatch| {
             if self.warnings.is_due((mismatch.from, mismatch.cluster_id)) {
-                let is_replaced = dialled_url(metadata).is_some_and(|url| self.is_url_of_other_member(&mismatch, url));
-                let text = if is_replaced { "ignored streaming request; ID mismatch" } else { "refused a call from a peer" };
-                warn!(peer = %format_args!("{:x}", mismatch.from), reason = mismatch.reason, "{text}");
+                let is_replaced = dialled_url(metadata)
+                    .is_some_and(|url| self.is_url_of_other_member(&mismatch, url));
+                let text = if is_replaced {
+                    "ignored streaming request; ID mismatch"
+                } else {
+                    "refused a call from a peer"
+                };
+                warn!(
+                    peer = %format_args!("{:x}", mismatch.from),
+                    reason = mismatch.reason,
+                    "{text}"
+                );
             }
             Status::failed_precondition(mismatch.reason)
         })?;
@@ -179,23 +167,20 @@ impl PeerService {
     ) -> Result<Response<MessageStream>, Status> {
         let from = self.admit(request.metadata())?;
         self.call_back(from);
-        let outbox = self
-            .outbox
-            .clone()
-            .filter(|_| accepts_return_path(request.metadata()));
-        Ok(Response::new(MessageStream {
-            member: self.ids.member_id,
+        let outbox = if accepts_return_path(request.metadata()) {
+            self.outbox.clone()
+        } else {
+            None
+        };
+        Ok(Response::new(MessageStream::new(
+            self.ids,
             from,
             expected,
-            return_path: outbox.map_or(ReturnPath::None, ReturnPath::Wanted),
-            batches: request.into_inner(),
-            inbound: Arc::clone(&self.inbound),
-            stopping: Box::pin(stopped(self.stopping.clone())),
-            removal_check: tokio::time::interval_at(
-                (clock::now() + REMOVAL_CHECK_INTERVAL).into(),
-                REMOVAL_CHECK_INTERVAL,
-            ),
-        }))
+            request.into_inner(),
+            Arc::clone(&self.inbound),
+            outbox,
+            Box::pin(stopped(self.stopping.clone())),
+        )))
     }
 
     /// Compares the directory ids of a damaged member. Unlike other callers, it does not call
@@ -266,10 +251,17 @@ impl Peer for PeerService {
                 )),
             });
             if let Err(status) = &answer {
-                warn!(peer = %format_args!("{from:x}"), reason = status.message(), "failed to receive a snapshot from a peer");
+                warn!(
+                    peer = %format_args!("{from:x}"),
+                    reason = status.message(),
+                    "failed to receive a snapshot from a peer"
+                );
             }
             if answers.send(answer).await.is_err() {
-                debug!(peer = %format_args!("{from:x}"), "a peer disconnected before it got the result of its snapshot transfer");
+                debug!(
+                    peer = %format_args!("{from:x}"),
+                    "a peer disconnected before it got the result of its snapshot transfer"
+                );
             }
         });
         Ok(Response::new(ReceiverStream::new(answered)))
@@ -412,7 +404,11 @@ impl Peer for PeerService {
                 // does not act on it now, because a caller could claim any id. It detects the
                 // mismatch itself when it connects back.
                 Err(CompareError::DirectoryMismatch(disagreement)) => {
-                    debug!(peer = %format_args!("{from:x}"), %disagreement, "a connecting peer reports different data directory ids");
+                    debug!(
+                        peer = %format_args!("{from:x}"),
+                        %disagreement,
+                        "a connecting peer reports different data directory ids"
+                    );
                 }
                 Err(error @ CompareError::NotSaved(_)) => {
                     return Err(Status::unavailable(error.to_string()));
@@ -447,117 +443,6 @@ impl Peer for PeerService {
             self.inbound.cluster(request.into_inner().member_id),
         ))
     }
-}
-
-/// The response to a stream of messages. Polling it delivers the incoming messages.
-struct MessageStream {
-    member: u64,
-    from: u64,
-    expected: Route,
-    return_path: ReturnPath,
-    batches: Streaming<wire::Batch>,
-    inbound: Arc<dyn Inbound>,
-    stopping: Pin<Box<dyn Future<Output = ()> + Send>>,
-    /// Ticks when to check whether the peer was removed. A peer that sends no messages would not be
-    /// notified otherwise.
-    removal_check: Interval,
-}
-
-/// How messages of this member reach the caller over the caller's connection.
-enum ReturnPath {
-    /// The caller does not accept them, or has made a newer connection.
-    None,
-    /// The caller is not known as a peer yet.
-    Wanted(Arc<Outbox>),
-    Open(Arc<LinkedPeer>, Outgoing),
-}
-
-impl MessageStream {
-    fn open_return_path(&mut self) {
-        if let ReturnPath::Wanted(outbox) = &self.return_path
-            && let Some(peer) = outbox.peer(self.from)
-        {
-            let outgoing = peer.attach_return_path(self.expected);
-            self.return_path = ReturnPath::Open(peer, outgoing);
-        }
-    }
-
-    fn close_return_path(&mut self) {
-        if let ReturnPath::Open(peer, outgoing) =
-            std::mem::replace(&mut self.return_path, ReturnPath::None)
-            && outgoing.is_newest()
-        {
-            peer.return_path_lost(self.expected);
-        }
-    }
-
-    fn poll_return_path(&mut self, context: &mut Context<'_>) -> Poll<wire::Batch> {
-        self.open_return_path();
-        if let ReturnPath::Open(_, outgoing) = &mut self.return_path {
-            match std::task::ready!(Pin::new(outgoing).poll_next(context)) {
-                Some(batch) => return Poll::Ready(batch),
-                None => self.close_return_path(),
-            }
-        }
-        Poll::Pending
-    }
-}
-
-impl Drop for MessageStream {
-    fn drop(&mut self) {
-        self.close_return_path();
-    }
-}
-
-impl Stream for MessageStream {
-    type Item = Result<wire::Batch, Status>;
-
-    fn poll_next(mut self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<Self::Item>> {
-        if self.stopping.as_mut().poll(context).is_ready() {
-            return Poll::Ready(None);
-        }
-        if self.removal_check.poll_tick(context).is_ready() {
-            if self.inbound.is_removed(self.from) {
-                return Poll::Ready(Some(Err(removed_status(&*self.inbound))));
-            }
-            // The empty batch is a keep-alive. On a slow line, the response to the caller's ping
-            // waits behind all data that the caller has sent.
-            return Poll::Ready(Some(Ok(wire::Batch::default())));
-        }
-        for _ in 0..BATCHES_PER_TURN {
-            let Poll::Ready(batch) = Pin::new(&mut self.batches).poll_next(context) else {
-                return self.poll_return_path(context).map(|batch| Some(Ok(batch)));
-            };
-            match batch {
-                Some(Ok(wire::Batch { messages })) => {
-                    let check = |message| message_type::check(message, self.member, self.expected);
-                    if let Err(reason) = messages.iter().try_for_each(check) {
-                        warn!(peer = %format_args!("{:x}", self.from), reason, "ended a stream from a peer");
-                        return Poll::Ready(Some(Err(Status::invalid_argument(reason))));
-                    }
-                    if self.inbound.is_removed(self.from) {
-                        return Poll::Ready(Some(Err(removed_status(&*self.inbound))));
-                    }
-                    self.inbound.deliver(messages);
-                }
-                Some(Err(status)) => {
-                    debug!(peer = %format_args!("{:x}", self.from), reason = status.message(), "a stream from a peer broke");
-                    self.inbound.link_event(self.from, LinkEvent::ReceiveFailed);
-                    return Poll::Ready(Some(Err(status)));
-                }
-                None => return Poll::Ready(None),
-            }
-        }
-        context.waker().wake_by_ref();
-        self.poll_return_path(context).map(|batch| Some(Ok(batch)))
-    }
-}
-
-fn removed_status(inbound: &dyn Inbound) -> Status {
-    Removal {
-        by_voter: inbound.votes(),
-    }
-    .status()
 }
 
 /// Completes when the member stops, or when the sender of the signal is dropped.

@@ -21,19 +21,14 @@ use quorate_raft::{LogFault, start_after_repair};
 use quorate_state::apply::read_applied;
 use quorate_storage::{
     backend::{DAMAGE_REMEDY, Durable, Table},
-    data_dir::{
-        DataDir,
-        notes::{
-            LastRun, {self},
-        },
-    },
+    data_dir::{DataDir, notes, notes::LastRun},
     wal::EngineLog,
 };
 
 use super::{directories::open_directories, error::ServeError, tls_files::MemberTls};
 use crate::{
     config::ServerConfig,
-    peer::{Ids, RepairClient},
+    peer::{Ids, PackedRows, RepairClient, SnapshotSink},
     runtime::clock::now,
     server::NewStateFile,
 };
@@ -96,7 +91,8 @@ pub(crate) async fn repair_if_damaged(
     let directories = open_directories(&dir, ids.member_id, None)?.announced();
     tracing::error!(
         reason,
-        "this member is damaged and serves nothing until it is repaired: `quorate member repair {:x}`",
+        "this member is damaged and serves nothing until it is repaired: `quorate member repair \
+         {:x}`",
         ids.member_id
     );
 
@@ -108,13 +104,14 @@ pub(crate) async fn repair_if_damaged(
     let mut answered = now();
     let mut failure = "no other member is known".to_owned();
     while now() - answered < FAILING_MAX {
-        for peer in peers
+        for (member, url) in peers
             .iter()
             .flat_map(|(id, urls)| urls.iter().map(|url| (*id, url.as_str())))
         {
             let client = RepairClient::new(
                 ids,
-                peer,
+                member,
+                url,
                 tls.peer_calls.as_ref(),
                 config.peer_source_address,
                 directories.clone(),
@@ -123,7 +120,7 @@ pub(crate) async fn repair_if_damaged(
             match attempt.await {
                 Ok(true) => return Ok(notes::mark_repaired(&config.data_dir)?),
                 Ok(false) => answered = now(),
-                Err(error) => failure = format!("{}: {error}", peer.1),
+                Err(error) => failure = format!("{url}: {error}"),
             }
         }
         tokio::time::sleep(ASK_INTERVAL).await;
@@ -134,6 +131,7 @@ pub(crate) async fn repair_if_damaged(
 struct Repair {
     dir: Arc<DataDir>,
     own: u64,
+    /// Whether `--auto-repair` is set, or an operator has requested the repair.
     is_allowed: bool,
 }
 
@@ -141,26 +139,46 @@ impl Repair {
     /// Reports the damage to one member, and repairs from it if that is allowed. Returns whether it
     /// did.
     async fn attempt(&mut self, mut peer: RepairClient) -> Result<bool, String> {
-        self.is_allowed |= peer.report(false).await?;
+        let is_requested = peer.report_damaged().await?;
+        self.is_allowed |= is_requested;
         if !self.is_allowed {
             return Ok(false);
         }
         tracing::info!("fetching a snapshot to repair this member");
         let (file, state) = NewStateFile::create(Arc::clone(&self.dir) as _).map_err(text)?;
-        peer.fetch(|table, rows| {
-            let table = Table::from_name(table).ok_or_else(|| format!("no table {table}"))?;
-            state
-                .commit(&mut |batch| {
-                    rows.iter()
-                        .try_for_each(|(key, value)| batch.append(table, key, value))
-                })
-                .map_err(text)
-        })
-        .await?;
-        let index = replace_state_and_log(&self.dir, file, &*state, self.own).map_err(text)?;
-        peer.report(true).await?;
+        let sink = RepairSink {
+            state,
+            file,
+            dir: Arc::clone(&self.dir),
+            own: self.own,
+        };
+        let index = peer.fetch(Box::new(sink)).await?;
+        peer.report_repaired().await?;
         tracing::info!(index, "this member is repaired");
         Ok(true)
+    }
+}
+
+/// Stores a fetched snapshot in a new file, which then replaces the damaged data.
+struct RepairSink {
+    state: Arc<dyn Durable>,
+    file: NewStateFile,
+    dir: Arc<DataDir>,
+    own: u64,
+}
+
+impl SnapshotSink for RepairSink {
+    fn rows(&mut self, table: &str, rows: PackedRows) -> Result<(), String> {
+        let table = Table::from_name(table).ok_or_else(|| format!("no table {table}"))?;
+        let stored = self.state.commit(&mut |batch| {
+            rows.iter()
+                .try_for_each(|(key, value)| batch.append(table, key, value))
+        });
+        stored.map_err(text)
+    }
+
+    fn finish(self: Box<Self>) -> Result<u64, String> {
+        replace_state_and_log(&self.dir, self.file, &*self.state, self.own).map_err(text)
     }
 }
 

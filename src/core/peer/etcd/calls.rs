@@ -16,15 +16,14 @@ use quorate_proto::{
         LeaseKeepAliveRequest, LeaseKeepAliveResponse, LeaseTimeToLiveRequest,
         LeaseTimeToLiveResponse,
     },
-    peer::{
-        PromoteVerdict, {self as wire},
-    },
+    peer as wire,
+    peer::PromoteVerdict,
 };
 use serde::{Deserialize, Serialize};
 use tonic::Status;
 
 use super::client::{CLUSTER_ID, HttpPeer, refusal};
-use crate::peer::calls::HashScope;
+use crate::peer::calls::traits::HashScope;
 
 /// etcd renews one lease in each request. This many are sent at the same time.
 const RENEWALS_AT_ONCE: usize = 16;

@@ -9,17 +9,14 @@
 
 use std::{convert::Infallible, pin::Pin, sync::Arc, time::Duration};
 
-use bytes::Bytes;
 use futures_util::{TryStreamExt, stream};
 use http::{Method, StatusCode, header::CONTENT_TYPE, request};
 use http_body_util::BodyExt;
 use hyper::body::Incoming;
-use parking_lot::Mutex;
 use prost::Message;
 use quorate_net::tls::connect::Connector;
 use quorate_proto::peer as wire;
 use tokio::{
-    sync::mpsc,
     task::AbortHandle,
     time::{sleep, timeout},
 };
@@ -30,72 +27,28 @@ use tracing::{debug, info, warn};
 use super::{
     client::{CLUSTER_ID, HttpPeer, refusal},
     codec::{RaftMessage, StreamDecoder, StreamKind},
+    streams::SILENCE_MAX,
 };
 use crate::{
     config::etcd_releases::check_etcd_release,
     peer::{
-        connectivity::Side,
-        dial::{DialError, causes},
         inbound::{Inbound, LinkEvent},
         limits::RETRY_PAUSE_UNREACHABLE,
-        link::{CONNECTED, Peer},
+        links::{
+            connectivity::Side,
+            dial::{DialError, causes},
+            queue::Outgoing,
+            remote::{CONNECTED, Peer},
+        },
         message_type::{APPEND, Route},
-        queue::Outgoing,
     },
     runtime::background::spawn_task,
 };
 
-/// A stream on which nothing moves for this long is given up. etcd writes to it three times as
-/// often.
-const SILENCE_MAX: Duration = Duration::from_secs(5);
-/// Batches of frames that may wait for a stream's connection. Further messages wait in the queue.
-const FRAMES_QUEUED_MAX: usize = 2;
 /// Messages of one route that are posted at the same time. Each takes a round trip.
 const POSTS_AT_ONCE: usize = 8;
 /// A posted message is given up if it moves more slowly than this, after [`SILENCE_MAX`].
 const POST_BYTES_PER_SEC_MIN: usize = 16 * 1024;
-
-/// The streams over which a member of etcd reads this member's messages.
-#[derive(Default)]
-pub(in crate::peer) struct Streams([Mutex<Option<mpsc::Sender<Bytes>>>; 2]);
-
-impl Streams {
-    /// Returns the frames for a new stream. An earlier one of its kind ends.
-    pub(super) fn open(&self, kind: StreamKind) -> mpsc::Receiver<Bytes> {
-        let (frames, queued) = mpsc::channel(FRAMES_QUEUED_MAX);
-        *self.0[kind as usize].lock() = Some(frames);
-        queued
-    }
-
-    pub(in crate::peer) fn close(&self) {
-        self.0.iter().for_each(|stream| *stream.lock() = None);
-    }
-
-    fn get(&self, kind: StreamKind) -> Option<mpsc::Sender<Bytes>> {
-        self.0[kind as usize]
-            .lock()
-            .clone()
-            .filter(|frames| !frames.is_closed())
-    }
-
-    /// Writes frames to a stream, and ends it if it takes none.
-    async fn write(
-        &self,
-        kind: StreamKind,
-        stream: &mpsc::Sender<Bytes>,
-        frames: Bytes,
-    ) -> Result<(), String> {
-        stream
-            .send_timeout(frames, SILENCE_MAX)
-            .await
-            .map_err(|error| {
-                self.0[kind as usize]
-                    .lock()
-                    .take_if(|current| current.same_channel(stream));
-                error.to_string()
-            })
-    }
-}
 
 /// Finds out what a peer runs, and notes it there. Returns a client if that is etcd.
 ///
@@ -183,7 +136,12 @@ impl EtcdLink<'_> {
         let mut body = self.open(kind).await?;
         let mut decoder = StreamDecoder::new(kind, id, own);
         if self.peer.connectivity.link_up(route, Side::Own) {
-            info!(peer = %format_args!("{id:x}"), direction = "outbound", runs = "etcd", "{CONNECTED}");
+            info!(
+                peer = %format_args!("{id:x}"),
+                direction = "outbound",
+                runs = "etcd",
+                "{CONNECTED}"
+            );
         }
         loop {
             let frame = timeout(SILENCE_MAX, Pin::new(&mut body).frame())
@@ -230,7 +188,11 @@ impl EtcdLink<'_> {
                 }
                 status => {
                     if self.peer.warnings.is_due("refused") {
-                        warn!(peer = %format_args!("{:x}", self.peer.id), %status, "a peer refused the connection or has an unexpected identity");
+                        warn!(
+                            peer = %format_args!("{:x}", self.peer.id),
+                            %status,
+                            "a peer refused the connection or has an unexpected identity"
+                        );
                     }
                     return Err(format!("etcd answered {status}"));
                 }

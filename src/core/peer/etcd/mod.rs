@@ -17,6 +17,7 @@
 //! | [`codec`] | etcd's messages, and the frames of its streams |
 //! | [`client`] | requests to a member of etcd, over HTTP/1.1 |
 //! | [`link`] | sends the queued messages, and reads the peer's streams |
+//! | [`streams`] | the streams that a member of etcd has opened |
 //! | [`calls`] | renewals, promotions and hashes, asked of etcd |
 //! | [`serve`] | answers the requests of etcd |
 //! | [`snapshot`] | snapshots in both directions, as etcd's database file |
@@ -27,5 +28,7 @@ pub(super) mod calls;
 pub(super) mod client;
 pub(crate) mod codec;
 pub(super) mod link;
+mod refusal;
 pub(super) mod serve;
 pub(super) mod snapshot;
+pub(super) mod streams;

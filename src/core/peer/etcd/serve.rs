@@ -16,8 +16,10 @@ use quorate_proto::{
     etcdserverpb::{
         LeaseKeepAliveRequest, LeaseKeepAliveResponse, LeaseTimeToLiveResponse, ResponseHeader,
     },
+    peer as wire,
     peer::PromoteVerdict,
 };
+use quorate_state::membership::Member;
 use tokio::{sync::watch, time::timeout};
 use tonic::{Code, Status, body::Body};
 
@@ -26,18 +28,18 @@ use super::{
     client::{CLUSTER_ID, full, hex_header},
     codec::{RaftMessage, StreamKind},
     link::send_without_link,
+    refusal::{Refusal, bad_request, failure, unknown_lease},
     snapshot,
 };
 use crate::{
     config::etcd_releases::check_etcd_release,
     peer::{
-        calls::HashScope,
+        calls::traits::HashScope,
         inbound::{EtcdMode, Inbound},
         introduction::Ids,
         keep_alive::LongRequests,
         limits::RECEIVE_BYTES_MAX,
-        outbox::Outbox,
-        pages::members_page,
+        links::outbox::Outbox,
     },
     runtime::clock,
 };
@@ -45,9 +47,6 @@ use crate::{
 /// A stream without messages sends a sign of life after this time. etcd gives it up after 5
 /// seconds.
 const KEEP_ALIVE_INTERVAL: Duration = Duration::from_millis(1500);
-
-/// The status and the text of a refused request.
-pub(super) type Refusal = (StatusCode, String);
 
 /// The paths of the peer port that only etcd uses.
 #[derive(Clone)]
@@ -321,18 +320,18 @@ async fn decode<M: Message + Default>(body: Body) -> Result<M, Refusal> {
     M::decode(read(body).await?).map_err(bad_request)
 }
 
-pub(super) fn bad_request(reason: impl ToString) -> Refusal {
-    (StatusCode::BAD_REQUEST, reason.to_string())
-}
-
-fn unknown_lease() -> Refusal {
-    (StatusCode::NOT_FOUND, "lease not found".into())
-}
-
-/// etcd tries again after this status, also with another leader.
-fn failure(status: Status) -> Refusal {
-    (
-        StatusCode::INTERNAL_SERVER_ERROR,
-        status.message().to_owned(),
-    )
+/// Returns the members as JSON, as etcd lists them at `/members` and after a promotion.
+pub(in crate::peer) fn members_page(members: &[wire::ClusterMember]) -> String {
+    let mut objects = Vec::new();
+    for listed in members {
+        let member = Member {
+            id: listed.id,
+            name: listed.name.clone(),
+            peer_urls: listed.peer_urls.clone(),
+            client_urls: listed.client_urls.clone(),
+            is_learner: listed.is_learner,
+        };
+        objects.push(member.to_json());
+    }
+    format!("[{}]\n", String::from_utf8_lossy(&objects.join(&b',')))
 }

@@ -7,9 +7,8 @@
 
 use std::{
     future::ready,
-    io::{
-        BufWriter, Read, Write, {self},
-    },
+    io,
+    io::{BufWriter, Read, Write},
     sync::{Arc, atomic::Ordering},
 };
 
@@ -25,11 +24,7 @@ use quorate_state::{
     membership::Membership,
 };
 use quorate_storage::{
-    backend::DurableRead,
-    bbolt::{
-        Buckets, {self},
-    },
-    etcd_log::snapshot::encode_message,
+    backend::DurableRead, bbolt, bbolt::Buckets, etcd_log::snapshot::encode_message,
 };
 use tokio::{
     runtime::Handle,
@@ -45,7 +40,7 @@ use super::{
     client::HttpPeer,
     codec::{RaftMessage, StreamKind},
     link::EtcdLink,
-    serve::{Refusal, bad_request},
+    refusal::{Refusal, bad_request},
 };
 use crate::peer::{
     inbound::Inbound,
@@ -53,7 +48,7 @@ use crate::peer::{
         CHUNK_BYTES, CHUNKS_QUEUED_MAX, RECEIVE_BYTES_MAX, SNAPSHOT_FINISH_TIMEOUT,
         SNAPSHOT_STALL_TIMEOUT,
     },
-    link::Peer,
+    links::remote::Peer,
     snapshot::{send::Report, traits::SnapshotSource, transfer_metrics::TransferMetrics},
 };
 
@@ -122,10 +117,20 @@ pub(in crate::peer) async fn send(
     let seconds = metrics.end(result.is_ok()).as_secs_f64();
     match &result {
         Ok(()) => {
-            info!(peer = %format_args!("{id:x}"), seconds, runs = "etcd", "sent a snapshot to a peer")
+            info!(
+                peer = %format_args!("{id:x}"),
+                seconds,
+                runs = "etcd",
+                "sent a snapshot to a peer"
+            );
         }
         Err(error) => {
-            info!(peer = %format_args!("{id:x}"), error, runs = "etcd", "could not send a snapshot to a peer")
+            info!(
+                peer = %format_args!("{id:x}"),
+                error,
+                runs = "etcd",
+                "could not send a snapshot to a peer"
+            );
         }
     }
     report.end(result.is_ok());
@@ -210,10 +215,20 @@ pub(super) async fn receive(
     let seconds = metrics.end(received.is_ok()).as_secs_f64();
     match &received {
         Ok(index) => {
-            info!(peer = %format_args!("{from:x}"), index, seconds, runs = "etcd", "received a snapshot from a peer")
+            info!(
+                peer = %format_args!("{from:x}"),
+                index,
+                seconds,
+                runs = "etcd",
+                "received a snapshot from a peer"
+            );
         }
         Err(reason) => {
-            warn!(peer = %format_args!("{from:x}"), reason, "failed to receive a snapshot from a peer")
+            warn!(
+                peer = %format_args!("{from:x}"),
+                reason,
+                "failed to receive a snapshot from a peer"
+            );
         }
     }
     received

@@ -9,27 +9,28 @@
 use std::{sync::Arc, time::Duration};
 
 use parking_lot::Mutex;
-use quorate_proto::peer::{
-    snapshot_answer::Answer,
-    snapshot_chunk::Part,
-    {self as wire},
+use quorate_proto::{
+    peer as wire,
+    peer::{snapshot_answer::Answer, snapshot_chunk::Part},
 };
 use tokio::sync::{mpsc, oneshot};
 use tonic::{Status, Streaming};
 use tracing::info;
 
 use super::{
-    super::{
+    receive_slot::{Previous, ReceiveSlot, SlotGuard},
+    receiver::SnapshotReceiver,
+    transfer_metrics::TransferMetrics,
+};
+use crate::{
+    peer::{
         inbound::Inbound,
         introduction::Ids,
         limits::{CHUNKS_QUEUED_MAX, SNAPSHOT_STALL_TIMEOUT},
         message_type,
     },
-    receive_slot::{Previous, ReceiveSlot, SlotGuard},
-    receiver::SnapshotReceiver,
-    transfer_metrics::TransferMetrics,
+    runtime::background,
 };
-use crate::runtime::background;
 
 /// Responses to the sender.
 pub(crate) type Answers = mpsc::Sender<Result<wire::SnapshotAnswer, Status>>;

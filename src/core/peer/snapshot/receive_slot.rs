@@ -21,8 +21,8 @@ use tokio::sync::{Notify, watch};
 use tonic::Status;
 use tracing::info;
 
-use super::{super::limits::SNAPSHOT_CANCEL_TIMEOUT, receiver::SnapshotReceiver};
-use crate::runtime::background;
+use super::receiver::SnapshotReceiver;
+use crate::{peer::limits::SNAPSHOT_CANCEL_TIMEOUT, runtime::background};
 
 /// Holds the snapshot that is being received, or the stored part of an interrupted one.
 pub(crate) struct ReceiveSlot {

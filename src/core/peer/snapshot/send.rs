@@ -17,32 +17,31 @@ use std::{
     time::{Duration, Instant},
 };
 
-use quorate_proto::peer::{
-    snapshot_answer::Answer,
-    snapshot_chunk::Part,
-    {self as wire},
+use quorate_proto::{
+    peer as wire,
+    peer::{snapshot_answer::Answer, snapshot_chunk::Part},
 };
 use tokio::sync::{mpsc, oneshot};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 use tracing::{debug, info};
 
-use super::{
-    super::{
-        dial::{Client, DialError, Dialled, causes, dial},
+use super::{sender::SnapshotSender, traits::SnapshotSource, transfer_metrics::TransferMetrics};
+use crate::{
+    peer::{
         inbound::Inbound,
         limits::{
             CHUNK_BYTES, CHUNKS_QUEUED_MAX, KEEP_ALIVE_TIMEOUT_BULK, RETRY_PAUSE_MAX,
             RETRY_PAUSE_MIN, SNAPSHOT_FINISH_TIMEOUT, SNAPSHOT_RESUME_TIMEOUT,
             SNAPSHOT_STALL_TIMEOUT,
         },
-        link::Peer,
+        links::{
+            dial::{Client, DialError, Dialled, causes, dial},
+            remote::Peer,
+        },
     },
-    sender::SnapshotSender,
-    traits::SnapshotSource,
-    transfer_metrics::TransferMetrics,
+    runtime::{background, clock},
 };
-use crate::runtime::{background, clock};
 
 /// Interval at which the source is asked whether the snapshot may stay open.
 const SOURCE_CHECK_PAUSE: Duration = Duration::from_secs(1);
@@ -206,7 +205,12 @@ async fn transfer(peer: &Peer, source: Arc<dyn SnapshotSource>, message: wire::M
             // preferred.
             Err(error) => return Err(reading.failure().map_or(error, SendError::Source)),
         };
-        info!(peer = %format_args!("{:x}", peer.id), %error, chunks = reading.confirmed, "a snapshot transfer was interrupted; retrying");
+        info!(
+            peer = %format_args!("{:x}", peer.id),
+            %error,
+            chunks = reading.confirmed,
+            "a snapshot transfer was interrupted; retrying"
+        );
         if reading.has_progressed {
             reading.has_progressed = false;
             pause = RETRY_PAUSE_MIN;
@@ -221,7 +225,11 @@ async fn transfer(peer: &Peer, source: Arc<dyn SnapshotSource>, message: wire::M
                 Ok(dialled) => break dialled.client,
                 Err(error) if error.is_permanent() => return Err(error.into()),
                 Err(error) => {
-                    debug!(peer = %format_args!("{:x}", peer.id), %error, "cannot continue a snapshot yet")
+                    debug!(
+                        peer = %format_args!("{:x}", peer.id),
+                        %error,
+                        "cannot continue a snapshot yet"
+                    );
                 }
             }
         };

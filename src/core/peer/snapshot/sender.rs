@@ -7,10 +7,7 @@
 
 use std::collections::VecDeque;
 
-use quorate_proto::peer::{
-    snapshot_chunk::Part,
-    {self as wire},
-};
+use quorate_proto::peer::{self as wire, snapshot_chunk::Part};
 
 use super::{
     rows::{Block, Tally},

@@ -5,8 +5,10 @@ use std::{
     time::{Duration, Instant},
 };
 
-use super::super::inbound::{Inbound, SnapshotTransferEvent};
-use crate::runtime::clock;
+use crate::{
+    peer::inbound::{Inbound, SnapshotTransferEvent},
+    runtime::clock,
+};
 
 /// Metrics of one snapshot transfer. Dropping it before [`Self::end`] counts as a failure.
 pub(crate) struct TransferMetrics {

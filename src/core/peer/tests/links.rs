@@ -11,8 +11,8 @@ use tonic::Code;
 use super::*;
 use crate::peer::{
     LeaderLink as _,
-    dial::{DialError, Dialled, dial},
     limits::{KEEP_ALIVE_TIMEOUT, REPLICATE_QUEUE_MESSAGES_MAX},
+    links::dial::{DialError, Dialled, dial},
 };
 
 #[tokio::test]
@@ -217,7 +217,10 @@ async fn incoming_call_ends_the_retry_pause() {
     one.outbox
         .set_peers(vec![(2, vec![format!("http://{address}")])]);
     let peer = one.outbox.peer(2).unwrap();
-    let mut pause = std::pin::pin!(crate::peer::link::wait(&peer, Duration::from_secs(3600)));
+    let mut pause = std::pin::pin!(crate::peer::links::remote::wait(
+        &peer,
+        Duration::from_secs(3600)
+    ));
     assert!(futures_util::FutureExt::now_or_never(&mut pause).is_none());
     let two = Member::start_with(
         Ids {

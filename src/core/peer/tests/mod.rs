@@ -21,7 +21,7 @@ use tokio::{net::TcpListener, runtime::Handle, sync::oneshot, task::JoinHandle};
 use super::{
     AcceptLimits, Block, Directories, DirectoryIds, DirectoryMismatch, Ids, Inbound, LeaderFuture,
     OpenSnapshot, Outbox, PackedRows, RowPosition, SnapshotReader, SnapshotSink, SnapshotSource,
-    SnapshotTransferEvent, Transport, dial::Dialer, message_type as kind, serve,
+    SnapshotTransferEvent, Transport, links::dial::Dialer, message_type as kind, serve,
 };
 
 const CLUSTER: u64 = 0xc1;

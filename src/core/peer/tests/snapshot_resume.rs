@@ -17,8 +17,8 @@ use super::{
 };
 use crate::peer::{
     SnapshotReceiver, SnapshotSender,
-    dial::{Dialled, dial},
     limits::{CHUNK_BYTES, CHUNKS_QUEUED_MAX, KEEP_ALIVE_TIMEOUT, SNAPSHOT_RESUME_TIMEOUT},
+    links::dial::{Dialled, dial},
 };
 
 /// A small snapshot with many chunks. The tests interrupt it after each of them.

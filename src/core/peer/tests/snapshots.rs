@@ -5,14 +5,14 @@ use std::sync::atomic::Ordering;
 use quorate_proto::peer::{snapshot_answer::Answer, snapshot_chunk::Part};
 use tonic::{Code, Status};
 
-use super::{
-    super::{
+use super::*;
+use crate::peer::{
+    limits::{CHUNK_BYTES, KEEP_ALIVE_TIMEOUT},
+    links::{
         dial::{Dialled, dial},
-        limits::{CHUNK_BYTES, KEEP_ALIVE_TIMEOUT},
-        link::Peer,
-        snapshot::rows::{Tally, checksum},
+        remote::Peer,
     },
-    *,
+    snapshot::rows::{Tally, checksum},
 };
 
 pub(crate) fn request(from: u64, to: u64) -> wire::Message {

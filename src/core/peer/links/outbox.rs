@@ -20,29 +20,23 @@ use quorate_proto::peer as wire;
 use tokio::{runtime::Handle, task::AbortHandle};
 use tracing::{debug, info, warn};
 
-use super::{
-    dial::Dialer,
+use super::{dial::Dialer, link::keep_connected, remote::Peer};
+use crate::peer::{
     directories::Directories,
     etcd,
     inbound::{Inbound, LinkEvent},
     introduction::Ids,
     limits::{ATTEMPT_TIMEOUT_MIN, UNKNOWN_CALLERS_MAX},
-    link::{Peer, keep_connected},
     message_type::{Route, route},
-    snapshot::{
-        send::{
-            Report, {self},
-        },
-        traits::SnapshotSource,
-    },
+    snapshot::{send, send::Report, traits::SnapshotSource},
     transport::Transport,
 };
 
 /// The links to all other members. Dropping it closes them.
 pub(crate) struct Outbox {
-    pub(super) dialer: Dialer,
+    pub(in crate::peer) dialer: Dialer,
     inbound: Arc<dyn Inbound>,
-    pub(super) source: Arc<dyn SnapshotSource>,
+    pub(in crate::peer) source: Arc<dyn SnapshotSource>,
     runtime: Handle,
     /// The URLs at which this member can be reached.
     own_urls: Arc<[String]>,
@@ -169,7 +163,8 @@ impl Outbox {
                 info!(
                     peer,
                     ?urls,
-                    "a member's peer URLs differ from those in the member list; 'quorate member update' changes them"
+                    "a member's peer URLs differ from those in the member list; 'quorate member \
+                     update' changes them"
                 );
             } else {
                 info!(
@@ -228,7 +223,7 @@ impl Outbox {
         }
     }
 
-    pub(super) fn peer(&self, member: u64) -> Option<Arc<Peer>> {
+    pub(in crate::peer) fn peer(&self, member: u64) -> Option<Arc<Peer>> {
         self.peers
             .load()
             .get(&member)
@@ -239,7 +234,10 @@ impl Outbox {
         let peer = Arc::clone(&links.peer);
         let report = Report::new(Arc::clone(&self.inbound), peer.id);
         if peer.is_sending_snapshot.swap(true, Ordering::AcqRel) {
-            debug!(peer = %format_args!("{:x}", peer.id), "a snapshot transfer is already in progress");
+            debug!(
+                peer = %format_args!("{:x}", peer.id),
+                "a snapshot transfer is already in progress"
+            );
             return report.end(false);
         }
         let task = match peer.etcd.load_full() {
@@ -281,7 +279,10 @@ impl Transport for Outbox {
         let peers = self.peers.load();
         for message in messages {
             let Some(links) = peers.get(&message.to) else {
-                debug!(to = %format_args!("{:x}", message.to), "dropped a message to an unknown peer");
+                debug!(
+                    to = %format_args!("{:x}", message.to),
+                    "dropped a message to an unknown peer"
+                );
                 continue;
             };
             match route(message.r#type) {

@@ -3,18 +3,16 @@
 use std::{net::IpAddr, sync::Arc, time::Duration};
 
 use quorate_net::{
-    http_limits::{
-        Windows, {self},
-    },
+    http_limits,
+    http_limits::Windows,
     tls::{ClientTls, connect::Connector},
 };
-use quorate_proto::peer::{
-    peer_client::PeerClient,
-    {self as wire},
-};
+use quorate_proto::{peer as wire, peer::peer_client::PeerClient};
 
-use super::{dial::causes, etcd::client::HttpPeer};
-use crate::config::etcd_releases::{UnsupportedEtcd, check_etcd_release};
+use crate::{
+    config::etcd_releases::{UnsupportedEtcd, check_etcd_release},
+    peer::{etcd::client::HttpPeer, links::dial::causes},
+};
 
 /// Largest response that is accepted. A member takes a few hundred bytes in it.
 const ANSWER_BYTES_MAX: usize = 4 * 1024 * 1024;

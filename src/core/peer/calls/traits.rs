@@ -1,4 +1,4 @@
-//! Calls between members that have a response, unlike Raft messages. `forward` implements them.
+//! The interfaces through which the server calls other members. `forward` implements them.
 
 use std::{pin::Pin, sync::Arc};
 

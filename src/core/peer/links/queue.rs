@@ -22,7 +22,7 @@ use parking_lot::Mutex;
 use quorate_proto::peer as wire;
 use tokio_stream::Stream;
 
-use super::{
+use crate::peer::{
     limits::{BATCH_BYTES_MAX, BATCH_MESSAGES_MAX, MESSAGE_BYTES_MAX, RETURN_BACKLOG_BYTES_MAX},
     message_type::weight,
 };

@@ -7,190 +7,38 @@
 //! dropped and reported. Raft sends them again, and a forwarded proposal must not arrive long after
 //! its client has given up.
 
-use std::{
-    convert::Infallible,
-    sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    },
-    time::Duration,
-};
+use std::{convert::Infallible, sync::Arc, time::Duration};
 
-use arc_swap::ArcSwapOption;
-use parking_lot::Mutex;
-use quorate_net::log_limiter::LogLimiter;
 use quorate_proto::peer as wire;
-use tokio::sync::Notify;
 use tonic::Streaming;
 use tracing::{debug, info, warn};
 
 use super::{
-    connectivity::{Connectivity, Side},
-    dial::{Client, DialError, Dialer, Dialled, Removal, causes, dial},
-    etcd::{
-        client::HttpPeer,
-        link::{EtcdLink, Streams, identify},
-    },
-    inbound::{Inbound, LinkEvent},
-    introduction::OTHER_CLUSTER,
-    limits::{
-        CONTROL_QUEUE_BYTES_MAX, CONTROL_QUEUE_MESSAGES_MAX, KEEP_ALIVE_TIMEOUT,
-        KEEP_ALIVE_TIMEOUT_BULK, LINK_STABLE_AFTER, REPLICATE_QUEUE_BYTES_MAX,
-        REPLICATE_QUEUE_MESSAGES_MAX, RETRY_PAUSE_MAX, RETRY_PAUSE_MIN, RETRY_PAUSE_UNREACHABLE,
-    },
-    message_type::{Route, check, is_urgent, route},
-    queue::{Outgoing, PushError, Queue},
+    connectivity::Side,
+    dial::{Client, DialError, Dialled, Removal, causes, dial},
+    remote::{CONNECTED, Peer, wait},
 };
-use crate::runtime::clock;
+use crate::{
+    peer::{
+        etcd::{
+            client::HttpPeer,
+            link::{EtcdLink, identify},
+        },
+        inbound::{Inbound, LinkEvent},
+        introduction::OTHER_CLUSTER,
+        limits::{
+            KEEP_ALIVE_TIMEOUT, KEEP_ALIVE_TIMEOUT_BULK, LINK_STABLE_AFTER, RETRY_PAUSE_MAX,
+            RETRY_PAUSE_MIN, RETRY_PAUSE_UNREACHABLE,
+        },
+        message_type::{Route, check},
+    },
+    runtime::clock,
+};
 
 /// How often the round-trip time to a peer is measured.
 const ROUND_TRIP_INTERVAL: Duration = Duration::from_secs(5);
-/// etcd's log line for a connected peer. Scripts wait for it.
-pub(super) const CONNECTED: &str = "established TCP streaming connection with remote peer";
-
-const NO_ETCD_MODE: &str = "it runs etcd, but this member is not in etcd mode; start Quorate there. To join a new cluster of etcd, \
-                            remove this member's directory, and start it after the others";
-
-/// Another member and the state of the links to it.
-pub(crate) struct Peer {
-    pub id: u64,
-    pub connectivity: Connectivity,
-    /// The client on the control connection, for calls to the leader. Empty while that link is
-    /// down.
-    pub client: ArcSwapOption<Client>,
-    /// The server version that the peer last reported.
-    pub version: ArcSwapOption<String>,
-    /// Set if the peer ran etcd when it last answered.
-    pub(super) etcd: ArcSwapOption<HttpPeer>,
-    pub(super) streams: Streams,
-    /// Set while a snapshot is being sent to this peer, until its source is closed.
-    pub is_sending_snapshot: Arc<AtomicBool>,
-    urls: Mutex<Vec<String>>,
-    /// The URLs at which this member can be reached.
-    pub own_urls: Arc<[String]>,
-    pub dialer: Dialer,
-    replicate: Arc<Queue>,
-    control: Arc<Queue>,
-    /// Ends the pause before the next attempt.
-    retry: Notify,
-    /// Whether a message was dropped since the last [`Peer::flush`].
-    dropped: AtomicBool,
-    pub warnings: LogLimiter<&'static str>,
-}
-
-impl Peer {
-    pub(crate) fn new(id: u64, urls: Vec<String>, own_urls: Arc<[String]>, dialer: Dialer) -> Self {
-        Self {
-            id,
-            connectivity: Connectivity::default(),
-            client: ArcSwapOption::empty(),
-            version: ArcSwapOption::empty(),
-            etcd: ArcSwapOption::empty(),
-            streams: Streams::default(),
-            is_sending_snapshot: Arc::default(),
-            urls: Mutex::new(urls),
-            own_urls,
-            dialer,
-            replicate: Arc::new(Queue::new(
-                REPLICATE_QUEUE_MESSAGES_MAX,
-                REPLICATE_QUEUE_BYTES_MAX,
-            )),
-            control: Arc::new(Queue::new(
-                CONTROL_QUEUE_MESSAGES_MAX,
-                CONTROL_QUEUE_BYTES_MAX,
-            )),
-            retry: Notify::new(),
-            dropped: AtomicBool::new(false),
-            warnings: LogLimiter::for_peers(),
-        }
-    }
-
-    /// The URLs to try, in this order.
-    pub(crate) fn urls(&self) -> Vec<String> {
-        let known = self.urls.lock().to_vec();
-        self.dialer.moved_members.complete(self.id, known)
-    }
-
-    /// Replaces the URLs. An existing connection stays open. If a link is down, the new URLs are
-    /// tried at once.
-    pub(crate) fn set_urls(&self, urls: Vec<String>) {
-        let before = std::mem::replace(&mut *self.urls.lock(), urls.clone());
-        if before != urls {
-            self.retry_now();
-        }
-    }
-
-    /// Ends the retry pause of links that are down.
-    pub(crate) fn retry_now(&self) {
-        self.retry.notify_waiters();
-    }
-
-    /// Queues a message of [`Route::Replicate`] or [`Route::Control`]. [`Peer::flush`] reports
-    /// whether it was dropped.
-    pub(crate) fn push(&self, message: wire::Message) {
-        let urgent = is_urgent(message.r#type);
-        let pushed = self.queue(route(message.r#type)).push(message);
-        if let Err(error) = pushed {
-            self.dropped.store(true, Ordering::Relaxed);
-            let kind = if error == PushError::Full {
-                "full"
-            } else {
-                "oversized"
-            };
-            if self.warnings.is_due(kind) {
-                warn!(peer = %format_args!("{:x}", self.id), %error, "dropped a message to a peer");
-            }
-        }
-        if urgent {
-            self.retry_now();
-        }
-    }
-
-    /// Wakes the streams. Returns whether messages were dropped since the last call.
-    pub(crate) fn flush(&self) -> bool {
-        self.control.wake();
-        self.replicate.wake();
-        self.dropped.swap(false, Ordering::Relaxed)
-    }
-
-    /// Ends both streams permanently. Aborting their tasks would not be enough: HTTP/2 polls the
-    /// request bodies elsewhere, so the requests would stay open.
-    pub(crate) fn close(&self) {
-        self.control.close();
-        self.replicate.close();
-        self.streams.close();
-    }
-
-    /// Creates a return stream: it takes this peer's messages over a connection that the peer made.
-    pub(crate) fn attach_return_path(&self, stream: Route) -> Outgoing {
-        if self.connectivity.link_up(stream, Side::Peer) {
-            info!(peer = %format_args!("{:x}", self.id), direction = "inbound", "{CONNECTED}");
-        }
-        self.queue(stream).attach_return()
-    }
-
-    /// Creates a return stream for a stream that a member of etcd has opened. It replaces any of
-    /// Quorate.
-    pub(super) fn attach_stream_of_etcd(&self, stream: Route) -> Outgoing {
-        self.return_path_lost(stream);
-        self.queue(stream).attach_return()
-    }
-
-    /// Called when the return stream has ended.
-    pub(crate) fn return_path_lost(&self, stream: Route) {
-        if self.connectivity.link_down(stream, Side::Peer) {
-            info!(peer = %format_args!("{:x}", self.id), ?stream, "lost the inbound connections from a peer");
-        }
-    }
-
-    fn queue(&self, stream: Route) -> &Arc<Queue> {
-        if stream == Route::Replicate {
-            &self.replicate
-        } else {
-            &self.control
-        }
-    }
-}
+const NO_ETCD_MODE: &str = "it runs etcd, but this member is not in etcd mode; start Quorate there. To join a new \
+     cluster of etcd, remove this member's directory, and start it after the others";
 
 /// Keeps one stream to a peer connected until the task is aborted. `stream` is [`Route::Replicate`]
 /// or [`Route::Control`].
@@ -396,7 +244,12 @@ fn on_lost(peer: &Peer, stream: Route, reason: &str, inbound: &dyn Inbound) {
         inbound.link_event(peer.id, LinkEvent::Disconnected);
     }
     if peer.connectivity.link_down(stream, Side::Own) {
-        info!(peer = %format_args!("{:x}", peer.id), ?stream, reason, "lost the connection to a peer");
+        info!(
+            peer = %format_args!("{:x}", peer.id),
+            ?stream,
+            reason,
+            "lost the connection to a peer"
+        );
     } else {
         debug!(peer = %format_args!("{:x}", peer.id), ?stream, reason, "lost a stream to a peer");
     }
@@ -417,25 +270,20 @@ fn on_failed(peer: &Peer, stream: Route, error: &DialError, inbound: &dyn Inboun
         warn!(peer = %format_args!("{:x}", peer.id), error = "cluster ID mismatch", "{text}");
     }
     if error.is_permanent() && peer.warnings.is_due("refused") {
-        warn!(peer = %format_args!("{:x}", peer.id), %error, "a peer refused the connection or has an unexpected identity");
+        warn!(
+            peer = %format_args!("{:x}", peer.id),
+            %error,
+            "a peer refused the connection or has an unexpected identity"
+        );
     } else if matches!(error, DialError::Tls { .. }) && peer.warnings.is_due("tls") {
         warn!(peer = %format_args!("{:x}", peer.id), %error, "TLS handshake with a peer failed");
     } else if peer.connectivity.first_failure() {
-        info!(peer = %format_args!("{:x}", peer.id), %error, "cannot reach a peer yet; trying again until it answers");
+        info!(
+            peer = %format_args!("{:x}", peer.id),
+            %error,
+            "cannot reach a peer yet; trying again until it answers"
+        );
     } else {
         debug!(peer = %format_args!("{:x}", peer.id), ?stream, %error, "cannot reach a peer");
-    }
-}
-
-/// Waits for `pause`, or until [`Peer::retry_now`] is called, but at least for [`RETRY_PAUSE_MIN`].
-pub(super) async fn wait(peer: &Peer, pause: Duration) {
-    let wanted = peer.retry.notified();
-    tokio::pin!(wanted);
-    // Enabled before the first sleep, so that a call during that sleep is not missed.
-    wanted.as_mut().enable();
-    tokio::time::sleep(RETRY_PAUSE_MIN).await;
-    tokio::select! {
-        () = tokio::time::sleep(pause.saturating_sub(RETRY_PAUSE_MIN)) => {}
-        () = wanted => {}
     }
 }

@@ -7,8 +7,7 @@ use std::time::Instant;
 
 use parking_lot::Mutex;
 
-use super::message_type::Route;
-use crate::runtime::clock;
+use crate::{peer::message_type::Route, runtime::clock};
 
 /// The side that made the connection of a stream.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]

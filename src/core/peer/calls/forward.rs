@@ -9,12 +9,14 @@ use futures_util::TryFutureExt;
 use quorate_proto::peer as wire;
 use tonic::{Response, Status};
 
-use super::{
-    calls::{HashLink, HashScope, LeaderFuture, LeaderLink},
-    dial::{Client, causes},
+use super::traits::{HashLink, HashScope, LeaderFuture, LeaderLink};
+use crate::peer::{
     etcd::client::HttpPeer,
     limits::{FORWARD_TIMEOUT, HASH_TIMEOUT},
-    outbox::Outbox,
+    links::{
+        dial::{Client, causes},
+        outbox::Outbox,
+    },
 };
 
 /// Errors are those that the leader returned, or `Unavailable` if it did not respond within

@@ -13,33 +13,31 @@ use std::{
 use http::Uri;
 use hyper_util::rt::TokioIo;
 use quorate_net::{
-    http_limits::{
-        Windows, {self},
-    },
+    http_limits,
+    http_limits::Windows,
+    tls,
     tls::{
         ClientTls,
         connect::{Connector, UrlRefused},
-        {self},
     },
 };
-use quorate_proto::peer::{
-    peer_client::PeerClient,
-    {self as wire},
-};
+use quorate_proto::{peer as wire, peer::peer_client::PeerClient};
 use tonic::{
     Code, Status, metadata::MetadataValue, service::interceptor::InterceptedService,
     transport::Channel,
 };
 use tower_service::Service;
 
-use super::{
-    directories::{CompareError, Directories, DirectoryMismatch},
-    introduction::{Ids, Introduction},
-    keep_alive::{IdleTimeout, PING_TIMEOUT},
-    limits::{KEEP_ALIVE_INTERVAL, RECEIVE_BYTES_MAX},
-    moved_members::MovedMembers,
+use super::moved_members::MovedMembers;
+use crate::{
+    config::limits::PEER_VERSION,
+    peer::{
+        directories::{CompareError, Directories, DirectoryMismatch},
+        introduction::{Ids, Introduction},
+        keep_alive::{IdleTimeout, PING_TIMEOUT},
+        limits::{KEEP_ALIVE_INTERVAL, RECEIVE_BYTES_MAX},
+    },
 };
-use crate::config::limits::PEER_VERSION;
 
 /// A client for one peer. It adds the ids of this member to each call. Cheap to clone.
 pub(crate) type Client = PeerClient<InterceptedService<Channel, Introduction>>;

@@ -4,15 +4,13 @@
 use std::{net::IpAddr, sync::Arc};
 
 use quorate_net::{
-    http_limits::{
-        Windows, {self},
-    },
+    http_limits,
+    http_limits::Windows,
     tls::{ClientTls, connect::Connector},
 };
-use quorate_proto::peer::{
-    peer_client::PeerClient,
-    snapshot_chunk::Part,
-    {self as wire},
+use quorate_proto::{
+    peer as wire,
+    peer::{peer_client::PeerClient, snapshot_chunk::Part},
 };
 use tokio::{
     sync::{Semaphore, mpsc},
@@ -21,30 +19,39 @@ use tokio::{
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 
-use super::{
-    dial::{Client, causes},
-    introduction::{Ids, Introduction},
-    limits::{
-        ATTEMPT_TIMEOUT_MIN, CHUNK_BYTES, CHUNKS_QUEUED_MAX, FORWARD_TIMEOUT, HASH_TIMEOUT,
-        RECEIVE_BYTES_MAX, SNAPSHOT_STALL_TIMEOUT,
+use crate::{
+    peer::{
+        introduction::{Ids, Introduction},
+        limits::{
+            ATTEMPT_TIMEOUT_MIN, CHUNK_BYTES, CHUNKS_QUEUED_MAX, FORWARD_TIMEOUT, HASH_TIMEOUT,
+            RECEIVE_BYTES_MAX, SNAPSHOT_STALL_TIMEOUT,
+        },
+        links::dial::{Client, causes},
+        snapshot::{
+            receiver::SnapshotReceiver,
+            sender::SnapshotSender,
+            traits::{SnapshotSink, SnapshotSource},
+        },
     },
-    snapshot::{
-        rows::{Block, PackedRows, Tally},
-        traits::SnapshotSource,
-    },
+    runtime::background::spawn_task,
 };
-use crate::runtime::background::spawn_task;
+
+/// A repair is not resumed, so its transfers need not be told apart.
+const NO_NONCE: u64 = 0;
 
 /// The connection of a damaged member to a healthy one.
 pub(crate) struct RepairClient {
     client: Client,
+    member: u64,
     directories: Vec<wire::Directory>,
 }
 
 impl RepairClient {
+    /// Prepares calls to `member` at `url`. The first call connects.
     pub(crate) fn new(
         ids: Ids,
-        (member, url): (u64, &str),
+        member: u64,
+        url: &str,
         tls: Option<&Arc<ClientTls>>,
         source: Option<IpAddr>,
         directories: Vec<wire::Directory>,
@@ -59,12 +66,23 @@ impl RepairClient {
             .max_decoding_message_size(RECEIVE_BYTES_MAX);
         Ok(Self {
             client,
+            member,
             directories,
         })
     }
 
-    /// Raises or disarms this member's alarm. Returns whether an operator has requested the repair.
-    pub(crate) async fn report(&mut self, is_repaired: bool) -> Result<bool, String> {
+    /// Has this member's alarm raised. Returns whether an operator has requested the repair.
+    pub(crate) async fn report_damaged(&mut self) -> Result<bool, String> {
+        self.report(false).await
+    }
+
+    /// Has this member's alarm disarmed.
+    pub(crate) async fn report_repaired(&mut self) -> Result<(), String> {
+        self.report(true).await?;
+        Ok(())
+    }
+
+    async fn report(&mut self, is_repaired: bool) -> Result<bool, String> {
         let report = wire::DamageReport {
             directories: self.directories.clone(),
             is_repaired,
@@ -75,11 +93,8 @@ impl RepairClient {
             .is_repair_requested)
     }
 
-    /// Passes all rows of a snapshot to `store`, with the names of their tables.
-    pub(crate) async fn fetch(
-        &mut self,
-        mut store: impl FnMut(&str, PackedRows) -> Result<(), String>,
-    ) -> Result<(), String> {
+    /// Fetches a snapshot into `sink`, and finishes that. Returns the applied index.
+    pub(crate) async fn fetch(&mut self, sink: Box<dyn SnapshotSink>) -> Result<u64, String> {
         let request = wire::Introduction {
             directories: self.directories.clone(),
             ..Default::default()
@@ -87,19 +102,14 @@ impl RepairClient {
         let mut chunks = within(HASH_TIMEOUT, self.client.fetch_snapshot(request))
             .await?
             .into_inner();
-        let mut tally = Tally::default();
+        let mut receiver = SnapshotReceiver::new(self.member, NO_NONCE, sink);
         loop {
-            match within(SNAPSHOT_STALL_TIMEOUT, chunks.message())
-                .await?
-                .and_then(|chunk| chunk.part)
-            {
-                Some(Part::Rows(chunk)) => {
-                    let rows = PackedRows::check(&chunk)
-                        .map_err(|error| format!("a chunk is damaged: {error}"))?;
-                    tally.add(rows.count(), chunk.crc32c);
-                    store(&chunk.table, rows)?;
+            let chunk = within(SNAPSHOT_STALL_TIMEOUT, chunks.message()).await?;
+            match chunk.and_then(|chunk| chunk.part) {
+                Some(Part::Rows(rows)) => receiver.take(&rows).map_err(|status| causes(&status))?,
+                Some(Part::Trailer(totals)) => {
+                    return receiver.finish(totals).map_err(|status| causes(&status));
                 }
-                Some(Part::Trailer(sent)) if tally == sent.into() => return Ok(()),
                 _ => return Err("the snapshot is incomplete".into()),
             }
         }
@@ -119,7 +129,9 @@ async fn within<T>(
 type Chunk = Result<wire::SnapshotChunk, Status>;
 
 /// Sends the newest durable state, to one member at a time.
-pub(super) fn send_rows(source: Arc<dyn SnapshotSource>) -> Result<ReceiverStream<Chunk>, Status> {
+pub(in crate::peer) fn send_rows(
+    source: Arc<dyn SnapshotSource>,
+) -> Result<ReceiverStream<Chunk>, Status> {
     static SENDING: Semaphore = Semaphore::const_new(1);
     let turn = SENDING
         .try_acquire()
@@ -138,27 +150,24 @@ async fn read_rows(
     source: &dyn SnapshotSource,
     chunks: &mpsc::Sender<Chunk>,
 ) -> Result<(), String> {
-    let send = async |part| {
-        let chunk = Ok(wire::SnapshotChunk { part: Some(part) });
-        chunks
-            .send_timeout(chunk, SNAPSHOT_STALL_TIMEOUT)
-            .await
-            .map_err(|error| error.to_string())
-    };
-    let mut reader = source.open(wire::Message::default())?.reader;
-    let mut tally = Tally::default();
+    let mut sender = SnapshotSender::open(source, wire::Message::default(), NO_NONCE, CHUNK_BYTES)?;
     loop {
         source.may_stay_open()?;
-        let table;
-        let mut block = Block::new(CHUNK_BYTES);
-        let reading = tokio::task::spawn_blocking(move || (reader.read(&mut block), reader, block));
-        (table, reader, block) = reading.await.map_err(|error| error.to_string())?;
-        let Some(table) = table? else {
-            return send(Part::Trailer(tally.into())).await;
-        };
-        let count = block.rows();
-        let rows = block.seal(table);
-        tally.add(count, rows.crc32c);
-        send(Part::Rows(rows)).await?;
+        // No chunk is requested again, so the sender need not remember any.
+        sender.confirm(u64::MAX);
+        let reading = tokio::task::spawn_blocking(move || (sender.next_part(), sender));
+        let (part, returned) = reading.await.map_err(|error| error.to_string())?;
+        sender = returned;
+
+        let part = part?;
+        let is_last = matches!(part, Part::Trailer(_));
+        let chunk = wire::SnapshotChunk { part: Some(part) };
+        chunks
+            .send_timeout(Ok(chunk), SNAPSHOT_STALL_TIMEOUT)
+            .await
+            .map_err(|error| error.to_string())?;
+        if is_last {
+            return Ok(());
+        }
     }
 }

@@ -1,0 +1,191 @@
+//! Another member, as this one sees it: its URLs, its queues and the state of its links.
+
+use std::{
+    sync::{
+        Arc,
+        atomic::{AtomicBool, Ordering},
+    },
+    time::Duration,
+};
+
+use arc_swap::ArcSwapOption;
+use parking_lot::Mutex;
+use quorate_net::log_limiter::LogLimiter;
+use quorate_proto::peer as wire;
+use tokio::sync::Notify;
+use tracing::{info, warn};
+
+use super::{
+    connectivity::{Connectivity, Side},
+    dial::{Client, Dialer},
+    queue::{Outgoing, PushError, Queue},
+};
+use crate::peer::{
+    etcd::{client::HttpPeer, streams::Streams},
+    limits::{
+        CONTROL_QUEUE_BYTES_MAX, CONTROL_QUEUE_MESSAGES_MAX, REPLICATE_QUEUE_BYTES_MAX,
+        REPLICATE_QUEUE_MESSAGES_MAX, RETRY_PAUSE_MIN,
+    },
+    message_type::{Route, is_urgent, route},
+};
+
+/// etcd's log line for a connected peer. Scripts wait for it.
+pub(in crate::peer) const CONNECTED: &str = "established TCP streaming connection with remote peer";
+
+/// Another member and the state of the links to it.
+pub(crate) struct Peer {
+    pub id: u64,
+    pub connectivity: Connectivity,
+    /// The client on the control connection, for calls to the leader. Empty while that link is
+    /// down.
+    pub client: ArcSwapOption<Client>,
+    /// The server version that the peer last reported.
+    pub version: ArcSwapOption<String>,
+    /// Set if the peer ran etcd when it last answered.
+    pub(in crate::peer) etcd: ArcSwapOption<HttpPeer>,
+    pub(in crate::peer) streams: Streams,
+    /// Set while a snapshot is being sent to this peer, until its source is closed.
+    pub is_sending_snapshot: Arc<AtomicBool>,
+    urls: Mutex<Vec<String>>,
+    /// The URLs at which this member can be reached.
+    pub own_urls: Arc<[String]>,
+    pub dialer: Dialer,
+    replicate: Arc<Queue>,
+    control: Arc<Queue>,
+    /// Ends the pause before the next attempt.
+    retry: Notify,
+    /// Whether a message was dropped since the last [`Peer::flush`].
+    dropped: AtomicBool,
+    pub warnings: LogLimiter<&'static str>,
+}
+
+impl Peer {
+    pub(crate) fn new(id: u64, urls: Vec<String>, own_urls: Arc<[String]>, dialer: Dialer) -> Self {
+        Self {
+            id,
+            connectivity: Connectivity::default(),
+            client: ArcSwapOption::empty(),
+            version: ArcSwapOption::empty(),
+            etcd: ArcSwapOption::empty(),
+            streams: Streams::default(),
+            is_sending_snapshot: Arc::default(),
+            urls: Mutex::new(urls),
+            own_urls,
+            dialer,
+            replicate: Arc::new(Queue::new(
+                REPLICATE_QUEUE_MESSAGES_MAX,
+                REPLICATE_QUEUE_BYTES_MAX,
+            )),
+            control: Arc::new(Queue::new(
+                CONTROL_QUEUE_MESSAGES_MAX,
+                CONTROL_QUEUE_BYTES_MAX,
+            )),
+            retry: Notify::new(),
+            dropped: AtomicBool::new(false),
+            warnings: LogLimiter::for_peers(),
+        }
+    }
+
+    /// The URLs to try, in this order.
+    pub(crate) fn urls(&self) -> Vec<String> {
+        let known = self.urls.lock().to_vec();
+        self.dialer.moved_members.complete(self.id, known)
+    }
+
+    /// Replaces the URLs. An existing connection stays open. If a link is down, the new URLs are
+    /// tried at once.
+    pub(crate) fn set_urls(&self, urls: Vec<String>) {
+        let before = std::mem::replace(&mut *self.urls.lock(), urls.clone());
+        if before != urls {
+            self.retry_now();
+        }
+    }
+
+    /// Ends the retry pause of links that are down.
+    pub(crate) fn retry_now(&self) {
+        self.retry.notify_waiters();
+    }
+
+    /// Queues a message of [`Route::Replicate`] or [`Route::Control`]. [`Peer::flush`] reports
+    /// whether it was dropped.
+    pub(crate) fn push(&self, message: wire::Message) {
+        let urgent = is_urgent(message.r#type);
+        let pushed = self.queue(route(message.r#type)).push(message);
+        if let Err(error) = pushed {
+            self.dropped.store(true, Ordering::Relaxed);
+            let kind = if error == PushError::Full {
+                "full"
+            } else {
+                "oversized"
+            };
+            if self.warnings.is_due(kind) {
+                warn!(peer = %format_args!("{:x}", self.id), %error, "dropped a message to a peer");
+            }
+        }
+        if urgent {
+            self.retry_now();
+        }
+    }
+
+    /// Wakes the streams. Returns whether messages were dropped since the last call.
+    pub(crate) fn flush(&self) -> bool {
+        self.control.wake();
+        self.replicate.wake();
+        self.dropped.swap(false, Ordering::Relaxed)
+    }
+
+    /// Ends both streams permanently. Aborting their tasks would not be enough: HTTP/2 polls the
+    /// request bodies elsewhere, so the requests would stay open.
+    pub(crate) fn close(&self) {
+        self.control.close();
+        self.replicate.close();
+        self.streams.close();
+    }
+
+    /// Creates a return stream: it takes this peer's messages over a connection that the peer made.
+    pub(crate) fn attach_return_path(&self, stream: Route) -> Outgoing {
+        if self.connectivity.link_up(stream, Side::Peer) {
+            info!(peer = %format_args!("{:x}", self.id), direction = "inbound", "{CONNECTED}");
+        }
+        self.queue(stream).attach_return()
+    }
+
+    /// Creates a return stream for a stream that a member of etcd has opened. It replaces any of
+    /// Quorate.
+    pub(in crate::peer) fn attach_stream_of_etcd(&self, stream: Route) -> Outgoing {
+        self.return_path_lost(stream);
+        self.queue(stream).attach_return()
+    }
+
+    /// Called when the return stream has ended.
+    pub(crate) fn return_path_lost(&self, stream: Route) {
+        if self.connectivity.link_down(stream, Side::Peer) {
+            info!(
+                peer = %format_args!("{:x}", self.id),
+                ?stream,
+                "lost the inbound connections from a peer"
+            );
+        }
+    }
+
+    pub(super) fn queue(&self, stream: Route) -> &Arc<Queue> {
+        if stream == Route::Replicate {
+            &self.replicate
+        } else {
+            &self.control
+        }
+    }
+}
+
+/// Waits for `pause`, or until [`Peer::retry_now`] is called, but at least for [`RETRY_PAUSE_MIN`].
+pub(in crate::peer) async fn wait(peer: &Peer, pause: Duration) {
+    let wanted = peer.retry.notified();
+    tokio::pin!(wanted);
+    // Enabled before the first sleep, so that a call during that sleep is not missed.
+    wanted.as_mut().enable();
+    tokio::time::sleep(RETRY_PAUSE_MIN).await;
+    tokio::select! {
+        () = tokio::time::sleep(pause.saturating_sub(RETRY_PAUSE_MIN)) => {}
+        () = wanted => {}
+    }
+}
