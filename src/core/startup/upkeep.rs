@@ -18,7 +18,7 @@ use crate::{
     runtime::background::spawn_task,
     server::{
         ServerHandle,
-        corruption::{Comparison, check_corruption, exclusion},
+        corruption::{Comparison, exclusion},
         run_nospace_recovery, run_space_warnings,
     },
 };
@@ -56,25 +56,23 @@ pub(crate) async fn start(
 ) -> Result<(), String> {
     let saved = last_run(server);
     save(config.data_dir.clone(), server).await;
-    exclusion(server).map_or(Ok(()), Err)?;
+    if let Some(fault) = exclusion(server) {
+        return Err(fault);
+    }
+
     let comparison = Comparison {
         server: server.clone(),
         link: outbox,
     };
+    let has_old_data = is_restart || server.state.is_etcd_mode();
+    let compares_hashes = config.hash_check_interval.is_some() && !saved.peers.is_empty();
     if is_restart && config.initial_corrupt_check {
         tracing::info!("starting initial corruption check");
-        if let Err(difference) = check_corruption(server, &*comparison.link).await
-            && !comparison.is_confirmed().await
-        {
-            return Err(difference.to_string());
-        }
+        comparison.check_all_at_start().await?;
         tracing::info!("initial corruption checking passed; no corruption");
-    } else if (is_restart || server.state.is_etcd_mode())
-        && config.hash_check_interval.is_some()
-        && !saved.peers.is_empty()
-    {
+    } else if has_old_data && compares_hashes {
         tracing::info!("starting initial corruption check");
-        comparison.at_start().await.map_or(Ok(()), Err)?;
+        comparison.check_changes_at_start().await?;
     }
     if let Some(interval) = config.hash_check_interval {
         // The comparison runs twice per interval, so that a difference is found within one
@@ -146,6 +144,9 @@ fn last_run(server: &ServerHandle) -> LastRun {
 async fn save(data_dir: PathBuf, server: &ServerHandle) {
     let facts = last_run(server);
     if let Ok(Err(error)) = tokio::task::spawn_blocking(move || facts.write(&data_dir)).await {
-        tracing::warn!(%error, "the list of peers was not saved; a repair of this member may not find them");
+        tracing::warn!(
+            %error,
+            "the list of peers was not saved; a repair of this member may not find them"
+        );
     }
 }

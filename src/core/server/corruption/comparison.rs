@@ -4,14 +4,19 @@
 //! only for the hashes that it has kept from its compactions, unless a flag requests a comparison
 //! of all data.
 
-use std::{collections::BTreeMap, sync::Arc, time::Duration};
+use std::{sync::Arc, time::Duration};
 
 use futures_util::future::join_all;
-use quorate_proto::{etcdserverpb::alarm_request::AlarmAction, peer::HashReply};
-use quorate_state::{alarm::AlarmKind, membership::quorum};
+use quorate_proto::etcdserverpb::alarm_request::AlarmAction;
+use quorate_state::{alarm::AlarmKind, membership::quorum, mvcc::KvHash};
 use quorate_storage::backend::DAMAGE_REMEDY;
+use tonic::Code;
 
-use super::hashes::hash_here;
+use super::{
+    exclusion::DIFFERS_FROM_PEERS,
+    hashes::{hash_here, hash_history},
+    verdict::{Answer, Verdict, judge},
+};
 use crate::{
     config::limits::ETCD_HASH_BYTES_MAX,
     peer::{HashLink, HashScope},
@@ -25,42 +30,14 @@ const AT_START_WITHIN: Duration = Duration::from_millis(500);
 /// How long a starting member waits for hashes of all data, the only kind that etcd has.
 const WHOLE_AT_START_WITHIN: Duration = Duration::from_secs(10);
 
-/// The reason why a member stops whose hash is not that of a quorum.
-pub(crate) const DIFFERS_FROM_PEERS: &str = "found data inconsistency with peers";
+/// How long the check of all data waits for other members to connect. The rest is skipped.
+const CONNECT_WITHIN: Duration = Duration::from_secs(1);
+const CONNECT_POLL: Duration = Duration::from_millis(20);
+/// How often that check asks a member while compactions interfere. Then the member is skipped.
+const ATTEMPTS_MAX: u32 = 30;
 
 const NO_MAJORITY_WITH_ETCD: &str = "the members have different hashes, and none has a quorum; members of etcd 3.5 and 3.6 can \
-                                     differ among themselves. Run `quorate migrate status` before you replace another member";
-
-/// Returns the fault with which this member must stop, if the cluster has excluded it.
-pub(crate) fn exclusion(server: &ServerHandle) -> Option<String> {
-    let alarms = server.state.alarms.read();
-    let own = server.identity.member_id;
-    let reason = if alarms.has(AlarmKind::RepairRequested, own) {
-        "an operator has requested a repair"
-    } else {
-        DIFFERS_FROM_PEERS
-    };
-    // A member that is alone, as after `--force-new-cluster`, continues: no other copy is left.
-    (alarms.has(AlarmKind::Damaged, own) && !server.node.status().is_alone)
-        .then(|| format!("{reason}; {DAMAGE_REMEDY}"))
-}
-
-/// Whether the connected voters are a quorum without `member`.
-pub(crate) fn has_quorum_without(server: &ServerHandle, member: u64) -> bool {
-    let voters: Vec<_> = server
-        .members()
-        .iter()
-        .filter(|known| !known.is_learner)
-        .map(|voter| voter.id)
-        .collect();
-    let is_connected =
-        |id| id == server.identity.member_id || server.transport.active_since(id).is_some();
-    voters
-        .iter()
-        .filter(|id| **id != member && is_connected(**id))
-        .count()
-        >= quorum(voters.len())
-}
+     differ among themselves. Run `quorate migrate status` before you replace another member";
 
 /// Compares members.
 #[derive(Clone)]
@@ -69,31 +46,10 @@ pub(crate) struct Comparison {
     pub link: Arc<dyn HashLink>,
 }
 
-/// The result of a comparison.
-#[derive(Debug, PartialEq, Eq)]
-enum Verdict {
-    /// A quorum has the same hash.
-    Decided {
-        agreeing: Vec<u64>,
-        differing: Vec<u64>,
-    },
-    /// No hash can have a quorum.
-    NoMajority,
-    /// Too few members have answered.
-    Unknown,
-}
-
-#[derive(Clone, Copy)]
-struct Answer {
-    member: u64,
-    votes: bool,
-    hash: HashReply,
-}
-
 impl Comparison {
     /// Compares the last changes before this member serves clients. Returns the fault if it
     /// differs.
-    pub(crate) async fn at_start(&self) -> Option<String> {
+    pub(crate) async fn check_changes_at_start(&self) -> Result<(), String> {
         let scope = self
             .changes_after(self.server.state.store.current_revision() - REVISIONS_AT_START)
             .await;
@@ -103,10 +59,8 @@ impl Comparison {
             AT_START_WITHIN
         };
         match self.server.clock.timeout(limit, self.compare(scope)).await {
-            Ok(Verdict::Decided { differing, .. })
-                if differing.contains(&self.server.identity.member_id) =>
-            {
-                return Some(format!("{DIFFERS_FROM_PEERS}; {DAMAGE_REMEDY}"));
+            Ok(Verdict::Decided { differing, .. }) if differing.contains(&self.own_id()) => {
+                return Err(format!("{DIFFERS_FROM_PEERS}; {DAMAGE_REMEDY}"));
             }
             Ok(Verdict::Decided { .. }) => {
                 tracing::info!("initial corruption checking passed; no corruption")
@@ -118,17 +72,91 @@ impl Comparison {
                 "initial corruption check skipped: no quorum of members has answered alike"
             ),
         }
-        None
+        Ok(())
+    }
+
+    /// Compares all data with each member before this one serves clients (`InitialCorruptCheck`).
+    /// Returns the fault if any member differs, unless a quorum has the same data as this one.
+    ///
+    /// Unlike in etcd, this member has caught up by now. So there is always a common revision.
+    pub(crate) async fn check_all_at_start(&self) -> Result<(), String> {
+        match self.compare_with_each().await {
+            Err(fault) if !self.is_confirmed().await => Err(fault),
+            _ => Ok(()),
+        }
     }
 
     /// Compares all data. Returns whether a quorum has the same as this member.
     pub(crate) async fn is_confirmed(&self) -> bool {
-        let verdict = self
-            .compare(HashScope::History(
-                self.server.state.store.current_revision(),
-            ))
-            .await;
-        matches!(verdict, Verdict::Decided { agreeing, .. } if agreeing.contains(&self.server.identity.member_id))
+        match self.compare(self.all_data()).await {
+            Verdict::Decided { agreeing, .. } => agreeing.contains(&self.own_id()),
+            Verdict::NoMajority | Verdict::Unknown => false,
+        }
+    }
+
+    /// Asks one member after the other, because a member of etcd applies no write meanwhile.
+    async fn compare_with_each(&self) -> Result<(), String> {
+        let clock = &self.server.clock;
+        let mut own = self.hash_own_data().await?;
+        let deadline = clock.now() + CONNECT_WITHIN;
+        for member in self.server.members() {
+            if member.id == self.own_id() {
+                continue;
+            }
+            while self.server.transport.active_since(member.id).is_none() && clock.now() < deadline
+            {
+                clock.sleep(CONNECT_POLL).await;
+            }
+            self.compare_with(member.id, &mut own).await?;
+        }
+        Ok(())
+    }
+
+    /// Fails if `member` has another hash than `own`. A compaction between the two hashes makes
+    /// them incomparable, so `own` is then computed again.
+    async fn compare_with(&self, member: u64, own: &mut KvHash) -> Result<(), String> {
+        let member_id = format!("{member:x}");
+        let mut reason = "a compaction interrupted every attempt".to_owned();
+        for _ in 0..ATTEMPTS_MAX {
+            let revision = own.revision;
+            match self.link.hash(member, HashScope::History(revision)).await {
+                Ok(other) if other.compact_revision == own.compact_revision => {
+                    if other.hash != own.hash {
+                        return Err(format!(
+                            "{DIFFERS_FROM_PEERS}: at revision {revision} the hash is {} here \
+                             and {} on member {member_id}. Compare all members with 'quorate \
+                             endpoint hashkv --cluster', and replace those that differ from the \
+                             majority: 'quorate member replace'",
+                            own.hash, other.hash
+                        ));
+                    }
+                    tracing::info!(
+                        member_id,
+                        revision,
+                        "the data is equal to that of another member"
+                    );
+                    return Ok(());
+                }
+                Err(status) if status.code() != Code::FailedPrecondition => {
+                    status.message().clone_into(&mut reason);
+                    break;
+                }
+                _ => *own = self.hash_own_data().await?,
+            }
+        }
+        tracing::warn!(
+            member_id,
+            reason,
+            "the data can't be compared with that of another member"
+        );
+        Ok(())
+    }
+
+    async fn hash_own_data(&self) -> Result<KvHash, String> {
+        hash_history(&self.server, 0).await.map_err(|status| {
+            let reason = status.message();
+            format!("this member's data can't be read for the corruption check: {reason}")
+        })
     }
 
     /// Compares new changes and compactions while this member is responsible. It never returns.
@@ -149,7 +177,9 @@ impl Comparison {
             let compact = store.compact_revision();
             let is_checked =
                 self.is_responsible() && self.check(self.changes_after(checked).await).await;
-            has_changes_of_etcd &= !is_checked && self.is_responsible();
+            if is_checked || !self.is_responsible() {
+                has_changes_of_etcd = false;
+            }
             if !has_changes_of_etcd {
                 // A new leader repeats the last interval, which its predecessor may have missed.
                 checked = if is_checked { current } else { previous };
@@ -189,23 +219,30 @@ impl Comparison {
         loop {
             self.server.clock.sleep(interval).await;
             // As in a cluster of etcd, only the leader makes its members hash.
-            if self.is_responsible() && (self.server.is_leader() || !self.has_etcd()) {
-                let agree = self
-                    .check(HashScope::History(
-                        self.server.state.store.current_revision(),
-                    ))
-                    .await;
+            let may_ask = self.server.is_leader() || !self.has_etcd();
+            if self.is_responsible() && may_ask {
+                let agree = self.check(self.all_data()).await;
                 tracing::info!(agree, "finished peer corruption check");
             }
         }
     }
 
+    fn own_id(&self) -> u64 {
+        self.server.identity.member_id
+    }
+
+    fn all_data(&self) -> HashScope {
+        HashScope::History(self.server.state.store.current_revision())
+    }
+
+    /// Whether this member runs the periodic comparisons.
     fn is_responsible(&self) -> bool {
         // etcd has no alarm that excludes one member. So in etcd mode each member checks itself.
         (self.server.is_leader() || self.server.state.is_etcd_mode())
             && !self.server.node.status().is_alone
     }
 
+    /// Whether any member is known to run etcd.
     fn has_etcd(&self) -> bool {
         self.server
             .possible_etcd_members()
@@ -259,17 +296,19 @@ impl Comparison {
                 self.server
                     .set_alarm(kind, AlarmAction::Activate, *member)
                     .await;
-            } else if *member == self.server.identity.member_id {
+            } else if *member == self.own_id() {
                 (self.server.on_fault)(format!("{DIFFERS_FROM_PEERS}; {DAMAGE_REMEDY}"));
             }
         }
         members.is_empty()
     }
 
+    /// Like [`Self::compare_at`], but tries an earlier revision if etcd does not have this one.
     async fn compare(&self, scope: HashScope) -> Verdict {
         let verdict = self.compare_at(scope).await;
-        let (Verdict::Unknown, HashScope::History(own)) = (&verdict, scope) else {
-            return verdict;
+        let own = match scope {
+            HashScope::History(revision) if verdict == Verdict::Unknown => revision,
+            _ => return verdict,
         };
         // If this member has applied a write that etcd has refused, etcd lacks its revision.
         let others = self.server.possible_etcd_members();
@@ -287,6 +326,7 @@ impl Comparison {
         }
     }
 
+    /// Asks all members that are not known as damaged for their hashes, and judges the answers.
     async fn compare_at(&self, scope: HashScope) -> Verdict {
         let mut members = self.server.members();
         let voters = members.iter().filter(|member| !member.is_learner).count();
@@ -314,7 +354,7 @@ impl Comparison {
     }
 
     async fn ask(&self, member: u64, votes: bool, scope: HashScope) -> Option<Answer> {
-        let is_own = member == self.server.identity.member_id;
+        let is_own = member == self.own_id();
         let hash = if is_own {
             hash_here(&self.server, scope).await
         } else {
@@ -332,77 +372,5 @@ impl Comparison {
             votes,
             hash: hash.ok()?,
         })
-    }
-}
-
-fn judge(answers: &[Answer], voters: usize) -> Verdict {
-    let mut votes = BTreeMap::<_, usize>::new();
-    for Answer { hash, .. } in answers.iter().filter(|answer| answer.votes) {
-        *votes.entry((hash.compact_revision, hash.hash)).or_default() += 1;
-    }
-    let Some(((compact, hash), most)) = votes.into_iter().max_by_key(|(_, count)| *count) else {
-        return Verdict::Unknown;
-    };
-    // Hashes with different compact revisions cannot be compared.
-    let differing = answers
-        .iter()
-        .filter(|answer| answer.hash.compact_revision == compact && answer.hash.hash != hash);
-    if most >= quorum(voters) {
-        let agreeing = answers.iter().filter(|answer| {
-            answer.hash
-                == HashReply {
-                    hash,
-                    compact_revision: compact,
-                }
-        });
-        let id = |answer: &Answer| answer.member;
-        Verdict::Decided {
-            agreeing: agreeing.map(id).collect(),
-            differing: differing.map(id).collect(),
-        }
-    } else if voters - differing.filter(|answer| answer.votes).count() < quorum(voters) {
-        Verdict::NoMajority
-    } else {
-        Verdict::Unknown
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn only_a_quorum_of_voters_decides() {
-        // Members 1 to 3 vote.
-        let verdict = |hashes: &[(u32, i64)]| {
-            let answer = |(member, &(hash, compact_revision))| Answer {
-                member,
-                votes: member <= 3,
-                hash: HashReply {
-                    hash,
-                    compact_revision,
-                },
-            };
-            judge(&(1..).zip(hashes).map(answer).collect::<Vec<_>>(), 3)
-        };
-        assert_eq!(
-            verdict(&[(9, 0), (7, 0), (7, 0), (9, 0)]),
-            Verdict::Decided {
-                agreeing: vec![2, 3],
-                differing: vec![1, 4]
-            }
-        );
-        assert_eq!(
-            verdict(&[(9, 5), (7, 0), (7, 0)]),
-            Verdict::Decided {
-                agreeing: vec![2, 3],
-                differing: vec![]
-            }
-        );
-        assert_eq!(verdict(&[(9, 0), (7, 0)]), Verdict::Unknown);
-        assert_eq!(
-            verdict(&[(9, 0), (8, 0), (7, 0), (7, 0)]),
-            Verdict::NoMajority
-        );
     }
 }

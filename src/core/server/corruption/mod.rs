@@ -4,17 +4,17 @@
 //! |---|---|---|
 //! | [`scrub`] | changed bytes in the state and the log | continuously, slowly |
 //! | [`comparison`] | members whose data differs | at start, periodically, after compactions |
-//! | [`initial_check`] | the same, in all data | at start, with the gate `InitialCorruptCheck` |
 //!
 //! A damaged member stops with a fault that ends with `DAMAGE_REMEDY`. `startup/repair.rs`
 //! continues from there.
 
 pub(crate) mod compact_hashes;
 mod comparison;
+mod exclusion;
 pub(crate) mod hashes;
-mod initial_check;
 mod scrub;
+mod verdict;
 
-pub(crate) use comparison::{Comparison, DIFFERS_FROM_PEERS, exclusion, has_quorum_without};
-pub(crate) use initial_check::check_corruption;
+pub(crate) use comparison::Comparison;
+pub(crate) use exclusion::{DIFFERS_FROM_PEERS, exclusion, has_quorum_without};
 pub(crate) use scrub::spawn_scrubber;

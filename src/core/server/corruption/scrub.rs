@@ -20,13 +20,11 @@ use quorate_raft::{LogFault, LogStore};
 use quorate_state::alarm::AlarmKind;
 use quorate_storage::backend::{
     BackendError, DAMAGE_REMEDY, Table,
-    index::{
-        Tree, {self},
-    },
+    index::{self, Tree},
 };
 use tokio::runtime::Handle;
 
-use super::comparison::{exclusion, has_quorum_without};
+use super::exclusion::{exclusion, has_quorum_without};
 use crate::{runtime::background::spawn_background, server::handle::ServerHandle};
 
 /// Bytes that are read at a time.
@@ -71,7 +69,12 @@ impl Scrubber {
             if self.exclude_this_member() {
                 return Err(format!("{fault}; or {DAMAGE_REMEDY}"));
             }
-            tracing::error!(%fault, "an applied log entry is damaged; this member continues because the quorum needs it or the cluster is in etcd mode, but may not start again; save a snapshot");
+            tracing::error!(
+                %fault,
+                "an applied log entry is damaged; this member continues because the quorum \
+                 needs it or the cluster is in etcd mode, but may not start again; save a \
+                 snapshot"
+            );
         }
         match self.check_state() {
             Ok(()) => self.server.metrics.scrub_passes.inc(),

@@ -1,0 +1,40 @@
+//! Whether the cluster has excluded this member as damaged, and whether it can spare a member.
+
+use quorate_state::{alarm::AlarmKind, membership::quorum};
+use quorate_storage::backend::DAMAGE_REMEDY;
+
+use crate::server::handle::ServerHandle;
+
+/// The reason why a member stops whose hash is not that of a quorum.
+pub(crate) const DIFFERS_FROM_PEERS: &str = "found data inconsistency with peers";
+
+/// Returns the fault with which this member must stop, if the cluster has excluded it.
+pub(crate) fn exclusion(server: &ServerHandle) -> Option<String> {
+    let alarms = server.state.alarms.read();
+    let own = server.identity.member_id;
+    let reason = if alarms.has(AlarmKind::RepairRequested, own) {
+        "an operator has requested a repair"
+    } else {
+        DIFFERS_FROM_PEERS
+    };
+    // A member that is alone, as after `--force-new-cluster`, continues: no other copy is left.
+    (alarms.has(AlarmKind::Damaged, own) && !server.node.status().is_alone)
+        .then(|| format!("{reason}; {DAMAGE_REMEDY}"))
+}
+
+/// Whether the connected voters are a quorum without `member`.
+pub(crate) fn has_quorum_without(server: &ServerHandle, member: u64) -> bool {
+    let voters: Vec<_> = server
+        .members()
+        .iter()
+        .filter(|known| !known.is_learner)
+        .map(|voter| voter.id)
+        .collect();
+    let is_connected =
+        |id| id == server.identity.member_id || server.transport.active_since(id).is_some();
+    voters
+        .iter()
+        .filter(|id| **id != member && is_connected(**id))
+        .count()
+        >= quorum(voters.len())
+}
