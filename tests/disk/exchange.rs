@@ -7,8 +7,10 @@ use flate2::read::GzDecoder;
 use quorate_core::{
     config::ServerConfig,
     offline::{
-        etcd_files::{EtcdMember, Source, convert, export_in_place, needs_conversion},
-        recovery::DataPaths,
+        DataPaths,
+        convert::{convert, needs_conversion},
+        etcd_files::{EtcdMember, Source},
+        export::export_in_place,
     },
     parts::open_member,
 };

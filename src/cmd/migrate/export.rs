@@ -6,8 +6,8 @@ use std::{
 };
 
 use quorate_core::offline::{
-    etcd_files::{Export, Exported, export, export_in_place},
-    recovery::DataPaths,
+    DataPaths,
+    export::{Export, Exported, export, export_in_place},
 };
 
 use crate::cmd::{

@@ -2,7 +2,7 @@
 
 use std::{ffi::OsString, path::PathBuf};
 
-use quorate_core::offline::{etcd_files::Source, recovery::DataPaths};
+use quorate_core::offline::{DataPaths, etcd_files::Source};
 
 use crate::cmd::{
     snapshot::restore::RestoreTarget,

@@ -5,7 +5,10 @@ use std::{path::PathBuf, process::ExitCode};
 use clap::ArgAction;
 use quorate_core::{
     config::InitialMember,
-    offline::recovery::{DataPaths, Rebuild, Rebuilt, rebuild},
+    offline::{
+        DataPaths,
+        recovery::{Rebuild, Rebuilt, rebuild},
+    },
 };
 
 use super::{

@@ -3,9 +3,7 @@
 
 use std::{path::PathBuf, process::ExitCode};
 
-use quorate_core::offline::recovery::{
-    DataPaths, Plan, {self},
-};
+use quorate_core::offline::{DataPaths, recovery, recovery::Plan};
 use serde_json::{Value, json};
 
 use super::{

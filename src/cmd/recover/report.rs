@@ -1,12 +1,12 @@
 //! How `recover plan` and `recover apply` report results and errors.
 
-use quorate_core::offline::recovery::{Facts, RecoveryError};
+use quorate_core::offline::{OfflineError, recovery::Facts};
 use serde_json::{Value, json};
 
 use crate::cmd::support::error::{CliError, Kind};
 
 /// Converts an error. Its text already includes its causes, so they are not printed again.
-pub(crate) fn failure(error: RecoveryError) -> CliError {
+pub(crate) fn failure(error: OfflineError) -> CliError {
     CliError::new(Kind::General, error.to_string())
 }
 

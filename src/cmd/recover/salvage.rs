@@ -2,7 +2,7 @@
 
 use std::{path::PathBuf, process::ExitCode};
 
-use quorate_core::offline::{etcd_files::salvage, recovery::DataPaths};
+use quorate_core::offline::{DataPaths, salvage::salvage};
 
 use crate::cmd::support::{backup::failure, error::CliError, output};
 

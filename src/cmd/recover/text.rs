@@ -4,7 +4,10 @@ use std::path::{Path, PathBuf};
 
 use quorate_core::{
     config::InitialMember,
-    offline::recovery::{DataPaths, Facts, Plan, Quorum, Rebuild, Rebuilt},
+    offline::{
+        DataPaths,
+        recovery::{Facts, Plan, Quorum, Rebuild, Rebuilt},
+    },
 };
 
 /// The result of `recover plan`, with the next commands.

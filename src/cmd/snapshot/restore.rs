@@ -3,8 +3,9 @@
 use std::ffi::OsString;
 
 use quorate_core::offline::{
-    etcd_files::{BackupError, Restore, Restored, Source, restore},
-    recovery::DataPaths,
+    DataPaths, OfflineError,
+    etcd_files::Source,
+    restore::{Restore, Restored, restore},
 };
 
 use super::NewMemberArgs;
@@ -94,7 +95,7 @@ impl RestoreTarget {
     /// Checks the flags before a moment of a continuous backup is read, which can take long.
     pub(crate) fn check_for_moment(&self) -> Result<(), CliError> {
         if (self.bump_revision != 0) != self.mark_compacted {
-            return Err(failure(BackupError::BumpAlone));
+            return Err(failure(OfflineError::BumpAlone));
         }
         let has_several_members = self.member.cluster()?.members.len() > 1;
         if has_several_members && self.bump_revision == 0 && !self.keep_revision {

@@ -2,7 +2,7 @@
 
 use std::{ffi::OsString, path::Path};
 
-use quorate_core::offline::etcd_files::{BackupError, IncomingBackup};
+use quorate_core::offline::{OfflineError, etcd_files::IncomingBackup};
 use quorate_proto::etcdserverpb::SnapshotRequest;
 use tokio::time::timeout_at;
 use tonic::Response;
@@ -135,6 +135,6 @@ fn interrupted(text: impl Into<String>) -> CliError {
     CliError::new(Kind::Interrupted, text)
 }
 
-fn failure(error: BackupError) -> CliError {
+fn failure(error: OfflineError) -> CliError {
     crate::cmd::support::backup::failure(error).with_kind(Kind::Interrupted)
 }

@@ -11,7 +11,7 @@ use std::{
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use percent_encoding::percent_decode_str;
 use quorate_backup::{Error, Store, scratch_file};
-use quorate_core::offline::etcd_files::BackupError;
+use quorate_core::offline::OfflineError;
 
 use super::{
     error::{CliError, Kind},
@@ -144,7 +144,7 @@ impl From<Error> for CliError {
 }
 
 /// Converts an error. Its text already includes its causes, so they are not printed again.
-pub(crate) fn failure(error: BackupError) -> CliError {
+pub(crate) fn failure(error: OfflineError) -> CliError {
     CliError::new(Kind::General, error.to_string())
 }
 

@@ -3,29 +3,19 @@
 use std::{path::Path, sync::Arc};
 
 use quorate_storage::{
-    backend::{BackendError, Durable},
-    data_dir::{DataDir, DataDirError, check_owner, is_used},
+    backend::Durable,
+    data_dir::{DataDir, check_owner, is_used},
 };
 
-use crate::server::{DEFRAGMENT_STEP_BYTES, DefragmentError, Defragmentation};
-
-/// Why a directory was not defragmented. Its data is unchanged.
-#[derive(Debug, thiserror::Error)]
-pub enum Error {
-    #[error("{0} is not a data directory of quorate")]
-    NoMember(String),
-    #[error(transparent)]
-    DataDir(#[from] DataDirError),
-    #[error(transparent)]
-    Backend(#[from] BackendError),
-    #[error(transparent)]
-    Defragment(#[from] DefragmentError),
-}
+use super::error::OfflineError;
+use crate::server::{DEFRAGMENT_STEP_BYTES, Defragmentation};
 
 /// Rewrites the state file without its free pages. Returns its size in bytes before and after.
-pub fn defragment(data_dir: &Path) -> Result<(u64, u64), Error> {
+pub fn defragment(data_dir: &Path) -> Result<(u64, u64), OfflineError> {
     if !is_used(data_dir) {
-        return Err(Error::NoMember(data_dir.display().to_string()));
+        return Err(OfflineError::NotOurs {
+            path: data_dir.display().to_string(),
+        });
     }
     check_owner(data_dir)?;
     let dir = Arc::new(DataDir::open(data_dir, None)?);

@@ -1,14 +1,31 @@
 //! Work on data directories while no server runs.
 //!
-//! - [`recovery`] creates a new cluster from the data of one member after the quorum is lost
-//! - [`defragment`] makes the state file as small as possible
-//! - [`etcd_files`] saves and restores backups, and converts between etcd's data directories and
-//!   ours
-//! - [`new_cluster`] sets the ids and members of the cluster that a recovery or a restore creates
-//! - [`scratch_store`] is the storage engine alone, for benchmarks
+//! | module | from | to |
+//! |---|---|---|
+//! | [`restore`] | a backup, or etcd's directory | our directory, in a new cluster |
+//! | [`convert`] | etcd's directory | ours, in place and in the same cluster |
+//! | [`export`] | a backup, or our directory | etcd's directory |
+//! | [`recovery`] | our directories after a lost quorum | our directory, in a new cluster |
+//! | [`salvage`] | a damaged directory of ours | a backup |
+//! | [`defragment`] | our directory | the same, without free pages |
+//!
+//! - [`etcd_files`] saves and reads backups, and reads etcd's directories.
+//! - [`new_cluster`] derives the ids and members of a new cluster.
+//! - [`scratch_store`] is the storage engine alone, for benchmarks.
 
+pub mod convert;
 pub mod defragment;
+mod error;
 pub mod etcd_files;
+pub mod export;
 pub mod new_cluster;
 pub mod recovery;
+pub mod restore;
+pub mod salvage;
 pub mod scratch_store;
+mod support;
+#[cfg(test)]
+mod tests;
+
+pub use error::OfflineError;
+pub use support::data_paths::DataPaths;

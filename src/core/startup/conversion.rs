@@ -8,8 +8,9 @@ use super::{error::ServeError, joining::refuse_etcd_peers, ports::BoundPorts};
 use crate::{
     config::ServerConfig,
     offline::{
-        etcd_files::{BackupError, EtcdMember, Source, convert},
-        recovery::DataPaths,
+        DataPaths, OfflineError,
+        convert::convert,
+        etcd_files::{EtcdMember, Source},
     },
     runtime::clock::now,
 };
@@ -61,12 +62,16 @@ async fn check_and_convert(config: &ServerConfig) -> Result<(), ServeError> {
     let quota_bytes = u64::try_from(config.quota_bytes()).ok();
     run_blocking(move || convert(etcd, &paths, &name, quota_bytes, &mut progress)).await?;
     let kept = kept_etcd_files(&config.data_dir);
-    tracing::info!(took = ?(now() - began), kept = %kept.display(), "converted the files of etcd; the hashes agree");
+    tracing::info!(
+        took = ?(now() - began),
+        kept = %kept.display(),
+        "converted the files of etcd; the hashes agree"
+    );
     Ok(())
 }
 
 async fn run_blocking<T: Send + 'static>(
-    work: impl FnOnce() -> Result<T, BackupError> + Send + 'static,
+    work: impl FnOnce() -> Result<T, OfflineError> + Send + 'static,
 ) -> Result<T, ServeError> {
     Ok(tokio::task::spawn_blocking(work)
         .await

@@ -9,13 +9,13 @@ use super::discovery::DiscoveryError;
 use crate::{
     config::{BootstrapError, etcd_releases::UnsupportedEtcd},
     listener::traces::TracesError,
-    offline::{etcd_files::BackupError, recovery::RecoveryError},
+    offline::OfflineError,
     security::users::AuthSetupError,
 };
 
 /// The remedy for a damaged member that the other members cannot help.
-const WITHOUT_QUORUM: &str = "If the other members are too few for a quorum, make a new cluster from one of them with `quorate recover`, or if it runs \
-     etcd with --force-new-cluster";
+const WITHOUT_QUORUM: &str = "If the other members are too few for a quorum, make a new cluster from one of them with \
+     `quorate recover`, or if it runs etcd with --force-new-cluster";
 
 /// Why a server did not start, or stopped without being told to. Each text is one line.
 #[derive(Debug, Error)]
@@ -42,14 +42,12 @@ pub enum ServeError {
     /// The keys for tokens cannot be read, or the audit log cannot be opened.
     #[error(transparent)]
     Auth(#[from] AuthSetupError),
-    /// The other members cannot be removed (`--force-new-cluster`).
+    /// The files of etcd cannot be converted, or `--force-new-cluster` has failed.
     #[error(transparent)]
-    Recovery(#[from] RecoveryError),
-    /// The files of etcd cannot be converted.
-    #[error(transparent)]
-    Conversion(#[from] BackupError),
+    Offline(#[from] OfflineError),
     #[error(
-        "quorate cannot be a member beside {url}: {refusal}. Nothing was changed, so etcd can be started here again"
+        "quorate cannot be a member beside {url}: {refusal}. Nothing was changed, so etcd can \
+         be started here again"
     )]
     UnsupportedEtcd {
         url: String,
@@ -62,26 +60,29 @@ pub enum ServeError {
     #[error("data directory {data_dir} was in use a moment ago, and now is not; start again")]
     IdentityGone { data_dir: String },
     #[error(
-        "member {member:x} has been permanently removed from its cluster; to come back it must be added as a new member with an empty \
-         data directory: move {path} away and use 'quorate member add'"
+        "member {member:x} has been permanently removed from its cluster; to come back it must \
+         be added as a new member with an empty data directory: move {path} away and use \
+         'quorate member add'"
     )]
     Removed { member: u64, path: String },
     #[error(
-        "--quota-backend-bytes={quota} is below the {charged} bytes that the stored data counts for; keep the earlier quota, then delete keys and compact"
+        "--quota-backend-bytes={quota} is below the {charged} bytes that the stored data counts \
+         for; keep the earlier quota, then delete keys and compact"
     )]
     QuotaBelowData { quota: i64, charged: u64 },
     /// The directory is now marked as damaged. Another start waits for the repair.
     #[error("{0}")]
     Damaged(String),
     #[error(
-        "this member is damaged, and no quorum of other members has helped to repair it ({failure}); start it again when they run. \
-         {WITHOUT_QUORUM}. The damage: {reason}"
+        "this member is damaged, and no quorum of other members has helped to repair it \
+         ({failure}); start it again when they run. {WITHOUT_QUORUM}. The damage: {reason}"
     )]
     NotRepaired { reason: String, failure: String },
     #[error(
-        "this member is damaged, and in etcd mode it must be replaced: run `quorate member replace {id:x} {name} --peer-urls={}` with \
-         the endpoint of another member. While that waits, move this member's data directory and --wal-dir away, and start Quorate or \
-         etcd with the printed settings. {WITHOUT_QUORUM}. The damage: {reason}",
+        "this member is damaged, and in etcd mode it must be replaced: run `quorate member \
+         replace {id:x} {name} --peer-urls={}` with the endpoint of another member. While that \
+         waits, move this member's data directory and --wal-dir away, and start Quorate or etcd \
+         with the printed settings. {WITHOUT_QUORUM}. The damage: {reason}",
         .peer_urls.join(",")
     )]
     DamagedInEtcdMode {
@@ -101,20 +102,20 @@ pub enum JoinError {
     #[error(transparent)]
     Discovery(#[from] DiscoveryError),
     #[error(
-        "--initial-cluster-state=existing, but --initial-cluster names no other member than this one, {name}; list all members of \
-         the cluster to join"
+        "--initial-cluster-state=existing, but --initial-cluster names no other member than \
+         this one, {name}; list all members of the cluster to join"
     )]
     NoOtherMember { name: String },
     #[error(
-        "--initial-cluster-state=existing with --discovery-endpoints: a discovery service only knows how a cluster began; list its \
-         members in --initial-cluster"
+        "--initial-cluster-state=existing with --discovery-endpoints: a discovery service only \
+         knows how a cluster began; list its members in --initial-cluster"
     )]
     ServiceOfExisting,
     #[error("no member of the cluster to join can be reached: {}", .tried.join("; "))]
     Unreachable { tried: Vec<String> },
     #[error(
-        "this member, {name} at {}, is not in the cluster {cluster_id:x}, whose members are {}; add it first: quorate member add \
-         {name} --peer-urls={}",
+        "this member, {name} at {}, is not in the cluster {cluster_id:x}, whose members are {}; \
+         add it first: quorate member add {name} --peer-urls={}",
         .peer_urls.join(","), .cluster.join(", "), .peer_urls.join(",")
     )]
     NotInCluster {
@@ -131,7 +132,9 @@ pub enum JoinError {
         listed: Vec<String>,
         cluster: Vec<String>,
     },
-    #[error("--initial-cluster lists {listed}, which is not a member of the cluster; its members are {}", .cluster.join(", "))]
+    #[error(
+        "--initial-cluster lists {listed}, which is not a member of the cluster; its members \
+         are {}", .cluster.join(", "))]
     NoSuchMember {
         listed: String,
         cluster: Vec<String>,
@@ -139,8 +142,8 @@ pub enum JoinError {
     #[error("the URLs in --initial-cluster lead to different clusters: {first:x} and {second:x}")]
     TwoClusters { first: u64, second: u64 },
     #[error(
-        "the cluster has version {cluster}, and this program can join clusters from version {min} to {max}; use a program of the \
-         cluster's version"
+        "the cluster has version {cluster}, and this program can join clusters from version \
+         {min} to {max}; use a program of the cluster's version"
     )]
     OtherVersion {
         cluster: String,
@@ -148,10 +151,11 @@ pub enum JoinError {
         max: &'static str,
     },
     #[error(
-        "member {id:x} ({name}) has already been bootstrapped: {asked} knows it as a started member of cluster {cluster_id:x}, but \
-         --data-dir={data_dir} is empty. A member that lost its data must not return under its old id, because it may have lost \
-         votes or entries that it had confirmed. Put the data directory back, or give the member a new id: quorate member replace {id:x} {name} \
-         --peer-urls={}",
+        "member {id:x} ({name}) has already been bootstrapped: {asked} knows it as a started \
+         member of cluster {cluster_id:x}, but --data-dir={data_dir} is empty. A member that \
+         lost its data must not return under its old id, because it may have lost votes or \
+         entries that it had confirmed. Put the data directory back, or give the member a new \
+         id: quorate member replace {id:x} {name} --peer-urls={}",
         .peer_urls.join(",")
     )]
     AlreadyStarted {
@@ -163,10 +167,10 @@ pub enum JoinError {
         peer_urls: Vec<String>,
     },
     #[error(
-        "member {id:x} ({name}) has already been bootstrapped, and was removed from cluster {cluster_id:x}, according to {asked}; \
-         add it again: quorate member add {name} --peer-urls={} (unless `member replace` did that), \
-         and start it with --initial-cluster-state=existing and an empty \
-         --data-dir",
+        "member {id:x} ({name}) has already been bootstrapped, and was removed from cluster \
+         {cluster_id:x}, according to {asked}; add it again: quorate member add {name} \
+         --peer-urls={} (unless `member replace` did that), and start it with \
+         --initial-cluster-state=existing and an empty --data-dir",
         .peer_urls.join(",")
     )]
     Removed {
@@ -177,7 +181,8 @@ pub enum JoinError {
         peer_urls: Vec<String>,
     },
     #[error(
-        "cluster {cluster_id:x} waits for this member, {name}, to join, according to {asked}; start it with --initial-cluster-state=existing"
+        "cluster {cluster_id:x} waits for this member, {name}, to join, according to {asked}; \
+         start it with --initial-cluster-state=existing"
     )]
     AddedToExisting {
         name: String,
@@ -185,9 +190,9 @@ pub enum JoinError {
         cluster_id: u64,
     },
     #[error(
-        "member {id:x} has already been bootstrapped: other members of its cluster call it, but --data-dir={data_dir} is \
-         empty. Put the data directory back, or replace the member (`quorate member replace`). To begin an empty cluster, stop the \
-         other members first"
+        "member {id:x} has already been bootstrapped: other members of its cluster call it, but \
+         --data-dir={data_dir} is empty. Put the data directory back, or replace the member \
+         (`quorate member replace`). To begin an empty cluster, stop the other members first"
     )]
     StillCalled { id: u64, data_dir: String },
 }

@@ -50,7 +50,7 @@ use crate::{
     api::http::log_level::SetLogLevel,
     config::ServerConfig,
     listener::{call_metrics, traces::Traces},
-    offline::etcd_files::needs_conversion,
+    offline::convert::needs_conversion,
     peer::{Outbox, Transport},
     runtime::{background::return_free_memory, clock::now},
     server::{

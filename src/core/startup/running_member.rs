@@ -166,7 +166,8 @@ impl RunningMember {
         let has_left = Arc::<AtomicBool>::default();
         if was_removed.is_some() {
             tracing::warn!(
-                "this member was removed from the cluster; it stops when most other members have confirmed that"
+                "this member was removed from the cluster; it stops when most other members \
+                 have confirmed that"
             );
         }
         metrics.set_member_id(identity.member_id);
@@ -361,8 +362,8 @@ fn stop_when_removed(
         if !has_left.swap(true, Ordering::Relaxed) {
             tracing::warn!(
                 data_dir,
-                "the member has been permanently removed from the cluster and stops; to add it again, move its data \
-                 directory away and use 'quorate member add'"
+                "the member has been permanently removed from the cluster and stops; to add it \
+                 again, move its data directory away and use 'quorate member add'"
             );
         }
         stop.cancel();

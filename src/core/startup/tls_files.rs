@@ -116,7 +116,12 @@ fn warn_of_other_names(path: &Path, urls: &[String]) -> Result<(), TlsError> {
                 .is_some_and(|host| !certificate.is_valid_for(host))
         {
             let (certificate, names) = (path.display(), certificate.hosts().join(", "));
-            tracing::warn!(%certificate, names, %url, "the certificate is not valid for the URL of this member; connections will fail");
+            tracing::warn!(
+                %certificate,
+                names,
+                %url,
+                "the certificate is not valid for the URL of this member; connections will fail"
+            );
         }
     }
     Ok(())

@@ -10,12 +10,7 @@ use std::{
 
 use bytes::Bytes;
 use prost::Message;
-use quorate_core::offline::{
-    etcd_files::{
-        Salvaged, {self},
-    },
-    recovery::DataPaths,
-};
+use quorate_core::offline::{DataPaths, etcd_files, salvage, salvage::Salvaged};
 use quorate_proto::{
     authpb,
     etcdserverpb::{
@@ -242,7 +237,7 @@ impl Written {
         let file = self.root.path().join("backup");
         let before = files(&self.data);
         let Salvaged { revision, losses } =
-            etcd_files::salvage(&DataPaths::of(&self.data), &file).expect(case);
+            salvage::salvage(&DataPaths::of(&self.data), &file).expect(case);
         assert!(
             files(&self.data) == before,
             "{case}: the directory has changed"
@@ -492,7 +487,7 @@ fn other_files_may_be_damaged() {
         written.data.join("member/snap/000001.mdb"),
     )
     .unwrap();
-    let guessed = etcd_files::salvage(
+    let guessed = salvage::salvage(
         &DataPaths::of(&written.data),
         &written.data.with_extension("guessed"),
     )
@@ -501,8 +496,8 @@ fn other_files_may_be_damaged() {
         guessed.losses.join("\n").contains("its file is missing"),
         "{guessed:?}"
     );
-    let inside = etcd_files::salvage(&DataPaths::of(&written.data), &written.data.join("backup"))
-        .unwrap_err();
+    let inside =
+        salvage::salvage(&DataPaths::of(&written.data), &written.data.join("backup")).unwrap_err();
     assert!(
         inside.to_string().contains("must not be changed"),
         "{inside}"

@@ -4,9 +4,8 @@
 //! encoding as ours, and are applied in etcd mode.
 
 use std::{
-    fs::{
-        File, {self},
-    },
+    fs,
+    fs::File,
     path::{Path, PathBuf},
 };
 
@@ -25,11 +24,11 @@ use quorate_storage::{
     etcd_log::{EtcdLog, read_etcd_log, snapshot},
 };
 
-use super::{
-    error::{BackupError, at},
-    file::open,
+use super::file::open;
+use crate::offline::{
+    error::{OfflineError, at},
+    support::{data_paths::DataPaths, disk_space},
 };
-use crate::offline::recovery::{DataPaths, disk_space};
 
 /// Where etcd's data is.
 #[derive(Clone, Debug)]
@@ -55,13 +54,13 @@ impl Source {
 
 /// A database, and the log entries that it does not contain yet. A backup has only the database.
 pub struct EtcdMember {
-    pub(super) database: Database<File>,
-    pub(super) path: PathBuf,
-    pub(super) log: EtcdLog,
+    pub(crate) database: Database<File>,
+    pub(crate) path: PathBuf,
+    pub(crate) log: EtcdLog,
     /// The entries of `log` in our form.
-    pub(super) entries: Vec<LogEntry>,
+    pub(crate) entries: Vec<LogEntry>,
     /// The cluster at the start of `log`.
-    pub(super) members: Membership,
+    pub(crate) members: Membership,
     /// A database that a received one has replaced. It stays locked.
     _replaced: Option<Database<File>>,
 }
@@ -71,7 +70,7 @@ impl EtcdMember {
     ///
     /// # Errors
     /// If a server uses it, it is damaged or incomplete, or it has keys of the v2 API.
-    pub fn open(source: &Source) -> Result<Self, BackupError> {
+    pub fn open(source: &Source) -> Result<Self, OfflineError> {
         let (log, entries, members) = Default::default();
         match source {
             Source::Backup {
@@ -89,15 +88,15 @@ impl EtcdMember {
         }
     }
 
-    fn open_dir(root: &Path, wal_dir: Option<&Path>) -> Result<Self, BackupError> {
+    fn open_dir(root: &Path, wal_dir: Option<&Path>) -> Result<Self, OfflineError> {
         let mut path = state_file(root);
         let mut replaced = None;
         if !path.exists() {
-            return Err(BackupError::NoEtcdMember {
+            return Err(OfflineError::NoEtcdMember {
                 path: root.display().to_string(),
             });
         }
-        let no_log = || BackupError::NoEtcdLog {
+        let no_log = || OfflineError::NoEtcdLog {
             path: log_dir(root, wal_dir).display().to_string(),
         };
         let wal = etcd_log_dir(root, wal_dir).ok_or_else(no_log)?;
@@ -108,7 +107,7 @@ impl EtcdMember {
             // The leader had sent a database, and the member was killed before it used it.
             path = state_dir(root).join(format!("{:016x}.snap.db", log.snapshot.index));
             if !path.exists() {
-                return Err(BackupError::OlderThanLog {
+                return Err(OfflineError::OlderThanLog {
                     path: root.display().to_string(),
                     applied,
                     snapshot: log.snapshot.index,
@@ -127,7 +126,7 @@ impl EtcdMember {
             .entries
             .iter()
             .map(|entry| {
-                to_log_entry(entry).ok_or(BackupError::UnknownEntry { index: entry.index })
+                to_log_entry(entry).ok_or(OfflineError::UnknownEntry { index: entry.index })
             })
             .collect::<Result<_, _>>()?;
         Ok(Self {
@@ -158,7 +157,7 @@ impl EtcdMember {
     }
 
     /// Checks that `to` has space for the converted data, and for this many further bytes.
-    pub(super) fn check_space(&self, to: &DataPaths, further: u64) -> Result<(), BackupError> {
+    pub(crate) fn check_space(&self, to: &DataPaths, further: u64) -> Result<(), OfflineError> {
         let further = further
             + self
                 .entries

@@ -19,14 +19,16 @@ use rustix::{
     io::Errno,
 };
 
-use super::error::{BackupError, at, io_at};
-use crate::offline::recovery::{RecoveryError, disk_space};
+use crate::offline::{
+    error::{OfflineError, at, io_at},
+    support::disk_space,
+};
 
 /// Reads a whole file and returns what `snapshot status` prints.
 ///
 /// # Errors
 /// If the file cannot be read or is damaged.
-pub fn status(path: &Path) -> Result<FileStatus, BackupError> {
+pub fn status(path: &Path) -> Result<FileStatus, OfflineError> {
     status_of_file(&open_any(path)?).map_err(at(path))
 }
 
@@ -34,18 +36,18 @@ pub fn status(path: &Path) -> Result<FileStatus, BackupError> {
 ///
 /// # Errors
 /// If the file cannot be read or is damaged, or has no such revision.
-pub fn hash_kv(path: &Path, revision: i64) -> Result<FileHash, BackupError> {
+pub fn hash_kv(path: &Path, revision: i64) -> Result<FileHash, OfflineError> {
     hash_kv_of_file(&open_any(path)?, revision).map_err(at(path))
 }
 
 /// Opens a file. With `check_digest`, it must have a correct SHA-256; without, it may also be a
 /// state file of ours. A shared lock keeps etcd from using the file meanwhile.
-pub(super) fn open(path: &Path, check_digest: bool) -> Result<Database<File>, BackupError> {
+pub(crate) fn open(path: &Path, check_digest: bool) -> Result<Database<File>, OfflineError> {
     let file = File::open(path).map_err(io_at(path))?;
     match flock(&file, FlockOperation::NonBlockingLockShared) {
         Ok(()) => {}
         Err(Errno::WOULDBLOCK) => {
-            return Err(BackupError::InUse {
+            return Err(OfflineError::InUse {
                 path: path.display().to_string(),
             });
         }
@@ -66,7 +68,7 @@ pub(super) fn open(path: &Path, check_digest: bool) -> Result<Database<File>, Ba
 
 /// Returns a temporary file in etcd's format, with the data of our `member/snap/db` or of a copy of
 /// it.
-fn export_state_file(path: &Path) -> Result<File, BackupError> {
+fn export_state_file(path: &Path) -> Result<File, OfflineError> {
     let real = path.canonicalize().map_err(io_at(path))?;
     // A running member would change the file while it is read.
     let _lock = real
@@ -84,7 +86,7 @@ fn export_state_file(path: &Path) -> Result<File, BackupError> {
     let file = beside
         .and_then(|folder| tempfile::tempfile_in(folder).ok())
         .map_or_else(tempfile::tempfile, Ok);
-    let file = file.map_err(RecoveryError::Scratch)?;
+    let file = file.map_err(OfflineError::Scratch)?;
     let mut writer = BufWriter::new(&file);
     write(&mut writer, bytes, |file| export(disk.as_ref(), file))
         .and_then(|()| Ok(writer.flush()?))
@@ -94,7 +96,7 @@ fn export_state_file(path: &Path) -> Result<File, BackupError> {
 }
 
 /// Opens a backup and checks its SHA-256, or opens the database of a member, which has none.
-fn open_any(path: &Path) -> Result<Database<File>, BackupError> {
+fn open_any(path: &Path) -> Result<Database<File>, OfflineError> {
     open(
         path,
         digest::has_digest(path.metadata().map_err(io_at(path))?.len()),

@@ -4,12 +4,10 @@
 //! correct and it is on disk.
 
 use std::{
-    fs::{
-        File, TryLockError, {self},
-    },
-    io::{
-        Write, {self},
-    },
+    fs,
+    fs::{File, TryLockError},
+    io,
+    io::Write,
     os::unix::fs::{MetadataExt, OpenOptionsExt},
     path::{Path, PathBuf},
 };
@@ -19,8 +17,13 @@ use quorate_storage::{
     writeback::Writeback,
 };
 
-use super::error::{BackupError, io_at};
-use crate::offline::recovery::disk_space;
+use crate::offline::{
+    error::{OfflineError, io_at},
+    support::{
+        disk_space,
+        files::{folder_of, sync_folder},
+    },
+};
 
 /// A backup that is being saved. Dropping it removes the temporary file.
 pub struct IncomingBackup {
@@ -38,7 +41,7 @@ impl IncomingBackup {
     ///
     /// # Errors
     /// If the file cannot be created, or there is not enough space.
-    pub fn create(path: &Path, expected: u64) -> Result<Self, BackupError> {
+    pub fn create(path: &Path, expected: u64) -> Result<Self, OfflineError> {
         let mut temporary = path.as_os_str().to_owned();
         temporary.push(".part");
         let temporary = PathBuf::from(temporary);
@@ -57,7 +60,7 @@ impl IncomingBackup {
     ///
     /// # Errors
     /// If the file cannot be written.
-    pub fn add(&mut self, piece: &[u8]) -> Result<(), BackupError> {
+    pub fn add(&mut self, piece: &[u8]) -> Result<(), OfflineError> {
         self.file
             .write_all(&self.last)
             .map_err(io_at(&self.temporary))?;
@@ -69,28 +72,21 @@ impl IncomingBackup {
     /// Checks the digest, syncs the file and gives it its name.
     ///
     /// # Errors
-    /// [`BackupError::Unfinished`] if the digest is missing, [`BackupError::DamagedInTransit`] if
+    /// [`OfflineError::Unfinished`] if the digest is missing, [`OfflineError::DamagedInTransit`] if
     /// it is wrong, or an I/O error.
-    pub fn finish(mut self) -> Result<(), BackupError> {
+    pub fn finish(mut self) -> Result<(), OfflineError> {
         if self.last.len() != DIGEST_BYTES {
-            return Err(BackupError::Unfinished);
+            return Err(OfflineError::Unfinished);
         }
         if self.last != self.file.digest() {
-            return Err(BackupError::DamagedInTransit);
+            return Err(OfflineError::DamagedInTransit);
         }
         let file = self.file.get_mut();
         file.write_all(&self.last)
             .and_then(|()| file.sync_all())
             .map_err(io_at(&self.temporary))?;
         fs::rename(&self.temporary, &self.path).map_err(io_at(&self.path))?;
-        let folder = self
-            .path
-            .parent()
-            .filter(|folder| !folder.as_os_str().is_empty())
-            .unwrap_or(Path::new("."));
-        File::open(folder)
-            .and_then(|folder| folder.sync_all())
-            .map_err(io_at(folder))
+        sync_folder(folder_of(&self.path))
     }
 }
 
@@ -132,7 +128,6 @@ mod tests {
     use aws_lc_rs::digest::{SHA256, digest};
 
     use super::*;
-    use crate::offline::recovery::RecoveryError;
 
     #[test]
     fn two_snapshots_cannot_be_saved_under_one_name_at_a_time() {
@@ -154,11 +149,11 @@ mod tests {
         let sum = digest(&SHA256, b"first second");
         assert!(matches!(
             save(&[b"first ", b"second"]),
-            Err(BackupError::Unfinished)
+            Err(OfflineError::Unfinished)
         ));
         assert!(matches!(
             save(&[b"first ", b"Second", sum.as_ref()]),
-            Err(BackupError::DamagedInTransit)
+            Err(OfflineError::DamagedInTransit)
         ));
         assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 0);
         save(&[b"first ", b"second", sum.as_ref()]).unwrap();
@@ -168,9 +163,6 @@ mod tests {
         );
         assert_eq!(fs::read_dir(dir.path()).unwrap().count(), 1);
         let error = IncomingBackup::create(&path, u64::MAX).err().unwrap();
-        assert!(
-            matches!(error, BackupError::Recovery(RecoveryError::NoSpace { .. })),
-            "{error}"
-        );
+        assert!(matches!(error, OfflineError::NoSpace { .. }), "{error}");
     }
 }

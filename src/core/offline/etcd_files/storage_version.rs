@@ -17,11 +17,11 @@ use quorate_storage::{
     data_dir,
 };
 
-use super::{
-    error::{BackupError, at, io_at},
-    file::open,
+use super::file::open;
+use crate::offline::{
+    error::{OfflineError, at},
+    support::{disk_space, files::sync_folder},
 };
-use crate::offline::recovery::disk_space;
 
 const META: &[u8] = b"meta";
 const VERSION: &[u8] = b"storageVersion";
@@ -45,7 +45,7 @@ pub fn set_storage_version(
     dir: &Path,
     version: Option<&str>,
     force: bool,
-) -> Result<VersionChange, BackupError> {
+) -> Result<VersionChange, OfflineError> {
     if data_dir::is_used(dir) && !data_dir::etcd_files::has_etcd_files(dir, None)? {
         return Ok(VersionChange::NotNeeded);
     }
@@ -55,7 +55,7 @@ pub fn set_storage_version(
     let mut meta = meta_rows(&database).map_err(at(&path))?;
     let old = meta.remove(VERSION);
     if old.is_none() && !meta.contains_key(&b"term"[..]) && !force {
-        return Err(BackupError::NoStorageVersion {
+        return Err(OfflineError::NoStorageVersion {
             path: path.display().to_string(),
         });
     }
@@ -80,9 +80,7 @@ pub fn set_storage_version(
         Ok::<_, EtcdFileError>(())
     };
     replace().map_err(at(&path))?;
-    File::open(&folder)
-        .and_then(|folder| folder.sync_all())
-        .map_err(io_at(&folder))?;
+    sync_folder(&folder)?;
     Ok(VersionChange::Changed)
 }
 

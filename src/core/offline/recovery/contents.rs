@@ -9,7 +9,10 @@ use quorate_storage::{
     data_dir::StoredIdentity,
 };
 
-use super::{error::RecoveryError, replay::Replay, survivor::Survivor};
+use crate::offline::{
+    error::OfflineError,
+    support::{replay::Replay, survivor::Survivor},
+};
 
 /// Bytes of log entries that are applied in memory to learn the final revision and members. Usually
 /// only the last second of the log is not applied yet.
@@ -43,7 +46,7 @@ pub struct Facts {
 
 impl Facts {
     /// Examines a survivor, and checks that its log can be applied.
-    pub fn of(survivor: &Survivor) -> Result<Self, RecoveryError> {
+    pub fn of(survivor: &Survivor) -> Result<Self, OfflineError> {
         let revision_on_disk = StoredRevisions::read(survivor.state.read()?.as_ref())?.current;
         let backend = Arc::new(Backend::open(Arc::clone(&survivor.state) as _)?);
         let mut replay = Replay::begin(backend)?;

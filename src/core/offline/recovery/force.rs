@@ -20,7 +20,7 @@ use quorate_raft::{
 use quorate_state::membership::{Member, MemberChange, Operation};
 use quorate_storage::backend::{Backend, Durable};
 
-use super::{error::RecoveryError, replay::Replay};
+use crate::offline::{error::OfflineError, support::replay::Replay};
 
 /// How far the new term is above the last known one. The lost members may have held elections that
 /// this member does not know of.
@@ -36,7 +36,7 @@ pub fn force_new_cluster(
     durable: Arc<dyn Durable>,
     log: &dyn LogStore,
     own: u64,
-) -> Result<Vec<u64>, RecoveryError> {
+) -> Result<Vec<u64>, OfflineError> {
     // The log is applied to a separate state in memory, because the member will apply these entries
     // itself.
     let mut replay = Replay::begin(Arc::new(Backend::open(durable)?))?;
@@ -51,7 +51,7 @@ pub fn force_new_cluster(
         .map(|member| member.id)
         .collect();
     if !members.contains(&own) {
-        return Err(RecoveryError::NoMember { member: own });
+        return Err(OfflineError::NoMember { member: own });
     }
     let alone = Configuration {
         voters: vec![own],
@@ -108,7 +108,8 @@ pub fn force_new_cluster(
     tracing::warn!(
         members = ?others.iter().map(|id| format!("{id:x}")).collect::<Vec<_>>(),
         commit,
-        "removed all other members from the configuration; remove --force-new-cluster before adding members"
+        "removed all other members from the configuration; remove --force-new-cluster before \
+         adding members"
     );
     Ok(others)
 }

@@ -3,7 +3,7 @@
 //! 1. [`plan()`] examines the directories and chooses the one with the most data.
 //! 2. [`rebuild()`] creates a new cluster from it, in a new directory.
 //!
-//! Neither step changes the old directories, which are called *survivors*; see `survivor`.
+//! Neither step changes the old directories, which are called *survivors*.
 //!
 //! **All log entries are kept.** A survivor cannot know which entries were committed: the lost
 //! leader may have had a quorum for an entry without notifying the survivor. So its whole log
@@ -19,19 +19,13 @@
 //! `--force-new-cluster` is etcd's alternative: in place and with the old ids; see `force`.
 
 mod contents;
-pub(super) mod disk_space;
-mod error;
 mod force;
 mod plan;
 mod rebuild;
-pub(super) mod replay;
-pub(super) mod survivor;
 #[cfg(test)]
 mod tests;
 
 pub use contents::Facts;
-pub use error::RecoveryError;
 pub use force::force_new_cluster;
 pub use plan::{Found, Plan, Quorum, plan};
-pub use rebuild::{Rebuild, Rebuilt, Step, rebuild, token};
-pub use survivor::DataPaths;
+pub use rebuild::{Rebuild, Rebuilt, rebuild, token};

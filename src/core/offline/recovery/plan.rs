@@ -5,18 +5,17 @@ use std::{collections::BTreeSet, fs, path::PathBuf};
 
 use quorate_state::membership;
 
-use super::{
-    contents::Facts,
-    error::RecoveryError,
-    rebuild::token,
-    survivor::{DataPaths, Survivor},
+use super::{contents::Facts, rebuild::token};
+use crate::offline::{
+    error::OfflineError,
+    support::{data_paths::DataPaths, survivor::Survivor},
 };
 
 /// What was found in one directory.
 pub struct Found {
     pub place: DataPaths,
     /// Its contents, or the problem.
-    pub facts: Result<Facts, RecoveryError>,
+    pub facts: Result<Facts, OfflineError>,
 }
 
 /// The voters of the cluster, and those whose directories are intact.
@@ -55,7 +54,7 @@ pub struct Plan {
 ///
 /// # Errors
 /// If they belong to different clusters, or one is listed twice.
-pub fn plan(places: &[DataPaths]) -> Result<Plan, RecoveryError> {
+pub fn plan(places: &[DataPaths]) -> Result<Plan, OfflineError> {
     refuse_duplicates(places)?;
     let examine =
         |place: &DataPaths| Survivor::open(place).and_then(|survivor| Facts::of(&survivor));
@@ -77,7 +76,7 @@ pub fn plan(places: &[DataPaths]) -> Result<Plan, RecoveryError> {
             .find(|(_, other)| other.identity.cluster_id != one.identity.cluster_id)
     {
         let path = |at: usize| found[at].place.data_dir.display().to_string();
-        return Err(RecoveryError::DifferentClusters {
+        return Err(OfflineError::DifferentClusters {
             first: path(*first),
             first_cluster: one.identity.cluster_id,
             second: path(*second),
@@ -112,7 +111,7 @@ pub fn plan(places: &[DataPaths]) -> Result<Plan, RecoveryError> {
     })
 }
 
-fn refuse_duplicates(places: &[DataPaths]) -> Result<(), RecoveryError> {
+fn refuse_duplicates(places: &[DataPaths]) -> Result<(), OfflineError> {
     // Paths that cannot be resolved are reported when they are opened.
     let real = |path: &PathBuf| fs::canonicalize(path).unwrap_or_else(|_| path.clone());
     for (at, place) in places.iter().enumerate() {
@@ -121,7 +120,7 @@ fn refuse_duplicates(places: &[DataPaths]) -> Result<(), RecoveryError> {
             .find(|before| real(&before.data_dir) == real(&place.data_dir))
         {
             let path = |place: &DataPaths| place.data_dir.display().to_string();
-            return Err(RecoveryError::Twice {
+            return Err(OfflineError::Twice {
                 first: path(before),
                 second: path(place),
             });

@@ -1,35 +1,31 @@
 //! Creates a new cluster from the data of one survivor, in a new data directory.
 //!
-//! 1. Mark the directory as unfinished. Servers refuse it from now on.
-//! 2. Copy the state, and apply the whole log to the copy.
-//! 3. Replace members, revision and applied index in the copy.
-//! 4. Install the copy as the state of the new directory.
-//! 5. Start an empty log after the applied index.
-//! 6. Write the identity, which completes the directory.
-//!
-//! A crash may happen after each step. The next attempt starts again from the beginning.
+//! The state is copied, and the whole log is applied to the copy. `support/new_directory.rs` builds
+//! the directory around that file.
 //!
 //! The result depends only on the survivor and the options, not on time or random numbers. So each
 //! member of a new cluster can be created separately from a copy of the same survivor.
 
-use quorate_state::mvcc::StoredRevisions;
-use quorate_storage::{
-    backend::{Durable, Table},
-    data_dir::{
-        DataDir, DataDirError, is_unfinished,
-        unchanged::{ReadOnlyDir, is_vacant},
-    },
+use std::path::Path;
+
+use quorate_storage::data_dir::{
+    DataDir, DataDirError, is_unfinished,
+    unchanged::{ReadOnlyDir, is_vacant},
 };
 
-use super::{
-    contents::Facts,
-    disk_space,
-    error::RecoveryError,
-    survivor::{DataPaths, Survivor, refuse_inside},
-};
+use super::contents::Facts;
 use crate::{
     config::InitialMember,
-    offline::new_cluster::{NewCluster, clear, start_log},
+    offline::{
+        error::OfflineError,
+        new_cluster::NewCluster,
+        support::{
+            data_paths::DataPaths,
+            disk_space,
+            new_directory::{FirstState, NewDirectory, NewState, Step, add_bump},
+            survivor::{Survivor, refuse_inside},
+        },
+    },
 };
 
 /// Estimated growth of the state, in bytes for each byte of log that is applied.
@@ -68,17 +64,6 @@ pub struct Rebuilt {
     pub already: bool,
 }
 
-/// A step that is completed on disk.
-#[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub enum Step {
-    Begun,
-    Copied,
-    Rewritten,
-    Installed,
-    Logged,
-    Identified,
-}
-
 /// Returns the default token of a cluster that is recovered from this survivor. It differs from the
 /// old cluster's token, and from that of a recovery from a survivor with more or fewer entries.
 pub fn token(facts: &Facts) -> String {
@@ -93,22 +78,24 @@ pub fn token(facts: &Facts) -> String {
 /// # Errors
 /// If the survivor is damaged, the options contradict each other or repeat old ids, or the target
 /// is not empty or lacks space. Another run completes an interrupted one.
-pub fn rebuild(wanted: &Rebuild, dry_run: bool) -> Result<Rebuilt, RecoveryError> {
+pub fn rebuild(wanted: &Rebuild, dry_run: bool) -> Result<Rebuilt, OfflineError> {
     rebuild_in_steps(wanted, dry_run, &mut |_| Ok(()))
 }
 
+/// Like [`rebuild`], and calls `done` after each step. Tests interrupt the work there.
 pub(super) fn rebuild_in_steps(
     wanted: &Rebuild,
     dry_run: bool,
-    done: &mut dyn FnMut(Step) -> Result<(), RecoveryError>,
-) -> Result<Rebuilt, RecoveryError> {
+    done: &mut dyn FnMut(Step) -> Result<(), OfflineError>,
+) -> Result<Rebuilt, OfflineError> {
     if wanted.bump_revision > 0 && !wanted.mark_compacted {
-        return Err(RecoveryError::BumpAlone);
+        return Err(OfflineError::BumpAlone);
     }
-    [&wanted.to.data_dir]
-        .into_iter()
-        .chain(&wanted.to.wal_dir)
-        .try_for_each(|to| refuse_inside(&wanted.from, to))?;
+    refuse_inside(&wanted.from, &wanted.to.data_dir)?;
+    if let Some(wal_dir) = &wanted.to.wal_dir {
+        refuse_inside(&wanted.from, wal_dir)?;
+    }
+
     let survivor = Survivor::open(&wanted.from)?;
     // Applies the log in memory first, so that errors appear before anything is written.
     let facts = Facts::of(&survivor)?;
@@ -141,54 +128,35 @@ pub(super) fn rebuild_in_steps(
     if dry_run {
         return Ok(rebuilt);
     }
-    let dir = DataDir::begin_filling(&wanted.to.data_dir, wanted.to.wal_dir.as_deref())?;
-    done(Step::Begun)?;
-    rebuilt.revision = Some(fill(wanted, &survivor, &cluster, &dir, done)?);
-    dir.set_identity(cluster.cluster_id, cluster.own, &wanted.name)?;
-    done(Step::Identified)?;
-    dir.end_filling()?;
+
+    let write_data = |path: &Path| {
+        let data = NewState::of(survivor.copy_state(path)?, path)?;
+        let revision = add_bump(data.revision()?, wanted.bump_revision)?;
+        let first = FirstState {
+            data,
+            revision,
+            is_compacted: wanted.mark_compacted,
+        };
+        Ok((first, revision))
+    };
+    let directory = NewDirectory {
+        paths: &wanted.to,
+        cluster: &cluster,
+        log_start: survivor.log_state.last,
+        term: survivor.log_state.hard_state.term,
+    };
+    rebuilt.revision = Some(directory.build(write_data, done)?);
     Ok(rebuilt)
 }
 
-/// Writes state and log of the new directory. Returns the new revision.
-fn fill(
-    wanted: &Rebuild,
-    survivor: &Survivor,
-    cluster: &NewCluster,
-    dir: &DataDir,
-    done: &mut dyn FnMut(Step) -> Result<(), RecoveryError>,
-) -> Result<i64, RecoveryError> {
-    let path = dir.new_state_path();
-    let copy = survivor.copy_state(&path)?;
-    let point = survivor.log_state.last;
-    done(Step::Copied)?;
-    let before = StoredRevisions::read(copy.read()?.as_ref())?.current;
-    let revision = add_bump(before, wanted.bump_revision)?;
-    cluster.take_over(copy.as_ref(), point, revision, wanted.mark_compacted)?;
-    // The alarms belong to members of the old cluster.
-    clear(copy.as_ref(), Table::Alarm)?;
-    done(Step::Rewritten)?;
-    drop(copy);
-    dir.install_state(&path)?;
-    done(Step::Installed)?;
-    start_log(dir, point, survivor.log_state.hard_state.term)?;
-    done(Step::Logged)?;
-    Ok(revision)
-}
-
-fn add_bump(revision: i64, by: i64) -> Result<i64, RecoveryError> {
-    let refused = RecoveryError::Bump { revision, bump: by };
-    revision.checked_add(by).filter(|_| by >= 0).ok_or(refused)
-}
-
 /// Refuses a new cluster that shares an id with the old one.
-fn refuse_old_ids(cluster: &NewCluster, facts: &Facts) -> Result<(), RecoveryError> {
+fn refuse_old_ids(cluster: &NewCluster, facts: &Facts) -> Result<(), OfflineError> {
     let is_old =
         |id| facts.members.iter().any(|old| old.id == id) || facts.identity.member_id == id;
     if cluster.cluster_id == facts.identity.cluster_id
         || cluster.members.iter().any(|member| is_old(member.id))
     {
-        return Err(RecoveryError::SameIds {
+        return Err(OfflineError::SameIds {
             cluster: cluster.cluster_id,
         });
     }
@@ -200,7 +168,7 @@ fn is_complete(
     wanted: &Rebuild,
     cluster: &NewCluster,
     dry_run: bool,
-) -> Result<bool, RecoveryError> {
+) -> Result<bool, OfflineError> {
     let root = &wanted.to.data_dir;
     let path = || root.display().to_string();
     if is_unfinished(root) || is_vacant(root)? {
@@ -211,7 +179,7 @@ fn is_complete(
     }
     let found = ReadOnlyDir::open(root)?.identity().clone();
     if (found.cluster_id, found.member_id) != (cluster.cluster_id, cluster.own) {
-        return Err(RecoveryError::Other {
+        return Err(OfflineError::Other {
             path: path(),
             cluster: found.cluster_id,
             member: found.member_id,

@@ -30,9 +30,13 @@ use quorate_storage::{
 };
 use tempfile::TempDir;
 
-use super::{force::TERMS_AHEAD, rebuild::rebuild_in_steps, replay::Replay, survivor::Survivor, *};
+use super::{force::TERMS_AHEAD, rebuild::rebuild_in_steps, *};
 use crate::{
     config::{InitialMember, ServerConfig},
+    offline::{
+        DataPaths, OfflineError,
+        support::{new_directory::Step, replay::Replay, survivor::Survivor},
+    },
     startup::open_member,
 };
 
@@ -314,7 +318,7 @@ fn copies_of_one_member_do_not_form_a_quorum() {
     craft(&places[1].data_dir, &one());
     assert!(plan(&places).unwrap().quorum.unwrap().is_lost());
     places[1] = DataPaths::of(&root.path().join(".").join("m1"));
-    assert!(matches!(plan(&places), Err(RecoveryError::Twice { .. })));
+    assert!(matches!(plan(&places), Err(OfflineError::Twice { .. })));
 }
 
 #[test]
@@ -491,13 +495,13 @@ fn recovery_completes_after_an_interruption_at_any_step() {
         let wanted = wanted(&places[0], &root.path().join(format!("{last:?}")));
         let stopped = rebuild_in_steps(&wanted, false, &mut |step| {
             if step == last {
-                Err(RecoveryError::Interrupted)
+                Err(OfflineError::Interrupted)
             } else {
                 Ok(())
             }
         });
         assert!(
-            matches!(stopped, Err(RecoveryError::Interrupted)),
+            matches!(stopped, Err(OfflineError::Interrupted)),
             "{last:?}"
         );
         let config = ServerConfig {
@@ -542,13 +546,13 @@ fn non_empty_directories_are_not_changed() {
     let before = fingerprint(&places[1].data_dir);
     assert!(matches!(
         rebuild(&wanted(&places[0], &places[1].data_dir), false),
-        Err(RecoveryError::Other { member: 2, .. })
+        Err(OfflineError::Other { member: 2, .. })
     ));
     assert_eq!(fingerprint(&places[1].data_dir), before);
     let inside = places[0].data_dir.join("deep/new");
     assert!(matches!(
         rebuild(&wanted(&places[0], &inside), false),
-        Err(RecoveryError::Inside { .. })
+        Err(OfflineError::Inside { .. })
     ));
     let full = root.path().join("full");
     fs::create_dir(&full).unwrap();
@@ -619,7 +623,7 @@ fn old_ids_are_refused() {
     };
     assert!(matches!(
         rebuild(&again, false),
-        Err(RecoveryError::SameIds { .. })
+        Err(OfflineError::SameIds { .. })
     ));
     assert!(
         rebuild(
@@ -647,7 +651,7 @@ fn bumped_revision_needs_compaction() {
     };
     assert!(matches!(
         rebuild(&alone, false),
-        Err(RecoveryError::BumpAlone)
+        Err(OfflineError::BumpAlone)
     ));
     let neither = Rebuild {
         bump_revision: 0,
@@ -657,7 +661,7 @@ fn bumped_revision_needs_compaction() {
 }
 
 /// Forces a new cluster and returns the result with the log's state after a start.
-fn forced(place: &DataPaths, own: u64) -> Result<(Vec<u64>, LogState), RecoveryError> {
+fn forced(place: &DataPaths, own: u64) -> Result<(Vec<u64>, LogState), OfflineError> {
     let dir = DataDir::open(&place.data_dir, None).unwrap();
     let log = EngineLog::open(dir.log()).unwrap();
     let others = force_new_cluster(dir.open_state().unwrap() as _, &log, own)?;
@@ -797,7 +801,7 @@ fn removed_members_cannot_force_a_new_cluster() {
     }]);
     assert!(matches!(
         forced(&places[0], 7),
-        Err(RecoveryError::NoMember { member: 7 })
+        Err(OfflineError::NoMember { member: 7 })
     ));
     assert_eq!(Survivor::open(&places[0]).unwrap().log_state.last.index, 4);
 }

@@ -8,9 +8,7 @@ use quorate_raft::term_max;
 
 use crate::{
     config::ServerConfig,
-    peer::{
-        AskError, {self},
-    },
+    peer::{self, AskError},
     runtime::clock,
 };
 

@@ -198,7 +198,8 @@ pub(crate) fn refuse_used_id(
                 tracing::warn!(
                     cluster_id,
                     asked,
-                    "another cluster waits for a member at this one's peer URLs; to join it, start with --initial-cluster-state=existing"
+                    "another cluster waits for a member at this one's peer URLs; to join it, \
+                     start with --initial-cluster-state=existing"
                 );
             }
             Ok(())
@@ -345,8 +346,9 @@ mod tests {
             .to_string();
         assert_eq!(
             error,
-            "--initial-cluster lists 2 members, m1=http://127.0.0.1:1, m2=http://127.0.0.1:2, but the cluster has 3, \
-             b=http://127.0.0.1:2, c=http://127.0.0.1:3, (not started)=http://127.0.0.1:1; list just these"
+            "--initial-cluster lists 2 members, m1=http://127.0.0.1:1, m2=http://127.0.0.1:2, \
+             but the cluster has 3, b=http://127.0.0.1:2, c=http://127.0.0.1:3, (not \
+             started)=http://127.0.0.1:1; list just these"
         );
         let other = answer(vec![known(7, "b", &[2]), known(9, "", &[1])]);
         let error = verdict(&[&[1], &[4]], &[other]).await.unwrap().unwrap_err();

@@ -25,9 +25,7 @@ use futures_util::future::join_all;
 use quorate_state::membership::member_id;
 
 use super::{
-    discovery::{
-        DiscoveryError, {self},
-    },
+    discovery::{self, DiscoveryError},
     error::{JoinError, ServeError},
     new_member::NewMember,
     ports::BoundPorts,
@@ -205,7 +203,10 @@ async fn found_or_join(config: &ServerConfig, founder: NewMember) -> Result<NewM
         if !round.is_unfinished {
             break;
         }
-        tracing::warn!(unanswered = ?round.failures, "some members did not answer whether this member was started before");
+        tracing::warn!(
+            unanswered = ?round.failures,
+            "some members did not answer whether this member was started before"
+        );
     }
     Ok(founder)
 }

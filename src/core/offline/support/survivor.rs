@@ -5,11 +5,7 @@
 //! disk, such as a torn last record or a log that is older than a received snapshot. These repairs
 //! happen only in memory here.
 
-use std::{
-    fs,
-    path::{Path, PathBuf},
-    sync::Arc,
-};
+use std::{fs, path::Path, sync::Arc};
 
 use quorate_raft::{
     AppliedState, HardState, LogEntry, LogFault, LogState, LogStore, LogWrite, recover,
@@ -24,25 +20,8 @@ use quorate_storage::{
 };
 use tempfile::TempDir;
 
-use super::{disk_space, error::RecoveryError, replay::Replay};
-
-/// Paths of a member's data.
-#[derive(Clone, Debug, PartialEq, Eq)]
-pub struct DataPaths {
-    pub data_dir: PathBuf,
-    /// Separate directory of the Raft log, if there is one.
-    pub wal_dir: Option<PathBuf>,
-}
-
-impl DataPaths {
-    /// A data directory that contains its log.
-    pub fn of(data_dir: &Path) -> Self {
-        Self {
-            data_dir: data_dir.to_path_buf(),
-            wal_dir: None,
-        }
-    }
-}
+use super::{data_paths::DataPaths, disk_space, replay::Replay};
+use crate::offline::error::OfflineError;
 
 /// An open surviving directory.
 pub struct Survivor {
@@ -64,7 +43,7 @@ impl Survivor {
     ///
     /// # Errors
     /// If it cannot be opened or is damaged.
-    pub fn open(place: &DataPaths) -> Result<Self, RecoveryError> {
+    pub fn open(place: &DataPaths) -> Result<Self, OfflineError> {
         let dir = ReadOnlyDir::open(&place.data_dir)?;
         if let Some(reason) = notes::damage(&place.data_dir)? {
             return Err(DataDirError::MarkedDamaged {
@@ -78,7 +57,7 @@ impl Survivor {
         let scratch = tempfile::Builder::new()
             .prefix("quorate-recover-")
             .tempdir();
-        let scratch = scratch.map_err(RecoveryError::Scratch)?;
+        let scratch = scratch.map_err(OfflineError::Scratch)?;
         let (log, log_state) = open_log(place, scratch.path(), &applied)?;
         // The index of an earlier build must be converted, but this directory must not change.
         if index::is_flat(&*state.read()?)? {
@@ -100,7 +79,7 @@ impl Survivor {
     }
 
     /// Copies the state to a new file, and applies the whole log to the copy.
-    pub(crate) fn copy_state(&self, to: &Path) -> Result<Arc<Lmdb>, RecoveryError> {
+    pub(crate) fn copy_state(&self, to: &Path) -> Result<Arc<Lmdb>, OfflineError> {
         self.state.copy_compacted(to)?;
         let copy = Arc::new(Lmdb::open(to)?);
         let mut replay = Replay::begin(Arc::new(Backend::open(Arc::clone(&copy) as _)?))?;
@@ -125,7 +104,7 @@ pub(crate) fn open_log(
     place: &DataPaths,
     scratch: &Path,
     applied: &AppliedState,
-) -> Result<(Arc<EngineLog>, LogState), RecoveryError> {
+) -> Result<(Arc<EngineLog>, LogState), OfflineError> {
     let folder = stored_log_dir(&place.data_dir, place.wal_dir.as_deref());
     let log_lost = || DataDirError::LogLost {
         log: folder.display().to_string(),
@@ -138,7 +117,7 @@ pub(crate) fn open_log(
     let log = Arc::new(EngineLog::open_read_only(&folder, scratch)?);
     if log.state()?.is_empty() {
         return Err(match applied.index {
-            0 => RecoveryError::Nothing {
+            0 => OfflineError::Nothing {
                 path: place.data_dir.display().to_string(),
             },
             _ => log_lost().into(),
@@ -149,14 +128,14 @@ pub(crate) fn open_log(
 }
 
 /// Refuses a target inside the old directory, which must not change.
-pub(crate) fn refuse_inside(from: &DataPaths, to: &Path) -> Result<(), RecoveryError> {
+pub(crate) fn refuse_inside(from: &DataPaths, to: &Path) -> Result<(), OfflineError> {
     for from in [&from.data_dir].into_iter().chain(&from.wal_dir) {
         // Missing paths are reported when they are opened.
         let Ok(real_from) = fs::canonicalize(from) else {
             continue;
         };
         if disk_space::nearest_existing(to)?.starts_with(&real_from) {
-            return Err(RecoveryError::Inside {
+            return Err(OfflineError::Inside {
                 path: to.display().to_string(),
                 from: from.display().to_string(),
             });

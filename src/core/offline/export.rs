@@ -11,11 +11,9 @@
 //! Until then `member` is a file, so that etcd does not start as an empty member.
 
 use std::{
-    fs::{
-        DirBuilder, File, {self},
-    },
-    io::{BufWriter, Write},
-    os::unix::fs::{DirBuilderExt, OpenOptionsExt},
+    fs,
+    fs::DirBuilder,
+    os::unix::fs::DirBuilderExt,
     path::{Path, PathBuf},
 };
 
@@ -44,12 +42,15 @@ use quorate_storage::{
 };
 
 use super::{
-    error::{BackupError, at, io_at},
-    file::open,
-};
-use crate::offline::{
+    error::{OfflineError, at, io_at},
+    etcd_files::file::open,
     new_cluster::NewCluster,
-    recovery::{DataPaths, RecoveryError, disk_space, survivor::Survivor},
+    support::{
+        data_paths::DataPaths,
+        disk_space,
+        files::{create_file, sync_folder},
+        survivor::Survivor,
+    },
 };
 
 /// The text of the placeholder file `member`, which exists until the export is complete.
@@ -71,7 +72,7 @@ pub enum Export {
 /// # Errors
 /// If the source is damaged or in use, or `data_dir` is not empty or lacks space. etcd does not
 /// start on the directory of an interrupted export.
-pub fn export(from: &Export, cluster: &NewCluster, data_dir: &Path) -> Result<bool, BackupError> {
+pub fn export(from: &Export, cluster: &NewCluster, data_dir: &Path) -> Result<bool, OfflineError> {
     let part = begin(data_dir)?;
     // If the removal fails too, the next attempt removes the folder.
     let has_ttls = fill(&part, from, cluster).inspect_err(|_| drop(fs::remove_dir_all(&part)))?;
@@ -79,10 +80,10 @@ pub fn export(from: &Export, cluster: &NewCluster, data_dir: &Path) -> Result<bo
     fs::remove_file(&member)
         .and_then(|()| fs::rename(&part, &member))
         .map_err(io_at(&member))?;
-    sync(data_dir).map(|()| has_ttls)
+    sync_folder(data_dir).map(|()| has_ttls)
 }
 
-fn fill(part: &Path, from: &Export, cluster: &NewCluster) -> Result<bool, BackupError> {
+fn fill(part: &Path, from: &Export, cluster: &NewCluster) -> Result<bool, OfflineError> {
     let database = part.join("snap/db");
     let has_ttls = match from {
         Export::Backup(path) => {
@@ -124,7 +125,7 @@ fn fill(part: &Path, from: &Export, cluster: &NewCluster) -> Result<bool, Backup
     write_log(&log, &members, &part.join("snap"), &part.join("wal"))?;
     [&part.join("snap"), &part.join("wal"), part]
         .into_iter()
-        .try_for_each(sync)
+        .try_for_each(sync_folder)
         .map(|()| has_ttls)
 }
 
@@ -134,7 +135,7 @@ fn write_log(
     members: &Membership,
     snap: &Path,
     wal: &Path,
-) -> Result<(), BackupError> {
+) -> Result<(), OfflineError> {
     let applied = AppliedState {
         index: log.start.index,
         term: log.start.term,
@@ -170,19 +171,19 @@ pub enum Exported {
 /// # Errors
 /// If the directory is in use, damaged or not in etcd mode, or the disk lacks space. It is
 /// unchanged then. After a crash it is ours or etcd's, and complete.
-pub fn export_in_place(paths: &DataPaths) -> Result<Exported, BackupError> {
+pub fn export_in_place(paths: &DataPaths) -> Result<Exported, OfflineError> {
     let root = &paths.data_dir;
     let wal_dir = paths.wal_dir.as_deref();
     check_owner(root)?;
     if etcd_files::settle(root, wal_dir)? {
         return Ok(Exported::Already);
     }
-    let nothing_received = || BackupError::NothingReceived {
+    let nothing_received = || OfflineError::NothingReceived {
         path: root.display().to_string(),
     };
     let member = match Survivor::open(paths) {
         // A member that joins etcd does not even learn the term.
-        Err(RecoveryError::Nothing { .. }) => return Err(nothing_received()),
+        Err(OfflineError::Nothing { .. }) => return Err(nothing_received()),
         opened => opened?,
     };
     let disk = member.state.read()?;
@@ -207,7 +208,7 @@ pub fn export_in_place(paths: &DataPaths) -> Result<Exported, BackupError> {
             .iter()
             .any(|entry| must_be_applied_here(entry, &members))
     {
-        return Err(BackupError::NeedsCleanStop {
+        return Err(OfflineError::NeedsCleanStop {
             path: root.display().to_string(),
         });
     }
@@ -217,7 +218,7 @@ pub fn export_in_place(paths: &DataPaths) -> Result<Exported, BackupError> {
         .map(to_etcd_entry)
         .collect::<Option<_>>()
         .filter(|_| members.is_etcd_mode());
-    let entries = entries.ok_or_else(|| BackupError::NotInEtcdMode {
+    let entries = entries.ok_or_else(|| OfflineError::NotInEtcdMode {
         path: root.display().to_string(),
     })?;
     let StoredIdentity {
@@ -268,7 +269,7 @@ fn must_be_applied_here(entry: &LogEntry, members: &Membership) -> bool {
 }
 
 /// Creates `member.part` with its folders, and removes that of an interrupted attempt.
-fn begin(data_dir: &Path) -> Result<PathBuf, BackupError> {
+fn begin(data_dir: &Path) -> Result<PathBuf, OfflineError> {
     let part = data_dir.join("member.part");
     if part.exists() {
         fs::remove_dir_all(&part).map_err(io_at(&part))?;
@@ -293,7 +294,7 @@ fn begin(data_dir: &Path) -> Result<PathBuf, BackupError> {
             .map_err(io_at(&folder))?;
     }
     create_file(&member, |file| Ok(file.write_all(UNFINISHED.as_bytes())?))?;
-    sync(data_dir)?;
+    sync_folder(data_dir)?;
     Ok(part)
 }
 
@@ -304,7 +305,7 @@ fn write_database(
     path: &Path,
     cluster: &NewCluster,
     fill: impl Fn(&mut dyn Buckets) -> Result<(), EtcdFileError>,
-) -> Result<bool, BackupError> {
+) -> Result<bool, OfflineError> {
     let has_ttls = std::cell::Cell::new(false);
     let fill = |file: &mut dyn Buckets| {
         let mut file = ForNewCluster::new(file, &cluster.members);
@@ -315,31 +316,4 @@ fn write_database(
     let bytes = measure(fill).map_err(at(source))?;
     disk_space::check_file(path, bytes)?;
     create_file(path, |file| write(file, bytes, fill)).map(|()| has_ttls.get())
-}
-
-pub(super) fn create_file(
-    path: &Path,
-    fill: impl FnOnce(&mut dyn Write) -> Result<(), EtcdFileError>,
-) -> Result<(), BackupError> {
-    let create = || {
-        let mut file = BufWriter::new(
-            File::options()
-                .write(true)
-                .create(true)
-                .truncate(true)
-                .mode(0o600)
-                .open(path)?,
-        );
-        fill(&mut file)?;
-        file.flush()?;
-        file.get_ref().sync_all()?;
-        Ok::<_, EtcdFileError>(())
-    };
-    create().map_err(at(path))
-}
-
-pub(super) fn sync(folder: &Path) -> Result<(), BackupError> {
-    File::open(folder)
-        .and_then(|folder| folder.sync_all())
-        .map_err(io_at(folder))
 }

@@ -4,18 +4,12 @@
 //! running member applies those that are committed. So each member can convert its own directory,
 //! however their logs differ. `data_dir/etcd_files.rs` in `quorate-storage` exchanges the files.
 
-use std::{
-    fs::{
-        File, {self},
-    },
-    path::PathBuf,
-    sync::Arc,
-};
+use std::{fs, path::PathBuf};
 
 use quorate_raft::{HardState, LogStore, LogWrite};
 use quorate_state::etcd::{import_member, is_unused};
 use quorate_storage::{
-    backend::{Durable, Lmdb},
+    backend::Durable,
     data_dir::{
         DataDir,
         etcd_files::{bytes_to_copy, check_no_own_files, has_etcd_files, has_etcd_log_or_snapshot},
@@ -25,11 +19,10 @@ use quorate_storage::{
 };
 
 use super::{
-    error::{BackupError, at, io_at},
-    etcd_member::EtcdMember,
-    file::open,
+    error::{OfflineError, at, io_at},
+    etcd_files::{etcd_member::EtcdMember, file::open},
+    support::{data_paths::DataPaths, new_directory::NewState},
 };
-use crate::offline::recovery::DataPaths;
 
 /// Entries in one write of the log.
 const ENTRIES_PER_WRITE: usize = 256;
@@ -37,7 +30,7 @@ const ENTRIES_PER_WRITE: usize = 256;
 /// Returns whether a directory must be converted.
 ///
 /// A database without data and without a log is removed. etcd leaves one if its first start fails.
-pub fn needs_conversion(paths: &DataPaths) -> Result<bool, BackupError> {
+pub fn needs_conversion(paths: &DataPaths) -> Result<bool, OfflineError> {
     let root = &paths.data_dir;
     let wal_dir = paths.wal_dir.as_deref();
     let database = state_file(&paths.data_dir);
@@ -67,7 +60,7 @@ pub fn convert(
     name: &str,
     quota_bytes: Option<u64>,
     progress: &mut dyn FnMut(u64, u64),
-) -> Result<(), BackupError> {
+) -> Result<(), OfflineError> {
     etcd.check_space(
         paths,
         bytes_to_copy(&paths.data_dir, paths.wal_dir.as_deref())?,
@@ -77,7 +70,7 @@ pub fn convert(
         let state = write_state(&etcd, &dir, quota_bytes, progress)?;
         write_log(&etcd, &dir)?;
         dir.set_identity(etcd.log.cluster_id, etcd.log.member_id, name)?;
-        Ok::<_, BackupError>(state)
+        Ok::<_, OfflineError>(state)
     };
     // If the removal fails too, the next start repeats it.
     let state = fill().inspect_err(|_| drop(dir.cancel_conversion()))?;
@@ -90,30 +83,26 @@ fn write_state(
     dir: &DataDir,
     quota_bytes: Option<u64>,
     progress: &mut dyn FnMut(u64, u64),
-) -> Result<PathBuf, BackupError> {
-    let path = dir.new_state_path();
+) -> Result<PathBuf, OfflineError> {
+    let data = NewState::create(&dir.new_state_path())?;
     let total = etcd.database.bytes();
-    let state: Arc<dyn Durable> = Arc::new(Lmdb::open_unsynced(&path)?);
-    let file = File::open(&path).map_err(io_at(&path))?;
     import_member(
         &etcd.database,
         (&etcd.members, etcd.log.start),
-        &state,
+        &(data.state.clone() as _),
         &mut |bytes| progress(bytes, total),
     )
     .map_err(at(&etcd.path))?;
     // The quota counts pages of 4 KiB, and etcd may have had larger ones. An alarm would stop the
     // writes of all members.
-    let charged = state.sizes()?.charged;
+    let charged = data.state.sizes()?.charged;
     if let Some(quota) = quota_bytes.filter(|quota| total < *quota && charged >= *quota) {
-        return Err(BackupError::OverQuota { charged, quota });
+        return Err(OfflineError::OverQuota { charged, quota });
     }
-    drop(state);
-    file.sync_all().map_err(io_at(&path))?;
-    Ok(path)
+    data.close_and_sync()
 }
 
-fn write_log(etcd: &EtcdMember, dir: &DataDir) -> Result<(), BackupError> {
+fn write_log(etcd: &EtcdMember, dir: &DataDir) -> Result<(), OfflineError> {
     let log = EngineLog::open(dir.log())?;
     let start = etcd.log.start;
     let old = etcd.log.hard_state;

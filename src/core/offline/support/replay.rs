@@ -9,7 +9,7 @@ use quorate_state::{
 };
 use quorate_storage::backend::Backend;
 
-use super::error::RecoveryError;
+use crate::offline::error::OfflineError;
 
 /// Bytes of entries that are read from the log at a time.
 const SLICE_BYTES: u64 = 8 << 20;
@@ -26,7 +26,7 @@ pub(crate) struct Replay {
 }
 
 impl Replay {
-    pub(crate) fn begin(backend: Arc<Backend>) -> Result<Self, RecoveryError> {
+    pub(crate) fn begin(backend: Arc<Backend>) -> Result<Self, OfflineError> {
         let state = SharedState::load(Arc::clone(&backend))?;
         let mut applier = Applier::open(state.clone())?;
         // The member's own limit is not known here. It may have accepted any learner.
@@ -45,7 +45,7 @@ impl Replay {
         log: &dyn LogStore,
         to: &LogState,
         bytes_max: u64,
-    ) -> Result<bool, RecoveryError> {
+    ) -> Result<bool, OfflineError> {
         while self.applier.applied().index < to.last.index {
             if self.bytes >= bytes_max {
                 return Ok(false);
@@ -60,7 +60,7 @@ impl Replay {
         &mut self,
         log: &dyn LogStore,
         to: &LogState,
-    ) -> Result<(), RecoveryError> {
+    ) -> Result<(), OfflineError> {
         while self.applier.applied().index < to.last.index {
             self.apply_slice(log, to)?;
             if self.backend.state().active.bytes() >= FLUSH_BYTES {
@@ -70,7 +70,7 @@ impl Replay {
         self.flush()
     }
 
-    fn apply_slice(&mut self, log: &dyn LogStore, to: &LogState) -> Result<(), RecoveryError> {
+    fn apply_slice(&mut self, log: &dyn LogStore, to: &LogState) -> Result<(), OfflineError> {
         self.apply(log.entries(
             self.applier.applied().index + 1,
             to.last.index + 1,
@@ -78,7 +78,7 @@ impl Replay {
         )?)
     }
 
-    pub(crate) fn apply(&mut self, entries: Vec<LogEntry>) -> Result<(), RecoveryError> {
+    pub(crate) fn apply(&mut self, entries: Vec<LogEntry>) -> Result<(), OfflineError> {
         for entry in entries {
             self.bytes += entry.weight() as u64;
             self.applier.apply(&as_committed(entry), |_| Reads::NONE)?;
@@ -87,7 +87,7 @@ impl Replay {
         Ok(())
     }
 
-    pub(crate) fn flush(&mut self) -> Result<(), RecoveryError> {
+    pub(crate) fn flush(&mut self) -> Result<(), OfflineError> {
         let closed = self
             .applier
             .close_generation()

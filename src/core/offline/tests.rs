@@ -21,11 +21,15 @@ use quorate_storage::{
 };
 use serde_json::Value;
 
-use super::{BackupError, Export, Restore, Source, export, hash_kv, restore, status};
-use crate::{
-    config::InitialMember,
-    offline::{new_cluster::NewCluster, recovery::DataPaths},
+use super::{
+    error::OfflineError,
+    etcd_files::{Source, hash_kv, status},
+    export::{Export, export},
+    new_cluster::NewCluster,
+    restore::{Restore, restore},
+    support::data_paths::DataPaths,
 };
+use crate::config::InitialMember;
 
 fn unpack(bytes: &[u8], path: &Path) {
     let mut out = Vec::new();
@@ -37,7 +41,7 @@ fn unpack(bytes: &[u8], path: &Path) {
 fn snapshot(dir: &Path) -> PathBuf {
     let path = dir.join("snapshot.db");
     unpack(
-        include_bytes!("../../../../tests/cli/data/etcd/plain-snapshot.db.gz"),
+        include_bytes!("../../../tests/cli/data/etcd/plain-snapshot.db.gz"),
         &path,
     );
     path
@@ -128,7 +132,7 @@ fn bumped_revision_needs_compacted_history() {
     };
     assert!(matches!(
         restore(&alone, &mut |_, _| {}),
-        Err(BackupError::BumpAlone)
+        Err(OfflineError::BumpAlone)
     ));
     let both = Restore {
         mark_compacted: true,
@@ -201,7 +205,7 @@ fn damaged_snapshot_leaves_nothing_to_start_on() {
     restore(&wanted, &mut |_, _| {}).unwrap();
     let again = restore(&wanted, &mut |_, _| {}).unwrap_err();
     assert!(
-        matches!(again, BackupError::DataDir(DataDirError::NotEmpty { .. })),
+        matches!(again, OfflineError::DataDir(DataDirError::NotEmpty { .. })),
         "{again}"
     );
     assert_eq!(status(&path).unwrap().keys, 15);
@@ -211,14 +215,14 @@ fn damaged_snapshot_leaves_nothing_to_start_on() {
 /// the write-ahead log. The answers are those of etcd after its next start.
 const KILLED: [(&[u8], &[u8], &[u8]); 2] = [
     (
-        include_bytes!("../../../../tests/cli/data/etcd/plain-killed-db.gz"),
-        include_bytes!("../../../../tests/cli/data/etcd/plain-killed-wal.gz"),
-        include_bytes!("../../../../tests/cli/data/etcd/plain-expect.json.gz"),
+        include_bytes!("../../../tests/cli/data/etcd/plain-killed-db.gz"),
+        include_bytes!("../../../tests/cli/data/etcd/plain-killed-wal.gz"),
+        include_bytes!("../../../tests/cli/data/etcd/plain-expect.json.gz"),
     ),
     (
-        include_bytes!("../../../../tests/cli/data/etcd/users-killed-db.gz"),
-        include_bytes!("../../../../tests/cli/data/etcd/users-killed-wal.gz"),
-        include_bytes!("../../../../tests/cli/data/etcd/users-expect.json.gz"),
+        include_bytes!("../../../tests/cli/data/etcd/users-killed-db.gz"),
+        include_bytes!("../../../tests/cli/data/etcd/users-killed-wal.gz"),
+        include_bytes!("../../../tests/cli/data/etcd/users-expect.json.gz"),
     ),
 ];
 
@@ -337,7 +341,7 @@ fn interrupted_export_begins_anew() {
     assert_eq!(names, ["member"]);
     let again = export(&from, &cluster, &to).unwrap_err();
     assert!(
-        matches!(again, BackupError::DataDir(DataDirError::NotEmpty { .. })),
+        matches!(again, OfflineError::DataDir(DataDirError::NotEmpty { .. })),
         "{again}"
     );
 }

@@ -15,7 +15,8 @@ use quorate_storage::data_dir::{
     paths::{log_dir, state_dir},
 };
 
-use super::{error::RecoveryError, survivor::DataPaths};
+use super::data_paths::DataPaths;
+use crate::offline::error::OfflineError;
 
 /// Space needed besides the copy of the state: for lock files, the identity, and pages that LMDB
 /// rewrites.
@@ -44,7 +45,7 @@ pub(crate) fn needed(state: u64) -> u64 {
 }
 
 /// Checks that there is enough space at `to` for a state of this size in bytes.
-pub(crate) fn check(to: &DataPaths, state: u64) -> Result<(), RecoveryError> {
+pub(crate) fn check(to: &DataPaths, state: u64) -> Result<(), OfflineError> {
     let root = &to.data_dir;
     let log = log_dir(root, to.wal_dir.as_deref());
     let reclaimable = |folder: &Path| {
@@ -66,12 +67,12 @@ pub(crate) fn check(to: &DataPaths, state: u64) -> Result<(), RecoveryError> {
 }
 
 /// Checks that there is enough space for a file of this size in bytes.
-pub(crate) fn check_file(path: &Path, needed: u64) -> Result<(), RecoveryError> {
+pub(crate) fn check_file(path: &Path, needed: u64) -> Result<(), OfflineError> {
     check_files(&[(path, needed)])
 }
 
 /// Like [`check_file`], for several files.
-pub(crate) fn check_files(files: &[(&Path, u64)]) -> Result<(), RecoveryError> {
+pub(crate) fn check_files(files: &[(&Path, u64)]) -> Result<(), OfflineError> {
     check_each_file_system(
         &files
             .iter()
@@ -80,7 +81,7 @@ pub(crate) fn check_files(files: &[(&Path, u64)]) -> Result<(), RecoveryError> {
     )
 }
 
-fn demand(path: &Path, reclaimable: u64, needed: u64) -> Result<Demand, RecoveryError> {
+fn demand(path: &Path, reclaimable: u64, needed: u64) -> Result<Demand, OfflineError> {
     let directory = nearest_existing(path)?;
     let disk = rustix::fs::statvfs(&directory).map_err(|error| at(path)(error.into()))?;
     let device = directory.metadata().map_err(at(path))?.dev();
@@ -94,7 +95,7 @@ fn demand(path: &Path, reclaimable: u64, needed: u64) -> Result<Demand, Recovery
 }
 
 /// Adds up the demands on each file system and compares them with its free space.
-fn check_each_file_system(demands: &[Demand]) -> Result<(), RecoveryError> {
+fn check_each_file_system(demands: &[Demand]) -> Result<(), OfflineError> {
     let mut by_device: BTreeMap<u64, Demand> = BTreeMap::new();
     for demand in demands {
         by_device
@@ -115,7 +116,7 @@ fn check_each_file_system(demands: &[Demand]) -> Result<(), RecoveryError> {
     {
         let available = free.saturating_add(reclaimable);
         if available < needed {
-            return Err(RecoveryError::NoSpace {
+            return Err(OfflineError::NoSpace {
                 path: path.display().to_string(),
                 available,
                 needed,
@@ -126,7 +127,7 @@ fn check_each_file_system(demands: &[Demand]) -> Result<(), RecoveryError> {
 }
 
 /// Returns the disk usage of the files in a folder; 0 if it does not exist.
-fn bytes_in(folder: &Path) -> Result<u64, RecoveryError> {
+fn bytes_in(folder: &Path) -> Result<u64, OfflineError> {
     let entries = match fs::read_dir(folder) {
         Ok(entries) => entries,
         Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(0),
@@ -143,7 +144,7 @@ fn bytes_in(folder: &Path) -> Result<u64, RecoveryError> {
 }
 
 /// Returns the nearest existing directory at or above `path`.
-pub(crate) fn nearest_existing(path: &Path) -> Result<PathBuf, RecoveryError> {
+pub(crate) fn nearest_existing(path: &Path) -> Result<PathBuf, OfflineError> {
     let mut nearest = path;
     loop {
         match fs::canonicalize(if nearest.as_os_str().is_empty() {
@@ -160,7 +161,7 @@ pub(crate) fn nearest_existing(path: &Path) -> Result<PathBuf, RecoveryError> {
     }
 }
 
-fn at(path: &Path) -> impl Fn(io::Error) -> RecoveryError {
+fn at(path: &Path) -> impl Fn(io::Error) -> OfflineError {
     move |source| {
         DataDirError::Io {
             path: path.display().to_string(),
@@ -190,7 +191,7 @@ mod tests {
     fn refused(demands: &[Demand]) -> Option<(String, u64, u64)> {
         match check_each_file_system(demands) {
             Ok(()) => None,
-            Err(RecoveryError::NoSpace {
+            Err(OfflineError::NoSpace {
                 path,
                 available,
                 needed,
@@ -266,7 +267,7 @@ mod tests {
         assert!(check(&to, 0).is_ok());
         let full = check(&to, u64::MAX / 2).unwrap_err();
         assert!(
-            matches!(&full, RecoveryError::NoSpace { path, .. } if path.ends_with("deep/data/member/snap")),
+            matches!(&full, OfflineError::NoSpace { path, .. } if path.ends_with("deep/data/member/snap")),
             "{full}"
         );
         assert_eq!(

@@ -18,12 +18,10 @@ use quorate_state::{
     mvcc::StoredRevisions,
 };
 use quorate_storage::{
+    backend,
     backend::{
-        Backend, Batch, Durable, DurableRead, Lmdb, RowLosses, Table, Version,
-        index::{
-            FlatVersions, {self},
-        },
-        table, unpack_record, {self},
+        Backend, Batch, Durable, DurableRead, Lmdb, RowLosses, Table, Version, index,
+        index::FlatVersions, table, unpack_record,
     },
     bbolt::{digest::DigestWriter, measure, write},
     data_dir::{notes, unchanged::DamagedDir},
@@ -31,17 +29,16 @@ use quorate_storage::{
 };
 
 use super::{
-    error::{BackupError, at, io_at},
-    export::{create_file, sync},
-};
-use crate::{
-    offline::recovery::{
-        DataPaths, RecoveryError, disk_space,
+    error::{OfflineError, at, io_at},
+    support::{
+        data_paths::DataPaths,
+        disk_space,
+        files::{create_file, folder_of, sync_folder},
         replay::Replay,
         survivor::{open_log, refuse_inside},
     },
-    server::corruption::DIFFERS_FROM_PEERS,
 };
+use crate::server::corruption::DIFFERS_FROM_PEERS;
 
 /// The tables with the history of keys. They are mended from each other.
 const HISTORY: [Table; 5] = [
@@ -65,11 +62,8 @@ pub struct Salvaged {
 ///
 /// # Errors
 /// If the directory is in use or has no state file, or the backup cannot be written.
-pub fn salvage(from: &DataPaths, path: &Path) -> Result<Salvaged, BackupError> {
-    let folder = path
-        .parent()
-        .filter(|folder| !folder.as_os_str().is_empty())
-        .unwrap_or(Path::new("."));
+pub fn salvage(from: &DataPaths, path: &Path) -> Result<Salvaged, OfflineError> {
+    let folder = folder_of(path);
     refuse_inside(from, folder)?;
     let dir = DamagedDir::open(&from.data_dir)?;
     let scratch = tempfile::Builder::new()
@@ -106,7 +100,11 @@ pub fn salvage(from: &DataPaths, path: &Path) -> Result<Salvaged, BackupError> {
     if notes::damage(&from.data_dir)
         .is_ok_and(|reason| reason.is_some_and(|reason| reason.contains(DIFFERS_FROM_PEERS)))
     {
-        losses.push("state: this member's data has differed from that of the other members, so it may be wrong".into());
+        losses.push(
+            "state: this member's data has differed from that of the other members, so it may \
+             be wrong"
+                .into(),
+        );
     }
 
     let disk = state.read()?;
@@ -119,7 +117,7 @@ pub fn salvage(from: &DataPaths, path: &Path) -> Result<Salvaged, BackupError> {
         Ok(file.write_all(&file.digest())?)
     })?;
     fs::rename(&part, path).map_err(io_at(path))?;
-    sync(folder)?;
+    sync_folder(folder)?;
     Ok(Salvaged {
         revision: StoredRevisions::read(disk.as_ref())?.current,
         losses,
@@ -127,8 +125,8 @@ pub fn salvage(from: &DataPaths, path: &Path) -> Result<Salvaged, BackupError> {
 }
 
 /// The log replaces a lost commit, unless that commit was the last step of a copy.
-const LAST_COMMIT: &str = "state: its last commit may be unreadable; if that ended a defragmentation or a snapshot, users, roles \
-                           and prefix quotas may be missing";
+const LAST_COMMIT: &str = "state: its last commit may be unreadable; if that ended a defragmentation or a snapshot, \
+     users, roles and prefix quotas may be missing";
 
 /// Adds the missing rows of the index. Deletes the records that cannot be unpacked, and the
 /// doubtful ones that a complete index does not list. Those that the index lists are no longer
@@ -208,7 +206,8 @@ fn make_restorable(
     {
         batch.delete(Table::Meta, table::meta::AUTH_ENABLED)?;
         losses.push(
-            "users: root is lost, so AUTHENTICATION IS DISABLED in the backup; add root and enable it before clients connect"
+            "users: root is lost, so AUTHENTICATION IS DISABLED in the backup; add root and \
+             enable it before clients connect"
                 .into(),
         );
     }
@@ -227,7 +226,11 @@ fn table_losses(rows: &RowLosses) -> Vec<String> {
     let mut losses = Vec::new();
     let lacks = |table| rows.incomplete.contains_key(&table);
     if lacks(Table::Record) && lacks_index(rows) {
-        losses.push("keys: records and index are both damaged, so any key may be missing, out of date, or deleted".into());
+        losses.push(
+            "keys: records and index are both damaged, so any key may be missing, out of date, \
+             or deleted"
+                .into(),
+        );
     }
     for (table, (found, recorded)) in rows
         .incomplete
@@ -251,13 +254,13 @@ fn table_losses(rows: &RowLosses) -> Vec<String> {
 }
 
 /// Applies the rest of the log. After an error, the state is that after some earlier entry.
-fn replay(from: &DataPaths, state: &Arc<Lmdb>, is_complete: bool) -> Result<(), RecoveryError> {
+fn replay(from: &DataPaths, state: &Arc<Lmdb>, is_complete: bool) -> Result<(), OfflineError> {
     let applied = read_applied(state.read()?.as_ref())?;
-    let scratch = tempfile::tempdir().map_err(RecoveryError::Scratch)?;
+    let scratch = tempfile::tempdir().map_err(OfflineError::Scratch)?;
     let (log, to) = open_log(from, scratch.path(), &applied)?;
     match to.last.index - applied.index {
         0 => Ok(()),
-        entries if !is_complete => Err(RecoveryError::Incomplete { entries }),
+        entries if !is_complete => Err(OfflineError::Incomplete { entries }),
         _ => Replay::begin(Arc::new(Backend::open(Arc::clone(state) as _)?))?
             .apply_to_disk(log.as_ref(), &to),
     }
