@@ -9,10 +9,8 @@ pub mod certificates;
 mod clock;
 mod flat_rows;
 pub mod mangle;
-mod memory_log;
-mod memory_store;
 
 pub use clock::SimulatedClock;
 pub use flat_rows::flat_rows;
-pub use memory_log::MemoryLog;
-pub use memory_store::MemoryStore;
+pub use quorate_raft::memory_log::MemoryLog;
+pub use quorate_storage::memory_store::MemoryStore;

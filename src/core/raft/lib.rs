@@ -26,10 +26,6 @@
 //! [`Node::conf_change_applied`]. The configuration of a node is therefore always that of its
 //! applied index, also after a restart.
 
-// The tests include a file of `quorate-testing` that uses this name.
-#[cfg(test)]
-extern crate self as quorate_raft;
-
 mod conf_change;
 mod configuration;
 mod convert;
@@ -41,14 +37,8 @@ mod log_growth;
 mod log_retention_tests;
 mod log_store;
 mod logging;
-#[cfg(test)]
-#[expect(
-    dead_code,
-    unreachable_pub,
-    reason = "the file belongs to `quorate-testing`"
-)]
-#[path = "../../../tests/support/memory_log.rs"]
-mod memory_log;
+#[cfg(any(test, feature = "testing"))]
+pub mod memory_log;
 mod message_checks;
 mod node;
 #[cfg(test)]

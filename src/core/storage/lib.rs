@@ -14,19 +14,13 @@
     expect(clippy::disallowed_methods, reason = "tests wait with deadlines")
 )]
 
-// The tests include a file of `quorate-testing` that uses this name.
-#[cfg(test)]
-extern crate self as quorate_storage;
-
 pub mod backend;
 pub mod bbolt;
 pub mod data_dir;
 pub mod disk_space;
 pub mod etcd_log;
-#[cfg(test)]
-#[expect(unreachable_pub, reason = "the file belongs to `quorate-testing`")]
-#[path = "../../../tests/support/memory_store.rs"]
-mod memory_store;
+#[cfg(any(test, feature = "testing"))]
+pub mod memory_store;
 pub mod revision;
 pub mod wal;
 pub mod writeback;

@@ -4,45 +4,56 @@
 use std::{collections::BTreeMap, sync::Arc};
 
 use parking_lot::RwLock;
-use quorate_storage::backend::{
+
+use crate::backend::{
     Batch, Dictionaries, Durable, DurableRead, NodeCache, Result, Row, Rows, Sizes, Table,
 };
 
 type Tables = [BTreeMap<Vec<u8>, Vec<u8>>; Table::ALL.len()];
 
+/// The content after one commit.
+#[derive(Default)]
+struct Commit {
+    tables: Tables,
+    nodes: NodeCache,
+}
+
 /// Tables in memory. A clone is an independent copy of the current content.
 #[derive(Default)]
 pub struct MemoryStore {
-    tables: RwLock<Arc<(Tables, NodeCache)>>,
+    newest: RwLock<Arc<Commit>>,
 }
 
 impl Clone for MemoryStore {
     fn clone(&self) -> Self {
         Self {
-            tables: RwLock::new(Arc::clone(&self.tables.read())),
+            newest: RwLock::new(Arc::clone(&self.newest.read())),
         }
     }
 }
 
 impl Durable for MemoryStore {
     fn read(&self) -> Result<Box<dyn DurableRead>> {
-        Ok(Box::new(MemoryRead(
-            Arc::clone(&self.tables.read()),
-            Dictionaries::default(),
-        )))
+        Ok(Box::new(MemoryRead {
+            commit: Arc::clone(&self.newest.read()),
+            dictionaries: Dictionaries::default(),
+        }))
     }
 
     fn commit(&self, fill: &mut dyn FnMut(&mut dyn Batch) -> Result<()>) -> Result<()> {
-        let mut batch = MemoryBatch(self.tables.read().0.clone());
+        let mut batch = MemoryBatch(self.newest.read().tables.clone());
         fill(&mut batch)?;
-        *self.tables.write() = Arc::new((batch.0, NodeCache::default()));
+        *self.newest.write() = Arc::new(Commit {
+            tables: batch.0,
+            nodes: NodeCache::default(),
+        });
         Ok(())
     }
 
     fn sizes(&self) -> Result<Sizes> {
-        let tables = self.tables.read();
-        let bytes = tables
-            .0
+        let newest = self.newest.read();
+        let bytes = newest
+            .tables
             .iter()
             .flatten()
             .map(|(key, value)| (key.len() + value.len()) as u64)
@@ -55,31 +66,36 @@ impl Durable for MemoryStore {
     }
 }
 
-struct MemoryRead(Arc<(Tables, NodeCache)>, Dictionaries);
+struct MemoryRead {
+    commit: Arc<Commit>,
+    dictionaries: Dictionaries,
+}
 
 impl DurableRead for MemoryRead {
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<&[u8]>> {
-        Ok(self.0.0[table as usize].get(key).map(Vec::as_slice))
+        Ok(self.commit.tables[table as usize]
+            .get(key)
+            .map(Vec::as_slice))
     }
 
     fn scan(&self, table: Table, from: &[u8]) -> Result<Rows<'_>> {
         Ok(Box::new(
-            self.0.0[table as usize]
+            self.commit.tables[table as usize]
                 .range(from.to_vec()..)
                 .map(|(k, v)| Ok((k.as_slice(), v.as_slice()))),
         ))
     }
 
     fn dictionaries(&self) -> &Dictionaries {
-        &self.1
+        &self.dictionaries
     }
 
     fn node_cache(&self) -> Option<&NodeCache> {
-        Some(&self.0.1)
+        Some(&self.commit.nodes)
     }
 
     fn last(&self, table: Table) -> Result<Option<Row<'_>>> {
-        Ok(self.0.0[table as usize]
+        Ok(self.commit.tables[table as usize]
             .last_key_value()
             .map(|(k, v)| (k.as_slice(), v.as_slice())))
     }

@@ -4,7 +4,8 @@
 use std::collections::BTreeMap;
 
 use parking_lot::Mutex;
-use quorate_raft::{HardState, LogEntry, LogFault, LogPoint, LogState, LogStore, LogWrite};
+
+use crate::{HardState, LogEntry, LogFault, LogPoint, LogState, LogStore, LogWrite};
 
 /// The log. To simulate a crash, drop the node with its unfinished writes and start a new node on
 /// the same log.
