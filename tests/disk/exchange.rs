@@ -1,5 +1,5 @@
 //! Cuts the power after every event while the files of a directory are exchanged or moved: from
-//! etcd's to ours, back to etcd's, from the layout of earlier builds, and to a `--wal-dir`.
+//! etcd's to ours, back to etcd's, and to a `--wal-dir`.
 
 use std::{fs, io::Read, path::Path};
 
@@ -190,29 +190,4 @@ fn log_is_moved_to_its_directory_without_loss() {
     let expected = start(&paths(dir.path(), false));
     let check = |left: &Path, when: &str| assert_eq!(start(&paths(left, true)), expected, "{when}");
     cut_everywhere(dir.path(), || drop(start(&paths(dir.path(), true))), check);
-}
-
-#[test]
-fn files_of_an_earlier_build_are_moved_without_loss() {
-    let dir = scratch();
-    let own = paths(dir.path(), false);
-    write_etcds_files(&own);
-    let expected = start(&own);
-    let root = &own.data_dir;
-    fs::create_dir(root.join("state")).unwrap();
-    fs::write(root.join("state/CURRENT"), "000003.mdb").unwrap();
-    for (from, to) in [
-        ("snap/db", "state/000003.mdb"),
-        ("wal", "log"),
-        ("identity", "identity"),
-        ("LOCK", "LOCK"),
-    ] {
-        fs::rename(root.join("member").join(from), root.join(to)).unwrap();
-    }
-    fs::remove_dir_all(root.join("member")).unwrap();
-    cut_everywhere(
-        dir.path(),
-        || drop(start(&own)),
-        |left, when| assert_eq!(start(&paths(left, false)), expected, "{when}"),
-    );
 }

@@ -19,7 +19,7 @@ use quorate_storage::{
 
 use super::{
     disk::Disk,
-    reference::{History, Machine, References, each_row},
+    reference::{History, Machine, References},
 };
 
 /// The cluster ID and member ID that the first opened member got.
@@ -437,9 +437,13 @@ impl Member {
 
 pub fn copy_rows(from: &dyn Durable, to: &dyn Durable) -> Result<(), String> {
     let mut rows = Vec::new();
-    each_row(from.read().map_err(text)?.as_ref(), |table, key, value| {
-        rows.push((table, key.to_vec(), value.to_vec()))
-    })?;
+    let source = from.read().map_err(text)?;
+    for table in quorate_storage::backend::Table::ALL {
+        for row in source.scan(table, &[]).map_err(text)? {
+            let (key, value) = row.map_err(text)?;
+            rows.push((table, key, value));
+        }
+    }
     // In more than one commit, like a large snapshot.
     for part in rows.chunks(rows.len().div_ceil(2).max(1)) {
         to.commit(&mut |batch| {
@@ -448,5 +452,5 @@ pub fn copy_rows(from: &dyn Durable, to: &dyn Durable) -> Result<(), String> {
         })
         .map_err(text)?;
     }
-    quorate_storage::backend::index::convert(to).map_err(text)
+    Ok(())
 }

@@ -146,7 +146,7 @@ pub fn each_row(
     disk: &dyn DurableRead,
     mut each: impl FnMut(Table, &[u8], &[u8]),
 ) -> Result<(), String> {
-    quorate_testing::flat_rows(disk)
+    quorate_testing::comparable_rows(disk)
         .map_err(|error| error.to_string())?
         .iter()
         .for_each(|(table, key, value)| each(*table, key, value));

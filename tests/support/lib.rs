@@ -7,10 +7,10 @@
 
 pub mod certificates;
 mod clock;
-mod flat_rows;
+mod comparable_rows;
 pub mod mangle;
 
 pub use clock::SimulatedClock;
-pub use flat_rows::flat_rows;
+pub use comparable_rows::comparable_rows;
 pub use quorate_raft::memory_log::MemoryLog;
 pub use quorate_storage::memory_store::MemoryStore;

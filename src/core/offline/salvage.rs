@@ -21,7 +21,7 @@ use quorate_storage::{
     backend,
     backend::{
         Backend, Batch, Durable, DurableRead, Lmdb, RowLosses, Table, Version, index,
-        index::FlatVersions, table, unpack_record,
+        index::AllVersions, table, unpack_record,
     },
     bbolt::{digest::DigestWriter, measure, write},
     data_dir::{notes, unchanged::DamagedDir},
@@ -288,7 +288,7 @@ fn check_keys(
     };
     let mut previous = None::<(Vec<u8>, Revision)>;
     let mut older_lost = 0;
-    for found in FlatVersions::after(disk, &[])? {
+    for found in AllVersions::new(disk)? {
         let (
             key,
             index::Entry {

@@ -27,7 +27,7 @@ impl AlarmKind {
         }
     }
 
-    /// Returns the request that raises or disarms this alarm. Earlier builds ignore unknown kinds.
+    /// Returns the request that raises or disarms this alarm.
     pub fn request(self, action: AlarmAction, member_id: u64) -> AlarmRequest {
         AlarmRequest {
             action: action.into(),
@@ -64,10 +64,7 @@ impl Alarms {
                     AlarmKind::from_number(u32::from_be_bytes(key.get(..4)?.try_into().ok()?))?;
                 Some((kind, u64::from_be_bytes(key.get(4..)?.try_into().ok()?)))
             };
-            raised.insert(read().ok_or_else(|| BackendError::Damaged {
-                table: Table::Alarm.name(),
-                key: key.to_vec(),
-            })?);
+            raised.insert(read().ok_or_else(|| BackendError::damaged(Table::Alarm, key))?);
         }
         Ok(Self { raised })
     }

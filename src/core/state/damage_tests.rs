@@ -230,7 +230,7 @@ fn damaged_name_of_a_table_is_refused() {
     let dir = tempfile::tempdir().unwrap();
     let path = dir.path().join("state.mdb");
     make(&path);
-    places(&std::fs::read(&path).unwrap(), b"index")
+    places(&std::fs::read(&path).unwrap(), b"lease")
         .into_iter()
         .for_each(|name| change(&path, name + 3, |bytes| bytes ^ 1));
     assert!(

@@ -100,10 +100,8 @@ impl PrefixQuotas {
         let mut quotas = BTreeMap::new();
         for row in disk.scan(Table::Quota, &[])? {
             let (key, value) = row?;
-            let quota = Quota::decode(value).map_err(|_| BackendError::Damaged {
-                table: Table::Quota.name(),
-                key: key.to_vec(),
-            })?;
+            let quota =
+                Quota::decode(value).map_err(|_| BackendError::damaged(Table::Quota, key))?;
             quotas.insert(quota.prefix.clone(), quota);
         }
         Ok(Self(quotas))

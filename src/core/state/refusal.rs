@@ -30,9 +30,6 @@ pub enum Refusal {
     Corrupt,
     #[error(transparent)]
     Quota(#[from] PrefixQuotaRefusal),
-    /// The key has the name of a record of the tree, and the cluster still stores those as keys.
-    #[error("the key is reserved")]
-    ReservedKey,
     /// A file and a directory of the tree have the same path, and both would need its TTL.
     #[error("a file and a directory would share a TTL")]
     SharedTtl,

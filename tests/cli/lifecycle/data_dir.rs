@@ -1,4 +1,4 @@
-//! What a member finds in its data directory: etcd's files, those of an earlier build, or a part of
+//! What a member finds in its data directory: etcd's files, those of an old layout, or a part of
 //! them.
 
 use std::{fs, io::Read, path::Path};
@@ -14,7 +14,7 @@ use quorate_state::{
     auth::AuthCommand,
 };
 use quorate_storage::{
-    backend::{Durable, Table, index, table::meta},
+    backend::{Durable, Table, table::meta},
     data_dir::DataDir,
     wal::EngineLog,
 };
@@ -172,56 +172,6 @@ async fn logins_and_expiries_in_etcd_mode_leave_the_way_back_open() {
         ]);
     }
     assert!(cluster.members[0].data_dir.join(WAL).exists());
-}
-
-#[tokio::test]
-async fn flat_index_of_an_earlier_build_is_converted() {
-    let mut cluster = on_etcds_files(&[]);
-    cluster.members[0].restart().await;
-    let read = async |cluster: &Cluster| {
-        let all = ["get", "", "--prefix", "--hex"];
-        let old = ["get", "", "--prefix", "--hex", "--rev", "97"];
-        [
-            run(cluster, &all).await,
-            run(cluster, &old).await,
-            run(cluster, &["du", "-o", "json"]).await,
-            run(cluster, &["endpoint", "hashkv"]).await,
-        ]
-    };
-    let before = read(&cluster).await;
-    cluster.members[0].terminate().await;
-    let data = cluster.members[0].data_dir.clone();
-    let is_flat = || {
-        index::is_flat(
-            &*DataDir::open(&data, None)
-                .unwrap()
-                .open_state()
-                .unwrap()
-                .read()
-                .unwrap(),
-        )
-        .unwrap()
-    };
-    let state = DataDir::open(&data, None).unwrap().open_state().unwrap();
-    state
-        .commit(&mut |batch| index::flatten_leaves(&*state.read()?, batch))
-        .unwrap();
-    drop(state);
-    let plan = command::output(&mut command::quorate(
-        &cluster.endpoints(),
-        &["recover", "plan", text(&data)],
-    ))
-    .await;
-    assert_eq!(
-        plan.status.code(),
-        Some(3),
-        "the directory is usable, and is a quorum: {plan:?}"
-    );
-    assert!(is_flat(), "a plan changes nothing");
-    cluster.members[0].restart().await;
-    assert_eq!(read(&cluster).await, before);
-    cluster.members[0].terminate().await;
-    assert!(!is_flat());
 }
 
 /// etcd 3.4 would stop at the entry, or set an empty password.
@@ -469,7 +419,7 @@ async fn emptied_first_member_does_not_begin_a_second_cluster() {
     assert!(!cluster.members[0].data_dir.join("member").exists());
 }
 
-/// Puts the files where builds up to layout 4 had them.
+/// Puts the files where the layouts up to 4 have them.
 fn to_old_layout(root: &Path) {
     fs::create_dir(root.join("state")).unwrap();
     fs::write(root.join("state/CURRENT"), "000003.mdb").unwrap();
@@ -484,44 +434,29 @@ fn to_old_layout(root: &Path) {
 }
 
 #[tokio::test]
-async fn directory_of_an_earlier_build_is_read_as_it_is_and_moved_at_the_start() {
+async fn old_layout_is_refused_and_its_backup_is_restored() {
     let mut cluster = Cluster::single().await;
     put(&mut cluster.clients().await, "k", "v").await;
-    cluster.members[0].kill();
-    let data = cluster.members[0].data_dir.clone();
+    let backup = cluster.dir().join("backup");
+    run(&cluster, &["snapshot", "save", text(&backup)]).await;
+    let member = &mut cluster.members[0];
+    member.kill();
+    let data = member.data_dir.clone();
     to_old_layout(&data);
-    quorate(&[
-        "recover",
-        "salvage",
-        "--data-dir",
-        text(&data),
-        text(&cluster.dir().join("saved")),
-    ]);
+    let read_state = || fs::read(data.join("state/000003.mdb")).unwrap();
+    let before = read_state();
+
+    let log = failure(member).await;
+    assert!(log.contains("has a layout that is too old"), "{log}");
     assert!(!data.join("member").exists());
+    assert!(read_state() == before);
 
-    // An etcd has started beside these files.
-    fs::create_dir_all(data.join("member/snap")).unwrap();
-    fs::write(data.join("member/snap/db"), "other").unwrap();
-    assert!(
-        failure(&mut cluster.members[0])
-            .await
-            .contains("holds two members")
-    );
-    fs::remove_dir_all(data.join("member")).unwrap();
-
-    let wal = format!("--wal-dir={}", cluster.dir().join("wal").display());
-    cluster.members[0].add_flags(&[&wal]);
-    cluster.members[0].restart().await;
+    fs::remove_dir_all(&data).unwrap();
+    make_dir(&["snapshot", "restore", text(&backup)], member);
+    member.restart().await;
     assert_eq!(
         run(&cluster, &["get", "k", "--print-value-only"]).await,
         "v\n"
-    );
-    assert_eq!(
-        fs::read_dir(&data)
-            .unwrap()
-            .map(|entry| entry.unwrap().file_name())
-            .collect::<Vec<_>>(),
-        ["member"]
     );
 }
 

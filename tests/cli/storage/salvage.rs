@@ -286,8 +286,7 @@ impl Written {
             .filter(|(key, value)| found.get(*key).unwrap_or(&None) != *value)
         {
             let is_reported = reports(&format!("key \"{}\"", key.escape_ascii()))
-                || reports("keys: records and index")
-                || key.len() > 500 && reports("keys: the change of a very long key");
+                || reports("keys: records and index");
             assert!(is_reported, "{case}: {key:?} differs");
         }
         let users: Vec<_> = rows("authUsers")

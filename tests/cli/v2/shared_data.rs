@@ -218,7 +218,7 @@ async fn keys_with_the_names_of_records_delete_nothing_also_after_a_restore() {
 }
 
 #[tokio::test]
-async fn records_stay_keys_until_every_member_has_reported() {
+async fn records_are_no_keys_even_before_every_member_has_reported() {
     let mut cluster = Cluster::prepare(&ServerCommand::under_test(), 3, &[]);
     cluster.members[0].start();
     cluster.members[1].restart().await;
@@ -233,16 +233,11 @@ async fn records_stay_keys_until_every_member_has_reported() {
         ))
         .await
     };
-    assert!(keys().await.contains("!v2/dir/empty"));
-    let forged = output(&mut quorate(&endpoint, &["put", "!v2/ttl/secret", ""])).await;
-    assert!(
-        String::from_utf8_lossy(&forged.stderr).contains("is reserved until all members"),
-        "{forged:?}"
-    );
+    assert_eq!(keys().await, "");
 
     cluster.members[2].restart().await;
-    wait_until("the records have left the keys", async || {
-        keys().await.is_empty()
+    wait_until("the format is raised", async || {
+        cluster.members[0].log_text().contains("raised the format")
     })
     .await;
     for member in &cluster.members {

@@ -11,11 +11,12 @@ use quorate_state::{
 use quorate_storage::{
     backend::{
         Durable, Result, Table,
-        index::{FlatVersions, convert, flat_row, flatten_leaves},
+        index::{AllVersions, VersionList, replace_trees},
         table::meta,
     },
     revision::Revision,
 };
+use quorate_testing::MemoryStore;
 
 use super::{super::disk::Disk, Bug};
 
@@ -105,23 +106,25 @@ pub(crate) fn damage_history(bug: Option<Bug>, store: &MvccStore) -> Result<()> 
         _ => return Ok(()),
     };
     let state = &*store.backend().state().durable;
-    let mut lost = Vec::new();
-    for version in FlatVersions::after(&*state.read()?, &[])? {
-        let (key, entry) = version?;
-        if entry.revision.main <= compact && entry.version.tombstone == tombstone {
-            lost.push(flat_row(&key, entry.revision, &entry.version));
+    let disk = state.read()?;
+    let kept = MemoryStore::default();
+    let mut has_lost = false;
+    kept.commit(&mut |batch| {
+        let mut list = VersionList(batch);
+        for version in AllVersions::new(&*disk)? {
+            let (key, entry) = version?;
+            if entry.revision.main <= compact && entry.version.tombstone == tombstone {
+                has_lost = true;
+            } else if entry.version.tombstone || !entry.is_swept(&*disk, compact)? {
+                list.add(&key, entry.revision, entry.version)?;
+            }
         }
-    }
-    if lost.is_empty() {
+        Ok(())
+    })?;
+    if !has_lost {
         return Ok(());
     }
-    let rows = state.read()?;
-    state.commit(&mut |batch| {
-        flatten_leaves(&*rows, batch)?;
-        lost.iter()
-            .try_for_each(|(table, key, _)| batch.delete(*table, key))
-    })?;
-    convert(state)
+    state.commit(&mut |batch| replace_trees(&*disk, batch, &*kept.read()?))
 }
 
 /// Lowers the current revision if it ended with a delete. The keys stay deleted.

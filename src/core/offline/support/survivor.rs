@@ -13,9 +13,7 @@ use quorate_raft::{
 use quorate_state::apply::read_applied;
 use quorate_storage::{
     backend::{Backend, Durable, Lmdb, index},
-    data_dir::{
-        DataDirError, StoredIdentity, notes, paths::stored_log_dir, unchanged::ReadOnlyDir,
-    },
+    data_dir::{DataDirError, StoredIdentity, notes, paths::log_dir, unchanged::ReadOnlyDir},
     wal::EngineLog,
 };
 use tempfile::TempDir;
@@ -105,7 +103,7 @@ pub(crate) fn open_log(
     scratch: &Path,
     applied: &AppliedState,
 ) -> Result<(Arc<EngineLog>, LogState), OfflineError> {
-    let folder = stored_log_dir(&place.data_dir, place.wal_dir.as_deref());
+    let folder = log_dir(&place.data_dir, place.wal_dir.as_deref());
     let log_lost = || DataDirError::LogLost {
         log: folder.display().to_string(),
         data_dir: place.data_dir.display().to_string(),

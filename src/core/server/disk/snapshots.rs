@@ -32,7 +32,7 @@ use quorate_storage::{
     backend::{
         Backend, BackendError, Batch, Durable, DurableRead, Lmdb, Row, Table,
         index::{
-            FlatImport, FlatVersions, flat_row, {self},
+            AllVersions, FlatImport, flat_row, {self},
         },
         table::meta,
     },
@@ -203,7 +203,7 @@ impl DiskReader {
 
     fn fill_index(&mut self, block: &mut Block) -> Result<(), BackendError> {
         let compact = meta::revision(&*self.disk, meta::COMPACT_REVISION)?.unwrap_or(-1);
-        let mut versions = FlatVersions::after(&*self.disk, &self.after)?;
+        let mut versions = AllVersions::after(&*self.disk, &self.after)?;
         while !block.is_full()
             && let Some((key, entry)) = versions.next().transpose()?
         {

@@ -9,7 +9,7 @@ use quorate_state::{
     mvcc::{Flush, Revision, StoredRevisions},
 };
 use quorate_storage::backend::{Backend, Durable, Table, index};
-use quorate_testing::flat_rows;
+use quorate_testing::comparable_rows;
 use quorate_verify::model::Model;
 
 use crate::server::disk::sweep_progress::{Slice, SweepProgress};
@@ -125,12 +125,16 @@ impl TestMember {
         let source = other.disk.read().unwrap();
         received
             .commit(&mut |batch| {
-                flat_rows(&*source)?
-                    .iter()
-                    .try_for_each(|(table, key, value)| batch.put(*table, key, value))
+                for table in Table::ALL {
+                    for row in source.scan(table, &[])? {
+                        let (key, value) = row?;
+                        batch.append(table, key, value)?;
+                    }
+                }
+                Ok(())
             })
             .unwrap();
-        index::convert(&*received).unwrap();
+        index::check_all(&*received.read().unwrap()).unwrap();
         let revisions = StoredRevisions::read(received.read().unwrap().as_ref()).unwrap();
         self.disk = Arc::clone(&received);
         self.applier.install(received).unwrap();
@@ -168,7 +172,7 @@ impl TestMember {
 
     pub(crate) fn dump(&self) -> Dump {
         let disk = self.disk.read().unwrap();
-        let rows = flat_rows(&*disk).unwrap();
+        let rows = comparable_rows(&*disk).unwrap();
         let of =
             |wanted: &'static [Table]| rows.iter().filter(|(table, ..)| wanted.contains(table));
         let records = of(&[Table::Record])

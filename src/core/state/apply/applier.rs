@@ -20,12 +20,10 @@ use super::{
         alarm::AlarmKind,
         auth::{AuthCommand, Author, has_keys},
         lease::LEASE_TTL_SECS_MAX,
-        membership::{
-            FormatChange, Member, MemberChange, Membership, Operation, TREE_TABLE_FORMAT, quorum,
-        },
+        membership::{FormatChange, Member, MemberChange, Membership, Operation, quorum},
         mvcc::{RevisionChanges, WriteTxn, WriterDisk},
         refusal::Refusal,
-        tree::{TreeWrite, old_format},
+        tree::TreeWrite,
     },
     command::{Command, Proposal, UnknownCommand},
     etcd_mode::EtcdSettings,
@@ -196,8 +194,8 @@ impl Applier {
                         .quotas
                         .write()
                         .record(&self.state.store, changes)?;
+                    self.remove_ttls(&proposal.command, changes);
                 }
-                self.update_tree(&proposal.command, done.changes.as_ref())?;
                 done.id = proposal.id;
                 done.operation = Some(proposal.command.name());
                 done
@@ -406,7 +404,7 @@ impl Applier {
             {
                 true
             }
-            _ => command.has_put(|_| true),
+            _ => command.has_put(),
         };
         if grows && alarms.is_raised(AlarmKind::NoSpace) {
             return Err(Refusal::NoSpace);
@@ -495,64 +493,31 @@ impl Applier {
         })
     }
 
-    /// Updates the records of the tree after a command of the v3 API.
-    fn update_tree(
-        &self,
-        command: &Command,
-        changes: Option<&RevisionChanges>,
-    ) -> Result<(), BackendError> {
-        let records = &self.state.tree.records;
-        match (command, changes) {
-            (Command::Tree(_) | Command::TreeTxn(_), _) => {}
-            (_, Some(RevisionChanges { revision, changes })) => {
-                let mut records = records.write();
-                if !records.has_table() {
-                    old_format::follow(&mut records, *revision, changes, &self.state.generation())?;
-                } else if records.deadlines().next().is_some() {
-                    records.remove_ttls(*revision, changes, &self.state.generation());
-                }
-            }
-            _ => {}
+    /// Removes the TTLs of the files that a command of the v3 API has changed.
+    fn remove_ttls(&self, command: &Command, changed: &RevisionChanges) {
+        if matches!(command, Command::Tree(_) | Command::TreeTxn(_)) {
+            return;
         }
-        Ok(())
+        let mut records = self.state.tree.records.write();
+        if records.deadlines().next().is_some() {
+            records.remove_ttls(changed.revision, &changed.changes, &self.state.generation());
+        }
     }
 
-    /// Raises the format of the cluster, and converts the state to it.
-    fn raise_format(&mut self, change: &FormatChange) -> Result<Applied, Fault> {
-        if !self
+    /// Raises the format of the cluster. A format that stores the state differently converts it here.
+    fn raise_format(&self, change: &FormatChange) -> Result<Applied, Fault> {
+        let is_raised = self
             .state
             .members
             .write()
-            .raise_format(change, &self.state.generation())?
-        {
+            .raise_format(change, &self.state.generation())?;
+        if !is_raised {
             return Ok(Applied::nothing());
         }
-        let mut changes = None;
-        let mut expiring = Vec::new();
-        // A restored backup may have the table already.
-        if change.format >= TREE_TABLE_FORMAT && !self.state.tree.records.read().has_table() {
-            changes = tree::move_records(
-                &self.state,
-                WriteTxn::begin(&self.state.store, &mut self.disk),
-            )?;
-            let records = self.state.tree.records.read();
-            expiring.extend(
-                records
-                    .deadlines()
-                    .map(|(_, path)| path)
-                    .filter(|path| records.ttl_is_of_directory(path) == Some(true)),
-            );
-        }
-        Ok(Applied {
-            changes,
-            ..Applied::done(
-                Reply::Done,
-                vec![Effect::FormatRaised {
-                    format: change.format,
-                    expiring,
-                }],
-            )
-        })
+        let effect = Effect::FormatRaised {
+            format: change.format,
+        };
+        Ok(Applied::done(Reply::Done, vec![effect]))
     }
 
     fn compact(&self, request: &CompactionRequest) -> Applied {
@@ -789,9 +754,7 @@ pub fn read_applied(disk: &dyn DurableRead) -> Result<AppliedState, BackendError
     let Some(bytes) = disk.get(Table::Meta, meta::APPLIED)? else {
         return Ok(AppliedState::default());
     };
-    let stored = peer::Snapshot::decode(bytes).map_err(|_| BackendError::Damaged {
-        table: Table::Meta.name(),
-        key: meta::APPLIED.to_vec(),
-    })?;
+    let stored = peer::Snapshot::decode(bytes)
+        .map_err(|_| BackendError::damaged(Table::Meta, meta::APPLIED))?;
     Ok(stored.into())
 }

@@ -123,22 +123,22 @@ impl Command {
         }
     }
 
-    /// Whether it is such a put, or a transaction with one in any branch, at any depth.
-    pub(crate) fn has_put(&self, matches: fn(&PutRequest) -> bool) -> bool {
-        fn in_txn(txn: &TxnRequest, matches: fn(&PutRequest) -> bool) -> bool {
+    /// Whether it is a put, or a transaction with one in any branch, at any depth.
+    pub(crate) fn has_put(&self) -> bool {
+        fn in_txn(txn: &TxnRequest) -> bool {
             txn.success
                 .iter()
                 .chain(&txn.failure)
                 .any(|op| match &op.request {
-                    Some(Request::RequestPut(put)) => matches(put),
-                    Some(Request::RequestTxn(nested)) => in_txn(nested, matches),
+                    Some(Request::RequestPut(_)) => true,
+                    Some(Request::RequestTxn(nested)) => in_txn(nested),
                     _ => false,
                 })
         }
         match self {
-            Self::Put(put) => matches(put),
-            Self::Txn(txn) => in_txn(txn, matches),
-            Self::TreeTxn(write) => write.txn.as_ref().is_some_and(|txn| in_txn(txn, matches)),
+            Self::Put(_) => true,
+            Self::Txn(txn) => in_txn(txn),
+            Self::TreeTxn(write) => write.txn.as_ref().is_some_and(in_txn),
             _ => false,
         }
     }

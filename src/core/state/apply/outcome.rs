@@ -139,8 +139,6 @@ pub enum Effect {
     },
     FormatRaised {
         format: u32,
-        /// The directories whose TTLs were taken over from keys, the earliest first.
-        expiring: Vec<Bytes>,
     },
     ClusterVersion {
         version: String,

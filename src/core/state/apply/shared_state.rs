@@ -16,7 +16,7 @@ use super::{
         membership::Membership,
         mvcc::MvccStore,
         refusal::Refusal,
-        tree::{Records, Tree, entries::directory_path, path, records::is_record},
+        tree::{Tree, entries::directory_path, path},
     },
     command::Command,
 };
@@ -104,12 +104,6 @@ impl SharedState {
         }
     }
 
-    /// Whether a command of a client would forge a record of the tree, while those are keys. It
-    /// must not be proposed: members of earlier builds would apply it.
-    pub fn forges_record(&self, command: &Command) -> bool {
-        command.has_put(|put| is_record(&put.key)) && !self.tree.records.read().has_table()
-    }
-
     /// Whether the cluster keeps the way back to etcd open.
     pub fn is_etcd_mode(&self) -> bool {
         self.members.read().is_etcd_mode()
@@ -131,14 +125,9 @@ impl SharedState {
     /// cluster.
     pub fn enter_etcd_mode(&self, members: &Membership) {
         let mut own = self.members.write();
-        let mut records = self.tree.records.write();
         let out = self.generation();
         own.take_over(members, &out);
         own.set_etcd_mode(true, &out);
-        // Keys with the names of the tree's records are plain keys for etcd.
-        if !records.has_table() {
-            *records = Records::with_table(0, &out);
-        }
     }
 
     /// Checks that the planned writes fit into the prefix quotas. etcd does not know them.

@@ -1,4 +1,4 @@
-//! Carries out writes of the [tree](super::super::tree), and moves its records to their table.
+//! Carries out writes of the [tree](super::super::tree).
 
 use bytes::Bytes;
 use quorate_proto::{
@@ -10,11 +10,11 @@ use quorate_storage::backend::BackendError;
 use super::{
     super::{
         lease::Lessor,
-        mvcc::{RevisionChanges, WriteTxn},
+        mvcc::WriteTxn,
         refusal::Refusal,
         tree::{
             Event, KeyChange, Reader, Records, Scope, TreeRefusal, TreeReply, TreeWrite, entries,
-            old_format, path, plan,
+            path, plan,
             records::{DIRECTORY, Record, is_record},
         },
     },
@@ -121,10 +121,7 @@ impl Changes {
         changes: Vec<KeyChange>,
         writes: PlannedWrites,
     ) -> Result<Result<Self, Refusal>, BackendError> {
-        let has_table = state.tree.records.read().has_table();
-        let (of_records, of_keys): (Vec<_>, Vec<_>) = changes
-            .into_iter()
-            .partition(|change| has_table && !is_of_keys(change));
+        let (of_records, of_keys): (Vec<_>, Vec<_>) = changes.into_iter().partition(is_of_records);
         let versions = new_versions(&state.tree.records.read(), of_records, main);
         let planned_writes = || {
             writes
@@ -160,9 +157,6 @@ impl Changes {
             .write()
             .record_directories(&directories(&self.versions), txn.generation());
         let mut records = state.tree.records.write();
-        if !records.has_table() {
-            return old_format::follow(&mut records, txn.main(), txn.changes(), txn.generation());
-        }
         records.remove_ttls(txn.main(), &txn.changes()[..earlier], txn.generation());
         self.versions
             .iter()
@@ -171,51 +165,9 @@ impl Changes {
     }
 }
 
-/// Moves the records from the keys to their table. It deletes these keys in one revision, if there
-/// are any.
-pub(crate) fn move_records(
-    state: &SharedState,
-    mut txn: WriteTxn<'_>,
-) -> Result<Option<RevisionChanges>, BackendError> {
-    let view = txn.view();
-    let keys = old_format::keys(&view)?;
-    let mut moved = Records::with_table(
-        if keys.is_empty() { 0 } else { txn.main() },
-        txn.generation(),
-    );
-    for (key, found) in keys {
-        if let Some(record) = old_format::converted(&view, &found)? {
-            moved.add(txn.main(), &record, txn.generation());
-        }
-        let request = DeleteRangeRequest {
-            key,
-            ..DeleteRangeRequest::default()
-        };
-        kv::delete_range(&mut txn, &mut state.lessor.write(), &request, &mut {
-            Reads::NONE
-        })?;
-    }
-    let directories: Vec<_> = moved
-        .counted_directories(&[])
-        .into_iter()
-        .map(|path| (path, true))
-        .collect();
-    state
-        .quotas
-        .write()
-        .record_directories(&directories, txn.generation());
-    // Readers wait for this lock, and then find the new revision.
-    let mut records = state.tree.records.write();
-    *records = moved;
-    Ok(txn.end())
-}
-
-fn is_of_keys(change: &KeyChange) -> bool {
-    match change {
-        KeyChange::Put(key, _) | KeyChange::Delete(key) | KeyChange::DeleteBelow(key) => {
-            !is_record(key)
-        }
-    }
+fn is_of_records(change: &KeyChange) -> bool {
+    let (KeyChange::Put(key, _) | KeyChange::Delete(key) | KeyChange::DeleteBelow(key)) = change;
+    is_record(key)
 }
 
 /// Returns the versions that changes of records add at revision `main`.

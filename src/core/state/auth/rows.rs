@@ -21,10 +21,7 @@ pub(crate) fn row_key(name: &str) -> Vec<u8> {
 
 /// Returns the error for a row with invalid contents.
 pub(crate) fn damaged(table: Table, key: &[u8]) -> BackendError {
-    BackendError::Damaged {
-        table: table.name(),
-        key: key.to_vec(),
-    }
+    BackendError::damaged(table, key)
 }
 
 #[cfg(test)]

@@ -58,7 +58,7 @@ pub struct TokenIssue {
     /// have changed since.
     #[prost(uint64, tag = "5")]
     pub revision: u64,
-    /// Expired tokens to delete. Earlier builds used the tags 3 and 4 for dates.
+    /// Expired tokens to delete.
     #[prost(message, repeated, tag = "6")]
     pub expired: Vec<ExpiredToken>,
 }

@@ -164,7 +164,9 @@ pub fn advance(
     {
         names.insert(PREFIX_QUOTAS.into());
     }
-    names.extend(state.tree.has_table().then(|| TREE.to_vec()));
+    if state.tree.has_bucket() {
+        names.insert(TREE.to_vec());
+    }
     for name in &names {
         let rows: Rows = match &name[..] {
             KEY => {

@@ -27,8 +27,8 @@ use super::{
         alarm::{AlarmKind, Alarms},
         apply::read_applied,
         membership::{Member, Membership},
-        mvcc::{StoredRevisions, key_in},
-        tree::records::{EXPIRY, Record, is_record},
+        mvcc::StoredRevisions,
+        tree::records::{EXPIRY, Record},
     },
     buckets::{
         ALARM, AUTH, AUTH_ENABLED, AUTH_REVISION, AUTH_ROLES, AUTH_USERS, CLUSTER, CLUSTER_VERSION,
@@ -105,17 +105,15 @@ fn export_with(
     )?;
     write_rows(file, CLUSTER, cluster)?;
     file.bucket(KEY)?;
-    let mut has_names_of_records = false;
     for row in disk.scan(Table::Record, &[])? {
         let (key, value) = row?;
         let record = unpack_record(disk, key, value)?;
-        has_names_of_records |= key_in(&record).is_some_and(is_record);
         file.row(key, &record)?;
     }
     file.bucket(LEASE)?;
     for row in disk.scan(Table::Lease, &[])? {
         let (key, value) = row?;
-        let lease = lease(key, value).ok_or_else(|| damaged(Table::Lease, key))?;
+        let lease = lease(key, value).ok_or_else(|| BackendError::damaged(Table::Lease, key))?;
         let lease = if with_checkpoints {
             lease
         } else {
@@ -149,13 +147,8 @@ fn export_with(
     if !quotas.is_empty() {
         write_rows(file, PREFIX_QUOTAS, &quotas)?;
     }
-    // The first row only shows that the table is in use. Without it, a restore would take keys with
-    // the names of records for records.
-    if disk
-        .scan(Table::Tree, &[])?
-        .nth(usize::from(!has_names_of_records))
-        .is_some()
-    {
+    // The first row holds the oldest revision. The bucket is needed only if a record follows.
+    if disk.scan(Table::Tree, &[])?.nth(1).is_some() {
         file.bucket(TREE)?;
         for row in disk.scan(Table::Tree, &[])? {
             let (key, value) = row?;
@@ -251,13 +244,7 @@ impl Buckets for ForNewCluster<'_> {
     }
 
     fn row(&mut self, key: &[u8], value: &[u8]) -> io::Result<()> {
-        // Earlier builds have stored the records of the tree as keys.
-        if self.bucket == KEY {
-            self.track_ttl(
-                key_in(value).unwrap_or_default(),
-                matches!(Revision::from_record_key(key), Some((_, false))),
-            );
-        } else if self.bucket == TREE
+        if self.bucket == TREE
             && let Ok(record) = Record::decode(value)
         {
             self.track_ttl(&record.name, record.exists());
@@ -279,13 +266,6 @@ pub(super) fn write_rows(file: &mut dyn Buckets, bucket: &[u8], rows: &Rows) -> 
         file.row(key, value)?;
     }
     Ok(())
-}
-
-fn damaged(table: Table, key: &[u8]) -> BackendError {
-    BackendError::Damaged {
-        table: table.name(),
-        key: key.to_vec(),
-    }
 }
 
 fn alarms(disk: &dyn DurableRead) -> Result<Rows> {
@@ -315,7 +295,7 @@ fn auth(disk: &dyn DurableRead) -> Result<Rows> {
         Some(revision) => u64::from_le_bytes(
             revision
                 .try_into()
-                .map_err(|_| damaged(Table::Meta, meta::AUTH_REVISION))?,
+                .map_err(|_| BackendError::damaged(Table::Meta, meta::AUTH_REVISION))?,
         ),
         None => 1,
     };
@@ -336,7 +316,7 @@ fn named(
     for row in disk.scan(table, &[])? {
         let (key, value) = row?;
         rows.insert(
-            name(value).ok_or_else(|| damaged(table, key))?,
+            name(value).ok_or_else(|| BackendError::damaged(table, key))?,
             value.to_vec(),
         );
     }

@@ -26,7 +26,7 @@ use crate::{
     mvcc::{MvccStore, View},
     prefix_quota::PrefixQuotaChange,
     tree::{
-        Tree, old_format,
+        Tree,
         records::{EXPIRY, Record},
     },
 };
@@ -75,16 +75,13 @@ impl Extensions {
             store,
         ))?))?);
         let view = || View::new(keys.backend().state(), keys.current_revision());
-        // Any user of etcd may have written keys with the names of records. They must stay keys.
-        if self.tree.is_empty() && self.is_from_etcd && !old_format::keys(&view())?.is_empty() {
-            self.tree
-                .push((TREE_OLDEST_ROW.to_vec(), 0_i64.to_le_bytes().to_vec()));
-        }
         // etcd has ignored the TTLs, and its clients may rely on the keys now.
         let is_ttl =
             |row: &[u8]| Record::decode(row).is_ok_and(|record| record.name.starts_with(EXPIRY));
-        self.tree
-            .retain(|(key, row)| !self.is_from_etcd || *key == TREE_OLDEST_ROW || !is_ttl(row));
+        if self.is_from_etcd {
+            self.tree
+                .retain(|(key, row)| *key == TREE_OLDEST_ROW || !is_ttl(row));
+        }
         store.commit(&mut |batch| {
             self.tree
                 .iter()

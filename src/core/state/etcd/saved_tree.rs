@@ -21,11 +21,7 @@ use super::{
 };
 use crate::{
     mvcc::key_in,
-    tree::{
-        Records,
-        entries::directory_path,
-        records::{Record, is_record},
-    },
+    tree::{Records, entries::directory_path, records::Record},
 };
 
 /// The bucket with the records of the tree, if there is one. It keeps as much history as a server.
@@ -46,11 +42,11 @@ impl SavedTree {
             Err(BackendError::Damaged { key, .. }) => {
                 Err(damaged(TREE, &key, "it is not a record of this backup"))
             }
-            records => Ok(Self(records?)),
+            records => Ok(Self(Some(records?))),
         }
     }
 
-    /// Adds the records of a later revision. Even without any, the result has the bucket.
+    /// Adds the records of a later revision.
     pub fn add(&mut self, changed: &TreeRevision) -> std::result::Result<(), DecodeError> {
         let records = self.0.get_or_insert_default();
         for row in &changed.records {
@@ -59,7 +55,7 @@ impl SavedTree {
         Ok(())
     }
 
-    pub(super) fn has_table(&self) -> bool {
+    pub(super) fn has_bucket(&self) -> bool {
         self.0.is_some()
     }
 
@@ -71,10 +67,8 @@ impl SavedTree {
 /// Returns the entries that a server would return for a prefix, after a restore of the file.
 pub fn tree_of_file(file: &Database<impl ReadAt>, prefix: &Bytes) -> Result<Vec<TreeEntry>> {
     let is_from_etcd = !rows_of(file, CLUSTER)?.is_empty();
-    let records = match SavedTree::read(file)?.0 {
-        Some(records) => records,
-        None if is_from_etcd => return Ok(Vec::new()),
-        None => records_among_keys(file)?,
+    let SavedTree(Some(records)) = SavedTree::read(file)? else {
+        return Ok(Vec::new());
     };
     let mut request = ReadTreeRequest {
         prefix: prefix.clone(),
@@ -102,37 +96,15 @@ pub fn tree_of_file(file: &Database<impl ReadAt>, prefix: &Bytes) -> Result<Vec<
             true
         })?;
     }
-    entries.retain(|entry| {
-        directory_path(&entry.key).is_some()
-            || !is_from_etcd && modified[&entry.key] == entry.revision
-    });
-    // etcd has ignored the TTLs.
-    for directory in entries.iter_mut().filter(|_| is_from_etcd) {
-        directory.expires_millis = None;
+    let is_directory = |entry: &TreeEntry| directory_path(&entry.key).is_some();
+    if is_from_etcd {
+        // etcd has ignored the TTLs.
+        entries.retain(is_directory);
+        for directory in &mut entries {
+            directory.expires_millis = None;
+        }
+    } else {
+        entries.retain(|entry| is_directory(entry) || modified[&entry.key] == entry.revision);
     }
     Ok(entries)
-}
-
-/// Reads the records of a cluster that has stored them as keys.
-fn records_among_keys(file: &Database<impl ReadAt>) -> Result<Records> {
-    let mut records = Records::default();
-    let mut main = 0;
-    for_each_record(file, |record| {
-        if key_in(record).is_some_and(is_record)
-            && let Ok(kv) = KeyValue::decode(record)
-        {
-            // The record of a deletion has only the key.
-            main = main.max(kv.mod_revision);
-            records.add_in_memory(
-                main,
-                Record {
-                    name: kv.key,
-                    value: kv.value,
-                    created: kv.create_revision,
-                },
-            );
-        }
-        true
-    })?;
-    Ok(records)
 }

@@ -65,10 +65,7 @@ impl Lessor {
         let mut leases = BTreeMap::new();
         for row in disk.scan(Table::Lease, &[])? {
             let (key, value) = row?;
-            let damaged = || BackendError::Damaged {
-                table: Table::Lease.name(),
-                key: key.to_vec(),
-            };
+            let damaged = || BackendError::damaged(Table::Lease, key);
             let id = i64::from_be_bytes(key.try_into().map_err(|_| damaged())?);
             let int = |at: usize| {
                 value
@@ -88,10 +85,7 @@ impl Lessor {
         }
         for row in disk.scan(Table::Attach, &[])? {
             let (key, value) = row?;
-            let damaged = || BackendError::Damaged {
-                table: Table::Attach.name(),
-                key: key.to_vec(),
-            };
+            let damaged = || BackendError::damaged(Table::Attach, key);
             let (id, tail) = key.split_at_checked(8).ok_or_else(damaged)?;
             let id = i64::from_be_bytes(id.try_into().map_err(|_| damaged())?);
             let revision = table::from_revision_key(tail).ok_or_else(damaged)?;

@@ -4,18 +4,15 @@
 //! an entry does gets the next format number, and behaves as before until the cluster has that
 //! format. One entry raises it, after every member has reported that it knows the format.
 //!
-//! | format | change |
-//! |---|---|
-//! | 1 | the first builds |
-//! | 2 | prefix quotas, downgrades and repairs. No entry raises it: each such request checks the members |
-//! | 3 | the records of the [tree](crate::tree) have their own table |
+//! A new command needs a new format too, because members that do not know it would stop.
 
 use quorate_storage::backend::{BackendError, Result};
 
-/// The format from which the records of the tree are no keys any more.
-pub const TREE_TABLE_FORMAT: u32 = 3;
+/// The oldest format that this build applies. A cluster follows its rules until an entry sets a
+/// format. Members and states with a lower one are refused.
+pub const OLDEST_FORMAT: u32 = 4;
 /// The newest format that this build knows.
-pub const FORMAT: u32 = TREE_TABLE_FORMAT;
+pub const FORMAT: u32 = 4;
 
 /// The command that raises the format of the cluster.
 #[derive(Clone, PartialEq, prost::Message)]
@@ -27,12 +24,12 @@ pub struct FormatChange {
     pub members: Vec<u64>,
 }
 
-/// Returns the format in the version that a member reports, such as `3.7.1+3`.
+/// Returns the format in the version that a member reports, such as `3.7.5+4`. 0 if it has none.
 pub fn format_of(version: &str) -> u32 {
     version
         .split_once('+')
         .and_then(|(_, format)| format.parse().ok())
-        .unwrap_or(1)
+        .unwrap_or(0)
 }
 
 /// Fails if this build does not know a format.
@@ -42,6 +39,8 @@ pub(super) fn check_format(found: u32) -> Result<u32> {
             found,
             known: FORMAT,
         })
+    } else if found < OLDEST_FORMAT {
+        Err(BackendError::OlderFormat { found })
     } else {
         Ok(found)
     }

@@ -81,10 +81,7 @@ impl Membership {
         let mut membership = Self::default();
         for row in disk.scan(Table::Member, &[])? {
             let (key, value) = row?;
-            let damaged = || BackendError::Damaged {
-                table: Table::Member.name(),
-                key: key.to_vec(),
-            };
+            let damaged = || BackendError::damaged(Table::Member, key);
             let id = u64::from_be_bytes(key.try_into().map_err(|_| damaged())?);
             let member = Member::decode(value).ok_or_else(damaged)?;
             if member.id == 0 {
@@ -100,19 +97,13 @@ impl Membership {
             .get(Table::Meta, meta::DOWNGRADE)?
             .map(|version| String::from_utf8_lossy(version).into_owned());
         if let Some(origin) = disk.get(Table::Meta, meta::CLUSTER_ORIGIN)? {
-            let damaged = || BackendError::Damaged {
-                table: Table::Meta.name(),
-                key: meta::CLUSTER_ORIGIN.to_vec(),
-            };
+            let damaged = || BackendError::damaged(Table::Meta, meta::CLUSTER_ORIGIN);
             membership.origin = Some(u64::from_le_bytes(
                 origin.try_into().map_err(|_| damaged())?,
             ));
         }
         if let Some(format) = disk.get(Table::Meta, meta::FORMAT)? {
-            let damaged = |_| BackendError::Damaged {
-                table: Table::Meta.name(),
-                key: meta::FORMAT.to_vec(),
-            };
+            let damaged = |_| BackendError::damaged(Table::Meta, meta::FORMAT);
             membership.format =
                 check_format(u32::from_le_bytes(format.try_into().map_err(damaged)?))?;
         }

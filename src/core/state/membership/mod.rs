@@ -18,7 +18,7 @@ mod urls;
 mod version;
 
 pub use change::{MemberChange, Operation};
-pub use format::{FORMAT, FormatChange, TREE_TABLE_FORMAT, format_of};
+pub use format::{FORMAT, FormatChange, OLDEST_FORMAT, format_of};
 pub use ids::{added_member_id, cluster_id, member_id};
 pub use members::{Member, Membership};
 pub use quorum::quorum;

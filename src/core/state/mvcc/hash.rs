@@ -229,10 +229,8 @@ pub fn hash_state(store: &MvccStore) -> Result<std::result::Result<u32, Revision
             .iter()
             .filter_map(|(key, value)| Some((key, value.as_ref()?)))
             .for_each(|(key, value)| add(key, value));
-        // Without records of the tree, the hash is that of builds without their table.
-        if table != Table::Tree || sum != 0 {
-            hash = crc32c::crc32c_append(hash, &sum.to_le_bytes());
-        }
+
+        hash = crc32c::crc32c_append(hash, &sum.to_le_bytes());
     }
     Ok(Ok(hash))
 }

@@ -7,9 +7,9 @@ use std::{collections::BTreeMap, sync::Arc};
 use bytes::Bytes;
 use quorate_proto::storage::PrefixUsage;
 use quorate_storage::backend::{
-    Backend, Durable, Table,
+    Backend, Durable,
     index::{
-        FlatVersions, Tree, {self},
+        AllVersions, Tree, {self},
     },
 };
 use quorate_testing::MemoryStore;
@@ -270,7 +270,7 @@ impl World {
         let depth = self.random.random_range(0..4);
         let prefix = key.slice(..self.random.random_range(0..key.len().min(9)));
         let mut expected = BTreeMap::<Bytes, PrefixUsage>::new();
-        for (key, entry) in FlatVersions::after(&*disk, &[])
+        for (key, entry) in AllVersions::new(&*disk)
             .unwrap()
             .map(Result::unwrap)
             .filter(|(key, _)| key.starts_with(&prefix))
@@ -419,5 +419,4 @@ fn reads_do_not_step_over_what_they_do_not_return() {
         1,
         "the delete is on disk"
     );
-    assert_eq!(world.disk.read().unwrap().last(Table::Index).unwrap(), None);
 }

@@ -243,11 +243,8 @@ impl StoredRevisions {
         if disk.get(Table::Meta, meta::INCOMPLETE)?.is_none()
             && let Some((key, _)) = disk.last(Table::Record)?
         {
-            let (revision, _) =
-                Revision::from_record_key(key).ok_or_else(|| BackendError::Damaged {
-                    table: Table::Record.name(),
-                    key: key.to_vec(),
-                })?;
+            let (revision, _) = Revision::from_record_key(key)
+                .ok_or_else(|| BackendError::damaged(Table::Record, key))?;
             current = current.max(revision.main);
         }
         Ok(Self {

@@ -284,11 +284,8 @@ impl View {
             .scan(Table::Record, from.record_key(false).as_ref())?
         {
             let (key, value) = row?;
-            let (revision, tombstone) =
-                Revision::from_record_key(key).ok_or_else(|| BackendError::Damaged {
-                    table: Table::Record.name(),
-                    key: key.to_vec(),
-                })?;
+            let (revision, tombstone) = Revision::from_record_key(key)
+                .ok_or_else(|| BackendError::damaged(Table::Record, key))?;
             if revision > self.upper || !each(revision, tombstone, value)? {
                 return Ok(());
             }

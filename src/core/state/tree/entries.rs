@@ -81,14 +81,8 @@ impl Records {
         let mut response = TreeChangesResponse {
             revisions: Vec::new(),
             revision: last,
-            has_table: self.has_table(),
         };
-        let has_changes = if request.as_stored {
-            self.has_table()
-        } else {
-            may_have_entries(&request.prefix)
-        };
-        if !has_changes {
+        if !request.as_stored && !may_have_entries(&request.prefix) {
             return Ok(response);
         }
         if request.after < self.oldest() - 1 {
@@ -198,7 +192,7 @@ impl Records {
     }
 
     fn directory(&self, path: &[u8], main: i64) -> Option<TreeEntry> {
-        let created = self.get(&path::concat(DIRECTORY, path), main)?.1.created;
+        let created = self.directory_created(path, main)?;
         let expires_millis = self
             .expiry(path, main)
             .filter(|expiry| expiry.modified == created)
@@ -226,10 +220,6 @@ impl Records {
             ..TreeEntry::default()
         };
         (!is_of_directory).then_some(entry)
-    }
-
-    fn expiry(&self, path: &[u8], main: i64) -> Option<Expiry> {
-        Expiry::decode(&self.get(&path::concat(EXPIRY, path), main)?.1.value[..]).ok()
     }
 }
 

@@ -12,7 +12,7 @@
 //! An index of the tree is a revision of the store. A write creates one revision or none.
 //!
 //! - [`path`] and [`records`] define names and formats.
-//! - [`Records`] holds the records with their history. `old_format` reads those of earlier builds.
+//! - [`Records`] holds the records with their history.
 //! - [`Tree::read_at`] gives a [`Reader`], which finds and lists nodes within the [`Scope`] of a
 //!   user.
 //! - [`plan`] turns a [`TreeWrite`] into changes of keys and records. Apply carries them out.
@@ -22,7 +22,6 @@
 pub mod entries;
 mod events;
 mod node;
-pub(crate) mod old_format;
 pub mod path;
 mod read;
 pub mod records;

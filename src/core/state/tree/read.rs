@@ -8,7 +8,7 @@ use quorate_storage::backend::Result;
 
 use super::{
     Node, Problem, Scope, Tree, TreeRefusal, path,
-    records::{DIRECTORY, EXPIRY, Expiry, LAST_WRITE, LastWrite},
+    records::{DIRECTORY, Expiry, LAST_WRITE, LastWrite},
 };
 use crate::{
     key_range::KeyRange,
@@ -168,25 +168,15 @@ impl Reader<'_> {
 
     /// Returns the index that created the record of a directory.
     pub(super) fn directory_created(self, path: &[u8]) -> Option<i64> {
-        Some(
-            self.tree
-                .records
-                .read()
-                .get(&path::concat(DIRECTORY, path), self.view.upper().main)?
-                .1
-                .created,
-        )
+        self.tree
+            .records
+            .read()
+            .directory_created(path, self.view.upper().main)
     }
 
     pub(super) fn expiry(self, path: &[u8]) -> Option<Expiry> {
         let records = self.tree.records.read();
-        Expiry::decode(
-            &records
-                .get(&path::concat(EXPIRY, path), self.view.upper().main)?
-                .1
-                .value[..],
-        )
-        .ok()
+        records.expiry(path, self.view.upper().main)
     }
 
     /// Returns the version of a key, if the key exists.

@@ -5,7 +5,7 @@ use std::sync::Arc;
 use parking_lot::RwLock;
 use quorate_storage::backend::{Result, Table};
 
-use super::{Reader, Records, Scope, old_format};
+use super::{Reader, Records, Scope};
 use crate::mvcc::{MvccStore, RevisionRefusal, View};
 
 /// How often a read of the current revision is repeated because the records were replaced.
@@ -24,7 +24,7 @@ impl Tree {
         let view = View::new(store.backend().state(), store.current_revision());
         let stored = Records::from_rows(view.disk()?.scan(Table::Tree, &[])?, view.upper().main)?;
         Ok(Self {
-            records: RwLock::new(stored.map_or_else(|| old_format::load(&view), Ok)?),
+            records: RwLock::new(stored),
             store,
         })
     }
@@ -36,7 +36,8 @@ impl Tree {
         scope: Scope,
         mut read: impl FnMut(Reader<'_>) -> Result<T>,
     ) -> Result<std::result::Result<(T, i64), RevisionRefusal>> {
-        for _ in 0..if revision > 0 { 1 } else { READ_ATTEMPTS } {
+        let attempts = if revision > 0 { 1 } else { READ_ATTEMPTS };
+        for _ in 0..attempts {
             let checked = |view: &View| {
                 let given = read(Reader {
                     tree: self,

@@ -1,7 +1,7 @@
 //! The records of the tree with their recent history: in memory, and in [`Table::Tree`].
 //!
 //! Each version is a row whose key is its revision. The row at revision 0 holds the oldest readable
-//! revision. It exists as soon as the table is in use; until then see [`super::old_format`].
+//! revision. It is written together with the first version.
 
 use std::{
     collections::{BTreeMap, BTreeSet, VecDeque},
@@ -41,41 +41,17 @@ pub struct Records {
     deadlines: BTreeSet<(u64, Bytes)>,
     /// The oldest main revision that can be read.
     oldest: i64,
-    /// Whether changes are written to the table. Otherwise the records are copies of keys.
-    has_table: bool,
 }
 
 impl Records {
-    /// Creates records that are copies of keys, and can be read from `oldest` on.
-    pub(super) fn without_table(oldest: i64) -> Self {
-        Self {
-            oldest,
-            ..Self::default()
-        }
-    }
-
-    /// Begins to use the table, without any records.
-    pub(crate) fn with_table(oldest: i64, out: &Generation) -> Self {
-        out.put_small(Table::Tree, &TREE_OLDEST_ROW, &oldest.to_le_bytes());
-        Self {
-            oldest,
-            has_table: true,
-            ..Self::default()
-        }
-    }
-
-    /// Reads the rows of the table, which belong to a store at revision `current`. `None` if the
-    /// table is not in use.
+    /// Reads the rows of the table, which belong to a store at revision `current`.
     pub(crate) fn from_rows<'a>(
         mut rows: impl Iterator<Item = Result<Row<'a>>>,
         current: i64,
-    ) -> Result<Option<Self>> {
-        let damaged = |key: &[u8]| BackendError::Damaged {
-            table: Table::Tree.name(),
-            key: key.to_vec(),
-        };
+    ) -> Result<Self> {
+        let damaged = |key: &[u8]| BackendError::damaged(Table::Tree, key);
         let Some((key, oldest)) = rows.next().transpose()? else {
-            return Ok(None);
+            return Ok(Self::default());
         };
         let oldest = oldest
             .try_into()
@@ -84,7 +60,6 @@ impl Records {
             .filter(|oldest| key == TREE_OLDEST_ROW && *oldest <= current);
         let mut records = Self {
             oldest: oldest.ok_or_else(|| damaged(key))?,
-            has_table: true,
             ..Self::default()
         };
         for row in rows {
@@ -96,12 +71,7 @@ impl Records {
                 .ok_or_else(|| damaged(key))?;
             records.remember(revision, record);
         }
-        Ok(Some(records))
-    }
-
-    /// Whether the records have their own table. Otherwise they are keys.
-    pub fn has_table(&self) -> bool {
-        self.has_table
+        Ok(records)
     }
 
     /// The oldest main revision that can be read.
@@ -134,9 +104,7 @@ impl Records {
     /// Returns the paths with this prefix of the directories that prefix quotas count.
     pub(crate) fn counted_directories(&self, prefix: &[u8]) -> Vec<Bytes> {
         let start = path::concat(DIRECTORY, prefix);
-        let records = self.scan(&start, i64::MAX, |name| {
-            self.has_table && name.starts_with(&start)
-        });
+        let records = self.scan(&start, i64::MAX, |name| name.starts_with(&start));
         records
             .map(|record| record.name.slice(DIRECTORY.len()..))
             .collect()
@@ -149,21 +117,31 @@ impl Records {
             .map(|(at_millis, name)| (*at_millis, name.slice(EXPIRY.len()..)))
     }
 
-    /// Whether the TTL at this path exists and is that of a directory (`true`) or of a file.
-    pub(crate) fn ttl_is_of_directory(&self, path: &[u8]) -> Option<bool> {
-        let expiry =
-            Expiry::decode(&self.get(&path::concat(EXPIRY, path), i64::MAX)?.1.value[..]).ok()?;
-        Some(
-            self.get(&path::concat(DIRECTORY, path), i64::MAX)
-                .is_some_and(|(_, directory)| directory.created == expiry.modified),
-        )
+    /// Whether there is a TTL at this path that does not belong to a directory.
+    fn has_ttl_of_file(&self, path: &[u8]) -> bool {
+        let Some(expiry) = self.expiry(path, i64::MAX) else {
+            return false;
+        };
+        self.directory_created(path, i64::MAX) != Some(expiry.modified)
+    }
+
+    /// Returns the TTL that a path has at main revision `main`.
+    pub(super) fn expiry(&self, path: &[u8], main: i64) -> Option<Expiry> {
+        let (_, record) = self.get(&path::concat(EXPIRY, path), main)?;
+        Expiry::decode(&record.value[..]).ok()
+    }
+
+    /// Returns the main revision that created a directory, if it has a record at `main`.
+    pub(super) fn directory_created(&self, path: &[u8], main: i64) -> Option<i64> {
+        let (_, record) = self.get(&path::concat(DIRECTORY, path), main)?;
+        Some(record.created)
     }
 
     /// Deletes the TTLs of the files that a v3 command has changed at revision `main`. They have no
     /// effect any more, so readers may already see that revision.
     pub(crate) fn remove_ttls(&mut self, main: i64, changes: &[Change], out: &Generation) {
         for change in changes {
-            if self.ttl_is_of_directory(&change.key) == Some(false) {
+            if self.has_ttl_of_file(&change.key) {
                 self.add(
                     main,
                     &Record {
@@ -203,9 +181,11 @@ impl Records {
     pub(crate) fn add(&mut self, main: i64, record: &Record, out: &Generation) {
         let revision = self.next_revision(main);
         let row = record.encode_to_vec();
-        if self.has_table {
-            out.put_small(Table::Tree, &revision_key(revision), &row);
+        if self.versions.is_empty() {
+            out.put_small(Table::Tree, &TREE_OLDEST_ROW, &self.oldest.to_le_bytes());
         }
+        out.put_small(Table::Tree, &revision_key(revision), &row);
+
         // It is copied, so that it does not keep a whole log entry in memory.
         self.remember(
             revision,
@@ -239,7 +219,8 @@ impl Records {
         (self.changes.len() > CHANGES_MAX && first < main - HISTORY_REVISIONS).then_some(first)
     }
 
-    pub(super) fn remember(&mut self, revision: Revision, record: Record) {
+    /// Adds a version to the three collections in memory.
+    fn remember(&mut self, revision: Revision, record: Record) {
         let versions = self
             .versions
             .entry(record.name.clone())
@@ -258,7 +239,7 @@ impl Records {
     pub(crate) fn forget_before(&mut self, main: i64, out: &Generation) {
         let before = self.oldest;
         let forgotten = self.forget_in_memory(main);
-        if self.has_table && self.oldest != before {
+        if self.oldest != before {
             out.delete_small_rows(Table::Tree, forgotten.iter());
             out.put_small(Table::Tree, &TREE_OLDEST_ROW, &self.oldest.to_le_bytes());
         }

@@ -1,4 +1,4 @@
-//! The records in both formats, and the entry that moves them to their table.
+//! The records of the tree in their table, and the entry that raises the format.
 
 use std::sync::Arc;
 
@@ -9,17 +9,17 @@ use quorate_proto::{
     storage::Quota,
 };
 use quorate_raft::{Committed, EntryKind};
-use quorate_storage::backend::{Backend, Durable, Table};
+use quorate_storage::backend::{Backend, Durable, Table, table::meta};
 use quorate_testing::MemoryStore;
 
 use super::{
-    Action, Event, EventFilter, HISTORY_REVISIONS, Node, Scope, TreeWrite, old_format,
-    records::Expiry, table::CHANGES_MAX,
+    Action, Event, EventFilter, HISTORY_REVISIONS, Node, Scope, TreeWrite, records::Expiry,
+    table::CHANGES_MAX,
 };
 use crate::{
     apply::{Applier, ClosedGeneration, Command, Fault, Proposal, Reads, Reply, SharedState},
     auth::Author,
-    membership::{FORMAT, FormatChange, Member},
+    membership::{FORMAT, FormatChange, Member, OLDEST_FORMAT},
     mvcc::{Flush, View, hash_state},
     prefix_quota::PrefixQuotaChange,
     refusal::Refusal,
@@ -63,14 +63,6 @@ impl World {
 
     fn apply(&mut self, command: Command) -> Result<Reply, Refusal> {
         self.try_apply(command).unwrap()
-    }
-
-    fn raise_format(&mut self) {
-        self.apply(Command::Format(FormatChange {
-            format: FORMAT,
-            members: Vec::new(),
-        }))
-        .unwrap();
     }
 
     fn flush(&mut self) {
@@ -215,72 +207,60 @@ fn count_ttls(node: &Node) -> usize {
 }
 
 #[test]
-fn both_formats_give_the_same_replies_listings_and_events() {
+fn flushes_and_snapshots_change_no_reply_listing_or_event() {
     for seed in 0..60_u32 {
         let mut random = seed;
         let mut draw = |bound: usize| {
             random = crc32c::crc32c_append(random, b"next");
             random as usize % bound
         };
-        let mut old = World::new();
-        let mut new = World::new();
-        let raised_at = draw(60);
-        for world in [&mut old, &mut new] {
+        let mut in_memory = World::new();
+        let mut stored = World::new();
+        for world in [&mut in_memory, &mut stored] {
             world
                 .apply(write(Action::Set, "/a/first", false, None))
                 .unwrap();
             world.set_quota("/a", 1000);
         }
         for step in 0..150 {
-            if step == raised_at {
-                new.raise_format();
-                old.apply(write(Action::Advance, "", false, None)).unwrap();
-            }
-            let command = random_command(&mut draw, old.revision());
-            let before = new.revision();
-            let reply = new.apply(command.clone());
-            // Only the old format keeps the TTLs of replaced files, and uses up a revision for
-            // their expiry.
-            if new.revision() > before
-                || !matches!(&command, Command::Tree(write) if write.action() == Action::Expire)
-            {
-                assert_eq!(old.apply(command), reply, "seed {seed}, step {step}");
-            }
+            let command = random_command(&mut draw, in_memory.revision());
+            let reply = stored.apply(command.clone());
+            assert_eq!(in_memory.apply(command), reply, "seed {seed}, step {step}");
             match draw(20) {
-                0 => new.reinstall(),
-                1 => new.flush(),
+                0 => stored.reinstall(),
+                1 => stored.flush(),
                 _ => {}
             }
-            assert_eq!(old.listing(), new.listing(), "seed {seed}, step {step}");
-            let oldest = new
+            assert_eq!(
+                in_memory.listing(),
+                stored.listing(),
+                "seed {seed}, step {step}"
+            );
+            let oldest = stored
                 .state
                 .tree
                 .records
                 .read()
                 .oldest()
-                .max(new.state.store.compact_revision());
-            assert!(
-                step < raised_at
-                    || oldest <= new.state.store.compact_revision().max(raised_at as i64 + 3)
-            );
-            for revision in (oldest + 1).max(old.revision() - 4)..=old.revision() {
+                .max(stored.state.store.compact_revision());
+            assert!(oldest <= stored.state.store.compact_revision().max(0));
+            for revision in (oldest + 1).max(in_memory.revision() - 4)..=in_memory.revision() {
                 assert_eq!(
-                    old.event(revision),
-                    new.event(revision),
+                    in_memory.event(revision),
+                    stored.event(revision),
                     "seed {seed}, step {step}"
                 );
             }
         }
-        let deadlines = new.state.tree.records.read().deadlines().count();
+        let deadlines = stored.state.tree.records.read().deadlines().count();
         assert_eq!(
             deadlines,
-            count_ttls(&new.listing()),
+            count_ttls(&stored.listing()),
             "seed {seed}: no TTL outlives its node"
         );
-        assert!(old_format::keys(&new.view()).unwrap().is_empty());
-        let quota = new.state.quotas.read().iter().next().unwrap().clone();
-        let mut counted = PrefixQuotaChange::count(quota.clone(), &new.view()).unwrap();
-        counted.add_directories(&new.state.tree.records.read());
+        let quota = stored.state.quotas.read().iter().next().unwrap().clone();
+        let mut counted = PrefixQuotaChange::count(quota.clone(), &stored.view()).unwrap();
+        counted.add_directories(&stored.state.tree.records.read());
         assert_eq!(quota, counted.quota, "seed {seed}");
     }
 }
@@ -297,27 +277,13 @@ fn keys_with_the_names_of_records_are_no_records() {
     };
     world.apply(put("/secret", "kept")).unwrap();
     let forged = put("!v2/ttl/secret", expiry(world.revision()));
-    assert!(world.state.forges_record(&forged));
-    world.apply(forged.clone()).unwrap();
-    world.apply(put("!v2/other", "kept")).unwrap();
-    assert_eq!(
-        world.state.tree.records.read().deadlines().count(),
-        1,
-        "members of earlier builds see it too"
-    );
-    world
-        .apply(put("!v2/ttl/future", expiry(world.revision() + 5)))
-        .unwrap();
-
-    world.raise_format();
-    assert!(!world.state.forges_record(&forged));
     world.apply(forged).unwrap();
     world
         .apply(write(Action::Expire, "/secret", false, Some(1)))
         .unwrap();
     assert_eq!(world.state.tree.records.read().deadlines().count(), 0);
     assert_eq!(world.listing().children.len(), 1);
-    assert_eq!(world.state.store.count_keys().unwrap(), Some(3));
+    assert_eq!(world.state.store.count_keys().unwrap(), Some(2));
 }
 
 #[test]
@@ -343,19 +309,14 @@ fn format_is_raised_only_for_all_members_and_keeps_the_hash() {
     };
 
     world.apply(raise(FORMAT, &[1])).unwrap();
-    assert!(
-        !world.state.tree.records.read().has_table(),
+    assert_eq!(
+        world.state.members.read().format(),
+        0,
         "member 2 was added after the proposal"
     );
     world.apply(raise(FORMAT, &[1, 2])).unwrap();
     world.reinstall();
-    assert_eq!(
-        (
-            world.state.members.read().format(),
-            world.state.tree.records.read().has_table()
-        ),
-        (FORMAT, true)
-    );
+    assert_eq!(world.state.members.read().format(), FORMAT);
     assert_eq!(
         (world.revision(), hash_state(&world.state.store).unwrap()),
         (2, before)
@@ -370,9 +331,24 @@ fn format_is_raised_only_for_all_members_and_keeps_the_hash() {
 }
 
 #[test]
+fn state_with_an_unknown_format_is_refused() {
+    for (format, remedy) in [
+        (OLDEST_FORMAT - 1, "quorate snapshot restore"),
+        (FORMAT + 1, "use a newer quorate"),
+    ] {
+        let disk = Arc::new(MemoryStore::default());
+        disk.commit(&mut |batch| batch.put(Table::Meta, meta::FORMAT, &format.to_le_bytes()))
+            .unwrap();
+        let error = SharedState::load(Arc::new(Backend::open(disk).unwrap()))
+            .err()
+            .unwrap();
+        assert!(error.to_string().contains(remedy), "{error}");
+    }
+}
+
+#[test]
 fn directories_count_for_prefix_quotas() {
     let mut world = World::new();
-    world.raise_format();
     world
         .apply(write(Action::Set, "/q/a/file", false, None))
         .unwrap();
@@ -395,7 +371,6 @@ fn directories_count_for_prefix_quotas() {
 #[test]
 fn history_of_records_is_limited_and_ends_with_a_compaction() {
     let mut world = World::new();
-    world.raise_format();
     // Each write changes about 60 records.
     let deep = "/d".repeat(60);
     for _ in 0..HISTORY_REVISIONS {

@@ -3,11 +3,10 @@
 //! ```text
 //! plain record        an encoded KeyValue, which never begins with a zero byte
 //! compressed record   0 | number of the dictionary (1) | plain length (4, little-endian) | zstd frame | padding | trailer
-//! trailer             CRC-32C of the plain record (4, little-endian) | 1
+//! trailer             CRC-32C of the plain record (4, little-endian)
 //! ```
 //!
-//! The trailer lets a hash include the record without decompressing it. Earlier builds neither
-//! write nor read it: their records end with the frame or with zeros.
+//! The trailer lets a hash include the record without decompressing it.
 //!
 //! Each member compresses independently. Replies, hashes and backups have the plain bytes. A
 //! dictionary is committed with its first record, and is never changed or removed. It contains
@@ -28,7 +27,7 @@ use zstd::{
 use super::{BackendError, Batch, DurableRead, Result, Table};
 
 const HEADER_BYTES: usize = 6;
-const TRAILER_BYTES: usize = 5;
+const TRAILER_BYTES: usize = 4;
 /// This level leaves literal bytes as they are. Decoding them would take a third of the time of a
 /// read.
 const LEVEL: i32 = -1;
@@ -96,10 +95,7 @@ pub fn unpack_record_to(
     if unpacked == Ok(length) {
         Ok(())
     } else {
-        Err(BackendError::Damaged {
-            table: Table::Record.name(),
-            key: key.to_vec(),
-        })
+        Err(BackendError::damaged(Table::Record, key))
     }
 }
 
@@ -111,9 +107,7 @@ pub fn append_record_crc(
     stored: &[u8],
 ) -> Result<u32> {
     if let Some((_, length, padded)) = split_header(stored)
-        && let Some(&[ref own @ .., 1]) = find_frame_compressed_size(padded)
-            .ok()
-            .and_then(|frame| padded[frame..].last_chunk::<TRAILER_BYTES>())
+        && let Some(own) = padded.last_chunk::<TRAILER_BYTES>()
     {
         return Ok(shift_crc(crc, length as u32) ^ u32::from_le_bytes(*own));
     }
@@ -182,10 +176,7 @@ fn dictionary(disk: &dyn DurableRead, number: u8) -> Result<&DDict<'static>> {
 }
 
 fn damaged_dictionary(key: &[u8]) -> BackendError {
-    BackendError::Damaged {
-        table: Table::Dictionary.name(),
-        key: key.to_vec(),
-    }
+    BackendError::damaged(Table::Dictionary, key)
 }
 
 /// Compresses the records for one store, and trains a new dictionary when the data changes.
@@ -527,7 +518,6 @@ impl Encoder {
             0,
         );
         packed.extend(crc32c::crc32c(record).to_le_bytes());
-        packed.push(1);
         Some(packed)
     }
 

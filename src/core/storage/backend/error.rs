@@ -1,5 +1,12 @@
 //! The faults of the backend.
 
+use super::table::Table;
+
+/// Ends the text of each error about a layout or format that is too old.
+pub const OLD_DATA_REMEDY: &str = "run the cluster with the quorate that wrote its data, save a \
+    backup with `quorate snapshot save`, and restore each member into a new directory with this \
+    program's `quorate snapshot restore`";
+
 /// Ends the text of each error that means damaged data. Faults pass between threads as text, and
 /// this marks those that a repair can cure.
 pub const DAMAGE_REMEDY: &str = "replace this member (`quorate member replace`); if no other member has the data, restore a \
@@ -38,6 +45,12 @@ pub enum BackendError {
         counted: u64,
         found: u64,
     },
+    /// The file has other tables than this program reads.
+    #[error("state file {path} has a layout that is too old; {OLD_DATA_REMEDY}")]
+    OlderLayout { path: String },
+    /// The state or a log entry has a format that this program does not apply.
+    #[error("the cluster has format {found}, which is too old; {OLD_DATA_REMEDY}")]
+    OlderFormat { found: u32 },
     /// The state or a log entry belongs to a newer build.
     #[error(
         "the cluster has format {found}, this program knows formats up to {known}; use a newer quorate"
@@ -53,6 +66,14 @@ pub enum BackendError {
 }
 
 impl BackendError {
+    /// Returns the error for the damaged row with this key.
+    pub fn damaged(table: Table, key: &[u8]) -> Self {
+        Self::Damaged {
+            table: table.name(),
+            key: key.to_vec(),
+        }
+    }
+
     /// Returns whether data on disk is damaged, rather than temporarily unreadable.
     pub fn is_damage(&self) -> bool {
         match self {
@@ -61,7 +82,9 @@ impl BackendError {
             | Self::RowCount { .. }
             | Self::Missing(_) => true,
             Self::Lmdb { source, .. } => is_damage(source),
-            Self::Io { .. }
+            Self::OlderLayout { .. }
+            | Self::OlderFormat { .. }
+            | Self::Io { .. }
             | Self::DiskFull { .. }
             | Self::NewerFormat { .. }
             | Self::UnfinishedCopy => false,

@@ -13,8 +13,8 @@ mod environment;
 mod estimate;
 mod etcd_pages;
 mod etcd_size;
-mod mapped_pages;
 mod packing;
+mod raw;
 mod read;
 mod read_ahead;
 mod records;
@@ -31,10 +31,10 @@ use parking_lot::Mutex;
 use rustix::process::{Resource, getrlimit};
 
 use self::{
-    environment::{Environment, OpenFile, Readers, Tree, allocated, fault, page_error},
+    environment::{Environment, OpenFile, Readers, allocated, fault, page_error},
     etcd_pages::EtcdPages,
-    mapped_pages::MappedPages,
     packing::Packing,
+    raw::Tree,
     read::LmdbRead,
     removal::GradualRemoval,
     write::LmdbBatch,
@@ -58,22 +58,10 @@ const READERS_MAX: u32 = 4096;
 /// four of them.
 const READER_BYTES: u64 = 64;
 
-/// Tables that files of earlier versions lack. A file that lacks any other table is damaged.
-const ADDED_LATER: [Table; 7] = [
-    Table::User,
-    Table::Role,
-    Table::Token,
-    Table::Dictionary,
-    Table::Quota,
-    Table::Tree,
-    Table::Node,
-];
-
 /// An open LMDB file.
 pub struct Lmdb {
     environment: Environment,
     packing: Mutex<Packing>,
-    mapped: Mutex<MappedPages>,
     etcd_pages: Mutex<EtcdPages>,
 }
 
@@ -120,38 +108,35 @@ impl Lmdb {
         )?;
         extend_file(&env, path)?;
         let mut txn = env.write_txn().map_err(fault(&place, "open"))?;
-        let mut open = |name| {
+        let lmdb = Self::new(env.clone(), &place, &mut |name| {
             env.create_database(&mut txn, Some(name))
-                .map(Some)
                 .map_err(fault(&place, "open"))
-        };
-        let trees = Table::ALL
-            .into_iter()
-            .map(|table| open(table.name()))
-            .collect::<Result<_>>()?;
-        let others = [open(SECOND_RECORD_TREE)?, open(ETCD_SIZE_TREE)?];
-        let lmdb = Self::new(env.clone(), trees, others, place.clone())?;
-        // The file of an earlier build is counted now. It stays unchanged if a record is damaged.
+        })?;
+        // This counts the records if their sum is missing or damaged.
         lmdb.environment.file.change_etcd_size(&mut txn, 0)?;
         txn.commit().map_err(fault(&place, "open"))?;
         Ok(lmdb)
     }
 
+    /// Opens all trees of the file with `open_tree`, which gets their names.
     fn new(
         env: Env<WithoutTls>,
-        trees: Vec<Option<Tree>>,
-        [second_records, etcd_size]: [Option<Tree>; 2],
-        place: String,
+        place: &str,
+        open_tree: &mut dyn FnMut(&str) -> Result<Tree>,
     ) -> Result<Self> {
-        let handle = GradualRemoval(env.try_clone_inner_file().map_err(fault(&place, "open"))?);
+        let trees = Table::ALL
+            .into_iter()
+            .map(|table| open_tree(table.name()))
+            .collect::<Result<_>>()?;
+        let handle = GradualRemoval(env.try_clone_inner_file().map_err(fault(place, "open"))?);
         let page_bytes = env.stat().page_size as usize;
         let file = OpenFile {
             trees,
-            second_records,
-            etcd_size,
+            second_records: open_tree(SECOND_RECORD_TREE)?,
+            etcd_size: open_tree(ETCD_SIZE_TREE)?,
             page_bytes,
             dictionaries: Dictionaries::default(),
-            place,
+            place: place.to_owned(),
             handle,
         };
         let environment = Environment {
@@ -163,7 +148,6 @@ impl Lmdb {
         Ok(Self {
             environment,
             packing: Mutex::default(),
-            mapped: Mutex::default(),
             etcd_pages: Mutex::default(),
         })
     }
@@ -187,28 +171,18 @@ impl Lmdb {
             | EnvFlags::NO_LOCK;
         let env = open_env(path, &place, flags)?;
         let txn = env.read_txn().map_err(fault(&place, "open"))?;
-        let mut tables = Vec::with_capacity(Table::ALL.len());
-        for table in Table::ALL {
-            let opened = env
-                .open_database(&txn, Some(table.name()))
+        let lmdb = Self::new(env.clone(), &place, &mut |name| {
+            let tree = env
+                .open_database(&txn, Some(name))
                 .map_err(fault(&place, "open"))?;
-            if opened.is_none() && !ADDED_LATER.contains(&table) {
-                let detail = format!("it has no table {}", table.name());
-                return Err(BackendError::DamagedFile {
-                    path: place,
-                    detail,
-                });
-            }
-            tables.push(opened);
-        }
-        let open = |name| {
-            env.open_database(&txn, Some(name))
-                .map_err(fault(&place, "open"))
-        };
-        let others = [open(SECOND_RECORD_TREE)?, open(ETCD_SIZE_TREE)?];
+            tree.ok_or_else(|| BackendError::DamagedFile {
+                path: place.clone(),
+                detail: format!("it has no table {name}"),
+            })
+        })?;
         // The tables stay open only if the transaction is committed.
         txn.commit().map_err(fault(&place, "open"))?;
-        Self::new(env, tables, others, place)
+        Ok(lmdb)
     }
 }
 
@@ -233,21 +207,21 @@ fn open_env(path: &Path, place: &str, flags: EnvFlags) -> Result<Env<WithoutTls>
             .map_size(map_bytes)
             .max_dbs(Table::ALL.len() as u32 + 2)
             .max_readers(READERS_MAX);
-        // SAFETY: NO_SYNC is used only for files that are never opened after a crash. NO_LOCK is
-        // used only together with READ_ONLY.
         #[expect(
             unsafe_code,
             reason = "some of LMDB's flags give up safety; these do not"
         )]
+        // SAFETY: NO_SYNC is used only for files that are never opened after a crash. NO_LOCK is
+        // used only together with READ_ONLY.
         unsafe {
             options.flags(flags)
         };
-        // SAFETY: this process locks the data directory before it opens any file in it. So no other
-        // process changes the file while it is mapped.
         #[expect(
             unsafe_code,
             reason = "a memory map is only as sound as the file is left alone"
         )]
+        // SAFETY: this process locks the data directory before it opens any file in it. So no other
+        // process changes the file while it is mapped.
         let opened = unsafe { options.open(path) };
         match opened {
             Err(heed::Error::Io(error))
@@ -356,9 +330,6 @@ impl Durable for Lmdb {
             Ok(deleted)
         })?;
         self.packing.lock().deleted += deleted;
-        self.mapped
-            .lock()
-            .release_after_growth(&self.environment.env, allocated(&self.environment.env));
         Ok(())
     }
 
@@ -422,6 +393,31 @@ impl Durable for Lmdb {
 #[cfg(test)]
 mod tests {
     use super::*;
+    use crate::{backend::salvage_rows, memory_store::MemoryStore};
+
+    #[test]
+    fn file_of_an_old_layout_is_refused_and_left_unchanged() {
+        let directory = tempfile::tempdir().unwrap();
+        let path = directory.path().join("db");
+        let env = open_env(&path, "db", EnvFlags::NO_SUB_DIR).unwrap();
+        let mut txn = env.write_txn().unwrap();
+        let _: Tree = env.create_database(&mut txn, Some("index")).unwrap();
+        txn.commit().unwrap();
+        drop(env);
+        let before = std::fs::read(&path).unwrap();
+
+        for error in [
+            Lmdb::open(&path).err(),
+            Lmdb::open_read_only(&path).err(),
+            salvage_rows(&path, &MemoryStore::default()).err(),
+        ] {
+            assert!(
+                matches!(error, Some(BackendError::OlderLayout { .. })),
+                "{error:?}"
+            );
+        }
+        assert!(std::fs::read(&path).unwrap() == before);
+    }
 
     /// Regression test: LMDB's lock file was sparse. When a member opened a received snapshot on a
     /// full disk, SIGBUS killed it.

@@ -37,7 +37,7 @@ pub use compression::{
 pub use copy::StoreCopy;
 pub use dictionaries::Dictionaries;
 pub use durable::{Batch, Durable, DurableRead, Row, Rows, Sizes};
-pub use error::{BackendError, DAMAGE_REMEDY, Result};
+pub use error::{BackendError, DAMAGE_REMEDY, OLD_DATA_REMEDY, Result};
 pub use index::Version;
 pub use lmdb::{Lmdb, SizeEstimate, etcd_record_bytes};
 pub use node_cache::NodeCache;

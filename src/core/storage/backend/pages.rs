@@ -34,7 +34,7 @@ use std::{cmp::Ordering, fs::File, io, os::unix::fs::FileExt, path::Path};
 
 use super::{
     Row, Table,
-    table::{ETCD_SIZE_TREE, SECOND_RECORD_TREE},
+    table::{ETCD_SIZE_TREE, OLD_LAYOUT_TREE, SECOND_RECORD_TREE},
 };
 
 /// In files above this size the leaves are not checked at the start, which would take too long.
@@ -66,10 +66,11 @@ const NO_SUB_DIR: u16 = 0x4000;
 /// A tree that claims to be deeper than this is damaged.
 const DEPTH_MAX: u16 = 32;
 
-/// The file is damaged, or it cannot be read.
+/// The file is damaged, is too old, or cannot be read.
 #[derive(Debug)]
 pub(super) enum PageError {
     Damage(String),
+    OlderLayout,
     Io(io::Error),
 }
 
@@ -449,6 +450,9 @@ impl Walk<'_> {
                 return damage("its tree of tables has a row that is not a table".into());
             }
             let name = String::from_utf8_lossy(row.key).into_owned();
+            if name == OLD_LAYOUT_TREE {
+                return Err(PageError::OlderLayout);
+            }
             // A table with a damaged name would be created again, empty.
             if Table::from_name(&name).is_none()
                 && ![SECOND_RECORD_TREE, ETCD_SIZE_TREE].contains(&name.as_str())
@@ -469,7 +473,7 @@ impl Walk<'_> {
     ) -> Result<()> {
         let in_tree = |error| match error {
             PageError::Damage(text) => PageError::Damage(format!("{name}: {text}")),
-            other @ PageError::Io(_) => other,
+            other => other,
         };
         self.levels(tree, each).map_err(in_tree)
     }

@@ -27,9 +27,9 @@ pub struct Backend {
 }
 
 impl Backend {
-    /// Creates a backend on top of `durable`. The index of an earlier build is converted first.
+    /// Creates a backend on top of `durable`. Fails if that has lost its index.
     pub fn open(durable: Arc<dyn Durable>) -> Result<Self> {
-        index::convert(&*durable)?;
+        index::check_header(&*durable.read()?)?;
         let state = State {
             active: Arc::default(),
             closed: None,

@@ -4,7 +4,6 @@
 //! table    key                                    value                            notes
 //! record   main(8) '_' sub(8) ['t']               encoded mvccpb.KeyValue          etcd's bucket "key"; see `compression`
 //! node     id(8)                                  a node of the index              see `index`
-//! index, long                                                                     empty; see `index/flat.rs`
 //! lease    id(8)                                  granted(8) remaining(8)          in seconds
 //! attach   lease id(8) main(8) sub(4)             key                              revision that attached the key
 //! member   id(8)                                  encoded membershippb.Member      with id 0: a removed member
@@ -29,8 +28,6 @@ use crate::revision::Revision;
 #[repr(usize)]
 pub enum Table {
     Record,
-    Index,
-    Long,
     Lease,
     Attach,
     Member,
@@ -46,11 +43,9 @@ pub enum Table {
 }
 
 impl Table {
-    /// All tables. A snapshot has them in this order, and has flat rows instead of the last one.
-    pub const ALL: [Self; 15] = [
+    /// All tables. A snapshot has them in this order.
+    pub const ALL: [Self; 13] = [
         Self::Record,
-        Self::Index,
-        Self::Long,
         Self::Lease,
         Self::Attach,
         Self::Member,
@@ -69,8 +64,6 @@ impl Table {
     pub const fn name(self) -> &'static str {
         match self {
             Self::Record => "record",
-            Self::Index => "index",
-            Self::Long => "long",
             Self::Lease => "lease",
             Self::Attach => "attach",
             Self::Member => "member",
@@ -96,6 +89,8 @@ impl Table {
 pub(crate) const SECOND_RECORD_TREE: &str = "record2";
 /// The name of the LMDB tree with the size of the records. See `lmdb/etcd_size.rs`.
 pub(crate) const ETCD_SIZE_TREE: &str = "etcd_size";
+/// The name of an LMDB tree that only the layouts up to 6 have. A file with it is refused.
+pub(crate) const OLD_LAYOUT_TREE: &str = "index";
 /// The key of the first row of [`Table::Tree`]. Its value is the oldest revision at which the table
 /// can be read, as a little-endian i64.
 pub const TREE_OLDEST_ROW: [u8; 12] = [0; 12];
@@ -137,10 +132,7 @@ pub mod meta {
 
     /// Reads a row whose value is a revision.
     pub fn revision(disk: &dyn DurableRead, name: &[u8]) -> Result<Option<i64>> {
-        let damaged = |_| BackendError::Damaged {
-            table: Table::Meta.name(),
-            key: name.to_vec(),
-        };
+        let damaged = |_| BackendError::damaged(Table::Meta, name);
         disk.get(Table::Meta, name)?
             .map(|value| value.try_into().map(i64::from_le_bytes).map_err(damaged))
             .transpose()

@@ -6,8 +6,9 @@ use std::collections::BTreeMap;
 use serde::{Deserialize, Serialize};
 
 use super::{
-    DataDir, DataDirError,
+    error::DataDirError,
     files::{read_file, replace_file},
+    locked::DataDir,
     paths::{DIRECTORIES, member_dir},
 };
 

@@ -18,21 +18,17 @@ use std::{
     path::{Path, PathBuf},
 };
 
+pub use super::paths::kept_etcd_files;
 use super::{
-    DataDir, DataDirError, Result,
+    error::{DataDirError, Result},
     files::{files_with_extension, io_error, make_dir, sync_dir},
+    locked::{DataDir, unused_states},
     moves::{Mark, link_or_copy, move_files, remove_files},
     paths::{
         DAMAGED, IDENTITY, LAST_RUN, LOCK, log_dir, log_files, member_dir, state_dir, state_file,
     },
-    unused_states,
 };
 use crate::{backend::is_state_file, bbolt::Database};
-
-/// The folder in which a converted member keeps etcd's files. etcd never looks for files there.
-pub fn kept_etcd_files(root: &Path) -> PathBuf {
-    root.join("member/etcd-backup")
-}
 
 /// Removes the folder of [`kept_etcd_files`], if it exists.
 pub fn remove_kept_etcd_files(root: &Path) -> Result<()> {
@@ -62,17 +58,22 @@ pub fn bytes_to_copy(root: &Path, wal_dir: Option<&Path>) -> Result<u64> {
         .metadata()
         .map_err(io_error(&member_dir(root)))?
         .dev();
-    let logs = etcd_log_dir(root, wal_dir)
-        .map(|dir| etcd_log_files(&dir))
-        .transpose()?
-        .unwrap_or_default();
-    let files = [logs, etcd_snapshots(root)?, vec![state_file(root)]].concat();
+    let mut files = etcd_snapshots(root)?;
+    files.push(state_file(root));
+    if let Some(log) = etcd_log_dir(root, wal_dir) {
+        files.extend(etcd_log_files(&log)?);
+    }
     Ok(files
         .iter()
         .filter_map(|file| file.metadata().ok())
         .filter(|file| file.dev() != device)
         .map(|file| file.len())
         .sum())
+}
+
+/// Whether a conversion or an export has begun and not ended.
+fn is_exchange_begun(root: &Path) -> bool {
+    Mark::FromEtcd.is_set(root) || Mark::ToEtcd.is_set(root)
 }
 
 fn has_own_database(root: &Path) -> Result<bool> {
@@ -126,21 +127,14 @@ fn etcd_snapshots(root: &Path) -> Result<Vec<PathBuf>> {
 /// Refuses etcd's files beside files of ours, unless an interrupted conversion or export has left
 /// them.
 pub fn check_no_own_files(root: &Path, wal_dir: Option<&Path>) -> Result<()> {
-    let mut own = vec![member_dir(root).join(IDENTITY), root.join(IDENTITY)];
-    own.extend(
-        [
-            log_files(&log_dir(root, wal_dir))?,
-            log_files(&log_dir(root, None))?,
-        ]
-        .concat(),
-    );
+    let mut own = vec![member_dir(root).join(IDENTITY)];
+    own.extend(log_files(&log_dir(root, wal_dir))?);
+    own.extend(log_files(&log_dir(root, None))?);
     match own.iter().find(|path| path.exists()) {
-        Some(own) if !Mark::FromEtcd.is_set(root) && !Mark::ToEtcd.is_set(root) => {
-            Err(DataDirError::Mixed {
-                path: root.display().to_string(),
-                own: own.display().to_string(),
-            })
-        }
+        Some(own) if !is_exchange_begun(root) => Err(DataDirError::Mixed {
+            path: root.display().to_string(),
+            own: own.display().to_string(),
+        }),
         _ => Ok(()),
     }
 }
@@ -200,7 +194,7 @@ impl DataDir {
     /// Completes a conversion that has replaced the database, or undoes an export that has not.
     pub(super) fn put_etcd_files_away(&self) -> Result<()> {
         let root = &self.root;
-        if (Mark::FromEtcd.is_set(root) || Mark::ToEtcd.is_set(root)) && !has_own_database(root)? {
+        if is_exchange_begun(root) && !has_own_database(root)? {
             // etcd may have used its files since.
             return Err(DataDirError::StateLost {
                 path: state_file(root).display().to_string(),
@@ -238,7 +232,7 @@ pub fn settle(root: &Path, wal_dir: Option<&Path>) -> Result<bool> {
     if is_etcds {
         check_no_own_files(root, wal_dir)?;
     }
-    if Mark::FromEtcd.is_set(root) || Mark::ToEtcd.is_set(root) {
+    if is_exchange_begun(root) {
         if is_etcds {
             DataDir::lock(root, wal_dir)?.cancel_conversion()?;
         } else {

@@ -11,7 +11,7 @@ use std::{
     path::{Path, PathBuf},
 };
 
-use super::{DataDirError, Result};
+use super::error::{DataDirError, Result};
 
 pub(super) fn io_error(path: &Path) -> impl Fn(io::Error) -> DataDirError {
     move |source| DataDirError::Io {

@@ -3,11 +3,12 @@
 use std::{fs, os::unix::ffi::OsStrExt, path::Path};
 
 use super::{
-    DataDir, DataDirError, Result,
+    error::{DataDirError, Result},
     files::replace_file,
-    is_unfinished,
+    identity::is_unfinished,
+    locked::DataDir,
     moves::remove_files,
-    paths::{UNFINISHED, home, log_dir, log_files, member_dir, stored_log_dir},
+    paths::{UNFINISHED, log_dir, log_files, member_dir},
     unchanged::is_vacant,
 };
 
@@ -18,31 +19,10 @@ impl DataDir {
     /// # Errors
     /// [`DataDirError::NotEmpty`] if the directory or the log's directory contains other files.
     pub fn begin_filling(root: &Path, wal_dir: Option<&Path>) -> Result<Self> {
-        let check = || {
-            let not_empty = |path: &Path| {
-                Err(DataDirError::NotEmpty {
-                    path: path.display().to_string(),
-                })
-            };
-            if !is_unfinished(root) && !is_vacant(root)? {
-                return not_empty(root);
-            }
-            // The log may be in any directory. Its files are removed only if the earlier attempt
-            // has recorded the same one.
-            let log = stored_log_dir(root, wal_dir);
-            let ours = fs::read(home(root).join(UNFINISHED))
-                .is_ok_and(|recorded| recorded == log.as_os_str().as_bytes());
-            if wal_dir.is_none() || ours || is_vacant(&log)? {
-                Ok(())
-            } else {
-                not_empty(&log)
-            }
-        };
-        check()?;
+        check_fillable(root, wal_dir)?;
         let dir = Self::lock(root, wal_dir)?;
         // Another process may have used the directory before this one got the lock.
-        check()?;
-        dir.move_old_layout()?;
+        check_fillable(root, wal_dir)?;
         replace_file(
             &member_dir(root),
             UNFINISHED,
@@ -62,4 +42,25 @@ impl DataDir {
     pub fn end_filling(&self) -> Result<()> {
         remove_files(&[member_dir(&self.root).join(UNFINISHED)])
     }
+}
+
+/// Checks that both directories are empty, or hold only the files of an interrupted attempt.
+fn check_fillable(root: &Path, wal_dir: Option<&Path>) -> Result<()> {
+    let not_empty = |path: &Path| DataDirError::NotEmpty {
+        path: path.display().to_string(),
+    };
+    if !is_unfinished(root) && !is_vacant(root)? {
+        return Err(not_empty(root));
+    }
+    let Some(log) = wal_dir else {
+        return Ok(());
+    };
+    // The log may be in any directory. Its files are removed only if the earlier attempt has recorded
+    // the same one.
+    let is_recorded = fs::read(member_dir(root).join(UNFINISHED))
+        .is_ok_and(|recorded| recorded == log.as_os_str().as_bytes());
+    if !is_recorded && !is_vacant(log)? {
+        return Err(not_empty(log));
+    }
+    Ok(())
 }

@@ -12,19 +12,15 @@ use std::{
 };
 
 use super::{
-    DataDir, DataDirError, Result,
-    files::{files_in, io_error, remove_file, replace_file, sync_dir},
-    paths::{
-        DAMAGED, DIRECTORIES, IDENTITY, LAST_RUN, LOCK, UNFINISHED, has_old_layout, log_dir,
-        log_files, member_dir, old_state_file, state_file,
-    },
+    error::{DataDirError, Result},
+    files::{io_error, remove_file, replace_file, sync_dir},
+    locked::DataDir,
+    paths::{log_dir, log_files, member_dir},
 };
 
 /// Work on a directory that takes several steps.
 #[derive(Clone, Copy, Debug)]
 pub(super) enum Mark {
-    /// The files of an earlier build are moved to `member/`.
-    Layout,
     /// The log is moved to `--wal-dir`.
     Log,
     /// etcd's files are converted to ours.
@@ -36,7 +32,6 @@ pub(super) enum Mark {
 impl Mark {
     const fn name(self) -> &'static str {
         match self {
-            Self::Layout => "moving-files",
             Self::Log => "moving-log",
             Self::FromEtcd => "converting",
             Self::ToEtcd => "exporting",
@@ -56,62 +51,7 @@ impl Mark {
     }
 }
 
-/// Whether the files of an earlier build have yet to be moved, or some of them.
-pub fn needs_new_layout(root: &Path) -> bool {
-    has_old_layout(root) || Mark::Layout.is_set(root)
-}
-
 impl DataDir {
-    /// Moves the files of an earlier build from the root of the directory to `member/`.
-    pub(super) fn move_old_layout(&self) -> Result<()> {
-        let root = &self.root;
-        let member = member_dir(&self.root);
-        let old_dir = root.join("log");
-        let new_dir = log_dir(root, None);
-        let is_old_log_used =
-            !is_same_dir(&old_dir, &self.log) && (self.log == new_dir || !self.has_log()?);
-        let old_log = if is_old_log_used && old_dir.is_dir() {
-            log_files(&old_dir)?
-        } else {
-            Vec::new()
-        };
-        let is_only_log = !old_log.is_empty() && !member.join(IDENTITY).exists();
-        if !needs_new_layout(root) && !is_only_log {
-            return Ok(());
-        }
-        let state = old_state_file(root);
-        if !Mark::Layout.is_set(root) {
-            // Without its state, the directory stays as it is for `recover salvage`.
-            if state.is_err() && root.join(IDENTITY).exists() {
-                return state.map(drop);
-            }
-            tracing::info!(path = %member.display(), "moving the member's files to a new folder; earlier builds cannot open it");
-            Mark::Layout.set(root)?;
-        }
-        if let Ok(state) = state {
-            link_or_copy(&state, &state_file(root))?;
-            sync_dir(&self.states())?;
-        }
-        move_files(&old_log, &new_dir)?;
-        let notes =
-            [DIRECTORIES, LAST_RUN, DAMAGED, UNFINISHED, IDENTITY].map(|name| root.join(name));
-        move_files(
-            &notes
-                .into_iter()
-                .filter(|path| path.exists())
-                .collect::<Vec<_>>(),
-            &member,
-        )?;
-        remove_files(&files_in(&root.join("state"))?)?;
-        remove_files(&[root.join(LOCK)])?;
-        // A folder stays if it is a mount point or has other files.
-        drop(fs::remove_dir(root.join("state")));
-        if is_old_log_used {
-            drop(fs::remove_file(old_dir.join(LOCK)).and_then(|()| fs::remove_dir(&old_dir)));
-        }
-        Mark::Layout.remove(root)
-    }
-
     /// Moves a log in `member/wal` to `--wal-dir`. A restore that was not given that flag has put
     /// it there.
     pub(super) fn move_log(&self) -> Result<()> {

@@ -5,10 +5,10 @@ use std::{fs, path::Path};
 use serde::{Deserialize, Serialize};
 
 use super::{
-    DataDirError,
+    error::DataDirError,
     files::{read_file, replace_file},
     moves::remove_files,
-    paths::{DAMAGED, LAST_RUN, home},
+    paths::{DAMAGED, LAST_RUN, member_dir},
 };
 
 /// What a start must know about the last run, even if the state is unreadable.
@@ -26,7 +26,7 @@ pub struct LastRun {
 impl LastRun {
     /// Reads the file. A missing or damaged one counts as empty: each run writes it again.
     pub fn read(root: &Path) -> Self {
-        fs::read(home(root).join(LAST_RUN))
+        fs::read(member_dir(root).join(LAST_RUN))
             .ok()
             .and_then(|bytes| serde_json::from_slice(&bytes).ok())
             .unwrap_or_default()
@@ -34,7 +34,7 @@ impl LastRun {
 
     pub fn write(&self, root: &Path) -> Result<(), DataDirError> {
         replace_file(
-            &home(root),
+            &member_dir(root),
             LAST_RUN,
             &serde_json::to_vec(self).expect("numbers and strings are JSON"),
         )
@@ -43,15 +43,15 @@ impl LastRun {
 
 /// Returns the reason if the directory is marked as damaged.
 pub fn damage(root: &Path) -> Result<Option<String>, DataDirError> {
-    Ok(read_file(&home(root).join(DAMAGED))?
+    Ok(read_file(&member_dir(root).join(DAMAGED))?
         .map(|reason| String::from_utf8_lossy(&reason).into_owned()))
 }
 
 /// Marks the directory as damaged. No member uses its data until [`mark_repaired`].
 pub fn mark_damaged(root: &Path, reason: &str) -> Result<(), DataDirError> {
-    replace_file(&home(root), DAMAGED, reason.as_bytes())
+    replace_file(&member_dir(root), DAMAGED, reason.as_bytes())
 }
 
 pub fn mark_repaired(root: &Path) -> Result<(), DataDirError> {
-    remove_files(&[home(root).join(DAMAGED)])
+    remove_files(&[member_dir(root).join(DAMAGED)])
 }

@@ -15,13 +15,13 @@ use std::{
 
 use super::{
     super::backend::Lmdb,
-    DataDirError, StoredIdentity, check_one_member,
+    error::DataDirError,
     etcd_files::has_etcd_files,
     files::{files_in, files_with_extension, io_error},
-    is_unfinished, lock_if_present,
+    identity::{StoredIdentity, check_layout, is_unfinished, read_identity},
+    locked::lock_if_present,
     moves::Mark,
-    paths::{IDENTITY, LOCK, has_old_layout, home, state_dir, stored_state_file},
-    read_identity,
+    paths::{IDENTITY, LOCK, member_dir, state_dir, stored_state_file},
 };
 
 /// A used data directory that is only read. No other process can use it until this is dropped.
@@ -41,7 +41,7 @@ impl ReadOnlyDir {
     pub fn open(root: &Path) -> Result<Self, DataDirError> {
         let held = lock_unchanged(root)?;
         let unused = || DataDirError::StateLost {
-            path: home(root).join(IDENTITY).display().to_string(),
+            path: member_dir(root).join(IDENTITY).display().to_string(),
         };
         let identity = read_identity(root)?.ok_or_else(unused)?;
         Ok(Self {
@@ -73,12 +73,9 @@ pub struct DamagedDir {
 }
 
 impl DamagedDir {
-    /// Locks the directory. Fails if it is in use, has no state file, or a newer version wrote it.
+    /// Locks the directory. Fails if it is in use, has no state file, or has another layout.
     pub fn open(root: &Path) -> Result<Self, DataDirError> {
         let held = lock_unchanged(root)?;
-        if let Err(newer @ DataDirError::Newer { .. }) = read_identity(root) {
-            return Err(newer);
-        }
         if let Ok(state) = stored_state_file(root) {
             return Ok(Self {
                 state,
@@ -86,11 +83,7 @@ impl DamagedDir {
                 _lock: held,
             });
         }
-        let folder = if has_old_layout(root) {
-            root.join("state")
-        } else {
-            state_dir(root)
-        };
+        let folder = state_dir(root);
         let states = files_with_extension(&folder, &["mdb"])?.into_iter();
         let largest = states.max_by_key(|path| path.metadata().map_or(0, |file| file.len()));
         let state = largest.ok_or_else(|| {
@@ -109,12 +102,16 @@ impl DamagedDir {
 pub fn lock_unchanged(root: &Path) -> Result<Option<File>, DataDirError> {
     fs::read_dir(root).map_err(io_error(root))?;
     let path = root.display().to_string();
-    check_one_member(root)?;
+    match check_layout(root) {
+        // A salvage does not need the identity, and other callers read it again.
+        Ok(()) | Err(DataDirError::Io { .. }) => {}
+        Err(error) => return Err(error),
+    }
     if has_etcd_files(root, None)? {
         return Err(DataDirError::Etcd { path });
     }
-    let held = lock_if_present(&home(root), root)?;
-    if Mark::Layout.is_set(root) || Mark::Log.is_set(root) {
+    let held = lock_if_present(root)?;
+    if Mark::Log.is_set(root) {
         return Err(DataDirError::Moving { path });
     }
     if is_unfinished(root) {
@@ -128,10 +125,9 @@ pub fn lock_unchanged(root: &Path) -> Result<Option<File>, DataDirError> {
 /// are created before the first write.
 pub fn is_vacant(folder: &Path) -> Result<bool, DataDirError> {
     for path in files_in(folder)? {
-        if !(path.ends_with(LOCK)
-            || path.ends_with("unfinished.tmp")
-            || path.is_dir() && is_vacant(&path)?)
-        {
+        let precedes_writes = path.ends_with(LOCK) || path.ends_with("unfinished.tmp");
+        let is_unused = precedes_writes || (path.is_dir() && is_vacant(&path)?);
+        if !is_unused {
             return Ok(false);
         }
     }

@@ -9,7 +9,7 @@
 
 use bytes::Buf;
 
-use super::node::{push_varint, take_varint};
+use super::varint::{push_varint, take_varint};
 use crate::revision::Revision;
 
 const TOMBSTONE: u8 = 1;
@@ -416,15 +416,4 @@ pub(super) fn unescape(mut escaped: &[u8], out: &mut Vec<u8>) {
         escaped = &escaped[at + 2..];
     }
     out.extend_from_slice(escaped);
-}
-
-/// Returns the revision in a history key. `None` if it is no history key.
-pub(super) fn revision_in(history_key: &[u8]) -> Option<Revision> {
-    let mut rest = history_key
-        .last_chunk::<HISTORY_SUFFIX_BYTES>()?
-        .strip_prefix(&[0, 1])?;
-    Some(Revision::new(
-        i64::try_from(!rest.get_u64()).ok()?,
-        !rest.get_u32(),
-    ))
 }

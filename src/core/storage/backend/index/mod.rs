@@ -24,19 +24,27 @@
 //! |---|---|
 //! | `entry` | entries and summaries, and their bytes |
 //! | `node` | the bytes of a node |
-//! | `read` | lookups, cursors, and the check of all summaries |
+//! | `read` | lookups and cursors |
+//! | `all_versions` | both trees as one list |
+//! | `check` | the check of all nodes and summaries |
 //! | `write` | changes of the trees |
-//! | `flat` | the index with one row for each version, as snapshots and the files of earlier builds have it |
+//! | `rebuild` | new trees from the remains of damaged ones |
 
+mod all_versions;
+mod check;
 mod entry;
-mod flat;
 mod node;
 mod read;
+mod rebuild;
 #[cfg(test)]
 mod tests;
+mod varint;
 mod write;
 
+pub use all_versions::AllVersions;
+pub(super) use check::check_header;
+pub use check::{check_all, check_from};
 pub use entry::{Entry, Summary, Tree, Version};
-pub use flat::{FlatImport, FlatVersions, convert, flat_row, flatten_leaves, is_flat};
-pub use read::{Cursor, Item, Subtree, Visit, check_from, current_entry, newest_revision};
+pub use read::{Cursor, Item, Subtree, Visit, current_entry, newest_revision};
+pub use rebuild::{VersionList, replace_trees};
 pub use write::{KeyVersion, add_versions, remove_history};

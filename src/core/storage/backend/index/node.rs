@@ -1,7 +1,7 @@
 //! The bytes of the rows in [`Table::Node`]. A row's key is its id, as a big-endian u64.
 //!
 //! ```text
-//! header   next id(8) main(8) sub(4) is complete(1)      has id 0; see `Header`
+//! header   next id(8) main(8) sub(4)                     has id 0; see `Header`
 //! node     tree(1) level(1) pair*                        level 0 is a leaf
 //! pair     shared, suffix length, value length, suffix, value
 //! ```
@@ -17,6 +17,7 @@ use bytes::Buf;
 use super::{
     super::{BackendError, Result, Table, node_cache::SplitNode},
     entry::{Entry, HISTORY_SUFFIX_BYTES, REVISION_BYTES, Summary, Tree, count},
+    varint::{push_varint, take_varint},
 };
 use crate::revision::Revision;
 
@@ -41,37 +42,27 @@ pub(super) struct Header {
     pub next_id: u64,
     /// The index has all changes up to this revision, and none after it.
     pub newest: Revision,
-    /// `false` until all [flat](super::flat) rows are converted.
-    pub is_complete: bool,
 }
 
 impl Header {
+    const BYTES: usize = 8 + REVISION_BYTES;
+
     pub(super) fn encode(&self) -> Vec<u8> {
-        let Self {
-            next_id,
-            newest,
-            is_complete,
-        } = *self;
         [
-            &next_id.to_le_bytes()[..],
-            &newest.main.to_le_bytes(),
-            &newest.sub.to_le_bytes(),
-            &[is_complete.into()],
+            &self.next_id.to_le_bytes()[..],
+            &self.newest.main.to_le_bytes(),
+            &self.newest.sub.to_le_bytes(),
         ]
         .concat()
     }
 
     pub(super) fn decode(mut row: &[u8]) -> Result<Self> {
-        if row.len() != 21 {
+        if row.len() != Self::BYTES {
             return Err(damaged(HEADER_ID));
         }
         let next_id = row.get_u64_le();
         let newest = Revision::new(row.get_i64_le(), row.get_u32_le());
-        Ok(Self {
-            next_id,
-            newest,
-            is_complete: row.get_u8() != 0,
-        })
+        Ok(Self { next_id, newest })
     }
 }
 
@@ -434,30 +425,6 @@ fn take_pair<'a>(bytes: &mut &'a [u8]) -> Option<Pair<'a>> {
         bytes.split_off(..suffix as usize)?,
         bytes.split_off(..value as usize)?,
     ))
-}
-
-/// Appends a varint. Unlike prost's function, this one is inlined.
-#[inline]
-pub(super) fn push_varint(mut number: u64, out: &mut Vec<u8>) {
-    while number >= 0x80 {
-        out.push(number as u8 | 0x80);
-        number >>= 7;
-    }
-    out.push(number as u8);
-}
-
-#[inline]
-pub(super) fn take_varint(bytes: &mut &[u8]) -> Option<u64> {
-    let mut number = 0;
-    let mut shift = 0;
-    loop {
-        let byte = *bytes.split_off_first()?;
-        number |= u64::from(byte & 0x7f).wrapping_shl(shift);
-        if byte < 0x80 {
-            return Some(number);
-        }
-        shift += 7;
-    }
 }
 
 /// Returns the error for a node that is missing, invalid, or not what its parent describes.

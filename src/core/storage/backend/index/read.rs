@@ -3,7 +3,8 @@
 use super::{
     super::{DurableRead, Result, Table, node_cache::SplitNode},
     entry::{Entry, REVISION_BYTES, Summary, Tree, escape, history_key, unescape, with_revision},
-    node::{HEADER_ID, Header, Reader, common_prefix, damaged, find, take_varint},
+    node::{HEADER_ID, Header, Reader, common_prefix, damaged, find},
+    varint::take_varint,
 };
 use crate::revision::Revision;
 
@@ -132,7 +133,8 @@ impl<'a> Cursor<'a> {
         Self::between(disk, tree, bound(start), end.map(bound))
     }
 
-    pub(super) fn between(
+    /// Like [`Self::new`], with bounds that are encoded as the keys of the tree.
+    fn between(
         disk: &'a dyn DurableRead,
         tree: Tree,
         start: Vec<u8>,
@@ -330,80 +332,15 @@ impl<'a> Cursor<'a> {
     }
 }
 
-/// Checks the order of keys and the summaries of a tree, in about `nodes_max` nodes.
-///
-/// `from` is a position in the tree, and empty at first. Returns the position for the next call, or
-/// `None` after the last node.
-///
-/// # Errors
-/// [`BackendError::Damaged`](super::super::BackendError::Damaged) with the id of a node that is
-/// wrong.
-pub fn check_from(
-    disk: &dyn DurableRead,
-    tree: Tree,
-    from: &[u8],
-    mut nodes_max: usize,
-) -> Result<Option<Vec<u8>>> {
-    root(disk, tree)?.map_or(Ok(None), |root| {
-        check_node(disk, root, (&[], None), from, &mut nodes_max)
-    })
-}
-
-/// Checks a node whose keys must be in `[low, high)`, and its children that have keys from `from`
-/// on.
-fn check_node(
-    disk: &dyn DurableRead,
-    mut node: Node<'_>,
-    (low, high): (&[u8], Option<&[u8]>),
-    from: &[u8],
-    nodes_left: &mut usize,
-) -> Result<Option<Vec<u8>>> {
-    let id = node.id;
-    let mut key = Vec::new();
-    *nodes_left = nodes_left.saturating_sub(1);
-    while let Some(value) = node.reader.value {
-        key.clone_from(&node.reader.key);
-        node.reader.advance().ok_or_else(|| damaged(id))?;
-        let next = node.reader.value.map(|_| &node.reader.key[..]).or(high);
-        if *key < *low || next.is_some_and(|next| *next <= *key) {
-            return Err(damaged(id));
-        }
-        if node.reader.level == 0 || next.is_some_and(|next| next <= from) {
-            continue;
-        }
-        if *nodes_left == 0 && *key > *from {
-            return Ok(Some(key));
-        }
-        let (child, stored) = Summary::decode_child(value).ok_or_else(|| damaged(id))?;
-        if !node
-            .child(disk, child)?
-            .reader
-            .summarize()
-            .is_some_and(|found| stored.describes(&found))
-        {
-            return Err(damaged(child));
-        }
-        if let Some(stop) = check_node(
-            disk,
-            node.child(disk, child)?,
-            (&key, next),
-            from,
-            nodes_left,
-        )? {
-            return Ok(Some(stop));
-        }
-    }
-    Ok(None)
-}
-
 /// A position in the node with this id.
-struct Node<'a> {
-    id: u64,
-    reader: Reader<'a>,
+pub(super) struct Node<'a> {
+    pub id: u64,
+    pub reader: Reader<'a>,
 }
 
 impl Node<'_> {
-    fn child<'a>(&self, disk: &'a dyn DurableRead, id: u64) -> Result<Node<'a>> {
+    /// Reads a child of this branch, which must be in the same tree and one level lower.
+    pub(super) fn child<'a>(&self, disk: &'a dyn DurableRead, id: u64) -> Result<Node<'a>> {
         let reader = disk
             .get(Table::Node, &id.to_be_bytes())?
             .and_then(Reader::new);
@@ -417,7 +354,8 @@ impl Node<'_> {
     }
 }
 
-fn root(disk: &dyn DurableRead, tree: Tree) -> Result<Option<Node<'_>>> {
+/// Returns the root of a tree. `None` if nothing was ever written to the index.
+pub(super) fn root(disk: &dyn DurableRead, tree: Tree) -> Result<Option<Node<'_>>> {
     let id = tree as u64;
     let node = |row| {
         Reader::new(row)

@@ -1,7 +1,7 @@
 //! Tests of the trees themselves. `quorate-state` compares reads of a large index with a model.
 
 use super::{
-    super::{Batch, Durable, DurableRead, Result, Table},
+    super::{Durable, DurableRead, Result, Table},
     node::{Builder, NODE_BYTES, Reader},
     *,
 };
@@ -67,7 +67,7 @@ fn nodes(store: &MemoryStore) -> Vec<(Vec<u8>, Vec<u8>)> {
 }
 
 fn versions(store: &MemoryStore) -> Vec<(Vec<u8>, Entry)> {
-    FlatVersions::after(&*store.read().unwrap(), &[])
+    AllVersions::new(&*store.read().unwrap())
         .unwrap()
         .map(Result::unwrap)
         .collect()
@@ -255,32 +255,20 @@ fn lost_root_or_header_is_not_an_empty_index() {
     }
 }
 
-/// A store whose commits fail from some point on, as after a crash.
-struct Failing(MemoryStore, std::sync::atomic::AtomicUsize);
-
-impl Durable for Failing {
-    fn read(&self) -> Result<Box<dyn DurableRead>> {
-        self.0.read()
-    }
-
-    fn commit(&self, fill: &mut dyn FnMut(&mut dyn Batch) -> Result<()>) -> Result<()> {
-        let is_crashed = self.1.fetch_sub(1, std::sync::atomic::Ordering::Relaxed) == 0;
-        if is_crashed {
-            Err(node::damaged(0))
-        } else {
-            self.0.commit(fill)
-        }
-    }
-
-    fn sizes(&self) -> Result<super::super::Sizes> {
-        self.0.sizes()
-    }
+fn rebuild_from_leaves(store: &MemoryStore) {
+    let disk = store.read().unwrap();
+    let list = MemoryStore::default();
+    list.commit(&mut |batch| VersionList(batch).add_leaves(&*disk))
+        .unwrap();
+    store
+        .commit(&mut |batch| replace_trees(&*disk, batch, &*list.read()?))
+        .unwrap();
 }
 
 #[test]
-fn conversion_continues_after_a_crash_at_any_commit() {
+fn index_without_its_branches_is_rebuilt() {
     let store = MemoryStore::default();
-    // The versions of one key do not fit in one commit.
+    // The versions of this key fill many leaves.
     let hot: Vec<_> = (1..12_000)
         .map(|main| {
             (
@@ -299,77 +287,35 @@ fn conversion_continues_after_a_crash_at_any_commit() {
     write(&store, &[1, 2, 3], 3, false);
     write(&store, &[2], 1, true);
     let expected = versions(&store);
-    store
-        .commit(&mut |batch| flatten_leaves(&*store.read()?, batch))
-        .unwrap();
-    for commits in 0.. {
-        let failing = Failing(store.clone(), commits.into());
-        let has_crashed = convert(&failing).is_err();
-        convert(&failing.0).unwrap();
-        assert!(!is_flat(&*failing.read().unwrap()).unwrap());
-        assert!(versions(&failing.0) == expected, "after {commits} commits");
-        assert_eq!(
-            newest_revision(&*failing.read().unwrap()).unwrap(),
-            Revision::new(12_003, 0)
-        );
-        if !has_crashed {
-            return assert!(commits > 5);
-        }
+    for (id, _) in nodes(&store).iter().filter(|(_, node)| node[1] > 0) {
+        store
+            .commit(&mut |batch| batch.delete(Table::Node, id))
+            .unwrap();
     }
+
+    rebuild_from_leaves(&store);
+    let disk = store.read().unwrap();
+    check_all(&*disk).unwrap();
+    assert!(versions(&store) == expected);
+    assert_eq!(newest_revision(&*disk).unwrap(), Revision::new(12_003, 0));
 }
 
 #[test]
-fn conversion_completes_the_rows_of_earlier_builds() {
-    use prost::Message;
+fn whole_check_finds_each_missing_node_and_an_id_that_would_be_reused() {
     let store = MemoryStore::default();
-    let sizes = [0, 1, 127, 128, 129, 16_383, 16_384];
-    let filled = store.commit(&mut |batch| {
-        // Its row in the index was swept already.
-        batch.put(
-            Table::Record,
-            Revision::new(1, 0).record_key(true).as_ref(),
-            b"\x0a\x01z",
-        )?;
-        batch.put(
-            Table::Meta,
-            super::super::table::meta::COMPACT_REVISION,
-            &2_i64.to_le_bytes(),
-        )?;
-        (2..).zip(sizes).try_for_each(|(main, size)| {
-            let key = vec![main as u8; if size == 1 { 600 } else { 1 }];
-            let revision = Revision::new(main, 0);
-            let (table, at, row) = flat_row(&key, revision, &put(main));
-            let record = quorate_proto::mvccpb::KeyValue {
-                key: key.into(),
-                value: vec![7; size].into(),
-                create_revision: main,
-                mod_revision: main,
-                version: 1,
-                lease: 0,
-            };
-            batch.put(
-                Table::Record,
-                revision.record_key(false).as_ref(),
-                &record.encode_to_vec(),
-            )?;
-            // The first builds stored no size.
-            batch.put(table, &at, &row[..row.len() - 1])
-        })
-    });
-    filled.unwrap();
-    convert(&store).unwrap();
-    let mut found = versions(&store);
-    assert_eq!(
-        found.pop().map(|(key, entry)| (key, entry.until)),
-        Some((b"z".to_vec(), Some(2)))
-    );
-    assert_eq!(
-        found
-            .iter()
-            .map(|(_, entry)| entry.version.value_bytes as usize)
-            .collect::<Vec<_>>(),
-        sizes
-    );
+    write(&store, &(0..500).collect::<Vec<_>>(), 500, false);
+    check_all(&*store.read().unwrap()).unwrap();
+    for (id, _) in nodes(&store) {
+        let damaged = store.clone();
+        damaged
+            .commit(&mut |batch| batch.delete(Table::Node, &id))
+            .unwrap();
+        assert!(check_all(&*damaged.read().unwrap()).is_err(), "{id:?}");
+    }
+    store
+        .commit(&mut |batch| batch.put(Table::Node, &[1; 8], &[1, 0]))
+        .unwrap();
+    assert!(check_all(&*store.read().unwrap()).is_err());
 }
 
 /// Regression test: a salvage lost the delete of a long key, although its leaf had the key.
@@ -382,59 +328,29 @@ fn leaves_restore_the_records_of_tombstones() {
         .commit(&mut |batch| add_versions(batch, &[(key, revision, Version::TOMBSTONE)]))
         .unwrap();
     let expected = versions(&store);
-    store
-        .commit(&mut |batch| flatten_leaves(&*store.read()?, batch))
-        .unwrap();
-    convert(&store).unwrap();
+    rebuild_from_leaves(&store);
+    let disk = store.read().unwrap();
+    let record = disk.get(Table::Record, revision.record_key(true).as_ref());
+    assert!(record.unwrap().unwrap().ends_with(&key));
     assert_eq!(versions(&store), expected);
-}
-
-/// Regression test: the trees were built beside all flat rows, which filled a disk with little
-/// space.
-#[test]
-fn conversion_reuses_the_pages_of_flat_rows() {
-    let directory = tempfile::tempdir().unwrap();
-    let lmdb = super::super::Lmdb::open_unsynced(&directory.path().join("state")).unwrap();
-    let row = |main: i64| {
-        flat_row(
-            format!("{main:06}{:054x}", main.wrapping_mul(0x1234_5677_9abc_def1)).as_bytes(),
-            Revision::new(main, 0),
-            &put(main),
-        )
-    };
-    lmdb.commit(&mut |batch| {
-        (1..100_000)
-            .map(row)
-            .try_for_each(|(table, key, value)| batch.append(table, &key, &value))
-    })
-    .unwrap();
-    let before = lmdb.sizes().unwrap();
-    convert(&lmdb).unwrap();
-    let after = lmdb.sizes().unwrap();
-    assert!(
-        after.allocated - before.allocated < after.in_use / 2,
-        "{before:?}, then {after:?}"
-    );
 }
 
 #[test]
 fn mangled_rows_are_refused_without_a_panic() {
     let store = MemoryStore::default();
     write(&store, &[1, 2, 3], 3, false);
-    let (_, key, row) = flat_row(b"k\0", Revision::new(3, 1), &Version { lease: 7, ..put(2) });
-    quorate_testing::mangle::never_panics(
-        &[nodes(&store).remove(0).1, [key, row].concat()],
-        |bytes| {
-            if let Some(mut reader) =
-                Reader::new(bytes).filter(|reader| reader.is_before(b"/keys/00000002"))
-            {
-                _ = reader
-                    .seek(b"/keys/00000002")
-                    .and_then(|_| reader.summarize());
-            }
-            let rows = [bytes.split_at(bytes.len().min(17))];
-            _ = MemoryStore::default()
-                .commit(&mut |batch| FlatImport::default().add_rows(batch, rows.into_iter()));
-        },
-    );
+    quorate_testing::mangle::never_panics(&[nodes(&store).remove(0).1], |bytes| {
+        if let Some(mut reader) =
+            Reader::new(bytes).filter(|reader| reader.is_before(b"/keys/00000002"))
+        {
+            _ = reader
+                .seek(b"/keys/00000002")
+                .and_then(|_| reader.summarize());
+        }
+        let root = (Tree::Current as u64).to_be_bytes();
+        store
+            .commit(&mut |batch| batch.put(Table::Node, &root, bytes))
+            .unwrap();
+        _ = check_all(&*store.read().unwrap());
+    });
 }

@@ -36,7 +36,7 @@ pub fn add_versions<K: AsRef<[u8]>>(
     versions: &[KeyVersion<K>],
 ) -> Result<()> {
     for versions in versions.chunks(VERSIONS_PER_PASS) {
-        let mut writer = Writer::open(batch, true)?;
+        let mut writer = Writer::open(batch)?;
         let by_key: Vec<_> = versions
             .chunk_by(|a, b| a.0.as_ref() == b.0.as_ref())
             .collect();
@@ -79,7 +79,7 @@ pub fn remove_history<K: AsRef<[u8]>>(
     batch: &mut dyn Batch,
     versions: &[(K, Revision)],
 ) -> Result<()> {
-    let mut writer = Writer::open(batch, true)?;
+    let mut writer = Writer::open(batch)?;
     let mut changes = Changes::default();
     versions
         .iter()
@@ -90,14 +90,14 @@ pub fn remove_history<K: AsRef<[u8]>>(
 
 /// Ascending keys of a tree, each with its new entry or without one.
 #[derive(Default)]
-pub(super) struct Changes {
+struct Changes {
     bytes: Vec<u8>,
     /// Where each key begins, where it ends, and where its encoded entry ends.
     places: Vec<[usize; 3]>,
 }
 
 impl Changes {
-    pub(super) fn push(&mut self, key: &[u8], entry: Option<Entry>) {
+    fn push(&mut self, key: &[u8], entry: Option<Entry>) {
         assert!(
             self.places
                 .last()
@@ -131,16 +131,16 @@ struct Child {
 }
 
 /// Changes the index within one commit.
-pub(super) struct Writer<'a> {
+struct Writer<'a> {
     batch: &'a mut dyn Batch,
-    pub header: Header,
+    header: Header,
     /// For each change so far, the entry that it has replaced or removed.
     replaced: Vec<Option<Entry>>,
 }
 
 impl<'a> Writer<'a> {
-    /// Reads the header. If there is none, it creates an empty index, which `is_complete` or not.
-    pub(super) fn open(batch: &'a mut dyn Batch, is_complete: bool) -> Result<Self> {
+    /// Reads the header. If there is none, it creates an empty index.
+    fn open(batch: &'a mut dyn Batch) -> Result<Self> {
         let stored = batch
             .get(Table::Node, &HEADER_ID.to_be_bytes())?
             .map(Header::decode)
@@ -148,17 +148,16 @@ impl<'a> Writer<'a> {
         let empty = Header {
             next_id: Tree::History as u64 + 1,
             newest: Revision::default(),
-            is_complete,
         };
         let mut writer = Self {
             batch,
             header: stored.unwrap_or(empty),
             replaced: Vec::new(),
         };
-        for tree in [Tree::Current, Tree::History]
-            .into_iter()
-            .filter(|_| stored.is_none())
-        {
+        if stored.is_some() {
+            return Ok(writer);
+        }
+        for tree in [Tree::Current, Tree::History] {
             if writer
                 .batch
                 .get(Table::Node, &(tree as u64).to_be_bytes())?
@@ -172,12 +171,12 @@ impl<'a> Writer<'a> {
     }
 
     /// Writes the header.
-    pub(super) fn close(mut self) -> Result<()> {
+    fn close(mut self) -> Result<()> {
         self.write(HEADER_ID, &self.header.encode())
     }
 
     /// Changes a tree. Returns for each change the entry that its key had.
-    pub(super) fn change(&mut self, tree: Tree, changes: &Changes) -> Result<Vec<Option<Entry>>> {
+    fn change(&mut self, tree: Tree, changes: &Changes) -> Result<Vec<Option<Entry>>> {
         if changes.places.is_empty() {
             return Ok(Vec::new());
         }

@@ -7,20 +7,19 @@ use std::sync::{
 
 use arc_swap::ArcSwap;
 use crossbeam_utils::CachePadded;
-use heed::{Database, Env, RoTxn, RwTxn, WithoutTls, types::Bytes as Raw};
+use heed::{Env, RwTxn, WithoutTls};
 use parking_lot::Mutex;
 
 use super::{
-    super::{BackendError, Dictionaries, NodeCache, Result, pages},
+    super::{BackendError, Dictionaries, NodeCache, Result, Table, pages},
+    raw::{RawValue, ReadTxn, Tree},
     removal::GradualRemoval,
+    rows::checked,
 };
 use crate::writeback::Writeback;
 
 /// With less free space than this, the disk counts as full. A flush needs more.
 const DISK_FULL_BYTES: u64 = 16 * 1024 * 1024;
-
-/// A B-tree in the file. Each table has one, and [`super::records`] have two.
-pub(super) type Tree = Database<Raw, Raw>;
 
 /// LMDB's handle for a file, with the open read transactions.
 pub(super) struct Environment {
@@ -71,16 +70,38 @@ impl Environment {
 
 /// What all transactions of a file share.
 pub(super) struct OpenFile {
-    /// `None` is a tree that does not exist in files of earlier versions. It is read as empty, and
-    /// created when the file is opened for writing.
-    pub trees: Vec<Option<Tree>>,
-    pub second_records: Option<Tree>,
-    pub etcd_size: Option<Tree>,
+    /// The tree of each table, in the order of [`Table::ALL`].
+    pub trees: Vec<Tree>,
+    pub second_records: Tree,
+    pub etcd_size: Tree,
     pub page_bytes: usize,
     pub dictionaries: Dictionaries,
     /// The path of the file, for error messages.
     pub place: String,
     pub handle: GradualRemoval,
+}
+
+impl OpenFile {
+    /// Verifies a row, and returns its value without the checksum.
+    pub(super) fn checked_value<'a>(
+        &self,
+        table: Table,
+        key: &[u8],
+        value: RawValue<'a>,
+    ) -> Result<&'a [u8]> {
+        self.check_length(value)?;
+        checked(table, key, value.bytes())
+    }
+
+    /// Checks the length of a large value. Reading beyond the file would kill the process.
+    pub(super) fn check_length(&self, value: RawValue<'_>) -> Result<()> {
+        let length = value.bytes().len();
+        if length <= self.page_bytes {
+            return Ok(());
+        }
+        pages::check_large_value(value.page_head(), self.page_bytes, length)
+            .map_err(|error| page_error(error, &self.place))
+    }
 }
 
 /// What the read transactions of one commit share.
@@ -116,8 +137,6 @@ type IdleTxn = (Weak<Commit>, ReadTxn);
 
 /// Threads share a slot for idle transactions only if there are more threads than this.
 const IDLE_SLOTS: usize = 128;
-
-pub(super) type ReadTxn = RoTxn<'static, WithoutTls>;
 
 impl Readers {
     pub(super) fn new(env: &Env<WithoutTls>) -> Self {
@@ -197,6 +216,9 @@ pub(super) fn page_error(error: pages::PageError, place: &str) -> BackendError {
         pages::PageError::Damage(detail) => BackendError::DamagedFile {
             path: place.to_owned(),
             detail,
+        },
+        pages::PageError::OlderLayout => BackendError::OlderLayout {
+            path: place.to_owned(),
         },
         pages::PageError::Io(source) => BackendError::Io {
             path: place.to_owned(),

@@ -108,7 +108,7 @@ mod tests {
             let mut fill = |batch: &mut dyn Batch| {
                 (0..3000_u32).map(u32::to_be_bytes).try_for_each(|key| {
                     batch.append(Table::Record, &key, &vec![1; value_bytes])?;
-                    batch.put(Table::Index, &crc32c::crc32c(&key).to_be_bytes(), &[1; 60])
+                    batch.put(Table::Attach, &crc32c::crc32c(&key).to_be_bytes(), &[1; 60])
                 })
             };
             lmdb.commit(&mut fill).unwrap();

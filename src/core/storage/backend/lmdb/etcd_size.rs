@@ -49,17 +49,13 @@ pub(super) fn row_bytes(key: &[u8], row: &[u8]) -> u64 {
 }
 
 impl OpenFile {
-    /// Returns the sum. `None` in a file of an earlier build, and if its row is damaged.
+    /// Returns the sum. `None` in a new file, and if its row is damaged.
     fn etcd_size(&self, txn: &RoTxn<'_>) -> Result<Option<u64>> {
         let row = self
             .etcd_size
-            .map(|tree| tree.get(txn, KEY))
-            .transpose()
-            .map_err(fault(&self.place, "read"))?
-            .flatten();
-        Ok(row.and_then(|row| {
-            Some(u64::from_le_bytes(*row.first_chunk()?)).filter(|bytes| *row == encode(*bytes))
-        }))
+            .get(txn, KEY)
+            .map_err(fault(&self.place, "read"))?;
+        Ok(row.and_then(decode))
     }
 
     /// Updates the sum after the records of `txn` have changed by `added` bytes. If the sum is
@@ -70,14 +66,14 @@ impl OpenFile {
             Some(before) => before.saturating_add_signed(added),
             None => self.count_etcd_size(txn)?,
         };
-        let tree = self.etcd_size.expect("a writable file has every tree");
-        tree.put(txn, KEY, &encode(bytes))
+        self.etcd_size
+            .put(txn, KEY, &encode(bytes))
             .map_err(fault(&self.place, "write"))
     }
 
     fn count_etcd_size(&self, txn: &RoTxn<'_>) -> Result<u64> {
         let mut bytes = 0;
-        for tree in self.trees_of(txn, Table::Record)?.into_iter().flatten() {
+        for tree in self.trees_of(Table::Record) {
             for row in tree.iter(txn).map_err(fault(&self.place, "read"))? {
                 let (key, row) = row.map_err(fault(&self.place, "read"))?;
                 bytes += etcd_record_bytes(key, checked(Table::Record, key, row)?);
@@ -102,26 +98,22 @@ impl OpenFile {
     /// Returns `lease_bytes` for each lease, plus our pages of the other tables that etcd stores.
     fn size_besides_records(&self, txn: &RoTxn<'_>, lease_bytes: u64) -> Result<u64> {
         let mut bytes = 0;
-        for (table, tree) in Table::ALL
-            .into_iter()
-            .filter_map(|table| Some((table, self.trees[table as usize]?)))
-        {
+        for (table, tree) in Table::ALL.into_iter().zip(&self.trees) {
             let size = tree.stat(txn).map_err(fault(&self.place, "size"))?;
             bytes += match table {
                 // Except for the records, etcd has these in memory, or not at all.
-                Table::Record
-                | Table::Node
-                | Table::Index
-                | Table::Long
-                | Table::Attach
-                | Table::Dictionary
-                | Table::Token => 0,
+                Table::Record | Table::Node | Table::Attach | Table::Dictionary | Table::Token => 0,
                 Table::Lease => size.entries as u64 * lease_bytes,
                 _ => ((size.leaf_pages + size.overflow_pages) * self.page_bytes) as u64,
             };
         }
         Ok(bytes)
     }
+}
+
+fn decode(row: &[u8]) -> Option<u64> {
+    let bytes = u64::from_le_bytes(*row.first_chunk()?);
+    (*row == encode(bytes)).then_some(bytes)
 }
 
 fn encode(bytes: u64) -> Vec<u8> {
@@ -154,7 +146,7 @@ mod tests {
                 .step_by(2)
                 .chain([[0xff; 2]])
                 .try_for_each(|key| batch.delete(Table::Record, &key))?;
-            batch.put(Table::Index, b"not counted", b"")?;
+            batch.put(Table::Attach, b"not counted", b"")?;
             batch.put(Table::Record, &[0, 1], &[10; 4082])
         };
         lmdb.commit(&mut change).unwrap();
@@ -163,12 +155,7 @@ mod tests {
 
         let file = &lmdb.environment.file;
         lmdb.environment
-            .write(|txn| {
-                file.etcd_size
-                    .unwrap()
-                    .clear(txn)
-                    .map_err(fault("", "clear"))
-            })
+            .write(|txn| file.etcd_size.clear(txn).map_err(fault("", "clear")))
             .unwrap();
         assert_eq!(lmdb.sizes().unwrap().charged, lmdb.sizes().unwrap().in_use);
         lmdb.commit(&mut |_| Ok(())).unwrap();

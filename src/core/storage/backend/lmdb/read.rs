@@ -3,18 +3,17 @@
 //! A row's checksum shows that the row is right, but not that it is the right row. So a scan also
 //! checks the layout of each leaf, and the row before its start.
 
-use std::{ops::Bound, ptr, sync::Arc};
-
-use heed::{RoRange, types::Bytes as Raw};
+use std::sync::Arc;
 
 use super::{
     super::{BackendError, Dictionaries, DurableRead, NodeCache, Result, Row, Rows, Table, pages},
-    environment::{Commit, Environment, OpenFile, ReadTxn, Readers, Tree, fault, page_error},
+    environment::{Commit, Environment, OpenFile, Readers, fault, page_error},
+    raw::{MappedRow, MappedRows, RawValue, ReadTxn, Tree},
     read_ahead::ReadAhead,
-    rows::{checked, checked_joined_row, checked_row},
+    rows::{checked_joined_row, checked_row},
 };
 
-pub(crate) struct LmdbRead {
+pub(super) struct LmdbRead {
     /// `None` only while this is dropped.
     txn: Option<ReadTxn>,
     file: Arc<OpenFile>,
@@ -25,46 +24,41 @@ pub(crate) struct LmdbRead {
 
 impl Drop for LmdbRead {
     fn drop(&mut self) {
-        self.txn
-            .take()
-            .into_iter()
-            .for_each(|txn| self.readers.keep_idle(&self.commit, txn));
+        if let Some(txn) = self.txn.take() {
+            self.readers.keep_idle(&self.commit, txn);
+        }
     }
 }
 
 impl LmdbRead {
-    pub(crate) fn begin(
+    pub(super) fn begin(
         Environment {
             env, file, readers, ..
         }: &Environment,
     ) -> Result<Self> {
         // This is loaded first, so the transaction may count as older than it is, but never newer.
         let commit = readers.newest.load_full();
-        let txn = readers
-            .take_idle(&commit)
-            .map_or_else(|| env.clone().static_read_txn(), Ok);
+        let txn = match readers.take_idle(&commit) {
+            Some(idle) => idle,
+            None => ReadTxn::begin(env).map_err(fault(&file.place, "read"))?,
+        };
         Ok(Self {
-            txn: Some(txn.map_err(fault(&file.place, "read"))?),
+            txn: Some(txn),
             file: Arc::clone(file),
             readers: Arc::clone(readers),
             commit,
         })
     }
 
-    pub(crate) fn txn(&self) -> &ReadTxn {
+    pub(super) fn txn(&self) -> &ReadTxn {
         self.txn.as_ref().expect("only dropping takes it")
     }
 
     /// Returns the rows of one tree from `from` on.
-    pub(crate) fn scan_tree(&self, table: Table, tree: Tree, from: &[u8]) -> Result<TreeScan<'_>> {
-        // LMDB does not accept an empty key.
-        let start = if from.is_empty() {
-            Bound::Unbounded
-        } else {
-            Bound::Included(from)
-        };
-        let rows = tree
-            .range(self.txn(), &(start, Bound::Unbounded))
+    pub(super) fn scan_tree(&self, table: Table, tree: Tree, from: &[u8]) -> Result<TreeScan<'_>> {
+        let rows = self
+            .txn()
+            .rows_from(tree, from)
             .map_err(fault(&self.file.place, "read"))?;
         let mut scan = TreeScan {
             file: &self.file,
@@ -76,11 +70,12 @@ impl LmdbRead {
             leaf: &[],
             read_ahead: ReadAhead::default(),
         };
-        scan.counted = from
-            .is_empty()
-            .then(|| tree.len(self.txn()))
-            .transpose()
-            .map_err(fault(&self.file.place, "read"))?;
+        if from.is_empty() {
+            scan.counted = Some(
+                tree.len(self.txn())
+                    .map_err(fault(&self.file.place, "read"))?,
+            );
+        }
         scan.first = scan.advance()?;
         if from.is_empty() {
             return Ok(scan);
@@ -93,19 +88,17 @@ impl LmdbRead {
         {
             Some(row) => Some(checked_row(table, row)?),
             None => {
-                let row = tree
-                    .get_lower_than(self.txn(), from)
+                let row = self
+                    .txn()
+                    .row_before(tree, from)
                     .map_err(fault(&self.file.place, "read"))?;
                 row.map(|row| scan.check(row)).transpose()?
             }
         };
-        if before.is_some_and(|(key, _)| key >= from)
-            || scan.first.is_some_and(|(key, _)| key < from)
-        {
-            return Err(BackendError::Damaged {
-                table: table.name(),
-                key: from.to_vec(),
-            });
+        let begins_late = before.is_some_and(|(key, _)| key >= from);
+        let begins_early = scan.first.is_some_and(|(key, _)| key < from);
+        if begins_late || begins_early {
+            return Err(BackendError::damaged(table, from));
         }
         Ok(scan)
     }
@@ -113,44 +106,35 @@ impl LmdbRead {
 
 impl DurableRead for LmdbRead {
     fn get(&self, table: Table, key: &[u8]) -> Result<Option<&[u8]>> {
-        let second = self.file.second_records.filter(|_| table == Table::Record);
-        for tree in [self.file.trees[table as usize], second]
-            .into_iter()
-            .flatten()
-        {
-            if let Some(stored) = tree
-                .get(self.txn(), key)
-                .map_err(fault(&self.file.place, "read"))?
-            {
-                self.file.check_length(stored)?;
-                return checked(table, key, stored).map(Some);
+        for tree in self.file.trees_of(table) {
+            let found =
+                RawValue::get(self.txn(), tree, key).map_err(fault(&self.file.place, "read"))?;
+            if let Some(value) = found {
+                return self.file.checked_value(table, key, value).map(Some);
             }
         }
         Ok(None)
     }
 
     fn scan(&self, table: Table, from: &[u8]) -> Result<Rows<'_>> {
-        Ok(match self.file.trees_of(self.txn(), table)? {
-            [Some(front), Some(back)] => Box::new(
-                self.scan_tree(table, front, from)?
-                    .chain(self.scan_tree(table, back, from)?),
-            ),
-            [None, Some(tree)] => Box::new(self.scan_tree(table, tree, from)?),
-            [_, None] => Box::new(std::iter::empty()),
-        })
+        if table != Table::Record {
+            let tree = self.file.trees[table as usize];
+            return Ok(Box::new(self.scan_tree(table, tree, from)?));
+        }
+        let trees = self.file.record_trees(self.txn())?;
+        let front = self.scan_tree(table, trees.front, from)?;
+        let back = self.scan_tree(table, trees.back, from)?;
+        Ok(Box::new(front.chain(back)))
     }
 
     fn row_count(&self, table: Table) -> Result<Option<u64>> {
-        let counts = self
-            .file
-            .trees_of(self.txn(), table)?
-            .into_iter()
-            .flatten()
-            .map(|tree| tree.len(self.txn()));
-        counts
-            .sum::<heed::Result<_>>()
-            .map(Some)
-            .map_err(fault(&self.file.place, "read"))
+        let mut rows = 0;
+        for tree in self.file.trees_of(table) {
+            rows += tree
+                .len(self.txn())
+                .map_err(fault(&self.file.place, "read"))?;
+        }
+        Ok(Some(rows))
     }
 
     fn dictionaries(&self) -> &Dictionaries {
@@ -162,55 +146,29 @@ impl DurableRead for LmdbRead {
     }
 
     fn last(&self, table: Table) -> Result<Option<Row<'_>>> {
-        let [_, Some(tree)] = self.file.trees_of(self.txn(), table)? else {
+        let tree = match table {
+            Table::Record => self.file.record_trees(self.txn())?.back,
+            _ => self.file.trees[table as usize],
+        };
+        let last = self
+            .txn()
+            .last_row(tree)
+            .map_err(fault(&self.file.place, "read"))?;
+        let Some(row) = last else {
             return Ok(None);
         };
-        let row = tree
-            .last(self.txn())
-            .map_err(fault(&self.file.place, "read"))?;
-        row.map(|row| {
-            self.file
-                .check_length(row.1)
-                .and_then(|()| checked_row(table, row))
-        })
-        .transpose()
-    }
-}
-
-impl OpenFile {
-    /// Checks the length of a large value. Reading beyond the file would kill the process.
-    pub(super) fn check_length(&self, stored: &[u8]) -> Result<()> {
-        if stored.len() <= self.page_bytes {
-            return Ok(());
-        }
-        let start = ptr::with_exposed_provenance(stored.as_ptr().addr() - pages::PAGE_HEAD);
-        // SAFETY: each value of LMDB lies in a page, behind that page's header.
-        #[expect(unsafe_code, reason = "LMDB has no interface to its pages")]
-        let head = unsafe { std::slice::from_raw_parts(start, pages::PAGE_HEAD) };
-        pages::check_large_value(head, self.page_bytes, stored.len())
-            .map_err(|error| page_error(error, &self.place))
-    }
-
-    /// Returns the page in which a key or value of a read transaction begins. `None` for a file
-    /// from a system with larger pages, where the address does not show that.
-    fn page_of<'a>(&self, bytes: &'a [u8]) -> Option<&'a [u8]> {
-        if self.page_bytes > rustix::param::page_size() {
-            return None;
-        }
-        let start = ptr::with_exposed_provenance(bytes.as_ptr().addr() & !(self.page_bytes - 1));
-        // SAFETY: the rows of a read transaction point into the memory map. These bytes are in the
-        // same page of the system, and LMDB does not change the page while the transaction is open.
-        #[expect(unsafe_code, reason = "LMDB has no interface to its pages")]
-        Some(unsafe { std::slice::from_raw_parts(start, self.page_bytes) })
+        let value = self.file.checked_value(table, row.key(), row.value())?;
+        Ok(Some((row.key(), value)))
     }
 }
 
 /// Checked rows of one tree.
-pub(crate) struct TreeScan<'a> {
+pub(super) struct TreeScan<'a> {
     file: &'a OpenFile,
     table: Table,
     /// `None` after the last row.
-    rows: Option<RoRange<'a, Raw, Raw>>,
+    rows: Option<MappedRows<'a>>,
+    /// The first row, which is read in advance, until it is returned.
     first: Option<Row<'a>>,
     /// The number of rows that LMDB has recorded for the tree. `None` if the scan covers a part.
     counted: Option<u64>,
@@ -241,12 +199,15 @@ impl<'a> TreeScan<'a> {
 
     /// Checks a row that LMDB has returned.
     #[inline]
-    fn check(&mut self, (key, stored): Row<'a>) -> Result<Row<'a>> {
+    fn check(&mut self, row: MappedRow<'a>) -> Result<Row<'a>> {
+        let key = row.key();
+        let stored = row.value().bytes();
         if !self.leaf.as_ptr_range().contains(&key.as_ptr()) {
-            self.enter_leaf(key)?;
+            self.enter_leaf(row)?;
         }
         let start = key.as_ptr().addr().wrapping_sub(self.leaf.as_ptr().addr());
-        if key.as_ptr_range().end == stored.as_ptr()
+        let value_follows_key = key.as_ptr_range().end == stored.as_ptr();
+        if value_follows_key
             && let Some(row) = self
                 .leaf
                 .get(start..)
@@ -255,14 +216,14 @@ impl<'a> TreeScan<'a> {
             return checked_joined_row(self.table, row, key.len());
         }
         // A large value has its own pages.
-        self.file.check_length(stored)?;
+        self.file.check_length(row.value())?;
         self.read_ahead.visit(stored);
         checked_row(self.table, (key, stored))
     }
 
     #[inline(never)]
-    fn enter_leaf(&mut self, key: &'a [u8]) -> Result<()> {
-        let Some(leaf) = self.file.page_of(key) else {
+    fn enter_leaf(&mut self, row: MappedRow<'a>) -> Result<()> {
+        let Some(leaf) = row.leaf() else {
             return Ok(());
         };
         pages::check_leaf(leaf).map_err(|error| page_error(error, &self.file.place))?;
@@ -276,9 +237,9 @@ impl<'a> Iterator for TreeScan<'a> {
     type Item = Result<Row<'a>>;
 
     fn next(&mut self) -> Option<Self::Item> {
-        self.first
-            .take()
-            .map(Ok)
-            .or_else(|| self.advance().transpose())
+        match self.first.take() {
+            Some(first) => Some(Ok(first)),
+            None => self.advance().transpose(),
+        }
     }
 }

@@ -11,7 +11,8 @@ use heed::RoTxn;
 
 use super::{
     super::{Result, Table},
-    environment::{OpenFile, Tree, fault},
+    environment::{OpenFile, fault},
+    raw::Tree,
     rows::checked_row,
 };
 
@@ -22,29 +23,26 @@ pub(crate) struct RecordTrees {
 }
 
 impl OpenFile {
-    /// Returns the trees of a table, in the order of their keys.
-    pub(super) fn trees_of(&self, txn: &RoTxn<'_>, table: Table) -> Result<[Option<Tree>; 2]> {
-        let (Table::Record, Some(one), Some(other)) =
-            (table, self.trees[table as usize], self.second_records)
-        else {
-            return Ok([None, self.trees[table as usize]]);
-        };
-        let first = |tree: Tree| tree.first(txn).map_err(fault(&self.place, "read"));
-        let is_ordered = match (first(one)?, first(other)?) {
-            (Some(one), Some(other)) => checked_row(table, one)?.0 < checked_row(table, other)?.0,
-            (_, other) => other.is_some(),
-        };
-        Ok(if is_ordered {
-            [Some(one), Some(other)]
-        } else {
-            [Some(other), Some(one)]
-        })
+    /// Returns the one or two trees of a table, in no particular order.
+    pub(super) fn trees_of(&self, table: Table) -> impl Iterator<Item = Tree> {
+        let second = (table == Table::Record).then_some(self.second_records);
+        std::iter::once(self.trees[table as usize]).chain(second)
     }
 
+    /// Finds the roles of the two trees from their first rows.
     pub(super) fn record_trees(&self, txn: &RoTxn<'_>) -> Result<RecordTrees> {
-        let [front, back] = self
-            .trees_of(txn, Table::Record)?
-            .map(|tree| tree.expect("a writable file has every tree"));
+        let mut front = self.trees[Table::Record as usize];
+        let mut back = self.second_records;
+        let first_row = |tree: Tree| tree.first(txn).map_err(fault(&self.place, "read"));
+        let key_of = |row| checked_row(Table::Record, row).map(|(key, _)| key);
+        let is_ordered = match (first_row(front)?, first_row(back)?) {
+            (Some(of_front), Some(of_back)) => key_of(of_front)? < key_of(of_back)?,
+            (None, Some(_)) => true,
+            (_, None) => false,
+        };
+        if !is_ordered {
+            std::mem::swap(&mut front, &mut back);
+        }
         Ok(RecordTrees { front, back })
     }
 }

@@ -15,10 +15,7 @@ pub(crate) fn checked<'a>(table: Table, key: &[u8], stored: &'a [u8]) -> Result<
     {
         return Ok(value);
     }
-    Err(BackendError::Damaged {
-        table: table.name(),
-        key: key.to_vec(),
-    })
+    Err(BackendError::damaged(table, key))
 }
 
 pub(crate) fn checked_row(table: Table, (key, stored): Row<'_>) -> Result<Row<'_>> {

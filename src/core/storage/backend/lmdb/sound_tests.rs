@@ -140,8 +140,8 @@ impl Work {
                 }
                 1 => [&value[..], &value[..value.len() / 2]]
                     .iter()
-                    .try_for_each(|value| batch.put(Table::Index, &key, value))?,
-                _ => batch.delete(Table::Index, &key)?,
+                    .try_for_each(|value| batch.put(Table::Attach, &key, value))?,
+                _ => batch.delete(Table::Attach, &key)?,
             }
         }
         if random.random_ratio(1, 40) {

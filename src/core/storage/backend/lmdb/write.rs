@@ -4,10 +4,11 @@ use heed::{PutFlags, RwTxn};
 
 use super::{
     super::{Batch, Result, Table},
-    environment::{OpenFile, Tree, fault},
+    environment::{OpenFile, fault},
     etcd_size::{etcd_record_bytes, row_bytes},
+    raw::{RawValue, Tree},
     records::RecordTrees,
-    rows::{checked, checksum},
+    rows::checksum,
 };
 
 pub(crate) struct LmdbBatch<'a, 't> {
@@ -71,7 +72,7 @@ impl<'a, 't> LmdbBatch<'a, 't> {
         match table {
             Table::Record if *key <= *self.front_end => self.records.front,
             Table::Record => self.records.back,
-            _ => self.file.trees[table as usize].expect("a writable file has every tree"),
+            _ => self.file.trees[table as usize],
         }
     }
 
@@ -96,16 +97,10 @@ impl<'a, 't> LmdbBatch<'a, 't> {
 
 impl Batch for LmdbBatch<'_, '_> {
     fn get(&mut self, table: Table, key: &[u8]) -> Result<Option<&[u8]>> {
-        let stored = self
-            .tree(table, key)
-            .get(self.txn, key)
+        let stored = RawValue::get(self.txn, self.tree(table, key), key)
             .map_err(fault(&self.file.place, "read"))?;
         stored
-            .map(|stored| {
-                self.file
-                    .check_length(stored)
-                    .and_then(|()| checked(table, key, stored))
-            })
+            .map(|value| self.file.checked_value(table, key, value))
             .transpose()
     }
 
@@ -120,7 +115,9 @@ impl Batch for LmdbBatch<'_, '_> {
 
     fn delete(&mut self, table: Table, key: &[u8]) -> Result<()> {
         self.subtract(table, key)?;
-        self.deleted_records += usize::from(table == Table::Record);
+        if table == Table::Record {
+            self.deleted_records += 1;
+        }
         self.tree(table, key)
             .delete(self.txn, key)
             .map(drop)

@@ -16,8 +16,8 @@ use super::{
         lmdb::rows::{CHECKSUM_BYTES, checksum},
         table::{BACKEND_KEY_BYTES_MAX, ETCD_SIZE_TREE},
     },
-    BIG_VALUE, BRANCH, LEAF, MetaPage, OVERFLOW, PAGE_HEAD, Page, ROW_HEAD, Tree, Walk, check_leaf,
-    damage, free_pages, newest, number, read_at, short,
+    BIG_VALUE, BRANCH, LEAF, MetaPage, OVERFLOW, PAGE_HEAD, Page, PageError, ROW_HEAD, Tree, Walk,
+    check_leaf, damage, free_pages, newest, number, read_at, short,
 };
 
 const LEAVES_PER_COMMIT: usize = 4096;
@@ -53,12 +53,17 @@ enum Origin {
 /// Copies the rows of the file at `path` to an empty store.
 ///
 /// # Errors
-/// If the file cannot be opened, or the store cannot be written. Damage is no error.
+/// If the file cannot be opened or is too old, or the store cannot be written. Damage is no error.
 pub fn salvage_rows(path: &Path, store: &dyn Durable) -> Result<RowLosses> {
     let source = Source::open(path).map_err(|source| BackendError::Io {
         path: path.display().to_string(),
         source,
     })?;
+    if source.has_older_layout() {
+        return Err(BackendError::OlderLayout {
+            path: path.display().to_string(),
+        });
+    }
     let (commit, is_last) = source.best_commit();
     let leaves = source.leaves(&commit);
     let mut counts = [Counts::default(); 3];
@@ -156,12 +161,23 @@ impl Source {
         bytes
     }
 
+    /// Returns those of the two meta pages that are valid.
+    fn meta_pages(&self) -> Vec<MetaPage> {
+        (0..2)
+            .filter_map(|page| MetaPage::read(&self.page(page), page).ok())
+            .collect()
+    }
+
+    fn has_older_layout(&self) -> bool {
+        self.meta_pages()
+            .iter()
+            .any(|meta| matches!(self.walk().tables(&meta.trees), Err(PageError::OlderLayout)))
+    }
+
     /// Returns the newest commit whose tables are known, and whether it certainly is the last one.
     /// LMDB leaves the pages of the commit before the last one unchanged.
     fn best_commit(&self) -> (Commit, bool) {
-        let mut metas: Vec<_> = (0..2)
-            .filter_map(|page| MetaPage::read(&self.page(page), page).ok())
-            .collect();
+        let mut metas = self.meta_pages();
         let is_ordered = metas.first_chunk().is_some_and(|both| newest(both).is_ok());
         metas.sort_by_key(|meta| meta.transaction);
         let mut commits = metas.iter().rev().map(|meta| self.commit(meta)).peekable();

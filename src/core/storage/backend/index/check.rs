@@ -1,0 +1,104 @@
+//! Checks that the trees are complete and in order, and that their summaries are true.
+
+use super::{
+    super::{DurableRead, Result, Table},
+    entry::{Summary, Tree},
+    node::{HEADER_ID, damaged},
+    read::{Node, header, root},
+};
+use crate::revision::Revision;
+
+/// Checks a whole index, such as that of a received snapshot. Fails like [`check_from`].
+pub fn check_all(disk: &dyn DurableRead) -> Result<()> {
+    check_header(disk)?;
+    for tree in [Tree::Current, Tree::History] {
+        // No branch describes a root, so its entries are decoded here.
+        Summary::of_tree(disk, tree)?;
+        check_from(disk, tree, &[], usize::MAX)?;
+    }
+    Ok(())
+}
+
+/// Checks that a store with values has an index, and that new nodes will not overwrite others.
+pub(crate) fn check_header(disk: &dyn DurableRead) -> Result<()> {
+    let is_sound = if let Some(header) = header(disk)? {
+        let next_id = header.next_id.to_be_bytes();
+        disk.last(Table::Node)?
+            .is_some_and(|(last_id, _)| last_id < next_id.as_slice())
+    } else {
+        let last_record = disk
+            .last(Table::Record)?
+            .and_then(|(key, _)| Revision::from_record_key(key));
+        last_record.is_none_or(|(_, tombstone)| tombstone)
+    };
+    if !is_sound {
+        return Err(damaged(HEADER_ID));
+    }
+    Ok(())
+}
+
+/// Checks the order of keys and the summaries of a tree, in about `nodes_max` nodes.
+///
+/// `from` is a position in the tree, and empty at first. Returns the position for the next call, or
+/// `None` after the last node.
+///
+/// # Errors
+/// [`BackendError::Damaged`](super::super::BackendError::Damaged) with the id of a node that is
+/// wrong.
+pub fn check_from(
+    disk: &dyn DurableRead,
+    tree: Tree,
+    from: &[u8],
+    mut nodes_max: usize,
+) -> Result<Option<Vec<u8>>> {
+    root(disk, tree)?.map_or(Ok(None), |root| {
+        check_node(disk, root, (&[], None), from, &mut nodes_max)
+    })
+}
+
+/// Checks a node whose keys must be in `[low, high)`, and its children that have keys from `from`
+/// on.
+fn check_node(
+    disk: &dyn DurableRead,
+    mut node: Node<'_>,
+    (low, high): (&[u8], Option<&[u8]>),
+    from: &[u8],
+    nodes_left: &mut usize,
+) -> Result<Option<Vec<u8>>> {
+    let id = node.id;
+    let mut key = Vec::new();
+    *nodes_left = nodes_left.saturating_sub(1);
+    while let Some(value) = node.reader.value {
+        key.clone_from(&node.reader.key);
+        node.reader.advance().ok_or_else(|| damaged(id))?;
+        let next = node.reader.value.map(|_| &node.reader.key[..]).or(high);
+        if *key < *low || next.is_some_and(|next| *next <= *key) {
+            return Err(damaged(id));
+        }
+        if node.reader.level == 0 || next.is_some_and(|next| next <= from) {
+            continue;
+        }
+        if *nodes_left == 0 && *key > *from {
+            return Ok(Some(key));
+        }
+        let (child, stored) = Summary::decode_child(value).ok_or_else(|| damaged(id))?;
+        if !node
+            .child(disk, child)?
+            .reader
+            .summarize()
+            .is_some_and(|found| stored.describes(&found))
+        {
+            return Err(damaged(child));
+        }
+        if let Some(stop) = check_node(
+            disk,
+            node.child(disk, child)?,
+            (&key, next),
+            from,
+            nodes_left,
+        )? {
+            return Ok(Some(stop));
+        }
+    }
+    Ok(None)
+}

@@ -1,0 +1,132 @@
+//! Builds a damaged index again, for a salvage.
+//!
+//! 1. A [`VersionList`] collects the entries of the remaining leaves. The caller adds the versions
+//!    that only the records still show.
+//! 2. [`replace_trees`] adds them to empty trees, in the order in which they were written.
+//!
+//! The list is a temporary store, because it may not fit into memory. The key of a row is a
+//! revision. Its value is the length of the client's key as a varint, that key, and the entry.
+
+use prost::Message;
+use quorate_proto::mvccpb::KeyValue;
+
+use super::{
+    super::{
+        BackendError, Batch, DurableRead, Result, Table,
+        table::{meta, revision_key},
+    },
+    entry::{Entry, Tree, Version, unescape},
+    node::{HEADER_ID, Reader},
+    varint::{push_varint, take_varint},
+    write::{KeyVersion, add_versions},
+};
+use crate::revision::Revision;
+
+/// The table of the temporary store that holds the list.
+const LIST: Table = Table::Node;
+/// Versions that are sorted together, so that each node is written less often.
+const VERSIONS_SORTED: usize = 1_000_000;
+
+/// The versions for a new index, while they are written to a temporary store.
+pub struct VersionList<'a>(pub &'a mut dyn Batch);
+
+impl VersionList<'_> {
+    /// Adds the entries of all leaves of `disk`, whether or not a branch leads to them.
+    pub fn add_leaves(&mut self, disk: &dyn DurableRead) -> Result<()> {
+        let compact = meta::revision(disk, meta::COMPACT_REVISION)?.unwrap_or(-1);
+        let mut key = Vec::new();
+        for row in disk.scan(Table::Node, &(HEADER_ID + 1).to_be_bytes())? {
+            let (id, node) = row?;
+            let Some(mut leaf) = Reader::new(node).filter(|node| node.level == 0) else {
+                continue;
+            };
+            while let Some(entry) = leaf.value.and_then(Entry::decode) {
+                match leaf.tree {
+                    Tree::Current => key.clone_from(&leaf.key),
+                    Tree::History => unescape(&leaf.key, &mut key),
+                }
+                // A swept value is left out: without its successor it would look like the current
+                // one. A tombstone stays, because its record may be lost rather than swept.
+                if entry.version.tombstone || !entry.is_swept(disk, compact)? {
+                    self.add(&key, entry.revision, entry.version)?;
+                }
+                leaf.advance()
+                    .ok_or_else(|| BackendError::damaged(Table::Node, id))?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Adds a version, or replaces the one with this revision.
+    pub fn add(&mut self, key: &[u8], revision: Revision, version: Version) -> Result<()> {
+        let mut row = Vec::new();
+        push_varint(key.len() as u64, &mut row);
+        row.extend_from_slice(key);
+        Entry::new(revision, version, None).encode(&mut row);
+        self.0.put(LIST, &revision_key(revision), &row)
+    }
+
+    /// Returns whether the list has a version with this revision.
+    pub fn contains(&mut self, revision: Revision) -> Result<bool> {
+        Ok(self.0.get(LIST, &revision_key(revision))?.is_some())
+    }
+}
+
+/// Replaces the index of `disk` by one with the versions of `list`, and writes the missing records
+/// of their tombstones. `batch` is the next commit of `disk`.
+pub fn replace_trees(
+    disk: &dyn DurableRead,
+    batch: &mut dyn Batch,
+    list: &dyn DurableRead,
+) -> Result<()> {
+    for row in disk.scan(Table::Node, &[])? {
+        let (id, _) = row?;
+        batch.delete(Table::Node, id)?;
+    }
+
+    let mut rows = list.scan(LIST, &[])?.peekable();
+    while rows.peek().is_some() {
+        let mut versions = Vec::new();
+        for row in rows.by_ref().take(VERSIONS_SORTED) {
+            let (at, row) = row?;
+            let (key, revision, version) =
+                decode_row(row).ok_or_else(|| BackendError::damaged(LIST, at))?;
+            if version.tombstone {
+                restore_tombstone(batch, key, revision)?;
+            }
+            versions.push((key, revision, version));
+        }
+        versions.sort_unstable_by_key(|&(key, revision, _)| (key, revision));
+        add_versions(batch, &versions)?;
+    }
+    Ok(())
+}
+
+impl Entry {
+    /// Whether an unfinished sweep up to main revision `compact` has deleted this version's record.
+    pub fn is_swept(&self, disk: &dyn DurableRead, compact: i64) -> Result<bool> {
+        let is_compacted = self.until.is_some_and(|until| until <= compact);
+        let record = self.revision.record_key(self.version.tombstone);
+        Ok(is_compacted && disk.get(Table::Record, record.as_ref())?.is_none())
+    }
+}
+
+fn decode_row(mut row: &[u8]) -> Option<KeyVersion<&[u8]>> {
+    let key_bytes = take_varint(&mut row)?;
+    let (key, entry) = row.split_at_checked(key_bytes as usize)?;
+    let entry = Entry::decode(entry)?;
+    Some((key, entry.revision, entry.version))
+}
+
+/// Writes the record of a delete if it is missing. A backup without it would bring the key back.
+fn restore_tombstone(batch: &mut dyn Batch, key: &[u8], revision: Revision) -> Result<()> {
+    let at = revision.record_key(true);
+    if batch.get(Table::Record, at.as_ref())?.is_some() {
+        return Ok(());
+    }
+    let record = KeyValue {
+        key: key.to_vec().into(),
+        ..KeyValue::default()
+    };
+    batch.put(Table::Record, at.as_ref(), &record.encode_to_vec())
+}

@@ -1,0 +1,155 @@
+//! The file `identity`: whose directory this is, and which layout it has.
+
+use std::{os::unix::fs::MetadataExt, path::Path};
+
+use serde::{Deserialize, Serialize};
+
+use super::{
+    error::{DataDirError, Result},
+    files::{read_file, replace_file},
+    paths::{IDENTITY, UNFINISHED, log_files, member_dir},
+};
+
+/// Version of the files in a data directory. Raise it whenever their meaning changes.
+pub(super) const LAYOUT: u32 = 7;
+
+/// The identity of this member. Written when the directory is first used, and never changed.
+#[derive(Clone, Debug, PartialEq, Eq, Serialize, Deserialize)]
+pub struct StoredIdentity {
+    pub layout: u32,
+    pub cluster_id: u64,
+    pub member_id: u64,
+    pub name: String,
+}
+
+/// The identity with a checksum, as it is stored.
+#[derive(Serialize, Deserialize)]
+struct IdentityFile {
+    #[serde(flatten)]
+    identity: StoredIdentity,
+    /// CRC-32C. It is optional only so that an unknown layout is reported as such.
+    checksum: Option<u32>,
+}
+
+impl StoredIdentity {
+    fn checksum(&self) -> u32 {
+        let Self {
+            layout,
+            cluster_id,
+            member_id,
+            name,
+        } = self;
+        crc32c::crc32c(format!("{layout} {cluster_id} {member_id} {name}").as_bytes())
+    }
+}
+
+/// Returns whether the directory has an identity, so that it belongs to a member.
+pub fn is_used(root: &Path) -> bool {
+    member_dir(root).join(IDENTITY).exists() || has_misplaced_files(root)
+}
+
+/// Refuses a directory whose layout this program does not read. It changes nothing, and accepts a
+/// directory that is new or has a damaged identity.
+///
+/// # Errors
+/// [`DataDirError::Older`], [`DataDirError::Newer`], and [`DataDirError::Io`].
+pub fn check_layout(root: &Path) -> Result<()> {
+    if has_misplaced_files(root) {
+        return Err(DataDirError::Older {
+            path: root.display().to_string(),
+        });
+    }
+    if !is_used(root) {
+        return Ok(());
+    }
+    match read_identity(root) {
+        Ok(_) | Err(DataDirError::Identity { .. }) => Ok(()),
+        Err(error) => Err(error),
+    }
+}
+
+/// Whether a member's files are outside `member/`, as in the layouts up to 4. Such a directory
+/// would otherwise look new, and the member would start empty beside its data.
+fn has_misplaced_files(root: &Path) -> bool {
+    let has_small_file = [IDENTITY, UNFINISHED, "state/CURRENT"]
+        .iter()
+        .any(|name| root.join(name).exists());
+    // Beside `member/`, this folder may be the `--wal-dir`.
+    let has_only_log = !member_dir(root).exists()
+        && log_files(&root.join("log")).is_ok_and(|files| !files.is_empty());
+    has_small_file || has_only_log
+}
+
+/// Returns whether the directory is being filled, or filling it was interrupted.
+pub fn is_unfinished(root: &Path) -> bool {
+    member_dir(root).join(UNFINISHED).exists() && !is_used(root)
+}
+
+/// Fails with [`DataDirError::OtherOwner`] if the member could not open the files that this process
+/// creates.
+pub fn check_owner(root: &Path) -> Result<()> {
+    match member_dir(root)
+        .join(IDENTITY)
+        .metadata()
+        .map(|file| file.uid())
+    {
+        Ok(owner) if owner != rustix::process::geteuid().as_raw() => {
+            Err(DataDirError::OtherOwner(owner))
+        }
+        _ => Ok(()),
+    }
+}
+
+pub(super) fn read_identity(root: &Path) -> Result<Option<StoredIdentity>> {
+    let path = member_dir(root).join(IDENTITY);
+    let Some(bytes) = read_file(&path)? else {
+        return Ok(None);
+    };
+    parse_identity(root, &bytes).map(Some)
+}
+
+pub(super) fn write_identity(
+    root: &Path,
+    cluster_id: u64,
+    member_id: u64,
+    name: &str,
+) -> Result<()> {
+    let identity = StoredIdentity {
+        layout: LAYOUT,
+        cluster_id,
+        member_id,
+        name: name.to_owned(),
+    };
+    let checksum = Some(identity.checksum());
+    let bytes = serde_json::to_vec_pretty(&IdentityFile { identity, checksum })
+        .expect("numbers and a string are JSON");
+    replace_file(&member_dir(root), IDENTITY, &bytes)
+}
+
+pub(super) fn parse_identity(root: &Path, bytes: &[u8]) -> Result<StoredIdentity> {
+    let unknown = |reason: String| DataDirError::Identity {
+        path: member_dir(root).join(IDENTITY).display().to_string(),
+        reason,
+    };
+    let IdentityFile { identity, checksum } =
+        serde_json::from_slice(bytes).map_err(|error| unknown(error.to_string()))?;
+    if checksum.is_some_and(|checksum| checksum != identity.checksum()) {
+        return Err(unknown("its checksum is wrong".into()));
+    }
+    if identity.layout > LAYOUT {
+        return Err(DataDirError::Newer {
+            path: root.display().to_string(),
+            found: identity.layout,
+            known: LAYOUT,
+        });
+    }
+    if identity.layout < LAYOUT {
+        return Err(DataDirError::Older {
+            path: root.display().to_string(),
+        });
+    }
+    if checksum.is_none() {
+        return Err(unknown("it has no checksum".into()));
+    }
+    Ok(identity)
+}

@@ -1,0 +1,220 @@
+//! A directory that this process has locked, and the state files in it.
+
+use std::{
+    fs::{self, File},
+    io,
+    path::{Path, PathBuf},
+    sync::{
+        Arc,
+        atomic::{AtomicU64, Ordering},
+    },
+};
+
+use rustix::fs::{FlockOperation, flock};
+
+use super::{
+    error::{DataDirError, Result},
+    files::{files_with_extension, io_error, make_dir, remove_file, sync_dir},
+    identity::{
+        StoredIdentity, check_layout, is_unfinished, is_used, read_identity, write_identity,
+    },
+    paths::{
+        DIRECTORIES, IDENTITY, LOCK, kept_etcd_files, log_dir, log_files, member_dir, state_dir,
+        state_file, stored_state_file,
+    },
+};
+use crate::{backend::Lmdb, disk_space::DiskSpace};
+
+/// Locks the lock file of a directory, if it exists. The lock is released when the file is closed.
+pub(super) fn lock_if_present(root: &Path) -> Result<Option<File>> {
+    let path = member_dir(root).join(LOCK);
+    let file = match File::options()
+        .read(true)
+        .write(true)
+        .open(&path)
+        .or_else(|_| File::open(&path))
+    {
+        Err(error) if error.kind() == io::ErrorKind::NotFound => return Ok(None),
+        file => file.map_err(io_error(&path))?,
+    };
+    match flock(&file, FlockOperation::NonBlockingLockExclusive) {
+        Ok(()) => Ok(Some(file)),
+        Err(rustix::io::Errno::WOULDBLOCK) => Err(DataDirError::Locked {
+            path: root.display().to_string(),
+        }),
+        Err(other) => Err(io_error(&path)(other.into())),
+    }
+}
+
+/// A locked data directory. No other process can use it until this is dropped.
+pub struct DataDir {
+    pub(super) root: PathBuf,
+    pub(super) log: PathBuf,
+    /// The lock is released when this file is closed.
+    _lock: Option<File>,
+    /// Number in the name of the next new state file.
+    next_state: AtomicU64,
+}
+
+impl DataDir {
+    /// Creates the folders of a directory with a known layout, and locks it.
+    pub(super) fn lock(root: &Path, wal_dir: Option<&Path>) -> Result<Self> {
+        check_layout(root)?;
+        let member = member_dir(root);
+        let log = log_dir(root, wal_dir);
+        make_dir(root)?;
+        make_dir(&member)?;
+        File::options()
+            .create(true)
+            .append(true)
+            .open(member.join(LOCK))
+            .map_err(io_error(&member.join(LOCK)))?;
+        let lock = lock_if_present(root)?;
+
+        make_dir(&state_dir(root))?;
+        // `member/wal` exists in any case, because installers look for it.
+        make_dir(&log_dir(root, None))?;
+        make_dir(&log)?;
+        Ok(Self {
+            root: root.to_path_buf(),
+            log,
+            _lock: lock,
+            next_state: AtomicU64::new(0),
+        })
+    }
+
+    /// The directory of the Raft log.
+    pub fn log(&self) -> &Path {
+        &self.log
+    }
+
+    /// Whether a log was created in its directory.
+    pub fn has_log(&self) -> Result<bool> {
+        Ok(!log_files(&self.log)?.is_empty())
+    }
+
+    fn states(&self) -> PathBuf {
+        state_dir(&self.root)
+    }
+
+    /// Returns the identity of the member. `None` if the directory is new.
+    ///
+    /// # Errors
+    /// [`DataDirError::Identity`] if it is damaged, [`DataDirError::Newer`] if a newer version
+    /// wrote it, and [`DataDirError::Unfinished`] if filling the directory was interrupted.
+    pub fn identity(&self) -> Result<Option<StoredIdentity>> {
+        if is_unfinished(&self.root) {
+            return Err(DataDirError::Unfinished {
+                path: self.root.display().to_string(),
+            });
+        }
+        read_identity(&self.root)
+    }
+
+    /// Writes the identity. From then on the directory counts as used.
+    pub fn set_identity(&self, cluster_id: u64, member_id: u64, name: &str) -> Result<()> {
+        write_identity(&self.root, cluster_id, member_id, name)
+    }
+
+    /// Measures the disks of the state and of the log, and returns the one with less usable space.
+    pub fn disk_space(&self) -> Option<DiskSpace> {
+        // No file can be created in a directory that was removed.
+        let measure = |path: &PathBuf| {
+            if path.exists() {
+                DiskSpace::of(path)
+            } else {
+                Some(DiskSpace { free: 0, total: 0 })
+            }
+        };
+        [&self.states(), &self.log]
+            .into_iter()
+            .filter_map(measure)
+            .min_by_key(|disk| disk.usable(0))
+    }
+
+    /// Measures the disk of the state.
+    pub fn state_disk_space(&self) -> Option<DiskSpace> {
+        DiskSpace::of(&self.states())
+    }
+
+    /// The error for a directory that was used but has no identity.
+    pub fn identity_lost(&self) -> DataDirError {
+        DataDirError::StateLost {
+            path: member_dir(&self.root).join(IDENTITY).display().to_string(),
+        }
+    }
+
+    /// Opens the state. Creates a new one if the directory was never used.
+    ///
+    /// # Errors
+    /// [`DataDirError::StateLost`] if its file is missing or empty, or if only a part of a used
+    /// directory is left, and those of [`Lmdb::open`].
+    pub fn open_state(&self) -> Result<Arc<Lmdb>> {
+        if !is_used(&self.root) {
+            if member_dir(&self.root).join(DIRECTORIES).exists()
+                || kept_etcd_files(&self.root).exists()
+            {
+                return Err(self.identity_lost());
+            }
+            if stored_state_file(&self.root).is_err() {
+                self.create_state()?;
+            }
+        }
+        Ok(Arc::new(Lmdb::open(&stored_state_file(&self.root)?)?))
+    }
+
+    /// Creates an empty state. It gets its name when it is on disk, so a crash leaves no incomplete
+    /// state in use.
+    pub(super) fn create_state(&self) -> Result<()> {
+        let path = self.new_state_path();
+        drop(Lmdb::open(&path)?);
+        self.install_state(&path)
+    }
+
+    /// Returns the path for a new state file.
+    pub fn new_state_path(&self) -> PathBuf {
+        self.states().join(format!(
+            "{:06}.mdb",
+            self.next_state.fetch_add(1, Ordering::Relaxed)
+        ))
+    }
+
+    /// Replaces the state by a complete and synced file. Both files can still be used where they
+    /// are open. Other new state files are kept, because they may still be written.
+    ///
+    /// # Errors
+    /// When the directory cannot be changed. Then a restart may use either file. So the old one
+    /// must not be written any more.
+    pub fn install_state(&self, path: &Path) -> Result<()> {
+        if !path.is_file() {
+            return Err(DataDirError::StateLost {
+                path: path.display().to_string(),
+            });
+        }
+        fs::rename(path, state_file(&self.root)).map_err(io_error(path))?;
+        sync_dir(&self.states())?;
+        // Only LMDB's lock file is left under the old name.
+        self.remove_state_file(path);
+        Ok(())
+    }
+
+    /// Removes a new state file that is not needed any more.
+    pub fn remove_state_file(&self, path: &Path) {
+        if let Err(error) =
+            remove_file(path).and_then(|()| remove_file(&path.with_extension("mdb-lock")))
+        {
+            tracing::warn!(%error, "a left-over file was not removed");
+        }
+    }
+
+    /// Removes the files of interrupted copies.
+    pub(super) fn remove_unused_states(&self) -> Result<()> {
+        unused_states(&self.root)?
+            .iter()
+            .try_for_each(|path| remove_file(path))
+    }
+}
+
+pub(super) fn unused_states(root: &Path) -> Result<Vec<PathBuf>> {
+    files_with_extension(&state_dir(root), &["mdb", "mdb-lock"])
+}
