@@ -15,7 +15,6 @@ use quorate_proto::{
 use quorate_state::{
     alarm::AlarmKind,
     apply::Command,
-    membership::format_of,
     mvcc::{MvccStore, RevisionRefusal, usage_by_prefix},
     prefix_quota::PrefixQuotaChange,
 };
@@ -99,29 +98,11 @@ impl ExtensionsService {
                 damaged.peer_urls.join(",")
             )));
         }
-        check_upgraded(&self.server)?;
         if has_quorum_without(&self.server, member) {
             Ok(caller)
         } else {
             Err(ApiError::TooManyDamaged.into())
         }
-    }
-}
-
-/// Refuses a command that a member of an earlier build would stop at, or ignore.
-pub(super) fn check_upgraded(server: &ServerHandle) -> Result<(), Status> {
-    let is_old = |id| {
-        server
-            .transport
-            .version_of(id)
-            .is_some_and(|version| format_of(&version) < 2)
-    };
-    match server.members().iter().find(|member| is_old(member.id)) {
-        Some(old) => Err(Status::failed_precondition(format!(
-            "quorate: member {:x} runs an earlier build; upgrade it first",
-            old.id
-        ))),
-        None => Ok(()),
     }
 }
 
@@ -188,7 +169,6 @@ impl storage_server::Storage for ExtensionsService {
             credentials.require_root(&self.server),
         )
         .await?;
-        check_upgraded(&self.server)?;
         let change = match (quota.keys_max, quota.bytes_max) {
             (0, 0) => PrefixQuotaChange {
                 quota,
@@ -277,9 +257,8 @@ impl storage_server::Storage for ExtensionsService {
         .await?;
         self.server.linearizable().await?;
         let was_on = self.server.state.is_etcd_mode();
-        // Members of earlier builds would stop at the entry. They are never in etcd mode.
         if was_on {
-            // A member of etcd would stop at it too.
+            // A member of etcd would stop at the entry.
             let describe = |member: &quorate_state::membership::Member| {
                 let is_etcd = self.server.transport.runs_etcd(member.id)
                     && self.server.transport.active_since(member.id).is_some();

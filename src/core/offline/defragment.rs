@@ -19,10 +19,8 @@ pub fn defragment(data_dir: &Path) -> Result<(u64, u64), OfflineError> {
     }
     check_owner(data_dir)?;
     let dir = Arc::new(DataDir::open(data_dir, None)?);
-    // Reading the identity fails if a newer version has written the directory.
-    dir.identity()?
-        .iter()
-        .try_for_each(|stored| dir.upgrade_layout(stored))?;
+    // This refuses a directory whose identity is damaged.
+    dir.identity()?;
     let state = dir.open_state()?;
     let before = state.sizes()?.allocated;
     let mut running = Defragmentation::begin(state, dir.clone())?;

@@ -21,7 +21,8 @@ use quorate_storage::{
     backend,
     backend::{
         Backend, Batch, Durable, DurableRead, Lmdb, RowLosses, Table, Version, index,
-        index::AllVersions, table, unpack_record,
+        index::{AllVersions, VersionList},
+        table, unpack_record,
     },
     bbolt::{digest::DigestWriter, measure, write},
     data_dir::{notes, unchanged::DamagedDir},
@@ -41,13 +42,7 @@ use super::{
 use crate::server::corruption::DIFFERS_FROM_PEERS;
 
 /// The tables with the history of keys. They are mended from each other.
-const HISTORY: [Table; 5] = [
-    Table::Record,
-    Table::Node,
-    Table::Index,
-    Table::Long,
-    Table::Dictionary,
-];
+const HISTORY: [Table; 3] = [Table::Record, Table::Node, Table::Dictionary];
 
 /// The result of [`salvage`].
 #[derive(Debug)]
@@ -72,11 +67,8 @@ pub fn salvage(from: &DataPaths, path: &Path) -> Result<Salvaged, OfflineError> 
         .map_err(io_at(folder))?;
     let state = Arc::new(Lmdb::open_unsynced(&scratch.path().join("state.mdb"))?);
     let mut rows = backend::salvage_rows(&dir.state, state.as_ref())?;
-    state.commit(&mut |batch| index::flatten_leaves(state.read()?.as_ref(), batch))?;
-    state.commit(&mut |batch| mend_index(state.read()?.as_ref(), batch, &mut rows))?;
+    rebuild_index(&state, scratch.path(), &mut rows)?;
     let mut losses = table_losses(&rows);
-    state.commit(&mut |batch| check_long_keys(state.read()?.as_ref(), batch, &mut losses))?;
-    index::convert(state.as_ref())?;
     let replayed = replay(from, &state, losses.is_empty());
     state.commit(&mut |batch| check_keys(state.read()?.as_ref(), batch, &rows, &mut losses))?;
     let revision = StoredRevisions::read(state.read()?.as_ref())?.current;
@@ -128,12 +120,25 @@ pub fn salvage(from: &DataPaths, path: &Path) -> Result<Salvaged, OfflineError> 
 const LAST_COMMIT: &str = "state: its last commit may be unreadable; if that ended a defragmentation or a snapshot, \
      users, roles and prefix quotas may be missing";
 
-/// Adds the missing rows of the index. Deletes the records that cannot be unpacked, and the
+/// Builds the index from its remaining leaves and from the records, with a file in `scratch`.
+fn rebuild_index(state: &Lmdb, scratch: &Path, rows: &mut RowLosses) -> backend::Result<()> {
+    let versions = Lmdb::open_unsynced(&scratch.join("versions.mdb"))?;
+    versions.commit(&mut |batch| {
+        let disk = state.read()?;
+        let mut list = VersionList(batch);
+        list.add_leaves(&*disk)?;
+        state.commit(&mut |batch| mend_index(&*disk, batch, &mut list, rows))
+    })?;
+    state.commit(&mut |batch| index::replace_trees(&*state.read()?, batch, &*versions.read()?))
+}
+
+/// Adds the missing versions to `list`. Deletes the records that cannot be unpacked, and the
 /// doubtful ones that a complete index does not list. Those that the index lists are no longer
 /// doubtful.
 fn mend_index(
     disk: &dyn DurableRead,
     batch: &mut dyn Batch,
+    list: &mut VersionList<'_>,
     rows: &mut RowLosses,
 ) -> backend::Result<()> {
     for row in disk.scan(Table::Record, &[])? {
@@ -154,11 +159,10 @@ fn mend_index(
             tombstone,
             value_bytes,
         };
-        let (index, key, value) = index::flat_row(&kv.key, revision, &version);
-        if disk.get(index, &key)?.is_some() {
+        if list.contains(revision)? {
             rows.doubtful.remove(at);
         } else if lacks_index(rows) {
-            batch.put(index, &key, &value)?;
+            list.add(&kv.key, revision, version)?;
         } else if rows.doubtful.remove(at) {
             batch.delete(Table::Record, at)?;
         }
@@ -214,11 +218,9 @@ fn make_restorable(
     Ok(())
 }
 
-/// Whether versions may be missing from the index, in either of its forms.
+/// Whether versions may be missing from the index.
 fn lacks_index(rows: &RowLosses) -> bool {
-    [Table::Node, Table::Index, Table::Long]
-        .iter()
-        .any(|table| rows.incomplete.contains_key(table))
+    rows.incomplete.contains_key(&Table::Node)
 }
 
 /// Describes the losses that cannot be named key by key.
@@ -332,31 +334,6 @@ fn check_keys(
     }
     if older_lost > 0 {
         losses.push(format!("history: {older_lost} older values are lost"));
-    }
-    Ok(())
-}
-
-/// Reports and drops the versions of long keys whose records are lost. Their rows do not have the
-/// key.
-fn check_long_keys(
-    disk: &dyn DurableRead,
-    batch: &mut dyn Batch,
-    losses: &mut Vec<String>,
-) -> backend::Result<()> {
-    for row in disk.scan(Table::Long, &[])? {
-        let (at, revision) =
-            row.map(|(at, _)| (at, table::from_revision_key(at).unwrap_or_default()))?;
-        let has = |tombstone| {
-            disk.get(Table::Record, revision.record_key(tombstone).as_ref())
-                .map(|record| record.is_some())
-        };
-        if !has(false)? && !has(true)? {
-            losses.push(format!(
-                "keys: the change of a very long key at revision {} is lost",
-                revision.main
-            ));
-            batch.delete(Table::Long, at)?;
-        }
     }
     Ok(())
 }

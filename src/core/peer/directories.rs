@@ -11,7 +11,6 @@
 //! ```text
 //! both agree, or they meet for the first time   each saves the id of the other; messages may follow
 //! one has another directory than before         no messages; `Inbound::directories_compared` decides whether this member stops
-//! one side sends no ids                         it runs a version without directory ids; messages may follow
 //! ```
 //!
 //! - An id is durable before the first message. So a member knows the directory of every member
@@ -246,7 +245,7 @@ mod tests {
         assert_eq!(
             compare(&one, &Arc::new(Directories::unknown())).await,
             Ok(()),
-            "a member of an earlier version"
+            "a member without ids"
         );
     }
 

@@ -4,6 +4,8 @@
 //! each would take the other's log for its own. So each call names its destination, and the called
 //! member checks it.
 
+use quorate_state::membership::{FORMAT, OLDEST_FORMAT};
+use quorate_storage::backend::OLD_DATA_REMEDY;
 use tonic::{
     Request, Status,
     metadata::{Ascii, MetadataMap, MetadataValue},
@@ -15,9 +17,8 @@ const FROM: &str = "quorate-from";
 const TO: &str = "quorate-to";
 /// The URL at which the caller expects the called member. It is only used for the log.
 const URL: &str = "quorate-url";
-/// Set by callers that accept messages in the response to their streams. Earlier versions do not
-/// set it.
-const ACCEPTS_RETURN_PATH: &str = "quorate-takes-answers";
+/// The newest format of the cluster that the caller knows.
+const KNOWN_FORMAT: &str = "quorate-format";
 
 /// How the refusal of a call from another cluster begins.
 pub(crate) const OTHER_CLUSTER: &str = "cluster id mismatch";
@@ -66,7 +67,7 @@ impl Interceptor for Introduction {
         if let Some(url) = &self.url {
             metadata.insert(URL, url.clone());
         }
-        metadata.insert(ACCEPTS_RETURN_PATH, MetadataValue::from_static("1"));
+        metadata.insert(KNOWN_FORMAT, FORMAT.into());
         Ok(request)
     }
 }
@@ -86,9 +87,15 @@ pub(crate) fn is_call_for(headers: &http::HeaderMap, ids: Ids) -> bool {
         || has("x-raft-to", 16, ids.member_id)
 }
 
-/// Returns whether the caller accepts messages in the response to its stream.
-pub(crate) fn accepts_return_path(metadata: &MetadataMap) -> bool {
-    metadata.contains_key(ACCEPTS_RETURN_PATH)
+/// Refuses a member that knows only formats up to `known`, if those are too old. It would apply
+/// entries differently.
+pub(crate) fn check_format(member: u64, known: u64) -> Result<(), String> {
+    if known < OLDEST_FORMAT.into() {
+        return Err(format!(
+            "member {member:x} does not know format {OLDEST_FORMAT}; {OLD_DATA_REMEDY}"
+        ));
+    }
+    Ok(())
 }
 
 /// Returns the URL that the caller has dialled.
@@ -139,6 +146,13 @@ pub(crate) fn check(metadata: &MetadataMap, ids: Ids) -> Result<u64, Mismatch> {
     if caller == ids.member_id {
         return refuse(format!("the caller has the id of this member, {caller:x}"));
     }
+    check_format(caller, read(KNOWN_FORMAT).unwrap_or(0)).map_err(|reason| Mismatch {
+        from: caller,
+        // With an id, the log would report a replaced member, and scripts would delete its data.
+        to: 0,
+        cluster_id: their_cluster,
+        reason,
+    })?;
     Ok(caller)
 }
 
@@ -192,6 +206,19 @@ mod tests {
             "the caller has the id of this member, b"
         );
         assert!(reason(MetadataMap::new()).contains("lacks the id"));
+    }
+
+    #[test]
+    fn caller_with_an_old_format_is_refused() {
+        let mut metadata = introduced(0xc1, 0xa, 0xb);
+        metadata.insert(KNOWN_FORMAT, (FORMAT + 1).into());
+        assert_eq!(check(&metadata, IDS), Ok(0xa));
+        metadata.insert(KNOWN_FORMAT, (OLDEST_FORMAT - 1).into());
+        let refusal = check(&metadata, IDS).unwrap_err();
+        assert!(refusal.reason.ends_with(OLD_DATA_REMEDY));
+        assert_eq!(refusal.to, 0);
+        metadata.remove(KNOWN_FORMAT);
+        assert_eq!(check(&metadata, IDS), Err(refusal));
     }
 
     #[test]

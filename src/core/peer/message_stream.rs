@@ -47,7 +47,7 @@ pub(super) struct MessageStream {
 
 /// How messages of this member reach the caller over the caller's connection.
 enum ReturnPath {
-    /// The caller does not accept them, or has made a newer connection.
+    /// This member has no links, or the caller has made a newer connection.
     None,
     /// The caller is not known as a peer yet.
     Wanted(Arc<Outbox>),

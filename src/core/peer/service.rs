@@ -27,7 +27,7 @@ use super::{
     directories::CompareError,
     etcd::serve::EtcdService,
     inbound::Inbound,
-    introduction::{Ids, Mismatch, accepts_return_path, check, dialled_url},
+    introduction::{Ids, Mismatch, check, dialled_url},
     keep_alive::PING_TIMEOUT,
     limits::{
         AcceptLimits, KEEP_ALIVE_INTERVAL_SERVER, RECEIVE_BYTES_MAX, SNAPSHOT_REPORTS_QUEUED_MAX,
@@ -167,11 +167,7 @@ impl PeerService {
     ) -> Result<Response<MessageStream>, Status> {
         let from = self.admit(request.metadata())?;
         self.call_back(from);
-        let outbox = if accepts_return_path(request.metadata()) {
-            self.outbox.clone()
-        } else {
-            None
-        };
+        let outbox = self.outbox.clone();
         Ok(Response::new(MessageStream::new(
             self.ids,
             from,

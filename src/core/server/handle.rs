@@ -164,9 +164,6 @@ impl ServerHandle {
         if let Some(refusal) = self.refuse_unauthenticated(author, &command).await? {
             return Ok(Err(refusal));
         }
-        if self.state.forges_record(&command) {
-            return Ok(Err(Refusal::ReservedKey));
-        }
         let cost = cost_of(&command, &self.state.store);
         let mut author = author.clone();
         let mut nested = None;

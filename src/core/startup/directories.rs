@@ -7,8 +7,7 @@ use quorate_storage::data_dir::DataDir;
 use super::error::ServeError;
 use crate::peer::{CLUSTER, Directories, DirectoryIds};
 
-/// Loads the directory ids that member `own` knows. A directory without an id, new or of an earlier
-/// version, gets one now.
+/// Loads the directory ids that member `own` knows. A new directory gets one now.
 ///
 /// `origin` is that of a converted cluster. A founder that begins without its data then cannot
 /// agree on another.

@@ -35,7 +35,7 @@ use std::{sync::Arc, time::Duration};
 pub use error::{JoinError, ServeError};
 use futures_util::FutureExt;
 pub use opening::{OpenedMember, open_member};
-use quorate_storage::data_dir::{DataDir, needs_new_layout, notes};
+use quorate_storage::data_dir::{check_layout, notes};
 pub use repair::replace_state_and_log;
 use tokio::{runtime::Handle, sync::watch, time::timeout};
 pub use tokio_util::sync::CancellationToken;
@@ -88,9 +88,7 @@ pub fn run(
     open_files::raise_limit();
     memory::avoid_huge_pages();
     memory::limit_heap_of_libraries();
-    if needs_new_layout(&config.data_dir) {
-        DataDir::open(&config.data_dir, config.wal_dir.as_deref())?;
-    }
+    check_layout(&config.data_dir)?;
     // A damaged member restarts with the flags of its first start. It must not remove the other
     // members then, because it needs them for the repair.
     config.force_new_cluster =

@@ -64,10 +64,6 @@ pub(crate) fn open_or_create(
 ) -> Result<OpenedMember, ServeError> {
     let dir = Arc::new(DataDir::open(&config.data_dir, config.wal_dir.as_deref())?);
     let stored = dir.identity()?;
-    // Opening the state converts it, so earlier builds must refuse the directory from here on.
-    stored
-        .iter()
-        .try_for_each(|stored| dir.upgrade_layout(stored))?;
     let backend = Arc::new(Backend::open(dir.open_state()?)?);
     let state = SharedState::load(Arc::clone(&backend))?;
     let mut applier = Applier::open(state.clone())?;

@@ -189,6 +189,7 @@ pub fn replace_state_and_log(
     state: &dyn Durable,
     member: u64,
 ) -> Result<u64, ServeError> {
+    quorate_storage::backend::index::check_all(&*state.read()?)?;
     let applied = read_applied(&*state.read()?)?;
     file.install()?;
     start_after_repair(&EngineLog::recreate(dir.log())?, &applied, member)?;

@@ -6,7 +6,7 @@
 use std::{collections::VecDeque, time::Duration};
 
 use futures_util::future::BoxFuture;
-use quorate_proto::storage::{TreeChangesRequest, TreeChangesResponse, TreeRevision};
+use quorate_proto::storage::{TreeChangesRequest, TreeChangesResponse};
 use tokio::time::{Instant, sleep_until};
 use tonic::Status;
 
@@ -20,8 +20,6 @@ use crate::cmd::support::{
 
 /// The least time between two requests. Each returns the changes up to the present.
 const REQUEST_INTERVAL: Duration = Duration::from_millis(10);
-/// Before records had their own table, they were keys with this prefix.
-const OLD_RECORDS: &[u8] = b"!v2/";
 
 pub(super) struct TreeFeed {
     client: Client,
@@ -32,9 +30,6 @@ pub(super) struct TreeFeed {
     pub is_quorate: bool,
     /// Whether the server has turned out to be etcd.
     is_unsupported: bool,
-    has_table: bool,
-    /// The last revision that was passed on.
-    last: i64,
 }
 
 impl TreeFeed {
@@ -51,8 +46,6 @@ impl TreeFeed {
             next_request: Instant::now(),
             is_quorate,
             is_unsupported: false,
-            has_table: false,
-            last: after,
         }
     }
 
@@ -79,18 +72,9 @@ impl TreeFeed {
                 )
             })?,
         }
-        // Without any sign of the table, a restore would take such a key for a record.
-        let is_ambiguous = self.has_table
-            && self.last < revision
-            && event.is_some_and(|kv| kv.key.starts_with(OLD_RECORDS));
-        let sign_of_table = is_ambiguous.then(|| TreeRevision {
-            revision,
-            ..TreeRevision::default()
-        });
-        let Some(changed) = self.changes.pop(revision).or(sign_of_table) else {
+        let Some(changed) = self.changes.pop(revision) else {
             return Ok(());
         };
-        self.last = changed.revision;
         if changed.revision < revision || event.is_none() {
             ready.push_front(Change::Complete(changed.revision));
         }
@@ -110,9 +94,7 @@ impl TreeFeed {
             let response = pending.await;
             self.pending = None;
             self.next_request = Instant::now() + REQUEST_INTERVAL;
-            let response = response?;
-            self.has_table = response.has_table;
-            self.changes.add(response);
+            self.changes.add(response?);
         }
         Ok(())
     }

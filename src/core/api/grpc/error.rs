@@ -83,7 +83,6 @@ pub enum ApiError {
     PasswordTooLong,
     DowngradeInProgress,
     TooManyDamaged,
-    ReservedKey,
     SharedTtl,
     EtcdMode,
     Quota(PrefixQuotaRefusal),
@@ -91,7 +90,7 @@ pub enum ApiError {
 
 impl ApiError {
     /// All errors, for the test that compares them with etcd's.
-    pub const ALL: [Self; 69] = [
+    pub const ALL: [Self; 68] = [
         Self::EmptyKey,
         Self::KeyNotFound,
         Self::ValueProvided,
@@ -158,7 +157,6 @@ impl ApiError {
         Self::PasswordTooLong,
         Self::DowngradeInProgress,
         Self::TooManyDamaged,
-        Self::ReservedKey,
         Self::SharedTtl,
         Self::EtcdMode,
     ];
@@ -326,10 +324,6 @@ impl ApiError {
                 FailedPrecondition,
                 "quorate: a repair needs a quorum of healthy voters besides the repaired member",
             ),
-            Self::ReservedKey => (
-                FailedPrecondition,
-                "quorate: this key below !v2/ is reserved until all members run a current build; start or upgrade them",
-            ),
             Self::SharedTtl => (
                 FailedPrecondition,
                 "quorate: a key and a directory have the same path, and only one can have a TTL; delete or rename one of them",
@@ -369,7 +363,6 @@ impl From<Refusal> for ApiError {
             Refusal::NotEnoughStarted => Self::NotEnoughStarted,
             Refusal::Quota(refusal) => Self::Quota(refusal),
             Refusal::TooManyDamaged => Self::TooManyDamaged,
-            Refusal::ReservedKey => Self::ReservedKey,
             Refusal::SharedTtl => Self::SharedTtl,
             Refusal::EtcdMode => Self::EtcdMode,
             Refusal::LeaseTtlTooLarge => Self::LeaseTtlTooLarge,

@@ -11,10 +11,7 @@ use quorate_state::apply::Command;
 use tonic::Status;
 
 use crate::{
-    api::{
-        extensions::check_upgraded,
-        grpc::{audited, credentials::RequestCredentials, error::ApiError},
-    },
+    api::grpc::{audited, credentials::RequestCredentials, error::ApiError},
     security::audit::Change,
     server::ServerHandle,
 };
@@ -64,7 +61,6 @@ pub(crate) async fn downgrade(
         })
     };
     if let Some(change) = change {
-        check_upgraded(server)?;
         audited::propose(server, credentials, caller, Command::Downgrade(change)).await?;
     }
     let version = if is_3_5 {

@@ -12,7 +12,7 @@ use quorate_raft::{
 };
 use quorate_state::apply::read_applied;
 use quorate_storage::{
-    backend::{Backend, Durable, Lmdb, index},
+    backend::{Backend, Durable, Lmdb},
     data_dir::{DataDirError, StoredIdentity, notes, paths::log_dir, unchanged::ReadOnlyDir},
     wal::EngineLog,
 };
@@ -50,20 +50,13 @@ impl Survivor {
             }
             .into());
         }
-        let mut state = dir.open_state()?;
+        let state = dir.open_state()?;
         let applied = read_applied(state.read()?.as_ref())?;
         let scratch = tempfile::Builder::new()
             .prefix("quorate-recover-")
             .tempdir();
         let scratch = scratch.map_err(OfflineError::Scratch)?;
         let (log, log_state) = open_log(place, scratch.path(), &applied)?;
-        // The index of an earlier build must be converted, but this directory must not change.
-        if index::is_flat(&*state.read()?)? {
-            let copy = scratch.path().join("state");
-            state.copy_compacted(&copy)?;
-            state = Arc::new(Lmdb::open_unsynced(&copy)?);
-            index::convert(&*state)?;
-        }
         let hard_state = log.state()?.hard_state;
         Ok(Self {
             state,

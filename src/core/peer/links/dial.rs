@@ -22,6 +22,7 @@ use quorate_net::{
     },
 };
 use quorate_proto::{peer as wire, peer::peer_client::PeerClient};
+use quorate_state::membership::format_of;
 use tonic::{
     Code, Status, metadata::MetadataValue, service::interceptor::InterceptedService,
     transport::Channel,
@@ -33,7 +34,7 @@ use crate::{
     config::limits::PEER_VERSION,
     peer::{
         directories::{CompareError, Directories, DirectoryMismatch},
-        introduction::{Ids, Introduction},
+        introduction::{Ids, Introduction, check_format},
         keep_alive::{IdleTimeout, PING_TIMEOUT},
         limits::{KEEP_ALIVE_INTERVAL, RECEIVE_BYTES_MAX},
     },
@@ -234,6 +235,10 @@ async fn dial_one(
             reason,
         });
     }
+    check_format(to, format_of(&identity.version).into()).map_err(|reason| DialError::Refused {
+        url: url.to_owned(),
+        reason,
+    })?;
     dialer
         .directories
         .compare(to, &identity.directories)

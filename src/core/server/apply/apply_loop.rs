@@ -316,20 +316,8 @@ impl ApplyLoop {
                 Effect::ClusterVersion { version } => {
                     tracing::info!(cluster_version = %version, "set cluster version")
                 }
-                Effect::FormatRaised { format, expiring } => {
-                    tracing::info!(
-                        format,
-                        "raised the format of the cluster; earlier builds cannot join it any more"
-                    );
-                    if !expiring.is_empty() {
-                        let count = expiring.len();
-                        let first = &expiring[..expiring.len().min(100)];
-                        tracing::warn!(
-                            count,
-                            ?first,
-                            "directories of the HTTP keys API have TTLs; check them if users could write keys below !v2/"
-                        );
-                    }
+                Effect::FormatRaised { format } => {
+                    tracing::info!(format, "raised the format of the cluster");
                 }
                 Effect::AlarmRaised { kind, member } => {
                     tracing::warn!(alarm = ?kind, member_id = %format!("{member:x}"), "alarm raised");

@@ -148,7 +148,6 @@ impl CompactHashes {
         let hash = match (is_full, is_etcd_mode) {
             (false, _) => hash_changes_in,
             (true, true) => hash_compaction_as_etcd,
-            // Members of earlier builds must arrive at the same hash.
             (true, false) => hash_view,
         };
         let (value, computed) = watch::channel(None);

@@ -7,8 +7,9 @@
 //! Receiving ([`ReceivedSnapshots`]): rows are written to a new file. When it is complete, raft
 //! decides whether the file replaces the backend or is deleted.
 //!
-//! The index travels as flat rows, which every build can read. The receiver builds its trees from
-//! them.
+//! A snapshot is every row of one commit, with the nodes of the index. So the receiver is in the
+//! position of a sender that has restarted: the log brings the changes that were not flushed, and
+//! an unfinished sweep continues. The receiver checks the whole index before it accepts the file.
 
 use std::{
     collections::BTreeMap,
@@ -30,11 +31,7 @@ use quorate_state::{
 };
 use quorate_storage::{
     backend::{
-        Backend, BackendError, Batch, Durable, DurableRead, Lmdb, Row, Table,
-        index::{
-            AllVersions, FlatImport, flat_row, {self},
-        },
-        table::meta,
+        Backend, BackendError, Batch, Durable, DurableRead, Lmdb, Row, Table, index, table::meta,
     },
     bbolt::Database,
     data_dir::DataDir,
@@ -146,44 +143,22 @@ struct DiskReader {
     after: Vec<u8>,
     /// Rows of its table up to the end of each block. A transfer may resume after any of them.
     rows_until: BTreeMap<(Table, Vec<u8>), u64>,
-    /// The flat rows of long keys, which are collected on the way through the index.
-    long: BTreeMap<Vec<u8>, Vec<u8>>,
 }
-
-/// The tables of a snapshot, in order.
-const SENT_TABLES: &[Table] = Table::ALL
-    .split_last()
-    .expect("the nodes of the index come last")
-    .1;
 
 impl DiskReader {
     fn new(disk: Box<dyn DurableRead>) -> Self {
-        let stored = SENT_TABLES
-            .iter()
-            .filter(|table| ![Table::Index, Table::Long].contains(table));
-        let rows_until = stored.map(|table| ((*table, Vec::new()), 0)).collect();
+        let rows_until = Table::ALL.map(|table| ((table, Vec::new()), 0)).into();
         Self {
             disk,
-            tables: SENT_TABLES,
+            tables: &Table::ALL,
             after: Vec::new(),
             rows_until,
-            long: BTreeMap::new(),
         }
     }
 
     fn fill(&mut self, block: &mut Block) -> Result<Option<Table>, BackendError> {
         while let Some((&table, others)) = self.tables.split_first() {
-            match table {
-                Table::Index => self.fill_index(block)?,
-                Table::Long => fill_from(
-                    self.long
-                        .range(self.after.clone()..)
-                        .map(|(key, value)| Ok((&key[..], &value[..]))),
-                    &self.after,
-                    block,
-                )?,
-                _ => fill_from(self.disk.scan(table, &self.after)?, &self.after, block)?,
-            }
+            fill_from(self.disk.scan(table, &self.after)?, &self.after, block)?;
             let rows = self
                 .rows_until
                 .get(&(table, self.after.clone()))
@@ -199,21 +174,6 @@ impl DiskReader {
             self.after.clear();
         }
         Ok(None)
-    }
-
-    fn fill_index(&mut self, block: &mut Block) -> Result<(), BackendError> {
-        let compact = meta::revision(&*self.disk, meta::COMPACT_REVISION)?.unwrap_or(-1);
-        let mut versions = AllVersions::after(&*self.disk, &self.after)?;
-        while !block.is_full()
-            && let Some((key, entry)) = versions.next().transpose()?
-        {
-            match flat_row(&key, entry.revision, &entry.version) {
-                _ if entry.is_swept(&*self.disk, compact)? => {}
-                (Table::Long, key, value) => drop(self.long.insert(key, value)),
-                (_, key, value) => block.push(&key, &value),
-            }
-        }
-        Ok(())
     }
 }
 
@@ -242,15 +202,15 @@ impl SnapshotReader for DiskReader {
 
     fn continue_after(&mut self, behind: Option<&RowPosition>) -> Result<(), String> {
         let Some(RowPosition { table, key }) = behind else {
-            self.tables = SENT_TABLES;
+            self.tables = &Table::ALL;
             self.after = Vec::new();
             return Ok(());
         };
-        let at = SENT_TABLES
+        let at = Table::ALL
             .iter()
             .position(|known| known.name() == table)
             .ok_or_else(|| format!("no table {table}"))?;
-        self.tables = &SENT_TABLES[at..];
+        self.tables = &Table::ALL[at..];
         self.after = key.clone();
         Ok(())
     }
@@ -393,7 +353,6 @@ impl ReceivedSnapshots {
                 node,
                 pending: Vec::new(),
                 pending_bytes: 0,
-                index: FlatImport::default(),
             })),
             Err(error) => {
                 tracing::warn!(%error, "cannot store a snapshot from another member");
@@ -443,7 +402,6 @@ struct IncomingSnapshot {
     node: NodeHandle,
     pending: Vec<(Table, PackedRows)>,
     pending_bytes: usize,
-    index: FlatImport,
 }
 
 impl IncomingSnapshot {
@@ -453,12 +411,9 @@ impl IncomingSnapshot {
         let disk = self.disk.as_ref().expect("open until finished");
         let written = disk.commit(&mut |batch: &mut dyn Batch| {
             for (table, rows) in &pending {
-                match table {
-                    Table::Index => self.index.add_rows(batch, rows.iter())?,
-                    // Rows of a table arrive in key order, so each can be appended.
-                    _ => rows
-                        .iter()
-                        .try_for_each(|(key, value)| batch.append(*table, key, value))?,
+                // Rows of a table arrive in key order, so each can be appended.
+                for (key, value) in rows.iter() {
+                    batch.append(*table, key, value)?;
                 }
             }
             Ok(())
@@ -469,9 +424,7 @@ impl IncomingSnapshot {
 
 impl SnapshotSink for IncomingSnapshot {
     fn rows(&mut self, table: &str, rows: PackedRows) -> Result<(), String> {
-        let table = Table::from_name(table)
-            .filter(|table| SENT_TABLES.contains(table))
-            .ok_or_else(|| format!("no table {table}"))?;
+        let table = Table::from_name(table).ok_or_else(|| format!("no table {table}"))?;
         self.pending_bytes += rows.bytes();
         self.pending.push((table, rows));
         if self.pending_bytes >= BYTES_PER_COMMIT {
@@ -523,7 +476,9 @@ impl SnapshotSink for IncomingSnapshot {
     fn finish(mut self: Box<Self>) -> Result<u64, String> {
         self.write()?;
         let disk = self.disk.take().expect("open until finished");
-        index::convert(&*disk).map_err(|error| error.to_string())?;
+        disk.read()
+            .and_then(|received| index::check_all(&*received))
+            .map_err(|error| error.to_string())?;
         let disk = self
             .snapshots
             .files
@@ -616,6 +571,23 @@ mod tests {
         snapshots.discard(9);
         assert_eq!(receive(&snapshots, 11), Some(11));
         assert!(snapshots.install(11).is_ok());
+    }
+
+    #[test]
+    fn snapshot_with_an_incomplete_index_is_refused() {
+        let root = tempfile::tempdir().unwrap();
+        let dir = Arc::new(DataDir::open(root.path(), None).unwrap());
+        let snapshots = Arc::new(ReceivedSnapshots::new(dir));
+        let mut sink = snapshots
+            .begin(&header(7), NodeHandle::disconnected())
+            .unwrap();
+        let mut block = Block::new(1 << 20);
+        block.push(&1_u64.to_be_bytes(), &[1, 0]);
+        let chunk = block.seal(Table::Node.name().into());
+        sink.rows(&chunk.table, PackedRows::check(&chunk).unwrap())
+            .unwrap();
+        assert!(sink.finish().unwrap_err().contains("table node"));
+        assert_eq!(receive(&snapshots, 7), Some(7));
     }
 
     /// Regression: a block that ended with a key of the largest size ended the transfer. Resuming
@@ -766,11 +738,9 @@ mod tests {
         filled.unwrap();
         let mut reader = reader(store);
         let all = rest(&mut reader);
-        assert_eq!(all.len(), 18);
-        assert_eq!(
-            ["index", "long"].map(|name| all.iter().filter(|(table, _)| table == name).count()),
-            [7, 2]
-        );
+        assert_eq!(all.len(), 12);
+        let nodes = all.iter().filter(|(table, _)| table == "node");
+        assert_eq!(nodes.count(), 3, "the header and both roots");
         for (at, (table, key)) in all.iter().enumerate() {
             reader
                 .continue_after(Some(&RowPosition {

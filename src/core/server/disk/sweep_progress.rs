@@ -51,9 +51,7 @@ pub struct Slice {
 }
 
 impl Sweep {
-    fn new(wanted: i64, stored: i64) -> Self {
-        // Earlier builds may have stored this revision just before they swept it.
-        let swept = if wanted < 0 { wanted } else { stored - 1 };
+    fn new(wanted: i64, swept: i64) -> Self {
         Self {
             wanted,
             swept,

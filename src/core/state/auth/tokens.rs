@@ -32,9 +32,6 @@ pub(super) const TOKENS_OF_USER_MAX: usize = 20_000;
 const TOKENS_MAX: usize = 100_000;
 /// Limit of expired tokens that one login deletes.
 const EXPIRED_TOKENS_PER_LOGIN: usize = 256;
-/// A stored renewal above this value is not a log index but a date in milliseconds, which builds
-/// before the first release wrote. Such a token counts as never renewed.
-const INDEX_MAX: u64 = 1 << 40;
 
 /// The SHA-256 digest of a token's letters.
 pub type TokenDigest = [u8; 32];
@@ -115,7 +112,7 @@ impl Tokens {
                     Token {
                         user,
                         index,
-                        renewed: if renewed < INDEX_MAX { renewed } else { index },
+                        renewed,
                     },
                 ))
             };

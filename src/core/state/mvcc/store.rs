@@ -240,9 +240,7 @@ impl StoredRevisions {
         let mut current = read(meta::CURRENT_REVISION)?
             .unwrap_or(REVISION_FIRST)
             .max(compact);
-        if disk.get(Table::Meta, meta::INCOMPLETE)?.is_none()
-            && let Some((key, _)) = disk.last(Table::Record)?
-        {
+        if let Some((key, _)) = disk.last(Table::Record)? {
             let (revision, _) = Revision::from_record_key(key)
                 .ok_or_else(|| BackendError::damaged(Table::Record, key))?;
             current = current.max(revision.main);

@@ -162,6 +162,4 @@ pub mod meta {
     pub const AUTH_REVISION: &[u8] = b"auth_revision";
     /// Left by `migrate live` of earlier builds.
     pub const MIGRATION: &[u8] = b"migration";
-    /// Present while there are records above the current revision, which are not readable yet.
-    pub const INCOMPLETE: &[u8] = b"incomplete";
 }
