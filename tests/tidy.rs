@@ -21,6 +21,12 @@ use std::{
 /// The modules of a crate, from the lowest to the highest. A module may use those before it.
 const LAYERS: &[(&str, &[&str])] = &[
     (
+        "src/core/backup/",
+        &[
+            "names", "error", "store", "contents", "catalog", "restore", "record", "undo",
+        ],
+    ),
+    (
         "src/core/storage/",
         &[
             "revision",
@@ -115,11 +121,11 @@ const USERS: &[(&str, &[&str])] = &[
         &[
             "src/core/storage/backend/compression.rs",
             "src/core/storage/backend/dictionaries.rs",
-            "src/core/backup/segment.rs",
+            "src/core/backup/contents/segment.rs",
         ],
     ),
-    ("object_store", &["src/core/backup/store.rs"]),
-    ("age", &["src/core/backup/encryption.rs"]),
+    ("object_store", &["src/core/backup/store/"]),
+    ("age", &["src/core/backup/contents/encryption.rs"]),
     ("raft_engine", &["src/core/storage/wal/"]),
     ("quorate_core::parts", &[]),
     ("rustls", &["src/core/net/tls/"]),

@@ -53,7 +53,9 @@ pub mod lease_renewal;
 mod lock;
 mod login;
 mod options;
+pub mod revision_watch;
 pub mod rpc_error;
+pub mod values;
 pub mod watcher;
 
 pub use address::address;

@@ -388,7 +388,7 @@ impl Entry {
     }
 }
 
-fn progress_request() -> WatchRequest {
+pub(crate) fn progress_request() -> WatchRequest {
     WatchRequest {
         request_union: Some(RequestUnion::ProgressRequest(WatchProgressRequest {})),
     }

@@ -2,14 +2,16 @@
 
 use std::{ffi::OsString, path::PathBuf};
 
+use quorate_backup::SavedKeys;
 use quorate_proto::mvccpb::KeyValue;
 
 use super::support::{
     args::global::Global,
+    backup::read_keys,
     context::Session,
     error::{CliError, Kind},
     key,
-    keys::{backup_keys::BackupKeys, progress, requests::with_prefix, scan::Scan, text_diff},
+    keys::{progress, requests::with_prefix, scan::Scan, text_diff},
 };
 
 /// Compare keys with a revision, another cluster or a snapshot
@@ -63,7 +65,7 @@ impl Args {
             .client()?,
         };
         let mut old_side = match &self.from_snapshot {
-            Some(path) => OldSide::Snapshot(BackupKeys::read(path, &prefix)?),
+            Some(path) => OldSide::Snapshot(read_keys(path, &prefix)?),
             None => OldSide::Cluster(
                 Scan::start(&other, with_prefix(&prefix, self.from_rev.unwrap_or(0))).await?,
             ),
@@ -108,14 +110,14 @@ impl Args {
 
 enum OldSide<'c> {
     Cluster(Scan<'c>),
-    Snapshot(BackupKeys),
+    Snapshot(SavedKeys),
 }
 
 impl OldSide<'_> {
     async fn next(&mut self) -> Result<Option<KeyValue>, CliError> {
         match self {
             Self::Cluster(scan) => Ok(scan.next().await?),
-            Self::Snapshot(keys) => keys.pop(),
+            Self::Snapshot(keys) => Ok(keys.pop()?),
         }
     }
 }

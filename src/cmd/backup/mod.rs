@@ -1,4 +1,4 @@
-//! `backup`: continuous backups in an object store. The crate `quorate-backup` has their format.
+//! `backup`: continuous backups in an object store. The crate `quorate-backup` does the work.
 
 mod list;
 mod remove;

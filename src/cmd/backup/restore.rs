@@ -2,20 +2,18 @@
 
 use std::{
     ffi::OsString,
-    io::{
-        Seek, {self},
-    },
+    io::{self, Seek},
     path::{Path, PathBuf},
 };
 
 use jiff::{Timestamp, civil::DateTime, tz::TimeZone};
-use quorate_backup::{Backup, Millis, Moment, Rebuilt, format_time};
-use quorate_core::offline::etcd_files::Source as RestoreSource;
-
-use super::{
-    source::Source,
+use quorate_backup::{
+    Backup, Millis, Moment, Rebuilt, format_time,
     undo::{Namespace, Selection, Undo, parse_name, parse_root},
 };
+use quorate_core::offline::etcd_files::Source as RestoreSource;
+
+use super::{source::Source, undo::Dialogue};
 use crate::cmd::{
     snapshot::restore::RestoreTarget,
     support::{
@@ -50,7 +48,9 @@ const OF_DIRECTORY: [&str; 9] = [
 /// each member. A data directory gets a revision above all that clients have seen, so that their
 /// watches end and they read again.
 #[derive(Debug, clap::Args)]
-#[command(group = clap::ArgGroup::new("selection").conflicts_with("snapshot_file").conflicts_with_all(OF_DIRECTORY))]
+#[command(group = clap::ArgGroup::new("selection")
+    .conflicts_with("snapshot_file")
+    .conflicts_with_all(OF_DIRECTORY))]
 pub(crate) struct Args {
     #[command(flatten)]
     source: Source,
@@ -122,22 +122,10 @@ impl Args {
         let output = context.output()?;
         // Mistakes are reported before the download.
         match &self.snapshot_file {
-            Some(path) if path.symlink_metadata().is_ok() => {
-                return Err(CliError::new(
-                    Kind::Io,
-                    format!(
-                        "{} exists; remove it, or choose another name",
-                        path.display()
-                    ),
-                ));
+            Some(path) => {
+                check_new_file(path)?;
+                output.check_rows()?;
             }
-            Some(path) if !folder_of(path).is_dir() => {
-                return Err(CliError::new(
-                    Kind::Io,
-                    format!("{} is no local folder", folder_of(path).display()),
-                ));
-            }
-            Some(_) => output.check_rows()?,
             None => self.target.check_for_moment()?,
         }
         let moment = self.named_moment().unwrap_or(Moment::Newest);
@@ -183,11 +171,13 @@ impl Args {
             selection,
             kubernetes_root: parse_root(&self.kubernetes_prefix),
             deletes_added: self.delete_added,
+        };
+        let dialogue = Dialogue {
             shows_values: self.show_values,
             is_dry: self.dry_run,
             asks: !self.yes,
         };
-        undo.run(session, rebuilt).await
+        dialogue.run(session, &undo, rebuilt).await
     }
 
     fn named_moment(&self) -> Option<Moment> {
@@ -207,14 +197,13 @@ impl Args {
     }
 }
 
-fn report(
-    Rebuilt {
+fn report(rebuilt: &Rebuilt) {
+    let Rebuilt {
         revision,
         time,
         history,
         ..
-    }: &Rebuilt,
-) {
+    } = rebuilt;
     note(format_args!(
         "read revision {revision} as of {}, from history {history:x}",
         format_time(*time)
@@ -222,17 +211,14 @@ fn report(
 }
 
 /// Writes the file, which gets its name when it is complete and on disk.
-fn write_snapshot(
-    Rebuilt {
+fn write_snapshot(rebuilt: Rebuilt, path: &Path, output: &Output) -> Result<(), CliError> {
+    let Rebuilt {
         mut file,
         revision,
         time,
         raise,
         ..
-    }: Rebuilt,
-    path: &Path,
-    output: &Output,
-) -> Result<(), CliError> {
+    } = rebuilt;
     let folder = folder_of(path);
     let mut write = || {
         let mut part = tempfile::Builder::new()
@@ -247,12 +233,35 @@ fn write_snapshot(
     write().map_err(CliError::of_file(path))?;
     let bump = raise.to - revision;
     note(format_args!(
-        "Clients have seen revision {} or later ones. `quorate snapshot restore` raises the revision above them. \
-         etcd's etcdutl needs --bump-revision {bump} --mark-compacted for that.",
+        "Clients have seen revision {} or later ones. `quorate snapshot restore` raises the \
+         revision above them. etcd's etcdutl needs --bump-revision {bump} --mark-compacted for \
+         that.",
         raise.seen
     ));
-    let row = row!["file" => path.to_string_lossy(), "revision" => revision, "time" => format_time(time), "bump_revision" => bump];
+    let row = row![
+        "file" => path.to_string_lossy(),
+        "revision" => revision,
+        "time" => format_time(time),
+        "bump_revision" => bump,
+    ];
     output.result(&format!("Snapshot saved at {}", path.display()), row)
+}
+
+/// Refuses a path that exists, or whose folder does not.
+fn check_new_file(path: &Path) -> Result<(), CliError> {
+    if path.symlink_metadata().is_ok() {
+        let text = format!(
+            "{} exists; remove it, or choose another name",
+            path.display()
+        );
+        return Err(CliError::new(Kind::Io, text));
+    }
+    let folder = folder_of(path);
+    if !folder.is_dir() {
+        let text = format!("{} is no local folder", folder.display());
+        return Err(CliError::new(Kind::Io, text));
+    }
+    Ok(())
 }
 
 fn folder_of(path: &Path) -> &Path {

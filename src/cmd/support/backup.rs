@@ -10,8 +10,8 @@ use std::{
 
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use percent_encoding::percent_decode_str;
-use quorate_backup::{Error, Store, scratch_file};
-use quorate_core::offline::OfflineError;
+use quorate_backup::{Error, SavedKeys, Store, scratch_file};
+use quorate_core::offline::{OfflineError, etcd_files};
 
 use super::{
     error::{CliError, Kind},
@@ -37,10 +37,10 @@ pub(crate) fn parse_period(text: &str) -> Result<Duration, String> {
     let days = text
         .strip_suffix('d')
         .and_then(|days| days.parse::<u16>().ok());
-    let period = days.map_or_else(
-        || parse_duration(text),
-        |days| Ok(Duration::from_hours(24 * u64::from(days))),
-    )?;
+    let period = match days {
+        Some(days) => Duration::from_hours(24 * u64::from(days)),
+        None => parse_duration(text)?,
+    };
     if period < Duration::from_secs(1) {
         Err("it must be at least 1s".into())
     } else {
@@ -48,6 +48,7 @@ pub(crate) fn parse_period(text: &str) -> Result<Duration, String> {
     }
 }
 
+/// The variables of the environment whose value must be a URL.
 const ENDPOINTS: [&str; 5] = [
     "AWS_ENDPOINT",
     "AWS_ENDPOINT_URL",
@@ -58,31 +59,51 @@ const ENDPOINTS: [&str; 5] = [
 
 /// Opens the place of a backup. With `create`, a local folder is created.
 pub(crate) fn open_store(place: &str, create: bool) -> Result<Store, CliError> {
-    let family = [("s3:", "AWS_"), ("gs:", "GOOGLE_"), ("az:", "AZURE_")]
-        .into_iter()
-        .find(|(scheme, _)| place.starts_with(scheme));
-    // The library does not name the variable that it cannot use.
+    match place.split_once(':') {
+        Some(("s3", _)) => check_variables("AWS_")?,
+        Some(("gs", _)) => check_variables("GOOGLE_")?,
+        Some(("az", _)) => check_variables("AZURE_")?,
+        _ => {}
+    }
+    Ok(Store::open(place, create)?)
+}
+
+/// Checks the variables with a prefix. `object_store` does not name the one that it cannot use.
+fn check_variables(prefix: &str) -> Result<(), CliError> {
     for (name, value) in std::env::vars_os() {
         let name = name.to_string_lossy();
         let value = value.to_string_lossy();
-        let is_url = || {
-            value
-                .parse::<http::Uri>()
-                .is_ok_and(|url| matches!(url.scheme_str(), Some("http" | "https")))
-        };
-        let problem = match family {
-            Some((_, prefix)) if !name.starts_with(prefix) || value.starts_with('{') => continue,
-            Some(_) if value.trim() != value || value.contains(char::is_control) => {
-                "has a line break or spaces at an end"
-            }
-            Some(_) if ENDPOINTS.contains(&&*name) && !is_url() => {
-                "is no URL that begins with http:// or https://"
-            }
-            _ => continue,
-        };
-        return Err(CliError::bad_args(format!("the variable {name} {problem}")));
+        // The key of a service account is JSON, and may have line breaks.
+        let is_json = value.starts_with('{');
+        if !name.starts_with(prefix) || is_json {
+            continue;
+        }
+        let refusal = |problem| CliError::bad_args(format!("the variable {name} {problem}"));
+        if value.trim() != value || value.contains(char::is_control) {
+            return Err(refusal("has a line break or spaces at an end"));
+        }
+        let is_url = value
+            .parse::<http::Uri>()
+            .is_ok_and(|url| matches!(url.scheme_str(), Some("http" | "https")));
+        if ENDPOINTS.contains(&&*name) && !is_url {
+            return Err(refusal("is no URL that begins with http:// or https://"));
+        }
     }
-    Ok(Store::open(place, create)?)
+    Ok(())
+}
+
+/// Checks a snapshot file, and reads the keys with a prefix as of its last revision.
+pub(crate) fn read_keys(path: &Path, prefix: &[u8]) -> Result<SavedKeys, CliError> {
+    etcd_files::status(path).map_err(failure)?;
+    let mut keys = SavedKeys::new()?;
+    let mut added = Ok(());
+    let read = etcd_files::records(path, |record| {
+        added = keys.add(record, &|key| key.starts_with(prefix));
+        added.is_ok()
+    });
+    added?;
+    read.map_err(failure)?;
+    Ok(keys)
 }
 
 /// Makes new files readable only by this user. `object_store` has no setting for that.
@@ -134,12 +155,25 @@ pub(crate) fn path_of(file: &File) -> PathBuf {
 
 impl From<Error> for CliError {
     fn from(error: Error) -> Self {
-        let kind = match error {
-            Error::Url(_) | Error::Key(_) => Kind::BadArgs,
-            Error::Scratch(_) => Kind::Io,
-            _ => Kind::General,
-        };
-        Self::new(kind, error.to_string())
+        let text = error.to_string();
+        match error {
+            Error::Cluster(error) => error.into(),
+            Error::Url(_) | Error::Key(_) => Self::bad_args(text),
+            Error::Scratch(_) => Self::new(Kind::Io, text),
+            Error::MissingFeature { .. } => Self::new(Kind::Unsupported, text),
+            Error::Refused { remedy, .. } => Self::new(Kind::Unmet, text).hint(remedy),
+            Error::NoRecipient(_) => Self::bad_args(text)
+                .hint("Give --recipient, or use another URL for a backup that is not encrypted."),
+            Error::OutsideRoot { .. } => Self::bad_args(text).hint(
+                "Give the API server's --etcd-prefix as --kubernetes-prefix. Nothing was \
+                 changed.",
+            ),
+            Error::UnsupportedTtl(_) => Self::new(Kind::Unsupported, text).hint(
+                "Restore the moment with --data-dir and serve it. Then use `quorate export`, and \
+                 `quorate import --expiring`.",
+            ),
+            _ => Self::new(Kind::General, text),
+        }
     }
 }
 

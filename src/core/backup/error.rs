@@ -2,13 +2,14 @@
 
 use std::{fmt::Display, io};
 
-use crate::{history::History, object::Object};
+use crate::names::{History, Object};
 
 /// Why a backup cannot be written or read.
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error(
-        "{0} is not a place for backups; give a local path, or a URL that begins with s3://, gs://, az:// or file:///"
+        "{0} is not a place for backups; give a local path, or a URL that begins with s3://, \
+         gs://, az:// or file:///"
     )]
     Url(String),
     /// The store has failed or cannot be reached.
@@ -16,6 +17,9 @@ pub enum Error {
     Store { url: String, problem: String },
     #[error("cannot use a temporary file: {0}; set TMPDIR to a folder with enough space")]
     Scratch(#[from] io::Error),
+    /// A flag, a URL or an object needs a Cargo feature that is turned off.
+    #[error("{what} needs the Cargo feature `{feature}`, which this build of Quorate lacks")]
+    MissingFeature { what: String, feature: &'static str },
     /// A key on the command line cannot be used.
     #[error("{0}")]
     Key(String),
@@ -25,6 +29,9 @@ pub enum Error {
     Empty(String),
     #[error("the snapshot from the server cannot be used: {0}")]
     Received(String),
+    /// A record of a snapshot is malformed.
+    #[error(transparent)]
+    Record(prost::DecodeError),
     /// An object is missing, cut or changed.
     #[error("{object} cannot be used: {problem}")]
     Damaged {
@@ -35,24 +42,62 @@ pub enum Error {
     WrongKey(Box<Object>),
     /// The public key does not protect a plain object from anyone who can write to the store.
     #[error(
-        "{0} is not encrypted, although --identity was given; if you trust its history, read that with --history and without --identity"
+        "{0} is not encrypted, although --identity was given; if you trust its history, read \
+         that with --history and without --identity"
     )]
     NotEncrypted(Box<Object>),
-    #[error("the backup has {} histories that could be meant; choose one with --history:{}", .0.len(), lines(.0))]
+    #[error(
+        "the backup has {} histories that could be meant; choose one with --history:{}",
+        .0.len(),
+        lines(.0)
+    )]
     SeveralHistories(Vec<History>),
     #[error("there is no history {0:x}; `quorate backup list` shows the histories")]
     NoHistory(u64),
     #[error(
-        "this moment may name different data, because the cluster may have been restored or replaced; {0}"
+        "this moment may name different data, because the cluster may have been restored or \
+         replaced; {0}"
     )]
     Ambiguous(String),
     /// A moment cannot be restored. `nearest` is a sentence that names one that can.
     #[error("{problem}; {nearest}")]
     Unreachable { problem: String, nearest: String },
+    /// A request to the cluster has failed.
+    #[error(transparent)]
+    Cluster(#[from] quorate_client::Error),
+    /// Plain objects would be added to an encrypted backup. The flag has probably been lost.
+    #[error("the backup in {0} is encrypted, but --recipient is not given")]
+    NoRecipient(String),
+    /// Writing a moment back would be useless or harmful. `remedy` has whole sentences.
+    #[error("{problem}")]
+    Refused { problem: String, remedy: String },
+    /// An object would be deleted whose volume claims cannot be found.
+    #[error("{key} is an object of Kubernetes with a new uid, but is not below {root}")]
+    OutsideRoot { key: String, root: String },
+    /// The moment has a TTL that the cluster cannot keep.
+    #[error(transparent)]
+    UnsupportedTtl(quorate_client::Error),
 }
 
 pub(crate) type Result<T, E = Error> = std::result::Result<T, E>;
 
+impl Error {
+    pub(crate) fn refused(problem: String, remedy: impl Into<String>) -> Self {
+        Self::Refused {
+            problem,
+            remedy: remedy.into(),
+        }
+    }
+
+    pub(crate) fn store(url: &str, problem: impl Display) -> Self {
+        Self::Store {
+            url: url.into(),
+            problem: problem.to_string(),
+        }
+    }
+}
+
+/// Puts each history on a new, indented line.
 fn lines(histories: &[History]) -> String {
     histories.iter().fold(String::new(), |text, history| {
         format!("{text}\n  {history}")

@@ -18,14 +18,27 @@
 //! Objects never change, and no name is used twice. There is no index and no lock: the names
 //! describe the whole backup. So a store needs only to put, get, list and delete.
 //!
-//! | item | purpose |
-//! |---|---|
-//! | [`Store`] | a bucket or a local folder |
-//! | [`Object`] | the name of a snapshot or segment |
-//! | [`PublicKeys`], [`SecretKeys`] | encryption with age |
-//! | [`Recorder`] | writes the segments of a run; [`Snapshot`] prepares a snapshot |
-//! | [`Catalog`] | what the names reveal: the moments, the gaps, each [`History`], and what may be pruned |
-//! | [`Backup`] | rebuilds the database of a [`Moment`], and verifies all objects |
+//! Each folder uses only those below it.
+//!
+//! | folder | start at | purpose |
+//! |---|---|---|
+//! | `undo/` | [`undo::Comparison`] | writes keys of a moment back into a running cluster |
+//! | `record/` | [`Follower`] | follows a cluster, and uploads its changes |
+//! | `restore/` | [`Backup`] | rebuilds the database of a [`Moment`], and verifies all objects |
+//! | `catalog/` | [`Catalog`] | what the names reveal: moments, gaps, and what may be pruned |
+//! | `contents/` | [`PublicKeys`], [`SecretKeys`] | the bytes of objects, and their encryption |
+//! | `store/` | [`Store`] | a bucket or a local folder |
+//! | `names/` | [`Object`], [`History`] | the names of snapshots and segments |
+//!
+//! The crate never prints. Work on a cluster reports to the client's
+//! [`on_warning`](quorate_client::Options::on_warning).
+//!
+//! # Features
+//!
+//! - `cloud-stores`: `s3://`, `gs://` and `az://`. Local folders always work.
+//! - `encryption`: encryption with age.
+//!
+//! Whatever needs a feature that is off fails with [`Error::MissingFeature`].
 
 #![expect(
     clippy::disallowed_methods,
@@ -33,34 +46,20 @@
 )]
 
 mod catalog;
-mod encryption;
+mod contents;
 mod error;
-mod history;
-mod object;
-mod prune;
-mod reader;
-mod recorder;
-mod replay;
-mod segment;
-mod snapshot;
+mod names;
+mod record;
+mod restore;
 mod store;
 #[cfg(test)]
 mod tests;
-mod tree;
-mod verify;
+pub mod undo;
 
-pub use catalog::{
-    CLOCK_SKEW_MILLIS_MAX, Catalog, Moment, Stretch, StretchKind, UNRECORDED_MILLIS_MAX,
-};
-pub use encryption::{PublicKeys, SecretKeys};
+pub use catalog::{Catalog, Moment, Stretch, StretchKind};
+pub use contents::{PublicKeys, SecretKeys};
 pub use error::Error;
-pub use history::History;
-pub use object::{Millis, Object, format_time, now};
-pub use quorate_state::etcd::Users;
-pub use reader::{Backup, HistoryChoice, revision_above};
-pub use recorder::{EventDigest, Recorder};
-pub use replay::Rebuilt;
-pub use segment::{Hash, Lease, Poll};
-pub use snapshot::Snapshot;
-pub use store::{Store, Upload, scratch_file};
-pub use verify::Verified;
+pub use names::{CLOCK_SKEW_MILLIS_MAX, History, Millis, Object, format_time, now};
+pub use record::{Follower, Metrics, Settings};
+pub use restore::{Backup, HistoryChoice, Rebuilt, SavedKeys, Verified, revision_above};
+pub use store::{Store, scratch_file};

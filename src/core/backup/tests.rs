@@ -6,15 +6,16 @@ use std::io::Seek;
 use quorate_proto::mvccpb::{Event, KeyValue};
 use rand::{Rng, SeedableRng, rngs::StdRng};
 
-use super::{
-    catalog::{CLOCK_SKEW_MILLIS_MAX, Catalog, Moment, StretchKind},
-    encryption::{PublicKeys, SecretKeys},
+use crate::{
+    catalog::{Catalog, Moment, StretchKind},
+    contents::{
+        EventDigest, PublicKeys, SecretKeys,
+        segment::{Content, Poll, unpack},
+    },
     error::Error,
-    history::History,
-    object::{Millis, Object, Run},
-    reader::Backup,
-    recorder::{EventDigest, Recorder},
-    segment::{Content, Poll, unpack},
+    names::{CLOCK_SKEW_MILLIS_MAX, History, Millis, Object, Run},
+    record::recorder::Recorder,
+    restore::Backup,
     store::{Store, Upload},
 };
 
@@ -426,6 +427,18 @@ fn kill_or_handover_around_a_snapshot_is_no_damage() {
 }
 
 #[test]
+fn newest_moment_has_the_revisions_that_were_saved_while_a_snapshot_was_awaited() {
+    let mut objects = run(Run::default(), &[(2, 10), (3, 20), (4, 30)]);
+    // The snapshot has revision 2, but its first bytes arrive after the last saved segment.
+    objects[0].began = 35;
+    objects[0].ended = 35;
+    let catalog = catalog(objects);
+    let goal = catalog.goal(Moment::Newest).unwrap();
+    assert_eq!(goal.revision, 4);
+    assert_eq!(catalog.plan(&goal).unwrap().count, 3);
+}
+
+#[test]
 fn time_at_which_no_process_followed_is_refused() {
     let catalog = catalog(run(Run::default(), &[(2, 10), (3, 4000), (9, 20_000)]));
     assert!(
@@ -769,4 +782,22 @@ async fn revision_that_two_runs_recorded_is_ambiguous_only_from_their_first_diff
             "{revision}: {error}"
         );
     }
+}
+
+#[test]
+fn keys_and_buckets_need_their_features() {
+    let lacks_feature = |error| matches!(error, Some(Error::MissingFeature { .. }));
+    let encrypted = Object {
+        is_encrypted: true,
+        ..Object::default()
+    };
+    for error in [
+        PublicKeys::parse(&["age1".into()]).err(),
+        SecretKeys::read(&["missing".into()]).err(),
+        SecretKeys::default().check_encryption(&encrypted).err(),
+    ] {
+        assert_ne!(lacks_feature(error), cfg!(feature = "encryption"));
+    }
+    let error = Store::open("s3://bucket/prefix", true).err();
+    assert_ne!(lacks_feature(error), cfg!(feature = "cloud-stores"));
 }

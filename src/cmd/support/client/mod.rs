@@ -6,7 +6,7 @@ mod errors;
 pub(crate) use discovery::discover_endpoints;
 pub(crate) use errors::own_call_error;
 pub(crate) use quorate_client::{
-    Client, Connection, Error as RpcError, Retry, address, call, fetch_page, require_leader,
+    Client, Connection, Error as RpcError, Retry, address, call, fetch_page,
 };
 use quorate_client::{Credentials, Options};
 

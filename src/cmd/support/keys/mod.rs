@@ -4,14 +4,12 @@
 //! |---|---|
 //! | [`requests`] | single requests |
 //! | [`scan`] | reads a range in pages |
-//! | [`backup_keys`] | reads the keys of a snapshot file in order |
 //! | [`children`] | lists one level of the tree of keys |
 //! | [`copy`], [`copy_tree`] | copies or renames keys, and their directories and TTLs |
 //! | [`tree`] | reads and writes the directories and TTLs of the HTTP keys API |
 //! | [`progress`] | progress bar, rate limit and Ctrl-C |
 //! | [`text_diff`] | prints the differences between two values |
 
-pub(crate) mod backup_keys;
 pub(crate) mod children;
 pub(crate) mod copy;
 mod copy_tree;

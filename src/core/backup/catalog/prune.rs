@@ -1,0 +1,175 @@
+//! Deletes the objects that no kept moment needs.
+//!
+//! The rule uses only numbers, and no chains. So an object that a listing has missed keeps more,
+//! never less.
+
+use std::collections::{HashMap, HashSet};
+
+use futures_util::{StreamExt, TryStreamExt, stream};
+
+use super::listing::Catalog;
+use crate::{
+    error::Result,
+    names::{Millis, Object, Run},
+    store::Store,
+};
+
+const DELETES_AT_A_TIME: usize = 16;
+
+/// For the id of a run, the number from which its objects are needed.
+type Floors = HashMap<u64, u64>;
+
+/// For the id of a history, the time from which its moments are kept.
+struct Cutoffs(HashMap<u64, Millis>);
+
+impl Cutoffs {
+    /// The cutoff of an object's history. Without one, everything is kept.
+    fn of(&self, object: &Object) -> Millis {
+        self.0
+            .get(&object.run.history)
+            .copied()
+            .unwrap_or(Millis::MIN)
+    }
+}
+
+impl Store {
+    /// Keeps all moments from `cutoff` on, and the last moment of each history that no other one
+    /// continues. Returns the number of deleted objects.
+    pub async fn prune(&self, catalog: &Catalog, cutoff: Millis) -> Result<usize> {
+        self.delete_all(catalog.unneeded(cutoff)).await
+    }
+
+    /// Deletes all objects of a history, and returns their number.
+    pub async fn remove_history(&self, catalog: &Catalog, history: u64) -> Result<usize> {
+        self.delete_all(
+            catalog
+                .objects()
+                .chain(&catalog.incomplete)
+                .filter(|object| object.run.history == history),
+        )
+        .await
+    }
+
+    /// Deletes the snapshots of these [dead ends](Catalog::dead_ends), and returns their number.
+    /// Prunes then delete the rest.
+    pub async fn remove_dead_ends(&self, catalog: &Catalog, ends: &[&Object]) -> Result<usize> {
+        self.delete_all(
+            catalog
+                .snapshots
+                .iter()
+                .filter(|snapshot| ends.iter().any(|end| end.run.id == snapshot.run.id)),
+        )
+        .await
+    }
+
+    async fn delete_all(&self, objects: impl Iterator<Item = &Object>) -> Result<usize> {
+        let (snapshots, segments): (Vec<Object>, Vec<Object>) =
+            objects.partition(|object| object.is_snapshot);
+        let count = snapshots.len() + segments.len();
+        // Snapshots go first. If the process is killed then, no chain with a missing segment
+        // remains.
+        for objects in [snapshots, segments] {
+            let deletes =
+                stream::iter(objects).map(|object| async move { self.delete(&object).await });
+            deletes
+                .buffer_unordered(DELETES_AT_A_TIME)
+                .try_collect::<()>()
+                .await?;
+        }
+        Ok(count)
+    }
+}
+
+impl Catalog {
+    /// Lowers the cutoff for each history to its newest snapshot, or to that of the history that
+    /// continues it. A history without any snapshot has no cutoff.
+    fn cutoffs(&self, cutoff: Millis) -> Cutoffs {
+        let histories = self.histories();
+        let mut cutoffs = HashMap::new();
+        for history in &histories {
+            let keeper_id = history.continued_by.unwrap_or(history.id);
+            let keeper = histories.iter().find(|other| other.id == keeper_id);
+            if let Some(snapshot_time) = keeper.and_then(|keeper| keeper.snapshot_time) {
+                cutoffs.insert(history.id, cutoff.min(snapshot_time));
+            }
+        }
+        Cutoffs(cutoffs)
+    }
+
+    /// Returns the objects that [`Store::prune`] deletes.
+    pub(crate) fn unneeded(&self, cutoff: Millis) -> impl Iterator<Item = &Object> {
+        let runs: HashMap<u64, Run> = self
+            .objects()
+            .map(|object| (object.run.id, object.run))
+            .collect();
+        let cutoffs = self.cutoffs(cutoff);
+        let mut floors = self.floors_of_kept_moments(&runs, &cutoffs);
+        keep_chains_whole(runs.into_values().collect(), &mut floors);
+        self.keep_run_ends(&mut floors);
+
+        self.objects()
+            .chain(&self.incomplete)
+            .filter(move |object| {
+                let floor = floors.get(&object.run.id);
+                let is_needed = floor.is_some_and(|floor| object.number >= *floor);
+                object.ended < cutoffs.of(object) && !is_needed
+            })
+    }
+
+    /// Keeps each run with a moment after the cutoff, from its last snapshot before the cutoff on.
+    /// If it has no such snapshot, it is kept whole, and the search continues in its parent.
+    fn floors_of_kept_moments(&self, runs: &HashMap<u64, Run>, cutoffs: &Cutoffs) -> Floors {
+        let kept: HashSet<_> = self
+            .objects()
+            .filter(|object| object.ended >= cutoffs.of(object))
+            .map(|object| object.run.id)
+            .collect();
+        let mut floors = Floors::new();
+        for mut id in kept {
+            let mut child_fork = u64::MAX;
+            // The limit ends a circle of parents, which only forged names can have.
+            for _ in 0..runs.len() {
+                let Some(run) = runs.get(&id) else { break };
+                let base = self.snapshots.iter().rfind(|snapshot| {
+                    let is_on_chain = snapshot.run.id == id && snapshot.number < child_fork;
+                    is_on_chain && snapshot.ended <= cutoffs.of(snapshot)
+                });
+                if let Some(base) = base {
+                    let floor = floors.entry(id).or_insert(base.number);
+                    *floor = base.number.min(*floor);
+                    break;
+                }
+                floors.insert(id, 0);
+                id = run.parent;
+                child_fork = run.fork;
+            }
+        }
+        floors
+    }
+
+    /// Keeps each run that no other one has continued, from its last snapshot on. That does not
+    /// keep the runs that fork from it, because they may never end.
+    fn keep_run_ends(&self, floors: &mut Floors) {
+        for end in self.run_ends() {
+            let last = self
+                .snapshots
+                .iter()
+                .rfind(|snapshot| snapshot.run.id == end.run.id);
+            if let Some(snapshot) = last {
+                floors.entry(end.run.id).or_insert(snapshot.number);
+            }
+        }
+    }
+}
+
+/// Keeps the runs that fork from kept segments. Otherwise it would look as if a segment were lost.
+fn keep_chains_whole(mut runs: Vec<Run>, floors: &mut Floors) {
+    // A parent comes before its children.
+    runs.sort_unstable_by_key(|run| run.fork);
+    for run in runs {
+        let parent_floor = floors.get(&run.parent);
+        if parent_floor.is_some_and(|floor| *floor < run.fork) {
+            floors.insert(run.id, 0);
+        }
+    }
+}

@@ -1,0 +1,80 @@
+//! The summary of a history: of the runs that have followed one cluster, one after the other.
+
+use std::fmt;
+
+use super::object::{Millis, Object, format_time};
+
+/// What the names of its objects reveal about a history.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub struct History {
+    pub id: u64,
+    pub cluster: u64,
+    pub is_encrypted: bool,
+    /// The fingerprint of its keys of encryption.
+    pub(crate) keys: u32,
+    /// The lowest and the highest revision at which an object ends.
+    pub revisions: [i64; 2],
+    /// The earliest and the latest time at which an object ends.
+    pub times: [Millis; 2],
+    /// The time of the newest snapshot, if there is one.
+    pub snapshot_time: Option<Millis>,
+    /// The id of a history that has all its changes.
+    pub continued_by: Option<u64>,
+}
+
+impl History {
+    /// Begins the summary with the ids of any of its objects.
+    pub(crate) fn of(object: &Object) -> Self {
+        Self {
+            id: object.run.history,
+            cluster: object.run.cluster,
+            is_encrypted: object.is_encrypted,
+            keys: object.run.keys,
+            revisions: [object.last; 2],
+            times: [object.ended; 2],
+            snapshot_time: None,
+            continued_by: None,
+        }
+    }
+
+    /// Extends the revisions and times by those of an object.
+    pub(crate) fn add(&mut self, object: &Object) {
+        self.revisions = [
+            self.revisions[0].min(object.last),
+            self.revisions[1].max(object.last),
+        ];
+        self.times = [
+            self.times[0].min(object.ended),
+            self.times[1].max(object.ended),
+        ];
+        if object.is_snapshot {
+            self.snapshot_time = self.snapshot_time.max(Some(object.ended));
+        }
+    }
+
+    /// Orders histories by how far they reach. No two have the same result.
+    pub(crate) fn end(&self) -> (i64, Millis, u64) {
+        (self.revisions[1], self.times[1], self.id)
+    }
+}
+
+/// One line that helps an operator to choose among histories.
+impl fmt::Display for History {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        let [from, to] = self.times.map(format_time);
+        write!(
+            f,
+            "{:x}: cluster {:x}, from {from} to {to}, last revision {}",
+            self.id, self.cluster, self.revisions[1]
+        )?;
+        f.write_str(if self.is_encrypted {
+            ", encrypted"
+        } else {
+            ", not encrypted"
+        })?;
+        if self.snapshot_time.is_none() {
+            f.write_str(", without a snapshot")?;
+        }
+        Ok(())
+    }
+}

@@ -1,0 +1,102 @@
+//! The keys of a snapshot in the order of their names.
+//!
+//! A snapshot is ordered by revision. So the names are sorted in memory, and the values wait in a
+//! temporary file.
+
+use std::{collections::BTreeMap, fs::File, os::unix::fs::FileExt};
+
+use bytes::Bytes;
+use prost::Message;
+use quorate_proto::mvccpb::KeyValue;
+
+use crate::{
+    error::{Error, Result},
+    store::scratch_file,
+};
+
+/// The newest version of each key of a snapshot.
+pub struct SavedKeys {
+    index: BTreeMap<Bytes, Entry>,
+    values: File,
+    length: u64,
+}
+
+#[derive(Clone, Copy)]
+struct Entry {
+    /// The place of the value in the temporary file.
+    offset: u64,
+    length: usize,
+    lease: i64,
+    create_revision: i64,
+}
+
+impl SavedKeys {
+    /// Creates an empty set, with a temporary file.
+    pub fn new() -> Result<Self> {
+        Ok(Self {
+            index: BTreeMap::new(),
+            values: scratch_file()?,
+            length: 0,
+        })
+    }
+
+    /// Returns the first name that is not below `start`.
+    pub(crate) fn first_from(&self, start: &Bytes) -> Option<&Bytes> {
+        let (name, _) = self.index.range(start.clone()..).next()?;
+        Some(name)
+    }
+
+    /// All names, in ascending order.
+    pub fn names(&self) -> impl Iterator<Item = &Bytes> {
+        self.index.keys()
+    }
+
+    /// Returns a key with its value, lease and create revision.
+    pub fn get(&self, key: &Bytes) -> Result<Option<KeyValue>> {
+        let Some(&Entry {
+            offset,
+            length,
+            lease,
+            create_revision,
+        }) = self.index.get(key)
+        else {
+            return Ok(None);
+        };
+        let mut value = vec![0; length];
+        self.values.read_exact_at(&mut value, offset)?;
+        Ok(Some(KeyValue {
+            key: key.clone(),
+            value: value.into(),
+            lease,
+            create_revision,
+            ..Default::default()
+        }))
+    }
+
+    /// Removes and returns the first key.
+    pub fn pop(&mut self) -> Result<Option<KeyValue>> {
+        let first = self.names().next().map_or(Ok(None), |key| self.get(key));
+        self.index.pop_first();
+        first
+    }
+
+    /// Applies the next record of the snapshot. Keys that `is_wanted` refuses are left out.
+    pub fn add(&mut self, record: &[u8], is_wanted: &dyn Fn(&[u8]) -> bool) -> Result<()> {
+        let kv = KeyValue::decode(record).map_err(Error::Record)?;
+        // The record of a deletion has only the key.
+        if kv.version == 0 {
+            self.index.remove(&kv.key);
+        } else if !kv.key.is_empty() && is_wanted(&kv.key) {
+            self.values.write_all_at(&kv.value, self.length)?;
+            let entry = Entry {
+                offset: self.length,
+                length: kv.value.len(),
+                lease: kv.lease,
+                create_revision: kv.create_revision,
+            };
+            self.index.insert(kv.key, entry);
+            self.length += kv.value.len() as u64;
+        }
+        Ok(())
+    }
+}

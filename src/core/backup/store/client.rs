@@ -1,0 +1,280 @@
+//! The client of a store.
+//!
+//! It uses no conditional puts, no ranged gets and no order of listings, because stores differ in
+//! these. The time limits are our own. Those of `object_store` cover a whole request, and so end a
+//! steady transfer.
+
+use std::{
+    fs::DirBuilder,
+    io::{self, Read, Seek, Write},
+    os::unix::fs::DirBuilderExt,
+    path::PathBuf,
+    sync::Arc,
+    time::Duration,
+};
+
+use bytes::Bytes;
+use futures_util::{StreamExt, TryStreamExt, stream::FuturesUnordered};
+use object_store::{
+    MultipartUpload, ObjectStore, ObjectStoreExt, local::LocalFileSystem, path::Path,
+};
+use url::Url;
+
+use super::{
+    cloud::{self, with_root_cause},
+    scratch::Upload,
+};
+use crate::{
+    error::{Error, Result},
+    names::Object,
+};
+
+/// A larger object is uploaded in parts of this size. S3 allows 10,000 parts, which makes 80 GiB.
+const PART_BYTES: u64 = 8 << 20;
+/// Parts that are uploaded at a time. More would share a slow link until each is too late.
+const PARTS_AT_A_TIME: usize = 2;
+/// How long a store may be silent. An upload gets further time for its bytes.
+const SILENCE_MAX: Duration = Duration::from_secs(30);
+const UPLOAD_BYTES_PER_SEC_MIN: u64 = 20_000;
+/// Repetitions of a failed request, within about 3 s.
+const RETRIES: usize = 5;
+
+/// A client of the place. Clones share their connections.
+#[derive(Clone, Debug)]
+pub struct Store {
+    url: String,
+    prefix: Path,
+    retrying: Arc<dyn ObjectStore>,
+    /// For puts. In some stores, a put that is cut off deletes what its repetition has written.
+    once: Arc<dyn ObjectStore>,
+    folder: Option<PathBuf>,
+}
+
+impl Store {
+    /// Whether a text is meant as a URL. A mistyped one must not become a local folder.
+    pub fn is_url(text: &str) -> bool {
+        let Some((scheme, _)) = text.split_once(':') else {
+            return false;
+        };
+        text.contains("://") || cloud::SCHEMES.contains(&scheme)
+    }
+
+    /// Prepares the client, with the credentials in the environment. With `create`, a local folder
+    /// is created.
+    ///
+    /// # Errors
+    /// If the URL or the settings in the environment are malformed, or the local folder does not
+    /// exist. A bucket needs the feature `cloud-stores`.
+    pub fn open(place: &str, create: bool) -> Result<Self> {
+        if !Self::is_url(place) {
+            return Self::open_folder(place, place.into(), create);
+        }
+        let url = Url::parse(place).map_err(|_| bad_url(place))?;
+        if url.scheme() == "file" {
+            let folder = url.to_file_path().map_err(|()| bad_url(place))?;
+            return Self::open_folder(place, folder, create);
+        }
+
+        let names_bucket = cloud::SCHEMES.contains(&url.scheme()) && url.has_host();
+        let has_other_parts =
+            url.query().is_some() || url.fragment().is_some() || url.password().is_some();
+        if !names_bucket || has_other_parts {
+            return Err(bad_url(place));
+        }
+        Ok(Self {
+            url: place.into(),
+            prefix: Path::from_url_path(url.path()).map_err(|error| Error::store(place, error))?,
+            retrying: cloud::client(&url, RETRIES)?,
+            once: cloud::client(&url, 0)?,
+            folder: None,
+        })
+    }
+
+    fn open_folder(place: &str, folder: PathBuf, create: bool) -> Result<Self> {
+        let failed = |error: io::Error| Error::store(place, error);
+        if create {
+            DirBuilder::new()
+                .recursive(true)
+                .mode(0o700)
+                .create(&folder)
+                .map_err(failed)?;
+        }
+        // The library's own error for an unreadable folder hides the cause.
+        folder.read_dir().map_err(failed)?;
+        let files = LocalFileSystem::new_with_prefix(&folder)
+            .map_err(|error| Error::store(place, error))?;
+        let files = Arc::new(files.with_fsync(true));
+        Ok(Self {
+            url: place.into(),
+            prefix: Path::default(),
+            retrying: files.clone(),
+            once: files,
+            folder: Some(folder),
+        })
+    }
+
+    /// Whether an object appears only when it is complete. That is known only of local folders.
+    pub(crate) fn is_atomic(&self) -> bool {
+        self.folder.is_some()
+    }
+
+    /// The URL or path, as it was given.
+    pub fn url(&self) -> &str {
+        &self.url
+    }
+
+    /// Calls `each` with the name and size of each object directly below the prefix, in any order.
+    pub(crate) async fn list(&self, mut each: impl FnMut(&str, u64) -> Result<()>) -> Result<()> {
+        if let Some(folder) = &self.folder {
+            // The library would enter subfolders, and fail at one such as `lost+found`.
+            let failed = |error: io::Error| Error::store(&self.url, error);
+            let mut files = tokio::fs::read_dir(folder).await.map_err(failed)?;
+            while let Some(file) = files.next_entry().await.map_err(failed)? {
+                match file.metadata().await {
+                    Err(error) if error.kind() == io::ErrorKind::NotFound => {}
+                    found => each(
+                        &file.file_name().to_string_lossy(),
+                        found.map_err(failed)?.len(),
+                    )?,
+                }
+            }
+            return Ok(());
+        }
+        let mut listing = self.retrying.list(Some(&self.prefix));
+        while let Some(found) = self.limited(0, listing.try_next()).await? {
+            if let Some(name) = found.location.filename()
+                && self.path(name) == found.location
+            {
+                each(name, found.size)?;
+            }
+        }
+        Ok(())
+    }
+
+    /// Uploads an object under a name that was never used. It may be called again after an error.
+    pub(crate) async fn upload(&self, upload: &mut Upload) -> Result<()> {
+        upload.object.attempt = rand::random();
+        self.put(&upload.object.to_string(), &mut upload.contents)
+            .await
+    }
+
+    /// Uploads all of `contents` as the object `name`.
+    pub async fn put(&self, name: &str, contents: &mut (impl Read + Seek + Send)) -> Result<()> {
+        let path = self.path(name);
+        let bytes = contents.seek(io::SeekFrom::End(0))?;
+        contents.rewind()?;
+        if bytes <= PART_BYTES {
+            return self
+                .limited(bytes, self.once.put(&path, read_part(contents)?.into()))
+                .await
+                .map(drop);
+        }
+        let mut upload = self.limited(0, self.retrying.put_multipart(&path)).await?;
+        let sent = self.put_parts(&mut *upload, contents, bytes).await;
+        if sent.is_err() {
+            // If this fails too, the parts remain until a lifecycle rule of the bucket removes
+            // them.
+            let _ = self.limited(0, upload.abort()).await;
+        }
+        sent
+    }
+
+    async fn put_parts(
+        &self,
+        upload: &mut dyn MultipartUpload,
+        contents: &mut (dyn Read + Send),
+        bytes: u64,
+    ) -> Result<()> {
+        let mut sending = FuturesUnordered::new();
+        for _ in 0..bytes.div_ceil(PART_BYTES) {
+            if sending.len() == PARTS_AT_A_TIME {
+                sending.try_next().await?;
+            }
+            sending.push(self.limited(
+                PART_BYTES * PARTS_AT_A_TIME as u64,
+                upload.put_part(read_part(contents)?.into()),
+            ));
+        }
+        while let Some(sent) = sending.next().await {
+            sent?;
+        }
+        // Some stores copy all parts now. They get a hundredth of the time for the upload.
+        self.limited(bytes / 100, upload.complete()).await.map(drop)
+    }
+
+    /// Downloads the object `name` to `to`, and returns whether it exists. `progress` is called
+    /// with the size of each piece, and ends the download by returning `false`.
+    pub async fn get(
+        &self,
+        name: &str,
+        to: &mut dyn Write,
+        progress: &dyn Fn(u64) -> bool,
+    ) -> Result<bool> {
+        let found = self
+            .limited(0, async {
+                unless_missing(self.retrying.get(&self.path(name)).await)
+            })
+            .await?;
+        let Some(mut pieces) = found.map(|found| found.into_stream()) else {
+            return Ok(false);
+        };
+        while let Some(piece) = self.limited(0, pieces.try_next()).await? {
+            to.write_all(&piece)?;
+            if !progress(piece.len() as u64) {
+                break;
+            }
+        }
+        Ok(true)
+    }
+
+    /// Deletes an object. It is no error if another process has done that before.
+    pub(crate) async fn delete(&self, object: &Object) -> Result<()> {
+        self.limited(0, async {
+            unless_missing(self.retrying.delete(&self.path(&object.to_string())).await)
+        })
+        .await
+        .map(drop)
+    }
+
+    fn path(&self, name: &str) -> Path {
+        self.prefix.clone().join(name)
+    }
+
+    /// Runs a request that sends this many bytes, with a time limit.
+    async fn limited<T>(
+        &self,
+        bytes: u64,
+        request: impl Future<Output = object_store::Result<T>>,
+    ) -> Result<T> {
+        let limit = SILENCE_MAX + Duration::from_secs(bytes / UPLOAD_BYTES_PER_SEC_MIN);
+        let problem = match tokio::time::timeout(limit, request).await {
+            Ok(Ok(answer)) => return Ok(answer),
+            Ok(Err(error)) => with_root_cause(&error),
+            Err(_) => format!("no answer within {limit:?}"),
+        };
+        Err(Error::store(&self.url, problem))
+    }
+}
+
+fn read_part(contents: &mut (dyn Read + Send)) -> io::Result<Bytes> {
+    let mut part = Vec::new();
+    contents.take(PART_BYTES).read_to_end(&mut part)?;
+    Ok(part.into())
+}
+
+/// Turns the error for a missing object into `None`.
+fn unless_missing<T>(result: object_store::Result<T>) -> object_store::Result<Option<T>> {
+    if matches!(result, Err(object_store::Error::NotFound { .. })) {
+        Ok(None)
+    } else {
+        result.map(Some)
+    }
+}
+
+/// The error for a URL that names no store. It does not repeat a password.
+fn bad_url(place: &str) -> Error {
+    match place.rsplit_once('@') {
+        Some((_, rest)) => Error::Url(format!("…@{rest}")),
+        None => Error::Url(place.into()),
+    }
+}

@@ -1,0 +1,37 @@
+//! Temporary files for objects on their way to or from the store.
+
+use std::{
+    fs::File,
+    io::{Read, Seek},
+};
+
+use tempfile::SpooledTempFile;
+
+use crate::{error::Result, names::Object};
+
+/// The size of buffers for reading and writing temporary files.
+pub(crate) const BUFFER_BYTES: usize = 64 << 10;
+/// A larger [`Spool`] moves from memory to a temporary file.
+const SPOOL_MEMORY_BYTES: usize = 1 << 20;
+
+/// Bytes on their way to or from the store.
+pub(crate) type Spool = SpooledTempFile;
+
+pub(crate) fn spool() -> Spool {
+    Spool::new(SPOOL_MEMORY_BYTES)
+}
+
+/// Creates a temporary file without a name, in `TMPDIR`. Nothing remains of it after a kill.
+pub fn scratch_file() -> Result<File> {
+    Ok(tempfile::tempfile()?)
+}
+
+/// A finished object that waits for its upload.
+pub(crate) struct Upload {
+    pub object: Object,
+    pub(crate) contents: Box<dyn Contents>,
+}
+
+pub(crate) trait Contents: Read + Seek + Send {}
+
+impl<T: Read + Seek + Send> Contents for T {}
