@@ -6,14 +6,11 @@
 
 #![expect(clippy::unwrap_used, reason = "a benchmark may panic")]
 
-#[path = "../src/core/watch/ranges.rs"]
-#[expect(dead_code, reason = "only the search is measured")]
-mod ranges;
-
 use std::{hint::black_box, sync::Arc};
 
 use bytes::Bytes;
 use divan::{Bencher, Divan};
+use quorate_core::parts::{End, RangeIndex};
 use quorate_proto::etcdserverpb::PutRequest;
 use quorate_raft::{Committed, EntryKind};
 use quorate_state::{
@@ -23,7 +20,6 @@ use quorate_state::{
     mvcc::{Flush, View},
 };
 use quorate_storage::backend::{Backend, Lmdb};
-use ranges::{End, RangeIndex};
 use tempfile::TempDir;
 
 #[global_allocator]
@@ -39,6 +35,7 @@ fn main() {
 /// Returns keys of Kubernetes pods in a scattered order, without end. The first `count` are
 /// distinct.
 fn keys(count: u64) -> impl Iterator<Item = Bytes> {
+    // A prime that does not divide `count` reaches every number below it.
     (0..u64::MAX)
         .map(move |step| step * 7919 % count)
         .map(|n| format!("/registry/pods/{}/pod-{n}", n % FOLDERS).into())
@@ -54,12 +51,8 @@ struct Store {
 impl Store {
     fn with_keys(count: u64) -> Self {
         let directory = TempDir::new().unwrap();
-        let backend = Arc::new(
-            Backend::open(Arc::new(
-                Lmdb::open_unsynced(&directory.path().join("db")).unwrap(),
-            ))
-            .unwrap(),
-        );
+        let file = Lmdb::open_unsynced(&directory.path().join("db")).unwrap();
+        let backend = Arc::new(Backend::open(Arc::new(file)).unwrap());
         let state = SharedState::load(Arc::clone(&backend)).unwrap();
         let mut applier = Applier::open(state.clone()).unwrap();
         for (index, key) in (1..=count).zip(keys(count)) {
@@ -126,7 +119,10 @@ fn index_get(bencher: Bencher<'_, '_>, count: u64) {
 fn index_count(bencher: Bencher<'_, '_>, count: u64) {
     let store = Store::with_keys(count);
     let folder = KeyRange::Between("/registry/pods/7/".into(), "/registry/pods/70".into());
-    bencher.bench_local(|| store.view().count(&folder, &mut { usize::MAX }).unwrap());
+    bencher.bench_local(|| {
+        let mut budget = usize::MAX;
+        store.view().count(&folder, &mut budget).unwrap()
+    });
 }
 
 /// Finds the watches of a key among `count` watches of prefixes.

@@ -3,28 +3,15 @@
 use std::{path::PathBuf, sync::Arc, time::Duration};
 
 use anyhow::{Context, bail};
-use clap::{ArgAction, ValueEnum};
+use clap::ValueEnum;
+use quorate_bench::{Endpoint, Pace, Rounds, Settings};
 use quorate_net::tls::{ClientTls, ClientTlsSettings, IdentityFiles};
 use quorate_proto::etcdserverpb::AuthenticateRequest;
 
-use super::{
-    keys::{KeySpace, Order},
-    pace::{Arrivals, Pace},
-    progress::Progress,
-    wire::Endpoint,
-};
 use crate::cmd::support::{gotext::parse_nanos, terminal};
 
-/// Number of requests if neither a total nor a duration is given.
-pub(crate) const TOTAL_DEFAULT: u64 = 10_000;
-/// Upper limits that catch typing errors. More clients or connections would exhaust the machine.
-const CLIENTS_MAX: usize = 1_000_000;
-const CONNECTIONS_MAX: usize = 20_000;
 /// Longest run. A much longer one could overflow the calculation of its end.
 const DURATION_MAX: Duration = Duration::from_secs(366 * 24 * 3600);
-/// Largest key or value. etcd accepts requests up to 1.5 MiB by default; servers may have a higher
-/// limit.
-const SIZE_BYTES_MAX: usize = 64 << 20;
 
 /// Flags of every benchmark.
 #[derive(clap::Args, Clone, Debug)]
@@ -45,7 +32,13 @@ pub(crate) struct Shared {
     #[arg(long, global = true)]
     pub target_leader: bool,
     /// If above 0, send to all voting members; the member list is read once, before the run
-    #[arg(long, global = true, value_parser = parse_duration, default_value = "0", value_name = "DURATION")]
+    #[arg(
+        long,
+        global = true,
+        value_parser = parse_duration,
+        default_value = "0",
+        value_name = "DURATION"
+    )]
     pub auto_sync_interval: Duration,
     /// Connections to open; client N uses connection N modulo this
     #[arg(long, visible_alias = "conns", global = true, default_value_t = 1)]
@@ -137,11 +130,37 @@ pub(crate) struct Shared {
     )]
     pub vs_pid: Vec<u32>,
     /// Rounds on each side of a comparison
-    #[arg(long, global = true, default_value_t = 3, value_parser = clap::value_parser!(u32).range(1..=1000))]
+    #[arg(
+        long,
+        global = true,
+        default_value_t = 3,
+        value_parser = clap::value_parser!(u32).range(1..=1000)
+    )]
     pub rounds: u32,
     /// Pause between rounds, so that background work of one server does not slow the other
     #[arg(long, global = true, value_parser = parse_duration, default_value = "1s")]
     pub pause: Duration,
+}
+
+/// How requests are spread over time, if there is a rate.
+#[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]
+pub(crate) enum Arrivals {
+    /// Open loop with equal intervals
+    Even,
+    /// Open loop with random intervals, as from many independent clients
+    Poisson,
+    /// Closed loop that stays below the rate; latency counts from when a request is sent
+    Limited,
+}
+
+impl From<Arrivals> for quorate_bench::Arrivals {
+    fn from(value: Arrivals) -> Self {
+        match value {
+            Arrivals::Even => Self::Even,
+            Arrivals::Poisson => Self::Poisson,
+            Arrivals::Limited => Self::Limited,
+        }
+    }
 }
 
 /// How to report.
@@ -154,107 +173,66 @@ pub(crate) enum ReportFormat {
     Benchmark,
 }
 
-/// Sizes of keys and values.
-#[derive(clap::Args, Clone, Debug)]
-pub(crate) struct SizeArgs {
-    /// Size of each key in bytes
-    #[arg(long, default_value_t = 8)]
-    pub key_size: usize,
-    /// Size of each value in bytes
-    #[arg(long, default_value_t = 8)]
-    pub val_size: usize,
-}
-
-/// Which keys are used.
-#[derive(clap::Args, Clone, Debug)]
-pub(crate) struct KeyArgs {
-    /// Number of distinct keys
-    #[arg(long, default_value_t = 1)]
-    pub key_space_size: u64,
-    /// Use the keys in sequence, not at random
-    #[arg(long, action = ArgAction::Set, num_args = 0..=1, require_equals = true, default_value = "false", default_missing_value = "true")]
-    pub sequential_keys: bool,
-}
-
-/// The checked flags of one run.
-pub(crate) struct Load {
-    /// Whether keys and defaults are those of etcd's `benchmark`.
-    pub as_benchmark: bool,
-    pub target_leader: bool,
-    pub all_members: bool,
-    pub user: Option<AuthenticateRequest>,
-    pub clients: usize,
-    pub connections: usize,
-    pub pace: Pace,
-    pub timeout: Duration,
-    pub dial_timeout: Duration,
-    /// For `https` endpoints, and for endpoints without a scheme if any TLS flag is given.
-    pub tls: Option<Arc<ClientTls>>,
-    pub seed: u64,
-    pub server_pids: Vec<u32>,
-    pub progress: Progress,
-}
-
 impl Shared {
-    /// The load for one side of a comparison, or for a single run. `total_default` applies if the
-    /// flags set no end.
-    ///
-    /// # Errors
-    /// A number is out of range. The message names the flag.
-    pub(crate) fn load(&self, server_pids: &[u32], total_default: u64) -> anyhow::Result<Load> {
-        check("--connections", self.connections, CONNECTIONS_MAX)?;
-        check("--clients", self.clients, CLIENTS_MAX)?;
-        check_rate("--rate", self.rate)?;
-        if self.timeout.is_zero() || self.duration.is_some_and(|d| d.is_zero()) {
-            bail!("--timeout and --duration must be above zero");
-        }
-        let total = self.total.or(if self.duration.is_none() {
-            Some(total_default)
+    /// Returns the settings for `--endpoints`. `total_default` applies if the flags set no end.
+    pub(crate) fn settings(&self, total_default: u64) -> anyhow::Result<Settings> {
+        let dial_timeout = if self.dial_timeout.is_zero() {
+            self.timeout
         } else {
-            None
-        });
-        if total == Some(0) {
-            bail!("--total must be above zero");
-        }
-        let arrivals = self.arrivals.unwrap_or(if self.as_benchmark {
-            Arrivals::Limited
-        } else {
-            Arrivals::Even
-        });
-        let pace = Pace {
-            total,
-            arrivals,
-            duration: self.duration,
-            rate: Some(self.rate).filter(|&rate| rate > 0.0),
+            self.dial_timeout
         };
-        Ok(Load {
-            as_benchmark: self.as_benchmark,
+        Ok(Settings {
+            endpoints: self.endpoints.clone(),
             target_leader: self.target_leader,
             all_members: !self.auto_sync_interval.is_zero(),
+            tls: self.tls()?,
             user: login_request(&self.user, &self.password),
             clients: self.clients,
             connections: self.connections,
-            pace,
+            pace: self.pace(total_default),
             timeout: self.timeout,
-            dial_timeout: if self.dial_timeout.is_zero() {
-                self.timeout
-            } else {
-                self.dial_timeout
-            },
-            tls: self.tls()?,
+            dial_timeout,
             seed: self.seed,
-            server_pids: server_pids.to_vec(),
-            progress: Progress::default(),
+            as_benchmark: self.as_benchmark,
+            server_pids: self.server_pid.clone(),
+            title: String::new(),
         })
     }
 
+    fn pace(&self, total_default: u64) -> Pace {
+        let has_end = self.total.is_some() || self.duration.is_some();
+        let total = if has_end {
+            self.total
+        } else {
+            Some(total_default)
+        };
+        let arrivals = match self.arrivals {
+            Some(arrivals) => arrivals,
+            None if self.as_benchmark => Arrivals::Limited,
+            None => Arrivals::Even,
+        };
+        Pace {
+            total,
+            duration: self.duration,
+            rate: (self.rate != 0.0).then_some(self.rate),
+            arrivals: arrivals.into(),
+        }
+    }
+
+    pub(crate) fn rounds(&self) -> Rounds {
+        Rounds {
+            count: self.rounds,
+            pause: self.pause,
+        }
+    }
+
     pub(crate) fn output(&self) -> ReportFormat {
-        self.output
-            .unwrap_or(if self.as_benchmark || self.sample || self.precise {
-                ReportFormat::Benchmark
-            } else {
-                ReportFormat::Text
-            })
+        let implies_etcd_format = self.as_benchmark || self.sample || self.precise;
+        match self.output {
+            Some(format) => format,
+            None if implies_etcd_format => ReportFormat::Benchmark,
+            None => ReportFormat::Text,
+        }
     }
 
     pub(crate) fn vs_endpoints(&self) -> anyhow::Result<Vec<Endpoint>> {
@@ -265,16 +243,17 @@ impl Shared {
             .collect()
     }
 
-    pub(super) fn tls(&self) -> anyhow::Result<Option<Arc<ClientTls>>> {
+    /// Loads the TLS files, if a flag or an endpoint asks for TLS.
+    fn tls(&self) -> anyhow::Result<Option<Arc<ClientTls>>> {
         let is_asked_for =
             self.cacert.is_some() || self.cert.is_some() || self.insecure_skip_tls_verify;
-        if !is_asked_for
-            && !self
-                .endpoints
-                .iter()
-                .chain(&self.vs_endpoints()?)
-                .any(Endpoint::needs_tls)
-        {
+        let others = self.vs_endpoints()?;
+        let has_https = self
+            .endpoints
+            .iter()
+            .chain(&others)
+            .any(Endpoint::needs_tls);
+        if !is_asked_for && !has_https {
             return Ok(None);
         }
         let identity = self
@@ -292,67 +271,14 @@ impl Shared {
     }
 }
 
-impl Load {
-    /// Returns `keys` keys of `key_bytes` each.
-    pub(crate) fn key_space(&self, keys: u64, key_bytes: usize) -> anyhow::Result<KeySpace> {
-        if self.as_benchmark {
-            KeySpace::binary(keys, key_bytes)
-        } else {
-            KeySpace::new(keys, key_bytes)
-        }
-    }
-}
-
 /// Asks for the password if there is a user without one.
 pub(crate) fn complete_password(user: &str, password: &mut String) -> anyhow::Result<()> {
-    if !user.is_empty() && !user.contains(':') && password.is_empty() {
+    let has_password = user.contains(':') || !password.is_empty();
+    if !user.is_empty() && !has_password {
         *password =
             terminal::ask_password("Password: ").context("failed to ask for the password")?;
     }
     Ok(())
-}
-
-/// Refuses a rate that is neither 0 nor in the valid range.
-pub(crate) fn check_rate(flag: &str, rate: f64) -> anyhow::Result<()> {
-    if rate != 0.0 && !(1e-3..=1e9).contains(&rate) {
-        bail!("{flag} {rate} must be 0 or lie between 0.001 and 1000000000");
-    }
-    Ok(())
-}
-
-/// Refuses a count that is not in `[1, max]`.
-pub(crate) fn check(flag: &str, count: usize, max: usize) -> anyhow::Result<()> {
-    if count == 0 || count > max {
-        bail!("{flag} {count} must lie between 1 and {max}");
-    }
-    Ok(())
-}
-
-/// Refuses a key size or value size above [`SIZE_BYTES_MAX`].
-pub(crate) fn check_sizes(key_size: usize, val_size: usize) -> anyhow::Result<()> {
-    if key_size > SIZE_BYTES_MAX || val_size > SIZE_BYTES_MAX {
-        bail!("--key-size and --val-size must not be above {SIZE_BYTES_MAX}");
-    }
-    Ok(())
-}
-
-impl KeyArgs {
-    /// The key space with keys of `key_bytes`.
-    ///
-    /// # Errors
-    /// It is empty or does not fit the key size.
-    pub(crate) fn space(&self, load: &Load, key_bytes: usize) -> anyhow::Result<KeySpace> {
-        load.key_space(self.key_space_size, key_bytes)
-    }
-
-    /// The order in which keys are used.
-    pub(crate) fn order(&self, seed: u64) -> Order {
-        if self.sequential_keys {
-            Order::Sequential
-        } else {
-            Order::random(seed)
-        }
-    }
 }
 
 /// Parses `1h2m3.5s`, `250ms`, `10us`, or a plain number of seconds.
@@ -374,10 +300,10 @@ pub(crate) fn parse_duration(text: &str) -> anyhow::Result<Duration> {
 
 /// Returns the login for the flags `--user` and `--password`, if there is a user.
 pub(crate) fn login_request(user: &str, password: &str) -> Option<AuthenticateRequest> {
-    let (name, password) = user
-        .split_once(':')
-        .filter(|_| password.is_empty())
-        .unwrap_or((user, password));
+    let (name, password) = match user.split_once(':') {
+        Some(both) if password.is_empty() => both,
+        _ => (user, password),
+    };
     (!name.is_empty()).then(|| AuthenticateRequest {
         name: name.to_owned(),
         password: password.to_owned(),

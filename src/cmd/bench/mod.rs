@@ -1,81 +1,29 @@
-//! `quorate bench`: a load generator for Quorate and etcd.
+//! `quorate bench`: the arguments and the output of the load generator, [`quorate_bench`].
 //!
-//! ```text
-//! flags ──► Load ──► driver  runs all clients on one thread
-//!                      ├─ pace     when each request is sent (closed loop, or open loop)
-//!                      ├─ put, range, txn, stm, watch, kubernetes, …    what is sent
-//!                      ├─ pool     connections and login, on wire (HTTP/2 and gRPC)
-//!                      └─ tally    counts responses ──► report ──► formats
-//! ```
-//!
-//! - [`versus`] alternates rounds between two servers, because the speed of a machine changes over
-//!   minutes.
-//! - [`suite`] starts both servers and compares them under a table of loads.
-//! - [`usage`] measures processor time and memory.
-//!
-//! The commands `benchmark` and `check` use the same driver.
-//!
-//! Not supported: reconnecting after a lost connection.
+//! | module | content |
+//! |---|---|
+//! | [`flags`] | the flags that all loads share |
+//! | [`loads`] | a subcommand for each load |
+//! | [`suite`] | the subcommand `suite`, and its table of loads |
+//! | [`output`] | the results as text, JSON, CSV, HTML, and in the format of etcd's tool |
 
-#![expect(clippy::disallowed_methods, reason = "a load generator measures time")]
-
-mod compactor;
-pub(crate) mod driver;
-mod events;
-pub(crate) mod failure;
-mod figures;
 pub(crate) mod flags;
-mod formats;
-mod go_client;
-mod hash_check;
-pub(crate) mod keys;
-mod kubernetes;
-mod lease;
-mod login;
-mod method;
-pub(crate) mod metrics;
-mod mutex;
-mod mvcc;
-mod operation;
-pub(crate) mod pace;
-mod pool;
-pub(crate) mod progress;
-mod put;
-mod range;
-mod report;
-pub(crate) mod requests;
-mod stm;
+mod loads;
+mod output;
 mod suite;
-pub(crate) mod tally;
-mod timeline;
-mod token;
-mod txn;
-mod txn_mixed;
-mod usage;
-mod versus;
-mod watch;
-mod watch_get;
-mod watch_latency;
-pub(crate) mod wire;
-
 #[cfg(test)]
 mod tests;
 
-use std::{
-    io::{
-        Write, {self},
-    },
-    process::ExitCode,
-};
+use std::{io, io::Write, process::ExitCode};
 
 use anyhow::{Context, bail};
 use clap::Parser;
-use flags::Shared;
-use formats::Results;
-use operation::OperationArgs;
-use report::Report;
+use quorate_bench::{Report, Settings, Side, Suite};
 
-use super::support::error::{CliError, Kind};
+use crate::cmd::{
+    bench::{flags::Shared, loads::OperationArgs, output::results::Results},
+    support::error::{CliError, Kind},
+};
 
 /// Measure a server: throughput, latency, processor time, memory
 ///
@@ -104,7 +52,8 @@ enum Verb {
 /// Adds the endpoints, TLS files and credentials from `ETCDCTL_` variables to a command line. Does
 /// nothing if the line has `--endpoints`, or if the benchmark needs no running cluster.
 pub(super) fn add_environment(line: &mut super::support::args::command_line::Line) {
-    if line.has("endpoints") || line.path == ["suite"] || line.path == ["mvcc", "put"] {
+    let needs_no_cluster = line.path == ["suite"] || line.path == ["mvcc", "put"];
+    if line.has("endpoints") || needs_no_cluster {
         return;
     }
     for flag in [
@@ -116,13 +65,12 @@ pub(super) fn add_environment(line: &mut super::support::args::command_line::Lin
         "password",
         "user",
     ] {
-        let is_given = line.has(flag) || flag == "password" && line.has("user");
+        let is_given = line.has(flag) || (flag == "password" && line.has("user"));
         let value = std::env::var_os(format!("ETCDCTL_{}", flag.to_uppercase().replace('-', "_")));
-        line.flags.extend(
-            value
-                .filter(|value| !is_given && !value.is_empty())
-                .map(|value| (flag.to_owned(), value)),
-        );
+        let value = value.unwrap_or_default();
+        if !is_given && !value.is_empty() {
+            line.flags.push((flag.to_owned(), value));
+        }
     }
 }
 
@@ -143,18 +91,15 @@ fn execute(mut cli: Cli) -> anyhow::Result<ExitCode> {
     flags::complete_password(&cli.shared.user, &mut cli.shared.password)?;
     let shared = &cli.shared;
     let is_suite = matches!(cli.verb, Verb::Suite(_));
-    let report_path = shared
-        .report
-        .clone()
-        .or_else(|| is_suite.then(|| suite::REPORT_DEFAULT.into()));
+    let report_path = match &shared.report {
+        None if is_suite => Some(suite::REPORT_DEFAULT.into()),
+        given => given.clone(),
+    };
     if let Some(path) = &report_path {
-        formats::check_directory(path)?;
+        output::check_directory(path)?;
     }
-    let runtime = tokio::runtime::Builder::new_current_thread()
-        .enable_all()
-        .build()
-        .context("cannot start the runtime")?;
-    let results = runtime.block_on(measure(&cli))?;
+
+    let results = measure(&cli)?;
     match io::stdout().write_all(results.render(shared)?.as_bytes()) {
         // A closed standard output is no error.
         Err(e) if e.kind() == io::ErrorKind::BrokenPipe => {}
@@ -163,43 +108,51 @@ fn execute(mut cli: Cli) -> anyhow::Result<ExitCode> {
     if let Some(path) = &report_path {
         results.write_html(path)?;
     }
-    if let Results::Suite(suite::Suite {
+    if let Results::Suite(Suite {
         incomplete: Some(reason),
         ..
     }) = &results
     {
         bail!("{reason}");
     }
-    // Failed requests do not change the exit code of etcd's tool.
-    match results.reports().into_iter().find_map(|report| {
-        if shared.as_benchmark {
+    for report in results.reports() {
+        // Failed requests do not change the exit code of etcd's tool.
+        let failure = if shared.as_benchmark {
             report.lost.clone()
         } else {
             verdict(report)
+        };
+        if let Some(failure) = failure {
+            bail!(failure);
         }
-    }) {
-        Some(failure) => bail!(failure),
-        None => Ok(ExitCode::SUCCESS),
     }
+    Ok(ExitCode::SUCCESS)
 }
 
-async fn measure(cli: &Cli) -> anyhow::Result<Results> {
+/// Runs the suite, a comparison or a single round.
+fn measure(cli: &Cli) -> anyhow::Result<Results> {
     let shared = &cli.shared;
     let operation = match &cli.verb {
         Verb::Operation(operation) => operation,
-        Verb::Suite(args) => return Ok(Results::Suite(Box::pin(args.run(shared)).await?)),
-    };
-    let load = || shared.load(&shared.server_pid, operation.total_default());
-    let report = match operation {
-        _ if !shared.vs.is_empty() => {
-            return Ok(Results::Comparison(Box::new(
-                versus::compare(shared, operation).await?,
-            )));
+        Verb::Suite(args) => {
+            let suite = quorate_bench::run_suite(&args.plan(shared)?)?;
+            return Ok(Results::Suite(suite));
         }
-        OperationArgs::Mvcc(args) => args.run(&load()?).await?,
-        _ => operation.round(&shared.endpoints, load()?, "").await?,
     };
-    Ok(Results::Single(versus::Side::new(vec![report])))
+    let settings = shared.settings(operation.total_default())?;
+    let load = operation.clone().into_load()?;
+    if shared.vs.is_empty() {
+        let report = quorate_bench::run(&load, settings)?;
+        return Ok(Results::Single(Side::new(vec![report])));
+    }
+
+    let other = Settings {
+        endpoints: shared.vs_endpoints()?,
+        server_pids: shared.vs_pid.clone(),
+        ..settings.clone()
+    };
+    let comparison = quorate_bench::compare(&load, &settings, &other, shared.rounds())?;
+    Ok(Results::Comparison(Box::new(comparison)))
 }
 
 /// Returns the reason if a run counts as failed although it has produced a report.

@@ -1,296 +1,33 @@
 //! Tests of the whole load generator against a small server in the same process.
 
-use std::{
-    collections::BTreeSet,
-    convert::Infallible,
-    net::SocketAddr,
-    pin::Pin,
-    sync::{
-        Arc, Mutex,
-        atomic::{AtomicU64, Ordering},
-    },
-    time::Duration,
-};
+mod fake_server;
+
+use std::{net::SocketAddr, sync::atomic::Ordering, time::Duration};
 
 use clap::{CommandFactory, Parser};
-use hyper::{body::Incoming, server::conn::http2, service::service_fn};
+use hyper::{server::conn::http2, service::service_fn};
 use hyper_util::rt::{TokioExecutor, TokioIo};
-use quorate_proto::{
-    etcdserverpb::{
-        CompactionRequest, CompactionResponse, DeleteRangeRequest, DeleteRangeResponse,
-        LeaseGrantRequest, LeaseGrantResponse, LeaseKeepAliveRequest, LeaseKeepAliveResponse,
-        LeaseLeasesRequest, LeaseLeasesResponse, LeaseRevokeRequest, LeaseRevokeResponse,
-        LeaseTimeToLiveRequest, LeaseTimeToLiveResponse, PutRequest, PutResponse, RangeRequest,
-        RangeResponse, RangeStreamResponse, TxnRequest, TxnResponse, WatchRequest, WatchResponse,
-        kv_server::{Kv, KvServer},
-        lease_server::{Lease, LeaseServer},
-        request_op,
-        watch_request::RequestUnion,
-        watch_server::{Watch, WatchServer},
-    },
-    mvccpb::{Event, KeyValue},
+use quorate_bench::Report;
+use tokio::net::TcpListener;
+
+use crate::cmd::bench::{
+    Cli,
+    output::{results::Results, text::of_report},
+    tests::fake_server::Fake,
+    verdict,
 };
-use tokio::{net::TcpListener, sync::broadcast};
-use tokio_stream::{Stream, StreamExt};
-use tonic::{Request, Response, Status, Streaming, body::Body};
-use tower_service::Service;
 
-use super::{Cli, operation::Benchmark, report::Report, verdict, versus};
-
-type Answers<T> = Pin<Box<dyn Stream<Item = Result<T, Status>> + Send>>;
-
-/// A server that sends empty responses and records the requests.
-#[derive(Clone)]
-struct Fake {
-    keys: Arc<Mutex<BTreeSet<Vec<u8>>>>,
-    puts: Arc<AtomicU64>,
-    serializable_reads: Arc<AtomicU64>,
-    keep_alives: Arc<AtomicU64>,
-    events: broadcast::Sender<KeyValue>,
-    /// Refuses every put whose number is a multiple of this.
-    refuse_every: u64,
-    /// Duration of a read.
-    read_time: Duration,
-}
-
-impl Fake {
-    fn new() -> Fake {
-        Fake {
-            keys: Arc::default(),
-            puts: Arc::default(),
-            serializable_reads: Arc::default(),
-            keep_alives: Arc::default(),
-            events: broadcast::channel(1 << 12).0,
-            refuse_every: u64::MAX,
-            read_time: Duration::ZERO,
-        }
-    }
-
-    /// Serves until the test ends.
-    async fn serve(&self) -> SocketAddr {
-        let listener = TcpListener::bind("127.0.0.1:0").await.unwrap();
-        let address = listener.local_addr().unwrap();
-        let fake = self.clone();
-        tokio::spawn(async move {
-            loop {
-                let (socket, _) = listener.accept().await.unwrap();
-                let fake = fake.clone();
-                let service = service_fn(move |request| fake.clone().route(request));
-                let connection = http2::Builder::new(TokioExecutor::new())
-                    .serve_connection(TokioIo::new(socket), service);
-                tokio::spawn(connection);
-            }
-        });
-        address
-    }
-
-    async fn route(
-        self,
-        request: http::Request<Incoming>,
-    ) -> Result<http::Response<Body>, Infallible> {
-        let path = request.uri().path().to_owned();
-        match path.split('/').nth(1).unwrap() {
-            "etcdserverpb.KV" => KvServer::new(self).call(request).await,
-            "etcdserverpb.Lease" => LeaseServer::new(self).call(request).await,
-            _ => WatchServer::new(self).call(request).await,
-        }
-    }
-
-    fn put_one(&self, put: PutRequest) -> Result<(), Status> {
-        if (self.puts.fetch_add(1, Ordering::Relaxed) + 1).is_multiple_of(self.refuse_every) {
-            return Err(Status::resource_exhausted(
-                "etcdserver: mvcc: database space exceeded",
-            ));
-        }
-        self.keys.lock().unwrap().insert(put.key.to_vec());
-        // There may be no watcher.
-        let _ = self.events.send(KeyValue {
-            key: put.key,
-            value: put.value,
-            ..KeyValue::default()
-        });
-        Ok(())
-    }
-
-    fn put_count(&self) -> u64 {
-        self.puts.load(Ordering::Relaxed)
-    }
-
-    fn key_count(&self) -> usize {
-        self.keys.lock().unwrap().len()
-    }
-}
-
-#[tonic::async_trait]
-impl Kv for Fake {
-    type RangeStreamStream = Answers<RangeStreamResponse>;
-
-    async fn range(
-        &self,
-        request: Request<RangeRequest>,
-    ) -> Result<Response<RangeResponse>, Status> {
-        tokio::time::sleep(self.read_time).await;
-        if request.into_inner().serializable {
-            self.serializable_reads.fetch_add(1, Ordering::Relaxed);
-        }
-        Ok(Response::new(RangeResponse::default()))
-    }
-
-    async fn range_stream(
-        &self,
-        _: Request<RangeRequest>,
-    ) -> Result<Response<Self::RangeStreamStream>, Status> {
-        Err(Status::unimplemented("range_stream"))
-    }
-
-    async fn put(&self, request: Request<PutRequest>) -> Result<Response<PutResponse>, Status> {
-        self.put_one(request.into_inner())?;
-        Ok(Response::new(PutResponse::default()))
-    }
-
-    async fn delete_range(
-        &self,
-        _: Request<DeleteRangeRequest>,
-    ) -> Result<Response<DeleteRangeResponse>, Status> {
-        Err(Status::unimplemented("delete_range"))
-    }
-
-    async fn txn(&self, request: Request<TxnRequest>) -> Result<Response<TxnResponse>, Status> {
-        let mut keys = BTreeSet::new();
-        for op in request.into_inner().success {
-            let Some(request_op::Request::RequestPut(put)) = op.request else {
-                return Err(Status::invalid_argument("not a put"));
-            };
-            if !keys.insert(put.key.clone()) {
-                return Err(Status::invalid_argument(
-                    "etcdserver: duplicate key given in txn request",
-                ));
-            }
-            self.put_one(put)?;
-        }
-        Ok(Response::new(TxnResponse::default()))
-    }
-
-    async fn compact(
-        &self,
-        _: Request<CompactionRequest>,
-    ) -> Result<Response<CompactionResponse>, Status> {
-        Err(Status::unimplemented("compact"))
-    }
-}
-
-#[tonic::async_trait]
-impl Lease for Fake {
-    type LeaseKeepAliveStream = Answers<LeaseKeepAliveResponse>;
-
-    async fn lease_grant(
-        &self,
-        request: Request<LeaseGrantRequest>,
-    ) -> Result<Response<LeaseGrantResponse>, Status> {
-        let ttl = request.into_inner().ttl;
-        Ok(Response::new(LeaseGrantResponse {
-            id: 77,
-            ttl,
-            ..LeaseGrantResponse::default()
-        }))
-    }
-
-    async fn lease_revoke(
-        &self,
-        _: Request<LeaseRevokeRequest>,
-    ) -> Result<Response<LeaseRevokeResponse>, Status> {
-        Err(Status::unimplemented("lease_revoke"))
-    }
-
-    async fn lease_keep_alive(
-        &self,
-        request: Request<Streaming<LeaseKeepAliveRequest>>,
-    ) -> Result<Response<Self::LeaseKeepAliveStream>, Status> {
-        let keep_alives = self.keep_alives.clone();
-        let answers = request.into_inner().map(move |request| {
-            let id = request?.id;
-            if id != 77 {
-                return Err(Status::not_found("etcdserver: requested lease not found"));
-            }
-            keep_alives.fetch_add(1, Ordering::Relaxed);
-            Ok(LeaseKeepAliveResponse {
-                id,
-                ttl: 100,
-                ..LeaseKeepAliveResponse::default()
-            })
-        });
-        Ok(Response::new(Box::pin(answers)))
-    }
-
-    async fn lease_time_to_live(
-        &self,
-        _: Request<LeaseTimeToLiveRequest>,
-    ) -> Result<Response<LeaseTimeToLiveResponse>, Status> {
-        Err(Status::unimplemented("lease_time_to_live"))
-    }
-
-    async fn lease_leases(
-        &self,
-        _: Request<LeaseLeasesRequest>,
-    ) -> Result<Response<LeaseLeasesResponse>, Status> {
-        Err(Status::unimplemented("lease_leases"))
-    }
-}
-
-#[tonic::async_trait]
-impl Watch for Fake {
-    type WatchStream = Answers<WatchResponse>;
-
-    async fn watch(
-        &self,
-        request: Request<Streaming<WatchRequest>>,
-    ) -> Result<Response<Self::WatchStream>, Status> {
-        let mut requests = request.into_inner();
-        let mut events = self.events.subscribe();
-        let (answers, receiver) = tokio::sync::mpsc::channel(64);
-        tokio::spawn(async move {
-            let mut watched = Vec::new();
-            loop {
-                tokio::select! {
-                    request = requests.next() => {
-                        let Some(Ok(WatchRequest { request_union: Some(RequestUnion::CreateRequest(create)) })) = request
-                        else { return };
-                        watched.push(create.key);
-                        let created = WatchResponse { created: true, ..WatchResponse::default() };
-                        if answers.send(Ok(created)).await.is_err() { return }
-                    }
-                    Ok(kv) = events.recv() => {
-                        for _ in watched.iter().filter(|key| **key == kv.key) {
-                            let event = Event { kv: Some(kv.clone()), ..Event::default() };
-                            let response = WatchResponse { events: vec![event], ..WatchResponse::default() };
-                            if answers.send(Ok(response)).await.is_err() { return }
-                        }
-                    }
-                }
-            }
-        });
-        Ok(Response::new(Box::pin(
-            tokio_stream::wrappers::ReceiverStream::new(receiver),
-        )))
-    }
-}
-
-fn cli(address: SocketAddr, words: &str) -> Benchmark {
-    let endpoints = format!("--endpoints={address}");
-    Benchmark::try_parse_from(
-        ["bench", &endpoints]
-            .into_iter()
-            .chain(words.split_whitespace()),
-    )
-    .unwrap()
+/// Runs a command line on another thread, because the load generator blocks.
+async fn results(address: SocketAddr, words: &str) -> anyhow::Result<Results> {
+    let line = format!("bench --endpoints={address} {words}");
+    let cli = Cli::try_parse_from(line.split_whitespace()).unwrap();
+    tokio::task::spawn_blocking(move || super::measure(&cli))
+        .await
+        .unwrap()
 }
 
 async fn bench(address: SocketAddr, words: &str) -> anyhow::Result<Report> {
-    let cli = cli(address, words);
-    let load = cli
-        .shared
-        .load(&cli.shared.server_pid, cli.operation.total_default())?;
-    cli.operation.round(&cli.shared.endpoints, load, "").await
+    Ok(results(address, words).await?.reports()[0].clone())
 }
 
 #[test]
@@ -427,7 +164,8 @@ async fn open_loop_latency_includes_wait_for_client() {
 #[tokio::test]
 async fn every_watcher_gets_the_events_of_its_key() {
     let server = Fake::new();
-    let words = "watch --streams=3 --watch-per-stream=5 --watched-key-total=4 --put-total=40 --connections=2 --clients=2";
+    let words = "watch --streams=3 --watch-per-stream=5 --watched-key-total=4 --put-total=40 \
+         --connections=2 --clients=2";
     let report = bench(server.serve().await, words).await.unwrap();
     // 15 watchers share four keys in turn: 4, 4, 4 and 3 watchers. Each key gets ten puts.
     assert_eq!((report.figures.requests, report.figures.errors), (150, 0));
@@ -438,10 +176,8 @@ async fn every_watcher_gets_the_events_of_its_key() {
 
 #[tokio::test]
 async fn unreadable_metrics_are_noted_in_the_report() {
-    let text = bench(Fake::new().serve().await, "put --total=1")
-        .await
-        .unwrap()
-        .text();
+    let report = bench(Fake::new().serve().await, "put --total=1").await;
+    let text = of_report(&report.unwrap());
     assert!(
         text.contains("not measured: cannot read http://127.0.0.1:"),
         "{text}"
@@ -461,8 +197,9 @@ async fn a_comparison_alternates_between_both_servers() {
         "range k --consistency=s --total=20 --rounds=3 --pause=0 --vs={address_b} --server-pid={}",
         std::process::id()
     );
-    let cli = cli(address_a, &words);
-    let comparison = versus::compare(&cli.shared, &cli.operation).await.unwrap();
+    let Results::Comparison(comparison) = results(address_a, &words).await.unwrap() else {
+        panic!("--vs makes a comparison");
+    };
     for side in [&a, &b] {
         assert_eq!(side.serializable_reads.load(Ordering::Relaxed), 60);
     }
@@ -506,6 +243,7 @@ async fn lost_connection_fails_the_run() {
     let fake = server.clone();
     tokio::spawn(async move {
         let (socket, _) = listener.accept().await.unwrap();
+        socket.set_nodelay(true).unwrap();
         let puts = fake.clone();
         drop(listener);
         let service = service_fn(move |request| fake.clone().route(request));

@@ -6,6 +6,7 @@
 //! | [`tls`] | certificates, trust, handshakes, and outgoing connections by URL |
 //! | [`host_names`] | lookups through the system's resolver, with a cache |
 //! | [`http_limits`] | the settings of all HTTP connections |
+//! | [`joined_writes`] | joins small HTTP/2 frames into one system call |
 //! | [`file_changes`] | detects when certificate and key files have changed |
 //! | [`log_limiter`] | limits the log lines that other programs can cause |
 //! | [`clock`] | the system's clocks |
@@ -21,4 +22,5 @@ pub mod file_changes;
 pub mod host_names;
 pub mod http_limits;
 pub mod log_limiter;
+pub mod joined_writes;
 pub mod tls;

@@ -11,7 +11,6 @@
 //!
 //! - [`etcd_files`] saves and reads backups, and reads etcd's directories.
 //! - [`new_cluster`] derives the ids and members of a new cluster.
-//! - [`scratch_store`] is the storage engine alone, for benchmarks.
 
 pub mod convert;
 pub mod defragment;
@@ -22,7 +21,6 @@ pub mod new_cluster;
 pub mod recovery;
 pub mod restore;
 pub mod salvage;
-pub mod scratch_store;
 mod support;
 #[cfg(test)]
 mod tests;

@@ -1,0 +1,10 @@
+//! Runs the clients of a load.
+//!
+//! The [`schedule`] issues a ticket when a request is due. One of the [`clients`] takes it, sends
+//! the request and counts the response.
+
+pub(crate) mod clients;
+pub(crate) mod interrupt;
+pub(crate) mod progress;
+pub(crate) mod schedule;
+pub(crate) mod timer;

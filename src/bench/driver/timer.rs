@@ -1,0 +1,56 @@
+//! A timer that is more precise than the runtime's.
+
+use std::{
+    io,
+    time::{Duration, Instant},
+};
+
+use tokio::io::unix::AsyncFd;
+
+/// A one-shot kernel timer of microsecond accuracy.
+pub(crate) struct KernelTimer(AsyncFd<std::os::fd::OwnedFd>);
+
+impl KernelTimer {
+    pub(crate) fn new() -> io::Result<KernelTimer> {
+        use rustix::time::{TimerfdClockId, TimerfdFlags, timerfd_create};
+        let timer = timerfd_create(
+            TimerfdClockId::Monotonic,
+            TimerfdFlags::NONBLOCK | TimerfdFlags::CLOEXEC,
+        )?;
+        // SAFETY: an `OwnedFd` names the same open file until it is dropped, and `AsyncFd` owns it
+        // until then.
+        #[expect(unsafe_code, reason = "no safe call makes an `AsyncFd`")]
+        Ok(KernelTimer(unsafe { AsyncFd::register(timer) }?))
+    }
+
+    pub(crate) fn set(&self, at: Instant) {
+        use rustix::time::{Itimerspec, TimerfdTimerFlags, Timespec, timerfd_settime};
+        // Zero would disable the timer.
+        let wait = at
+            .saturating_duration_since(Instant::now())
+            .max(Duration::from_nanos(1));
+        let once = Itimerspec {
+            it_interval: Timespec {
+                tv_sec: 0,
+                tv_nsec: 0,
+            },
+            it_value: Timespec {
+                tv_sec: wait.as_secs() as i64,
+                tv_nsec: i64::from(wait.subsec_nanos()),
+            },
+        };
+        timerfd_settime(&self.0, TimerfdTimerFlags::empty(), &once)
+            .expect("a valid timer takes any positive time");
+    }
+
+    pub(crate) async fn fired(&self) -> io::Result<()> {
+        loop {
+            let mut ready = self.0.readable().await?;
+            let mut count = [0; 8];
+            match ready.try_io(|timer| Ok(rustix::io::read(timer, &mut count)?)) {
+                Ok(read) => return read.map(|_| ()),
+                Err(_would_block) => {}
+            }
+        }
+    }
+}

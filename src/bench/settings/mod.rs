@@ -1,0 +1,6 @@
+//! The settings that all loads share, and their limits.
+
+pub(crate) mod endpoint;
+pub(crate) mod limits;
+pub(crate) mod pace;
+pub(crate) mod run;

@@ -1,0 +1,258 @@
+//! A temporary cluster on loopback. Dropping it kills the processes and removes their data.
+
+use std::{
+    env, fs,
+    fs::File,
+    io,
+    net::TcpListener,
+    os::unix::process::CommandExt,
+    path::{Path, PathBuf},
+    process::{Child, Command, Stdio},
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use anyhow::{Context, bail, ensure};
+use quorate_net::tls::ClientTls;
+use quorate_proto::etcdserverpb::{
+    MemberListRequest, MemberListResponse, StatusRequest, StatusResponse,
+};
+use rustix::process::{Pid, Signal, kill_process_group};
+use tempfile::TempDir;
+
+use crate::{
+    connection::{calls::Http2Connection, framing::frame, method, requests},
+    settings::endpoint::Endpoint,
+    suite::credentials::Credentials,
+};
+
+/// Attempts to start the cluster. Another program can take a free port before a server opens it.
+const STARTS_MAX: u32 = 3;
+const READY_WITHIN: Duration = Duration::from_secs(60);
+const PROBE_TIMEOUT: Duration = Duration::from_secs(5);
+const PROBE_PAUSE: Duration = Duration::from_millis(50);
+/// Lines of its log that are shown for a server that does not start.
+const LOG_LINES: usize = 5;
+
+pub(crate) struct Servers {
+    /// The leader is first, so that a single client does the same work on both sides.
+    pub endpoints: Vec<Endpoint>,
+    /// The version that the members report.
+    pub version: String,
+    members: Vec<Member>,
+    /// The data of the members. Fields are dropped in order, so it is removed after they have
+    /// ended.
+    directory: TempDir,
+}
+
+struct Member {
+    process: Child,
+    name: String,
+    log: PathBuf,
+}
+
+impl Servers {
+    /// Starts members with a shell `command`, or else with this program, and waits until they
+    /// serve.
+    pub(crate) async fn start(
+        command: Option<&str>,
+        members: u32,
+        parent: &Path,
+        credentials: Option<&Credentials>,
+    ) -> anyhow::Result<Servers> {
+        let tls = credentials.map(|credentials| &credentials.tls);
+        let context = || format!("cannot start {}", command.unwrap_or("quorate"));
+        let mut starts = 1;
+        loop {
+            let mut servers = Servers::spawn(command, members as usize, parent, credentials)
+                .with_context(context)?;
+            match Box::pin(servers.wait_until_ready(tls)).await {
+                Ok(()) => {
+                    if let Some(credentials) = credentials {
+                        Box::pin(credentials.enable_users(&servers.endpoints[0]))
+                            .await
+                            .with_context(context)?;
+                    }
+                    return Ok(servers);
+                }
+                Err(error) if starts < STARTS_MAX && error.to_string().contains("in use") => {
+                    starts += 1;
+                }
+                Err(error) => return Err(error.context(context())),
+            }
+        }
+    }
+
+    fn spawn(
+        command: Option<&str>,
+        members: usize,
+        parent: &Path,
+        credentials: Option<&Credentials>,
+    ) -> anyhow::Result<Servers> {
+        let directory = TempDir::with_prefix_in("quorate-bench-", parent)?;
+        let mut servers = Servers {
+            endpoints: Vec::new(),
+            version: String::new(),
+            members: Vec::new(),
+            directory,
+        };
+        let scheme = if credentials.is_some() {
+            "https"
+        } else {
+            "http"
+        };
+        let urls = free_urls(2 * members, scheme)?;
+        let (clients, peers) = urls.split_at(members);
+        let id: u32 = rand::random();
+        let name = |n: usize| format!("bench-{id:x}-{n}");
+        let cluster: Vec<_> = peers
+            .iter()
+            .enumerate()
+            .map(|(n, peer)| format!("{}={peer}", name(n)))
+            .collect();
+        for (n, (client, peer)) in clients.iter().zip(peers).enumerate() {
+            let data = servers.directory.path().join(name(n));
+            let log = data.with_extension("log");
+            let output = File::create(&log)?;
+            let process = program(command)?
+                .args(["--name", &name(n), "--initial-cluster", &cluster.join(",")])
+                .args([
+                    "--listen-client-urls",
+                    client,
+                    "--advertise-client-urls",
+                    client,
+                ])
+                .args([
+                    "--listen-peer-urls",
+                    peer,
+                    "--initial-advertise-peer-urls",
+                    peer,
+                ])
+                .args(credentials.into_iter().flat_map(Credentials::server_flags))
+                .arg("--data-dir")
+                .arg(data)
+                .stdin(Stdio::null())
+                .stdout(output.try_clone()?)
+                .stderr(output)
+                .process_group(0)
+                .spawn()?;
+            servers.members.push(Member {
+                process,
+                name: name(n),
+                log,
+            });
+            servers.endpoints.push(client.parse()?);
+        }
+        Ok(servers)
+    }
+
+    /// Waits until every member serves reads, and moves the leader's endpoint to the front.
+    async fn wait_until_ready(&mut self, tls: Option<&Arc<ClientTls>>) -> anyhow::Result<()> {
+        let started = Instant::now();
+        let mut ready = 0;
+        let mut leader = 0;
+        while ready < self.members.len() {
+            for member in &mut self.members {
+                if let Some(status) = member.process.try_wait()? {
+                    bail!("it ended with {status}{}", member.last_lines()?);
+                }
+            }
+            let member = &self.members[ready];
+            match probe(&self.endpoints[ready], &member.name, tls).await {
+                Ok(status) => {
+                    if status
+                        .header
+                        .is_some_and(|header| header.member_id == status.leader)
+                    {
+                        leader = ready;
+                    }
+                    self.version = status.version;
+                    ready += 1;
+                }
+                Err(_) if started.elapsed() < READY_WITHIN => tokio::time::sleep(PROBE_PAUSE).await,
+                Err(error) => bail!(
+                    "not ready after {READY_WITHIN:?}: {error:#}{}",
+                    member.last_lines()?
+                ),
+            }
+        }
+        self.endpoints.swap(0, leader);
+        Ok(())
+    }
+}
+
+impl Member {
+    fn last_lines(&self) -> io::Result<String> {
+        let log = String::from_utf8_lossy(&fs::read(&self.log)?).into_owned();
+        Ok(log
+            .lines()
+            .skip(log.lines().count().saturating_sub(LOG_LINES))
+            .flat_map(|line| ["\n  ", line])
+            .collect())
+    }
+}
+
+impl Drop for Member {
+    fn drop(&mut self) {
+        // The process group includes the children of a wrapper script. Both calls fail only if the
+        // process has already ended.
+        let _ = kill_process_group(Pid::from_child(&self.process), Signal::KILL);
+        let _ = self.process.wait();
+    }
+}
+
+/// Returns the shell `command`, or else this program's `serve`, ready for the flags of a member.
+fn program(command: Option<&str>) -> io::Result<Command> {
+    let mut program = Command::new(if command.is_some() {
+        "sh".into()
+    } else {
+        env::current_exe()?
+    });
+    match command {
+        Some(command) => program.args(["-c", &format!("exec env {command} \"$@\""), "sh"]),
+        None => program.arg0("quorate").arg("serve"),
+    };
+    // These variables could point to the files of a real member.
+    for (name, _) in env::vars_os() {
+        if ["ETCD_", "QUORATE_"]
+            .iter()
+            .any(|prefix| name.to_string_lossy().starts_with(prefix))
+        {
+            program.env_remove(name);
+        }
+    }
+    Ok(program)
+}
+
+fn free_urls(count: usize, scheme: &str) -> io::Result<Vec<String>> {
+    let listeners = (0..count)
+        .map(|_| TcpListener::bind("127.0.0.1:0"))
+        .collect::<io::Result<Vec<_>>>()?;
+    listeners
+        .iter()
+        .map(|listener| Ok(format!("{scheme}://{}", listener.local_addr()?)))
+        .collect()
+}
+
+/// Checks that the cluster of the member `name` serves reads at `endpoint`. Returns its status.
+async fn probe(
+    endpoint: &Endpoint,
+    name: &str,
+    tls: Option<&Arc<ClientTls>>,
+) -> anyhow::Result<StatusResponse> {
+    let connection = Http2Connection::connect(endpoint, PROBE_TIMEOUT, tls).await?;
+    let caller = |path| connection.method_client(path, PROBE_TIMEOUT, None);
+    caller(method::RANGE)
+        .call(frame(&requests::one_key("health".into())))
+        .await?;
+    let list: MemberListResponse = caller(method::MEMBER_LIST)
+        .call_for(frame(&MemberListRequest::default()))
+        .await?;
+    ensure!(
+        list.members.iter().any(|member| member.name == name),
+        "{endpoint} is in use by another server"
+    );
+    Ok(caller(method::STATUS)
+        .call_for(frame(&StatusRequest {}))
+        .await?)
+}

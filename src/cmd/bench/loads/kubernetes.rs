@@ -1,0 +1,137 @@
+//! The arguments of `kubernetes` and `objects`.
+
+use clap::ValueEnum;
+
+use crate::cmd::bench::loads::options::CompactArgs;
+
+/// Act as the API servers of a Kubernetes cluster: node leases, pod churn, lists and watches
+#[derive(clap::Args, Clone, Debug)]
+#[command(
+    after_help = "Examples:\n  quorate bench kubernetes --pods 15000 --clients 100 --duration 1m"
+)]
+pub(crate) struct KubernetesArgs {
+    /// Nodes, each with a lease object
+    #[arg(long, default_value_t = 100)]
+    nodes: usize,
+    /// Pods at the start; each deleted pod is replaced
+    #[arg(long, default_value_t = 1000)]
+    pods: usize,
+    /// API servers, each of which watches all pods and node leases
+    #[arg(long, default_value_t = 3)]
+    api_servers: usize,
+    /// Prefix for the objects; it must have no keys
+    #[arg(long, default_value = "/quorate-bench/")]
+    prefix: String,
+    /// Keep the objects instead of deleting the prefix afterwards
+    #[arg(long)]
+    keep: bool,
+    #[command(flatten)]
+    compaction: CompactArgs,
+}
+
+impl From<KubernetesArgs> for quorate_bench::KubernetesLoad {
+    fn from(args: KubernetesArgs) -> Self {
+        Self {
+            nodes: args.nodes,
+            pods: args.pods,
+            api_servers: args.api_servers,
+            prefix: args.prefix,
+            keep: args.keep,
+            compaction: args.compaction.into(),
+        }
+    }
+}
+
+/// Count, list, watch, compact or hash many Kubernetes objects
+#[derive(clap::Args, Clone, Debug)]
+#[command(
+    after_help = "Examples:\n  quorate bench objects pages --objects 500000 --duration 10s\n\n\
+                        The objects stay below /quorate-objects/ for the next run."
+)]
+pub(crate) struct StoredArgs {
+    /// What each request does
+    #[arg(value_enum)]
+    operation: ObjectsOperation,
+    #[command(flatten)]
+    pub objects: StoredObjects,
+}
+
+impl From<StoredArgs> for quorate_bench::ObjectsLoad {
+    fn from(args: StoredArgs) -> Self {
+        Self {
+            operation: args.operation.into(),
+            objects: args.objects.into(),
+        }
+    }
+}
+
+/// The objects that a server must have.
+#[derive(clap::Args, Clone, Copy, Debug)]
+pub(crate) struct StoredObjects {
+    /// Number of objects
+    #[arg(long = "objects", value_name = "OBJECTS", default_value_t = 50_000)]
+    count: usize,
+    /// Size of each object in bytes
+    #[arg(long, default_value_t = 3000)]
+    object_size: usize,
+    /// How often each object is written
+    #[arg(long, default_value_t = 3)]
+    versions: usize,
+}
+
+impl From<StoredObjects> for quorate_bench::StoredObjects {
+    fn from(args: StoredObjects) -> Self {
+        Self {
+            count: args.count,
+            object_size: args.object_size,
+            versions: args.versions,
+        }
+    }
+}
+
+#[derive(Clone, Copy, Debug, PartialEq, Eq, ValueEnum)]
+pub(crate) enum ObjectsOperation {
+    /// Create an object with a transaction; the run ends when all exist
+    Create,
+    /// Count all objects
+    Count,
+    /// Get the first object, with the number of all
+    First,
+    /// Get one page of 500 objects, anywhere in the list
+    Page,
+    /// List all objects in pages of 500, at one revision
+    Pages,
+    /// List the objects of one folder
+    Folder,
+    /// List all keys without their values
+    Keys,
+    /// Open 100 watches, and receive the whole history of one object on each
+    KeyHistory,
+    /// Open 100 watches, and receive the recent history of one folder on each
+    FolderHistory,
+    /// Get the hash of all keys and their history
+    Hash,
+    /// Compact the history of the whole cluster, once
+    Compact,
+    /// List the objects after all were deleted
+    Deleted,
+}
+
+impl From<ObjectsOperation> for quorate_bench::ObjectsOperation {
+    fn from(value: ObjectsOperation) -> Self {
+        match value {
+            ObjectsOperation::Create => Self::Create,
+            ObjectsOperation::Count => Self::Count,
+            ObjectsOperation::First => Self::First,
+            ObjectsOperation::Page => Self::Page,
+            ObjectsOperation::Pages => Self::Pages,
+            ObjectsOperation::Folder => Self::Folder,
+            ObjectsOperation::Keys => Self::Keys,
+            ObjectsOperation::KeyHistory => Self::KeyHistory,
+            ObjectsOperation::FolderHistory => Self::FolderHistory,
+            ObjectsOperation::Hash => Self::Hash,
+            ObjectsOperation::Compact => Self::Compact,
+            ObjectsOperation::Deleted => Self::Deleted,
+        }
+    }
+}
