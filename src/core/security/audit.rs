@@ -99,8 +99,8 @@ impl AuditLog {
     /// # Errors
     /// If the file cannot be opened, or the thread cannot be started.
     pub fn open(target: &AuditTarget) -> Result<Self, AuditError> {
-        let (queue, mut queued) = mpsc::channel(LINES_MAX);
-        let mut out = match target {
+        let (queue, queued) = mpsc::channel(LINES_MAX);
+        let out = match target {
             AuditTarget::Stderr => Out::Stderr(Lines::new(io::stderr())),
             AuditTarget::File(path) => {
                 let failed = |source| AuditError::Open {
@@ -110,22 +110,9 @@ impl AuditLog {
                 Out::File(AuditFile::open(path, clock::now()).map_err(failed)?)
             }
         };
-        let write = move || {
-            while let Some(next) = queued.blocking_recv() {
-                match next {
-                    Queued::Line { text, _permit } => {
-                        if let Err(error) = out.write(&text) {
-                            tracing::error!(%error, "a line of the audit log is lost");
-                        }
-                    }
-                    // The receiver may be gone.
-                    Queued::Mark(reached) => drop(reached.send(())),
-                }
-            }
-        };
         thread::Builder::new()
             .name("audit".into())
-            .spawn(write)
+            .spawn(move || write_queued(queued, out))
             .map_err(AuditError::Thread)?;
         Ok(Self {
             queue,
@@ -159,16 +146,30 @@ impl AuditLog {
         let Ok(capacity) = Arc::clone(&self.capacity).acquire_many_owned(kib).await else {
             return;
         };
-        if self
-            .queue
-            .send(Queued::Line {
-                text,
-                _permit: capacity,
-            })
-            .await
-            .is_err()
-        {
+        let queued = Queued::Line {
+            text,
+            _permit: capacity,
+        };
+        let sent = self.queue.send(queued).await;
+        if sent.is_err() {
             tracing::error!("the audit log has ended");
+        }
+    }
+}
+
+/// Writes the lines of the queue until the log is dropped.
+fn write_queued(mut queue: mpsc::Receiver<Queued>, mut out: Out) {
+    while let Some(next) = queue.blocking_recv() {
+        match next {
+            Queued::Line { text, _permit } => {
+                if let Err(error) = out.write(&text) {
+                    tracing::error!(%error, "a line of the audit log is lost");
+                }
+            }
+            Queued::Mark(reached) => {
+                // The receiver may be gone.
+                let _ = reached.send(());
+            }
         }
     }
 }

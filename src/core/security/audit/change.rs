@@ -84,10 +84,12 @@ impl Change {
         }
     }
 
+    /// Describes the creation of a user.
     pub fn user_add(name: &str) -> Self {
         Self::of("user add", name)
     }
 
+    /// Describes the change of a password.
     pub fn user_change_password(name: &str) -> Self {
         Self::of("user change password", name)
     }
@@ -117,7 +119,9 @@ impl Change {
     /// Describes a requested transaction with directories and TTLs.
     pub(crate) fn tree_txn(write: &WriteTreeRequest) -> Self {
         let mut change = Self::plain("txn");
-        write.txn.iter().for_each(|txn| change.add_txn(txn));
+        if let Some(txn) = &write.txn {
+            change.add_txn(txn);
+        }
         change.add_directories(&write.entries);
         change
     }
@@ -185,11 +189,12 @@ impl Change {
             }
             (Command::TreeTxn(write), Reply::Op(OpReply::Txn(reply))) => {
                 let mut change = Self::plain("txn");
-                write
-                    .txn
-                    .iter()
-                    .for_each(|txn| change.add_applied_txn(txn, reply));
-                change.add_directories(if reply.succeeded { &write.entries } else { &[] });
+                if let Some(txn) = &write.txn {
+                    change.add_applied_txn(txn, reply);
+                }
+                if reply.succeeded {
+                    change.add_directories(&write.entries);
+                }
                 change
             }
             (Command::Tree(write), Reply::Tree(reply)) => {
@@ -197,6 +202,7 @@ impl Change {
             }
             _ => Self::of_command(command)?,
         };
+
         change.revision = match reply {
             Reply::Op(reply) | Reply::OpTooLarge(reply) => match reply {
                 OpReply::Put(put) => Some(put.revision),
@@ -209,16 +215,19 @@ impl Change {
         };
         match reply {
             Reply::LeaseRevoked { keys, .. } => {
-                keys.iter().for_each(|key| change.add("delete", key, &[]))
+                for key in keys {
+                    change.add("delete", key, &[]);
+                }
             }
             Reply::UsersChanged { auth_revision, .. } => {
-                change.auth_revision = Some(*auth_revision)
+                change.auth_revision = Some(*auth_revision);
             }
             _ => {}
         }
         Some(change)
     }
 
+    /// Describes a write of the HTTP keys API. Deleting a directory also deletes the keys below it.
     fn of_tree(write: &TreeWrite, path: &[u8], is_directory: bool) -> Self {
         let action = write.action();
         let mut change = Self::of_keys(if action.deletes() { "delete" } else { "put" }, path, &[]);
@@ -243,24 +252,28 @@ impl Change {
         Some(match command {
             AuthCommand::Enable(_) => Self::plain("auth enable"),
             AuthCommand::Disable(_) => Self::plain("auth disable"),
-            AuthCommand::UserAdd(m) => Self::user_add(&m.name),
-            AuthCommand::UserDelete(m) => Self::of("user delete", &m.name),
-            AuthCommand::UserChangePassword(m) => Self::user_change_password(&m.name),
-            AuthCommand::UserGrantRole(m) => Self::of("user grant role", &m.user).detail(&m.role),
-            AuthCommand::UserRevokeRole(m) => Self::of("user revoke role", &m.name).detail(&m.role),
-            AuthCommand::RoleAdd(m) => Self::of("role add", &m.name),
-            AuthCommand::RoleDelete(m) => Self::of("role delete", &m.role),
-            AuthCommand::RoleGrantPermission(m) => {
-                let mut change = Self::of("role grant permission", &m.name);
-                if let Some(granted) = &m.perm {
+            AuthCommand::UserAdd(request) => Self::user_add(&request.name),
+            AuthCommand::UserDelete(request) => Self::of("user delete", &request.name),
+            AuthCommand::UserChangePassword(request) => Self::user_change_password(&request.name),
+            AuthCommand::UserGrantRole(request) => {
+                Self::of("user grant role", &request.user).detail(&request.role)
+            }
+            AuthCommand::UserRevokeRole(request) => {
+                Self::of("user revoke role", &request.name).detail(&request.role)
+            }
+            AuthCommand::RoleAdd(request) => Self::of("role add", &request.name),
+            AuthCommand::RoleDelete(request) => Self::of("role delete", &request.role),
+            AuthCommand::RoleGrantPermission(request) => {
+                let mut change = Self::of("role grant permission", &request.name);
+                if let Some(granted) = &request.perm {
                     change = change.detail(granted.perm_type().as_str_name());
                     change.add("grant", &granted.key, &granted.range_end);
                 }
                 change
             }
-            AuthCommand::RoleRevokePermission(m) => {
-                let mut change = Self::of("role revoke permission", &m.role);
-                change.add("revoke", &m.key, &m.range_end);
+            AuthCommand::RoleRevokePermission(request) => {
+                let mut change = Self::of("role revoke permission", &request.role);
+                change.add("revoke", &request.key, &request.range_end);
                 change
             }
             // Logins are logged by the login itself, which also sees failed attempts.
@@ -270,6 +283,7 @@ impl Change {
         })
     }
 
+    /// Adds a free text, such as the name of a granted role.
     #[must_use]
     pub fn detail(self, detail: impl Into<String>) -> Self {
         Self {
@@ -284,6 +298,7 @@ impl Change {
         change
     }
 
+    /// Lists a key or range, or only counts it if [`RANGES_MAX`] are listed.
     fn add(&mut self, operation: &'static str, key: &[u8], range_end: &[u8]) {
         if self.ranges.len() == RANGES_MAX {
             self.more_ranges += 1;
@@ -308,6 +323,7 @@ impl Change {
         }
     }
 
+    /// Adds the branches that were taken.
     fn add_applied_txn(&mut self, txn: &TxnRequest, reply: &TxnReply) {
         let taken = if reply.succeeded {
             &txn.success
@@ -317,7 +333,7 @@ impl Change {
         for (RequestOp { request }, reply) in taken.iter().zip(&reply.replies) {
             match (request, reply) {
                 (Some(Request::RequestTxn(nested)), OpReply::Txn(reply)) => {
-                    self.add_applied_txn(nested, reply)
+                    self.add_applied_txn(nested, reply);
                 }
                 (other, _) => self.add_op(other.as_ref()),
             }
@@ -325,19 +341,15 @@ impl Change {
     }
 
     fn add_directories(&mut self, entries: &[TreeEntry]) {
-        for entry in entries
-            .iter()
-            .filter(|entry| directory_path(&entry.key).is_some())
-        {
-            self.add(
-                if entry.action() == Action::Remove {
-                    "delete directory"
-                } else {
-                    "put directory"
-                },
-                &entry.key,
-                &[],
-            );
+        for entry in entries {
+            if directory_path(&entry.key).is_none() {
+                continue;
+            }
+            let operation = match entry.action() {
+                Action::Remove => "delete directory",
+                _ => "put directory",
+            };
+            self.add(operation, &entry.key, &[]);
         }
     }
 
@@ -345,7 +357,7 @@ impl Change {
         match request {
             Some(Request::RequestPut(put)) => self.add("put", &put.key, &[]),
             Some(Request::RequestDeleteRange(delete)) => {
-                self.add("delete", &delete.key, &delete.range_end)
+                self.add("delete", &delete.key, &delete.range_end);
             }
             Some(Request::RequestTxn(_) | Request::RequestRange(_)) | None => {}
         }
@@ -357,160 +369,4 @@ fn lease(id: i64) -> String {
 }
 
 #[cfg(test)]
-mod tests {
-    use quorate_proto::etcdserverpb::{
-        AuthRoleAddRequest, AuthUserAddRequest, DeleteRangeRequest, LeaseRevokeRequest, PutRequest,
-        RangeRequest,
-    };
-    use quorate_state::apply::{DeleteReply, PutReply, RangeReply};
-
-    use super::*;
-
-    fn op(request: Request) -> RequestOp {
-        RequestOp {
-            request: Some(request),
-        }
-    }
-
-    fn put(key: &'static str) -> RequestOp {
-        op(Request::RequestPut(PutRequest {
-            key: key.into(),
-            ..Default::default()
-        }))
-    }
-
-    fn delete(key: &'static str) -> RequestOp {
-        op(Request::RequestDeleteRange(DeleteRangeRequest {
-            key: key.into(),
-            ..Default::default()
-        }))
-    }
-
-    fn json(change: Option<Change>) -> String {
-        serde_json::to_string(&change.unwrap()).unwrap()
-    }
-
-    /// Regression: the log reported both branches as applied.
-    #[test]
-    fn applied_transaction_lists_only_the_taken_branches() {
-        let nested = TxnRequest {
-            success: vec![put("not")],
-            failure: vec![put("yes")],
-            ..Default::default()
-        };
-        let read = op(Request::RequestRange(RangeRequest {
-            key: "r".into(),
-            ..Default::default()
-        }));
-        let txn = TxnRequest {
-            success: vec![read, op(Request::RequestTxn(nested)), delete("d")],
-            failure: vec![delete("not")],
-            ..Default::default()
-        };
-        let put_reply = OpReply::Put(PutReply {
-            revision: 9,
-            previous: None,
-        });
-        let nested = OpReply::Txn(TxnReply {
-            revision: 0,
-            succeeded: false,
-            replies: vec![put_reply],
-        });
-        let deleted = OpReply::Delete(DeleteReply {
-            revision: 9,
-            deleted: 1,
-            previous: Vec::new(),
-        });
-        let replies = vec![OpReply::Range(RangeReply::default()), nested, deleted];
-        let reply = Reply::Op(OpReply::Txn(TxnReply {
-            revision: 9,
-            succeeded: true,
-            replies,
-        }));
-        let command = Command::Txn(txn.clone());
-        assert_eq!(
-            json(Change::done(&command, &reply)),
-            r#"{"operation":"txn","ranges":[{"operation":"put","key":"yes"},{"operation":"delete","key":"d"}],"revision":9}"#
-        );
-        let reply = Reply::Op(OpReply::Txn(TxnReply {
-            revision: 8,
-            succeeded: false,
-            replies: Vec::new(),
-        }));
-        let failed = Command::Txn(TxnRequest {
-            failure: Vec::new(),
-            ..txn
-        });
-        assert_eq!(
-            json(Change::done(&failed, &reply)),
-            r#"{"operation":"txn","revision":8}"#
-        );
-        let asked = json(Change::of_command(&command));
-        assert_eq!(
-            asked.matches("not").count(),
-            2,
-            "what is refused is told whole: {asked}"
-        );
-    }
-
-    #[test]
-    fn revoked_lease_lists_deleted_keys_and_role_changes_have_an_auth_revision() {
-        let revoke = Command::LeaseRevoke(LeaseRevokeRequest { id: 7 });
-        let reply = Reply::LeaseRevoked {
-            revision: 7,
-            keys: vec!["a".into(), "b".into()],
-        };
-        assert_eq!(
-            json(Change::done(&revoke, &reply)),
-            concat!(
-                r#"{"operation":"lease revoke","ranges":[{"operation":"delete","key":"a"},{"operation":"delete","key":"b"}],"#,
-                r#""subject":"0000000000000007","revision":7}"#
-            )
-        );
-        let add = Command::Auth(AuthCommand::RoleAdd(AuthRoleAddRequest {
-            name: "r".into(),
-        }));
-        let reply = Reply::UsersChanged {
-            revision: 9,
-            auth_revision: 5,
-        };
-        assert_eq!(
-            json(Change::done(&add, &reply)),
-            r#"{"operation":"role add","subject":"r","auth_revision":5}"#
-        );
-    }
-
-    #[test]
-    fn values_and_passwords_are_not_logged() {
-        let put = PutRequest {
-            key: "a\0\"".into(),
-            value: "secret".into(),
-            ..PutRequest::default()
-        };
-        assert_eq!(
-            json(Change::of_command(&Command::Put(put))),
-            r#"{"operation":"put","ranges":[{"operation":"put","key":"a\\x00\\\""}]}"#
-        );
-        let add = AuthUserAddRequest {
-            name: "bob".into(),
-            hashed_password: "secret".into(),
-            ..Default::default()
-        };
-        let add = Change::of_command(&Command::Auth(AuthCommand::UserAdd(add)));
-        assert_eq!(json(add), r#"{"operation":"user add","subject":"bob"}"#);
-    }
-
-    #[test]
-    fn long_login_names_are_truncated() {
-        assert_eq!(Change::login("alice"), Change::of("login", "alice"));
-        let long = Change::login(&"ä".repeat(100_000));
-        assert_eq!(
-            long.subject.as_ref().map(String::len),
-            Some(2 * LOGIN_NAME_CHARS_MAX)
-        );
-        assert_eq!(
-            long.detail.as_deref(),
-            Some("shortened; the name has 200000 bytes")
-        );
-    }
-}
+mod tests;

@@ -25,9 +25,16 @@ const ERROR_REPEAT_INTERVAL: Duration = Duration::from_secs(60);
 pub(crate) struct AuditFile {
     path: PathBuf,
     lines: Lines<File>,
-    inode: (u64, u64),
+    inode: Inode,
     checked_at: Instant,
     error_logged_at: Option<Instant>,
+}
+
+/// Identifies a file, whatever its name is.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Inode {
+    device: u64,
+    number: u64,
 }
 
 impl AuditFile {
@@ -55,25 +62,34 @@ impl AuditFile {
         match self.open_replacement() {
             Ok(None) => self.error_logged_at = None,
             Ok(Some((file, inode))) => {
-                tracing::info!(path = %self.path.display(), "the audit log continues in a new file");
+                tracing::info!(
+                    path = %self.path.display(),
+                    "the audit log continues in a new file"
+                );
                 self.lines = Lines::new(file);
                 self.inode = inode;
                 self.error_logged_at = None;
             }
             Err(error) => {
-                if self.error_logged_at.is_none_or(|error_logged_at| {
-                    now.duration_since(error_logged_at) >= ERROR_REPEAT_INTERVAL
-                }) {
+                let is_due = self
+                    .error_logged_at
+                    .is_none_or(|logged| now.duration_since(logged) >= ERROR_REPEAT_INTERVAL);
+                if is_due {
                     self.error_logged_at = Some(now);
                     let path = self.path.display();
-                    tracing::error!(%error, %path, "the audit log cannot continue in a new file; the old file stays in use, even under another name");
+                    tracing::error!(
+                        %error,
+                        %path,
+                        "the audit log cannot continue in a new file; the old file stays in \
+                         use, even under another name"
+                    );
                 }
             }
         }
     }
 
     /// Opens the file that now has the path, if it is another one.
-    fn open_replacement(&self) -> io::Result<Option<(File, (u64, u64))>> {
+    fn open_replacement(&self) -> io::Result<Option<(File, Inode)>> {
         match fs::metadata(&self.path) {
             Ok(found) if inode(&found) == self.inode => return Ok(None),
             // Opening a pipe would block until it has a reader.
@@ -90,7 +106,7 @@ impl AuditFile {
     }
 }
 
-fn open(path: &Path) -> io::Result<(File, (u64, u64))> {
+fn open(path: &Path) -> io::Result<(File, Inode)> {
     let file = File::options()
         .append(true)
         .create(true)
@@ -100,8 +116,11 @@ fn open(path: &Path) -> io::Result<(File, (u64, u64))> {
     Ok((file, inode))
 }
 
-fn inode(found: &Metadata) -> (u64, u64) {
-    (found.dev(), found.ino())
+fn inode(found: &Metadata) -> Inode {
+    Inode {
+        device: found.dev(),
+        number: found.ino(),
+    }
 }
 
 /// Writes lines so that a failed write damages only its own line.

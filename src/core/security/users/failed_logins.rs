@@ -37,6 +37,7 @@ const SHARED: Limit = Limit {
 /// costs an attacker the wait for one password hash.
 const ENTRIES_MAX: usize = 50_000;
 
+/// A number of attempts, and the time that restores one of them.
 #[derive(Clone, Copy)]
 struct Limit {
     at_once: u32,
@@ -53,6 +54,7 @@ pub struct LoginKey {
 }
 
 impl LoginKey {
+    /// Creates the key of a login. The user need not exist.
     pub fn new(name: &str, source: Source) -> Self {
         let digest = digest(&SHA256, name.as_bytes());
         Self {
@@ -61,6 +63,7 @@ impl LoginKey {
         }
     }
 
+    /// Returns where the login comes from.
     pub fn source(&self) -> Source {
         self.source
     }
@@ -89,17 +92,21 @@ impl FailedLogins {
             full_at.clear();
         }
         let own = (login.name, Some(login.source));
-        let (key, limit) = if OWN.allows(full_at.get(&own), now) {
-            (own, OWN)
+        let shared = (login.name, None);
+        if OWN.allows(full_at.get(&own), now) {
+            OWN.use_attempt(full_at.entry(own).or_insert(now), now);
         } else {
-            ((login.name, None), SHARED)
-        };
-        let full_at = full_at.entry(key).or_insert(now);
-        *full_at = now.max(*full_at) + limit.interval;
+            SHARED.use_attempt(full_at.entry(shared).or_insert(now), now);
+        }
     }
 }
 
 impl Limit {
+    /// Uses up an attempt: restoring all attempts takes one interval longer.
+    fn use_attempt(self, full_at: &mut Instant, now: Instant) {
+        *full_at = now.max(*full_at) + self.interval;
+    }
+
     /// Returns whether fewer than all attempts are used up.
     fn allows(self, full_at: Option<&Instant>, now: Instant) -> bool {
         full_at.is_none_or(|full_at| *full_at + self.interval <= now + self.interval * self.at_once)

@@ -123,6 +123,7 @@ impl JwtKeys {
         })
     }
 
+    /// Returns the current keys, after checking the files if that is due.
     fn keys(&self, now: Instant) -> Arc<Keys> {
         let mut current = self.current.lock();
         if current
@@ -135,6 +136,7 @@ impl JwtKeys {
         Arc::clone(&current.keys)
     }
 
+    /// Loads the keys again if their files have changed. After a failure, the old keys stay.
     fn refresh(&self, current: &mut Current, now: Instant, unix_millis: i64) {
         if !current.changes.need_reload(now, unix_millis) {
             return;
@@ -147,7 +149,8 @@ impl JwtKeys {
                 // The cause may be a lack of file descriptors, which does not change the files. So
                 // try again.
                 current.changes.force_reload();
-                return current.log_error(error);
+                current.log_error(error);
+                return;
             }
         };
         match Keys::of(&texts, &self.config, self.algorithm) {
@@ -171,8 +174,8 @@ impl JwtKeys {
             unix_secs,
         ) {
             Ok(ReceivedClaims { username, revision }) => {
-                let is_author = !username.is_empty() && (0.0..REVISION_MAX).contains(&revision);
-                is_author.then_some(Author {
+                let is_valid = !username.is_empty() && (0.0..REVISION_MAX).contains(&revision);
+                is_valid.then_some(Author {
                     user: username,
                     revision: revision as u64,
                 })
@@ -208,9 +211,13 @@ impl JwtKeys {
 }
 
 impl Current {
+    /// Logs an error, unless it repeats the last one.
     fn log_error(&mut self, error: String) {
         if self.logged_error.as_ref() != Some(&error) {
-            tracing::error!(%error, "the changed keys of signed tokens are unusable; the old ones stay");
+            tracing::error!(
+                %error,
+                "the changed keys of signed tokens are unusable; the old ones stay"
+            );
             self.logged_error = Some(error);
         }
     }
@@ -232,6 +239,7 @@ impl KeyTexts {
 }
 
 impl Keys {
+    /// Parses the keys. A missing public key is derived from the private one.
     fn of(texts: &KeyTexts, config: &JwtConfig, algorithm: Algorithm) -> Result<Self, String> {
         let wrong =
             |option: &str, path: &Option<PathBuf>, reason: &dyn std::fmt::Display| match path {
@@ -252,12 +260,13 @@ impl Keys {
             .map(|text| algorithm.public_key(text))
             .transpose()
             .map_err(wrong_public)?;
-        let own = private
+        let derived = private
             .as_ref()
             .map(|key| algorithm.public_half(key))
             .transpose()
             .map_err(wrong_private)?;
-        let public = public.flatten().or(own).ok_or(NO_KEY)?;
+        // HMAC has no public key, even if a file is given.
+        let public = public.flatten().or(derived).ok_or(NO_KEY)?;
         let keys = Self { private, public };
         if keys.match_each_other() {
             Ok(keys)

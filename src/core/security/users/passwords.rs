@@ -188,28 +188,35 @@ impl Passwords {
         if self.wrong.lock().contains(&guess) {
             return Ok(false);
         }
+
         let has_attempt = self.failed_logins.allow(login_key, clock.now());
-        let is_right = match known() {
-            Some(known) if has_attempt && known.is_equal => true,
-            known if has_attempt || known.is_some_and(|known| known.has_logged_in) => {
-                if has_attempt && known.is_some() {
-                    // The lack of a quick answer tells that the guess is wrong, so it counts at
-                    // once.
-                    self.count_wrong(guess, login_key, clock);
-                }
-                let slot = match slot {
-                    Some(slot) => slot,
-                    None => self.slots.take(source).await,
-                };
-                let sent = password.clone();
-                let hash = claimed.as_ref().map(|claimed| claimed.hash.clone());
-                self.compute(slot, move |hashing| {
-                    hashing.is_right(&sent.0, hash.as_deref())
-                })
-                .await?
+        // The password may have become known during the wait for the slot.
+        let comparison = known();
+        let has_logged_in = comparison.is_some_and(|known| known.has_logged_in);
+        if !has_attempt && !has_logged_in {
+            return Err(PasswordError::Busy);
+        }
+
+        let is_known_password = comparison.is_some_and(|known| known.is_equal);
+        let is_right = if has_attempt && is_known_password {
+            true
+        } else {
+            if has_attempt && comparison.is_some() {
+                // The lack of a quick answer tells that the guess is wrong, so it counts at once.
+                self.count_wrong(guess, login_key, clock);
             }
-            _ => return Err(PasswordError::Busy),
+            let slot = match slot {
+                Some(slot) => slot,
+                None => self.slots.take(source).await,
+            };
+            let sent = password.clone();
+            let hash = claimed.as_ref().map(|claimed| claimed.hash.clone());
+            self.compute(slot, move |hashing| {
+                hashing.is_right(&sent.0, hash.as_deref())
+            })
+            .await?
         };
+
         match claimed {
             Some(claimed) if is_right => {
                 // It was counted if it differs from the known password, but bcrypt accepts both.
@@ -292,27 +299,22 @@ impl Passwords {
             .expect("SHA-256 has 32 bytes")
     }
 
+    /// Keeps the digest of a correct password, with `source` as the latest of its sources.
     fn remember(&self, claimed: StoredUser, password: &LoginPassword, source: Source) {
         let password = hmac::sign(&self.key, &password.0);
         let mut known = self.known.lock();
-        if known.len() >= KNOWN_MAX
-            && !known.contains_key(&claimed.name)
-            && let Some(any) = known.keys().next().cloned()
-        {
+        let needs_capacity = known.len() >= KNOWN_MAX && !known.contains_key(&claimed.name);
+        if needs_capacity && let Some(any) = known.keys().next().cloned() {
             known.remove(&any);
         }
-        let earlier = known
-            .remove(&claimed.name)
-            .filter(|entry| entry.hash == claimed.hash);
-        let others = earlier
-            .into_iter()
-            .flat_map(|entry| entry.sources)
-            .filter(|other| *other != source);
-        let sources = [source]
-            .into_iter()
-            .chain(others)
-            .take(SOURCES_MAX)
-            .collect();
+
+        let mut sources = match known.remove(&claimed.name) {
+            Some(earlier) if earlier.hash == claimed.hash => earlier.sources,
+            _ => Vec::new(),
+        };
+        sources.retain(|other| *other != source);
+        sources.truncate(SOURCES_MAX - 1);
+        sources.insert(0, source);
         known.insert(
             claimed.name,
             KnownPassword {

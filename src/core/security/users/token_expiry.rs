@@ -39,12 +39,19 @@ pub struct TokenExpiry {
 #[derive(Default)]
 struct State {
     /// When this member had applied which index, the oldest first.
-    marks: VecDeque<(Instant, u64)>,
+    marks: VecDeque<Mark>,
+    /// The tokens that wait for their renewal.
     in_use: BTreeSet<TokenDigest>,
     /// See [`TokenExpiry::end_until`].
     ended_until: u64,
     /// When tokens were last renewed for this member alone.
     renewed_here: BTreeMap<TokenDigest, Instant>,
+}
+
+/// At the time `at`, this member had applied the log up to `index`.
+struct Mark {
+    at: Instant,
+    index: u64,
 }
 
 impl TokenExpiry {
@@ -70,11 +77,11 @@ impl TokenExpiry {
         while state
             .marks
             .get(1)
-            .is_some_and(|(marked, _)| *marked + self.expires_after <= now)
+            .is_some_and(|mark| mark.at + self.expires_after <= now)
         {
             state.marks.pop_front();
         }
-        state.marks.push_back((now, index));
+        state.marks.push_back(Mark { at: now, index });
         state
             .renewed_here
             .retain(|_, renewed| now < *renewed + self.expires_after);
@@ -102,9 +109,9 @@ impl TokenExpiry {
         let old = state
             .marks
             .iter()
-            .take_while(|(marked, _)| *marked + self.expires_after <= now);
+            .take_while(|mark| mark.at + self.expires_after <= now);
         old.last()
-            .map_or(0, |(_, index)| *index)
+            .map_or(0, |mark| mark.index)
             .max(state.ended_until)
     }
 
@@ -115,11 +122,9 @@ impl TokenExpiry {
         if renewed <= self.expired_in(&state, now) && !state.renewed_here.contains_key(&digest) {
             return false;
         }
-        let is_due = state
-            .marks
-            .back()
-            .is_some_and(|(_, index)| renewed <= *index);
-        if is_due && state.in_use.len() < RENEWED_MAX && !state.in_use.contains(&digest) {
+        let is_due = state.marks.back().is_some_and(|mark| renewed <= mark.index);
+        let has_capacity = state.in_use.len() < RENEWED_MAX;
+        if is_due && has_capacity && !state.in_use.contains(&digest) {
             drop(state);
             self.write().in_use.insert(digest);
         }
