@@ -66,16 +66,17 @@ impl PeerCertificate {
 /// Compares a name in a certificate with a host name. `*` replaces exactly the first label. A name
 /// that is not a valid host name must be equal.
 fn is_name_of(name: &str, host: &str) -> bool {
-    let fits = |part: &str| {
+    let is_label = |part: &str| {
         let is_allowed =
             |letter: char| letter.is_ascii_alphanumeric() || letter == '-' || letter == '_';
         !part.is_empty() && !part.starts_with('-') && part.chars().all(is_allowed)
     };
-    let is_host = |name: &str| name.split('.').all(fits);
+    let is_host = |name: &str| name.split('.').all(is_label);
     let short = host.strip_suffix('.').unwrap_or(host);
     let pattern = name.strip_prefix("*.");
     if !is_host(short) || !is_host(pattern.unwrap_or(name)) {
-        return !name.is_empty() && name != "." && name.eq_ignore_ascii_case(host);
+        let names_nothing = name.is_empty() || name == ".";
+        return !names_nothing && name.eq_ignore_ascii_case(host);
     }
     match pattern {
         Some(domain) => short
@@ -90,6 +91,7 @@ pub fn public_key_of(certificate: &[u8]) -> Option<Vec<u8>> {
     parse(&CertificateDer::from(certificate)).map(|parsed| parsed.public_key().raw.to_vec())
 }
 
+/// Parses a certificate. Returns `None` if it is malformed, or followed by further bytes.
 pub(crate) fn parse<'c>(certificate: &'c CertificateDer<'_>) -> Option<X509Certificate<'c>> {
     X509Certificate::from_der(certificate)
         .ok()
@@ -105,6 +107,22 @@ pub(crate) enum Purpose {
 }
 
 impl Purpose {
+    /// Returns what the owner of the certificate does, for error texts.
+    pub(crate) fn activity(self) -> &'static str {
+        match self {
+            Self::ServerAuth => "serve",
+            Self::ClientAuth => "call others",
+        }
+    }
+
+    /// Returns the name of the extended key usage.
+    pub(crate) fn usage_name(self) -> &'static str {
+        match self {
+            Self::ServerAuth => "serverAuth",
+            Self::ClientAuth => "clientAuth",
+        }
+    }
+
     /// Returns the extended key usage that webpki demands of a certificate and its intermediates.
     pub(crate) fn usage(self) -> webpki::KeyUsage {
         match self {
@@ -119,12 +137,11 @@ impl Purpose {
         match certificate.extended_key_usage() {
             Ok(Some(usage)) => {
                 let usage = usage.value;
-                usage.any
-                    || if self == Self::ServerAuth {
-                        usage.server_auth
-                    } else {
-                        usage.client_auth
-                    }
+                let is_listed = match self {
+                    Self::ServerAuth => usage.server_auth,
+                    Self::ClientAuth => usage.client_auth,
+                };
+                usage.any || is_listed
             }
             Ok(None) => true,
             Err(_) => false,
@@ -175,14 +192,13 @@ pub(crate) enum ValidityPeriod {
 
 /// Returns how many intermediates an authority allows below it.
 pub(crate) fn intermediates_max(authority: &X509Certificate<'_>) -> usize {
-    let constraints = authority
-        .basic_constraints()
-        .ok()
-        .flatten()
-        .map(|found| found.value);
-    let most = constraints.and_then(|constraints| constraints.path_len_constraint);
-    most.and_then(|most| usize::try_from(most).ok())
-        .unwrap_or(usize::MAX)
+    let Ok(Some(constraints)) = authority.basic_constraints() else {
+        return usize::MAX;
+    };
+    match constraints.value.path_len_constraint {
+        Some(most) => usize::try_from(most).unwrap_or(usize::MAX),
+        None => usize::MAX,
+    }
 }
 
 /// Returns whether a certificate may sign others. Source: Go's `crypto/x509`. webpki does not check

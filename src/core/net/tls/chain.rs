@@ -36,6 +36,7 @@ use super::{
 /// Limit for signature checks. A normal chain needs one for each certificate.
 const SIGNATURES_MAX: usize = 40;
 
+/// A search for a chain that ends in `leaf`.
 struct Search<'c> {
     leaf: &'c X509Certificate<'c>,
     /// Certificates sent with the leaf, which may be intermediates.
@@ -202,13 +203,16 @@ impl Search<'_> {
 /// Returns whether Go could parse the certificate: both signature algorithms are equal, extensions
 /// are unique and only in version 3, and the serial number is not negative.
 fn is_well_formed(certificate: &X509Certificate<'_>) -> bool {
-    certificate.signature_algorithm == certificate.tbs_certificate.signature
-        && (certificate.version() == X509Version::V3 || certificate.extensions().is_empty())
-        && certificate.extensions_map().is_ok()
-        && certificate
-            .raw_serial()
-            .first()
-            .is_some_and(|first| first.leading_zeros() > 0)
+    let algorithms_agree = certificate.signature_algorithm == certificate.tbs_certificate.signature;
+    let version_fits =
+        certificate.version() == X509Version::V3 || certificate.extensions().is_empty();
+    let extensions_are_unique = certificate.extensions_map().is_ok();
+    // The highest bit of the first byte is the sign.
+    let serial_is_valid = certificate
+        .raw_serial()
+        .first()
+        .is_some_and(|&first| first < 0x80);
+    algorithms_agree && version_fits && extensions_are_unique && serial_is_valid
 }
 
 /// Returns whether an extension restricts nothing, or only what is checked here. Unknown extensions
@@ -222,11 +226,12 @@ fn is_understood(extension: &X509Extension<'_>) -> bool {
         ParsedExtension::BasicConstraints(_)
         | ParsedExtension::KeyUsage(_)
         | ParsedExtension::ExtendedKeyUsage(_)
-        | ParsedExtension::CRLDistributionPoints(_)
+        | ParsedExtension::CRLDistributionPoints(_) => true,
         // These restrict nothing if no policy is demanded.
-        | ParsedExtension::CertificatePolicies(_)
-        | ParsedExtension::InhibitAnyPolicy(_) => true,
-        ParsedExtension::SubjectAlternativeName(names) => !extension.critical || names.general_names.iter().any(is_compared),
+        ParsedExtension::CertificatePolicies(_) | ParsedExtension::InhibitAnyPolicy(_) => true,
+        ParsedExtension::SubjectAlternativeName(names) => {
+            !extension.critical || names.general_names.iter().any(is_compared)
+        }
         _ => !extension.critical,
     }
 }

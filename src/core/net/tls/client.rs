@@ -19,7 +19,7 @@ use super::{
     identity,
     protocols::Protocols,
     reload::{Reloading, Watched},
-    server::rules,
+    server::read_rules,
     settings::{IdentityFiles, TlsSettings},
     settings_error::TlsError,
     trust::Trust,
@@ -91,14 +91,12 @@ impl ClientTls {
             .client_identity
             .clone()
             .or_else(|| settings.identity.clone());
-        Self::with(
-            "peer calls",
-            &TlsSettings {
-                client_identity,
-                ..settings.clone()
-            },
-            settings.auto.is_some(),
-        )
+        let skip_verify = settings.auto.is_some();
+        let settings = TlsSettings {
+            client_identity,
+            ..settings.clone()
+        };
+        Self::with("peer calls", &settings, skip_verify)
     }
 
     fn with(
@@ -109,7 +107,8 @@ impl ClientTls {
         let settings = settings.clone();
         let files = settings.files(settings.client_identity.as_ref());
         let server_name = settings.server_name.clone();
-        let make = Box::new(move |contents: &Contents| make(contents, &settings, skip_verify));
+        let make =
+            Box::new(move |contents: &Contents| build_config(contents, &settings, skip_verify));
         Ok(Self {
             setup: Arc::new(Reloading::new(name, files, make)?),
             server_name,
@@ -155,7 +154,8 @@ impl ClientTls {
     }
 }
 
-fn make(
+/// Builds the configuration of rustls from the contents of the files. It runs at each reload.
+fn build_config(
     contents: &Contents,
     settings: &TlsSettings,
     skip_verify: bool,
@@ -165,6 +165,7 @@ fn make(
     let builder = ClientConfig::builder_with_provider(Arc::clone(&provider))
         .with_protocol_versions(&settings.protocols.versions())
         .map_err(|error| TlsError::Setup(error.to_string()))?;
+
     let verifier = if skip_verify {
         None
     } else {
@@ -172,7 +173,7 @@ fn make(
             Some(ca) => Trust::read(contents, ca)?,
             None => Trust::of_the_system()?,
         };
-        let rules = rules(contents, settings, &trust, &mut expiries)?.into();
+        let rules = read_rules(contents, settings, &trust, &mut expiries)?.into();
         Some(ServerVerifier {
             trust: trust.into(),
             rules,
@@ -185,6 +186,7 @@ fn make(
         None => Arc::new(AcceptAnyCertificate(Arc::clone(&provider))),
     };
     let builder = builder.dangerous().with_custom_certificate_verifier(used);
+
     let mut config = match &settings.client_identity {
         Some(files) => {
             let certified = identity::read(contents, files, &provider)?;

@@ -64,17 +64,14 @@ impl Connector {
     pub fn new(url: &str, tls: Option<&Arc<ClientTls>>) -> Result<Self, UrlRefused> {
         let malformed = || UrlRefused::Malformed(url.to_owned());
         let (scheme, rest) = url.split_once(':').ok_or_else(malformed)?;
-        let (target, host, is_tls) = match scheme {
+        let is_tls = matches!(scheme, "https" | "unixs");
+        let (target, host) = match scheme {
             "unix" | "unixs" => {
                 let path = rest.strip_prefix("//").unwrap_or(rest);
                 if path.is_empty() {
                     return Err(malformed());
                 }
-                (
-                    Target::Unix(path.into()),
-                    LOCAL_NAME.to_owned(),
-                    scheme == "unixs",
-                )
+                (Target::Unix(path.into()), LOCAL_NAME.to_owned())
             }
             "http" | "https" => {
                 let uri: Uri = url.parse().map_err(|_| malformed())?;
@@ -86,7 +83,7 @@ impl Connector {
                     .trim_start_matches('[')
                     .trim_end_matches(']')
                     .to_owned();
-                (Target::Tcp(uri), host, scheme == "https")
+                (Target::Tcp(uri), host)
             }
             _ => return Err(malformed()),
         };

@@ -33,7 +33,27 @@ pub struct Expiry {
     lifetime: i64,
 }
 
+/// The validity periods of all files of a configuration.
 pub type Expiries = Vec<Expiry>;
+
+/// What is wrong with the dates of a file.
+#[derive(Clone, Copy, Debug, PartialEq, Eq)]
+pub(crate) enum DateWarning {
+    NotYetValid,
+    ExpiresSoon,
+    Expired,
+}
+
+impl DateWarning {
+    /// Returns the end of a sentence about the file.
+    pub(crate) fn text(self) -> &'static str {
+        match self {
+            Self::NotYetValid => "is not valid yet",
+            Self::ExpiresSoon => "expires soon",
+            Self::Expired => "has expired",
+        }
+    }
+}
 
 impl ExpiryKind {
     /// Returns the name for metrics.
@@ -48,7 +68,7 @@ impl ExpiryKind {
 
 impl Expiry {
     #[cfg(test)]
-    pub fn of(kind: ExpiryKind, path: &Path, from: i64, until: i64) -> Self {
+    pub(crate) fn of(kind: ExpiryKind, path: &Path, from: i64, until: i64) -> Self {
         Self {
             kind,
             path: path.to_owned(),
@@ -58,7 +78,8 @@ impl Expiry {
         }
     }
 
-    pub fn of_certificates(
+    /// Returns the period of a file with certificates, or `None` if none can be parsed.
+    pub(crate) fn of_certificates(
         kind: ExpiryKind,
         path: &Path,
         certificates: &[CertificateDer<'_>],
@@ -81,7 +102,8 @@ impl Expiry {
         })
     }
 
-    pub fn of_revoked(path: &Path, revoked: &Revoked) -> Option<Self> {
+    /// Returns the period of a file with revocation lists, or `None` if none names its next update.
+    pub(crate) fn of_revoked(path: &Path, revoked: &Revoked) -> Option<Self> {
         let until = revoked.next_update?;
         let from = revoked.this_update;
         Some(Self {
@@ -94,14 +116,14 @@ impl Expiry {
     }
 
     /// Returns the warning that is due at this time.
-    pub fn warning(&self, unix_secs: i64) -> Option<&'static str> {
+    pub(crate) fn warning(&self, unix_secs: i64) -> Option<DateWarning> {
         let early = (self.lifetime / WARN_PART).clamp(0, WARN_SECS_MAX);
         if unix_secs > self.until {
-            Some("has expired")
+            Some(DateWarning::Expired)
         } else if unix_secs < self.from {
-            Some("is not valid yet")
+            Some(DateWarning::NotYetValid)
         } else if unix_secs > self.until - early {
-            Some("expires soon")
+            Some(DateWarning::ExpiresSoon)
         } else {
             None
         }
@@ -122,11 +144,11 @@ mod tests {
     fn warnings_start_in_the_last_quarter_but_at_most_30_days_before() {
         let year = expiry(0, 365 * DAY);
         assert_eq!(year.warning(334 * DAY), None);
-        assert_eq!(year.warning(336 * DAY), Some("expires soon"));
-        assert_eq!(year.warning(366 * DAY), Some("has expired"));
+        assert_eq!(year.warning(336 * DAY), Some(DateWarning::ExpiresSoon));
+        assert_eq!(year.warning(366 * DAY), Some(DateWarning::Expired));
         let day = expiry(0, DAY);
         assert_eq!(day.warning(DAY / 2), None);
-        assert_eq!(day.warning(DAY - DAY / 5), Some("expires soon"));
-        assert_eq!(day.warning(-1), Some("is not valid yet"));
+        assert_eq!(day.warning(DAY - DAY / 5), Some(DateWarning::ExpiresSoon));
+        assert_eq!(day.warning(-1), Some(DateWarning::NotYetValid));
     }
 }

@@ -20,23 +20,23 @@ const DER_SEQUENCE: u8 = 0x30;
 
 /// Purpose of a file, for error texts.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
-pub struct FileUse(pub &'static str);
+pub(crate) struct FileUse(pub &'static str);
 
-pub const CERTIFICATE: FileUse = FileUse("the certificate");
-pub const KEY: FileUse = FileUse("the key");
-pub const AUTHORITIES: FileUse = FileUse("the authorities");
-pub const REVOCATIONS: FileUse = FileUse("the revocation list");
+pub(crate) const CERTIFICATE: FileUse = FileUse("the certificate");
+pub(crate) const KEY: FileUse = FileUse("the key");
+pub(crate) const AUTHORITIES: FileUse = FileUse("the authorities");
+pub(crate) const REVOCATIONS: FileUse = FileUse("the revocation list");
 
 /// Contents of a set of files, all read at nearly the same time.
 #[derive(Clone, Debug, Default, PartialEq, Eq)]
-pub struct Contents(BTreeMap<PathBuf, Vec<u8>>);
+pub(crate) struct Contents(BTreeMap<PathBuf, Vec<u8>>);
 
 impl Contents {
     /// Reads all files.
     ///
     /// # Errors
     /// The first file that cannot be read, with its purpose.
-    pub fn read(files: &[(PathBuf, FileUse)]) -> Result<Self, TlsError> {
+    pub(crate) fn read(files: &[(PathBuf, FileUse)]) -> Result<Self, TlsError> {
         let mut contents = BTreeMap::new();
         for (path, FileUse(what)) in files {
             let read = file_changes::read(path);
@@ -52,7 +52,7 @@ impl Contents {
 
     /// Returns the contents of one file with these bytes.
     #[cfg(test)]
-    pub fn of_file(path: &Path, bytes: &[u8]) -> Self {
+    pub(crate) fn of_file(path: &Path, bytes: &[u8]) -> Self {
         Self([(path.to_owned(), bytes.to_vec())].into())
     }
 
@@ -64,7 +64,7 @@ impl Contents {
     ///
     /// # Errors
     /// If there is none, or the PEM data is damaged.
-    pub fn certificates(
+    pub(crate) fn certificates(
         &self,
         path: &Path,
         FileUse(what): FileUse,
@@ -77,7 +77,7 @@ impl Contents {
             } else {
                 "certificate"
             };
-            return Err(self.nothing(what, path));
+            return Err(self.missing_content(what, path));
         }
         Ok(found)
     }
@@ -86,14 +86,14 @@ impl Contents {
     ///
     /// # Errors
     /// If there is none, or it is encrypted or damaged.
-    pub fn key(&self, path: &Path) -> Result<PrivateKeyDer<'static>, TlsError> {
+    pub(crate) fn key(&self, path: &Path) -> Result<PrivateKeyDer<'static>, TlsError> {
         let bytes = self.of(path);
         match PrivateKeyDer::from_pem_slice(bytes) {
             Ok(key) => Ok(key),
             Err(_) if is_encrypted(bytes) => Err(TlsError::EncryptedKey {
                 path: path.to_owned(),
             }),
-            Err(pem::Error::NoItemsFound) => Err(self.nothing("private key", path)),
+            Err(pem::Error::NoItemsFound) => Err(self.missing_content("private key", path)),
             Err(error) => Err(damaged(path, &error)),
         }
     }
@@ -102,7 +102,7 @@ impl Contents {
     ///
     /// # Errors
     /// If there is none, or the PEM data is damaged.
-    pub fn revocation_lists(&self, path: &Path) -> Result<Vec<Vec<u8>>, TlsError> {
+    pub(crate) fn revocation_lists(&self, path: &Path) -> Result<Vec<Vec<u8>>, TlsError> {
         let bytes = self.of(path);
         let mut lists = Vec::new();
         for section in <(SectionKind, Vec<u8>)>::pem_slice_iter(bytes) {
@@ -115,14 +115,14 @@ impl Contents {
             lists.push(bytes.to_vec());
         }
         if lists.is_empty() {
-            return Err(self.nothing("revocation list", path));
+            return Err(self.missing_content("revocation list", path));
         }
         Ok(lists)
     }
 
     /// Creates the error for missing contents. It says what the file contains instead, because
     /// files are easily mixed up.
-    fn nothing(&self, what: &'static str, path: &Path) -> TlsError {
+    fn missing_content(&self, what: &'static str, path: &Path) -> TlsError {
         let bytes = self.of(path);
         let instead = if bytes.is_empty() {
             "; it is empty"

@@ -10,7 +10,11 @@ use rustls::{AlertDescription, CertificateError, Error};
 pub(crate) enum RuleViolation {
     #[error("its common name {found:?} is not among the allowed ones, {}", .allowed.join(", "))]
     CommonName { found: String, allowed: Vec<String> },
-    #[error("it is valid for {}, and not for any of the allowed names, {}", names(.found), .allowed.join(", "))]
+    #[error(
+        "it is valid for {}, and not for any of the allowed names, {}",
+        names(.found),
+        .allowed.join(", ")
+    )]
     HostName {
         found: Vec<String>,
         allowed: Vec<String>,
@@ -121,7 +125,9 @@ pub(crate) fn certificate_text(error: &CertificateError) -> String {
     match error {
         CertificateError::UnknownIssuer => "certificate signed by unknown authority".to_owned(),
         CertificateError::BadSignature => {
-            "certificate signed by unknown authority: a trusted CA has the same name, but another key".to_owned()
+            "certificate signed by unknown authority: a trusted CA has the same name, but \
+             another key"
+                .to_owned()
         }
         CertificateError::Expired
         | CertificateError::ExpiredContext { .. }
@@ -132,38 +138,52 @@ pub(crate) fn certificate_text(error: &CertificateError) -> String {
         CertificateError::InvalidPurpose | CertificateError::InvalidPurposeContext { .. } => {
             format!("certificate specifies an incompatible key usage: {error}")
         }
-        CertificateError::Other(other) => other.0.downcast_ref::<webpki::Error>().map_or_else(|| other.to_string(), webpki_text),
+        CertificateError::Other(other) => match other.0.downcast_ref::<webpki::Error>() {
+            Some(error) => webpki_text(error),
+            None => other.to_string(),
+        },
         CertificateError::BadEncoding => "malformed certificate".to_owned(),
-        CertificateError::NotValidForNameContext { expected, presented } => {
-            format!("certificate is valid for {}, not {}", names(presented), expected.to_str())
+        CertificateError::NotValidForNameContext {
+            expected,
+            presented,
+        } => {
+            format!(
+                "certificate is valid for {}, not {}",
+                names(presented),
+                expected.to_str()
+            )
         }
         CertificateError::UnsupportedSignatureAlgorithmContext { .. }
-        | CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext { .. } => UNIMPLEMENTED.to_owned(),
+        | CertificateError::UnsupportedSignatureAlgorithmForPublicKeyContext { .. } => {
+            UNIMPLEMENTED.to_owned()
+        }
         other => other.to_string(),
     }
 }
 
 /// The text for an unsupported signature algorithm. That of rustls is a long list of object
 /// identifiers.
-const UNIMPLEMENTED: &str = "cannot verify signature: algorithm unimplemented or insecure (such as SHA-1), or not for this kind of key";
+const UNIMPLEMENTED: &str = "cannot verify signature: algorithm unimplemented or insecure (such as SHA-1), or not for \
+     this kind of key";
 
 /// Describes errors that rustls has no type for. Most concern certificates that were made by hand.
 fn webpki_text(error: &webpki::Error) -> String {
-    use webpki::Error as Of;
+    use webpki::Error as Webpki;
     match error {
-        Of::EndEntityUsedAsCa => {
+        Webpki::EndEntityUsedAsCa => {
             "invalid signature: parent certificate cannot sign this kind of certificate".to_owned()
         }
-        Of::PathLenConstraintViolated => {
+        Webpki::PathLenConstraintViolated => {
             "too many intermediates for path length constraint".to_owned()
         }
-        Of::NameConstraintViolation => {
-            "a root or intermediate certificate is not authorized to sign for the names in this one"
+        Webpki::NameConstraintViolation => {
+            "a root or intermediate certificate is not authorized to sign for the names in \
+             this one"
                 .to_owned()
         }
-        Of::UnsupportedCriticalExtension => "unhandled critical extension".to_owned(),
-        Of::UnsupportedSignatureAlgorithmContext(_)
-        | Of::UnsupportedSignatureAlgorithmForPublicKeyContext(_) => UNIMPLEMENTED.to_owned(),
+        Webpki::UnsupportedCriticalExtension => "unhandled critical extension".to_owned(),
+        Webpki::UnsupportedSignatureAlgorithmContext(_)
+        | Webpki::UnsupportedSignatureAlgorithmForPublicKeyContext(_) => UNIMPLEMENTED.to_owned(),
         other => other.to_string(),
     }
 }

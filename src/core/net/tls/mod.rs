@@ -8,12 +8,12 @@
 //!
 //! | module | purpose |
 //! |---|---|
-//! | [`files`], `identity` | reading PEM files; certificate and key of this side |
-//! | `trust`, `chain`, `signature`, `revoked`, `verify` | verification of the other side's certificate |
+//! | `files`, `identity` | reading PEM files; certificate and key of this side |
+//! | `trust`, `chain`, `signature`, `revoked`, `verify` | verification of certificates |
 //! | `server`, `client`, `protocols` | rustls configurations, versions, cipher suites |
 //! | [`accept`], [`connect`] | incoming handshakes with limits; outgoing connections by URL |
 //! | [`reload`], `expiry` | reloading of changed files; warnings before they expire |
-//! | [`self_signed`] | certificates for `--auto-tls` |
+//! | `self_signed` | certificates for `--auto-tls` |
 //! | [`check`], `handshake_error` | diagnosis of a set of files; error texts |
 //!
 //! rustls and webpki verify chains, signatures and validity. These parts are added for
@@ -36,7 +36,7 @@ mod check_tests;
 mod client;
 pub mod connect;
 mod expiry;
-pub mod files;
+mod files;
 mod handshake_error;
 mod identity;
 #[cfg(test)]
@@ -45,7 +45,7 @@ mod peer_address;
 mod protocols;
 pub mod reload;
 mod revoked;
-pub mod self_signed;
+mod self_signed;
 mod server;
 mod settings;
 mod settings_error;
@@ -61,7 +61,7 @@ mod webpki_error;
 
 pub use certificate::{PeerCertificate, public_key_of};
 pub use client::{ClientTls, ClientTlsSettings};
-pub use expiry::{Expiries, Expiry};
+pub use expiry::{Expiries, Expiry, ExpiryKind};
 pub use handshake_error::{explain, is_rejection};
 pub use peer_address::check_address;
 pub use protocols::{Protocols, TlsVersion};

@@ -39,11 +39,11 @@ async fn check_address_by(
     let names = &certificate.dns_names;
     let addresses = &certificate.ip_addresses;
     let remote = remote.to_canonical();
-    if (names.is_empty() && addresses.is_empty())
-        || addresses
-            .iter()
-            .any(|address| address.to_canonical() == remote)
-    {
+    let names_no_host = names.is_empty() && addresses.is_empty();
+    let has_address = addresses
+        .iter()
+        .any(|address| address.to_canonical() == remote);
+    if names_no_host || has_address {
         return Ok(());
     }
     // All lookups run at the same time. Each may take seconds, and many names may not exist.
@@ -51,13 +51,16 @@ async fn check_address_by(
         .iter()
         .filter(|name| !name.starts_with("*."))
         .map(|name| check_name(name, remote).left_future());
-    let by_address =
-        (!names.is_empty()).then(|| check_reverse(names, remote, resolver()).right_future());
-    let mut lookups: FuturesUnordered<_> = by_name.chain(by_address).collect();
+    let mut lookups: FuturesUnordered<_> = by_name.collect();
+    if !names.is_empty() {
+        lookups.push(check_reverse(names, remote, resolver()).right_future());
+    }
     let mut failures = Vec::new();
     while let Some(checked) = lookups.next().await {
-        let Err(failure) = checked else { return Ok(()) };
-        failures.push(failure);
+        match checked {
+            Ok(()) => return Ok(()),
+            Err(failure) => failures.push(failure),
+        }
     }
     let because = if failures.is_empty() {
         String::new()
@@ -71,6 +74,7 @@ async fn check_address_by(
     ))
 }
 
+/// Checks that `name` resolves to the address.
 async fn check_name(name: &str, remote: IpAddr) -> Result<(), String> {
     match host_names::look_up(name).await {
         Ok(found) if found.iter().any(|found| found.to_canonical() == remote) => Ok(()),
@@ -79,6 +83,7 @@ async fn check_name(name: &str, remote: IpAddr) -> Result<(), String> {
     }
 }
 
+/// Checks that the address resolves to one of `names`.
 async fn check_reverse(
     names: &[String],
     remote: IpAddr,
@@ -119,9 +124,10 @@ async fn names_of(
 fn is_named(name: &str, found: &str) -> bool {
     let name = name.to_ascii_lowercase();
     let found = found.to_ascii_lowercase();
-    name.strip_prefix('*')
-        .filter(|domain| domain.starts_with('.'))
-        .map_or(name == found, |domain| found.ends_with(domain))
+    match name.strip_prefix('*') {
+        Some(domain) if domain.starts_with('.') => found.ends_with(domain),
+        _ => name == found,
+    }
 }
 
 #[cfg(test)]
@@ -202,7 +208,8 @@ mod tests {
         })
         .await
         .unwrap_err();
-        let begin = "tls: 127.0.0.1 does not match the names in its certificate, *.example, 10.0.0.1 (127.0.0.1 is called n1.lan); ";
+        let begin = "tls: 127.0.0.1 does not match the names in its certificate, *.example, 10.0.0.1 \
+             (127.0.0.1 is called n1.lan); ";
         assert!(refusal.starts_with(begin), "{refusal}");
     }
 }

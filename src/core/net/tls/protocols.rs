@@ -120,7 +120,7 @@ impl Protocols {
                 known: known.collect::<Vec<_>>().join(", "),
             });
         }
-        let (chosen, idle): (Vec<_>, Vec<_>) = self
+        let (chosen, without_effect): (Vec<_>, Vec<_>) = self
             .cipher_suites
             .iter()
             .cloned()
@@ -133,13 +133,15 @@ impl Protocols {
                 .collect::<Vec<_>>()
                 .join(", ");
             return Err(TlsError::NoCipherSuite {
-                given: idle.join(", "),
+                given: without_effect.join(", "),
                 supported,
             });
         }
-        Ok(idle
+        let is_of_tls_13 =
+            |name: &str| name.starts_with("TLS_AES_") || name.starts_with("TLS_CHACHA20_");
+        Ok(without_effect
             .into_iter()
-            .filter(|name| !name.starts_with("TLS_AES_") && !name.starts_with("TLS_CHACHA20_"))
+            .filter(|name| !is_of_tls_13(name))
             .collect())
     }
 

@@ -23,7 +23,7 @@ use arc_swap::ArcSwap;
 use parking_lot::Mutex;
 
 use super::{
-    expiry::{Expiries, Expiry},
+    expiry::{DateWarning, Expiries, Expiry},
     files::{Contents, FileUse},
     settings_error::TlsError,
 };
@@ -31,7 +31,7 @@ use crate::{clock, file_changes::FileChanges};
 
 /// Shortest time between two checks, so that a flood of handshakes does not cause a flood of `stat`
 /// calls.
-pub const CHECK_INTERVAL: Duration = Duration::from_millis(20);
+pub(crate) const CHECK_INTERVAL: Duration = Duration::from_millis(20);
 /// Interval of the thread's checks.
 const WATCH_PAUSE: Duration = Duration::from_millis(250);
 /// How long files must be unusable before this is logged.
@@ -45,7 +45,7 @@ type Make<T> = Box<dyn Fn(&Contents) -> Result<(T, Expiries), TlsError> + Send +
 type ReloadCallback = Box<dyn Fn(&Expiries) + Send + Sync>;
 
 /// A value built from files, which is rebuilt when they change.
-pub struct Reloading<T> {
+pub(crate) struct Reloading<T> {
     /// Name in the log, such as "client".
     name: &'static str,
     files: Vec<(PathBuf, FileUse)>,
@@ -59,22 +59,35 @@ struct State {
     changes: FileChanges,
     /// Contents of the last attempt to build a value, successful or not.
     last_tried: Option<Contents>,
-    /// Since when the files are unusable, the reason, and whether it was logged.
-    problem: Option<(Instant, String, bool)>,
+    problem: Option<Problem>,
     expiries: Expiries,
     /// Last warning for each expiry date, and when it was logged.
-    logged_warnings: Vec<Option<(&'static str, Instant)>>,
+    logged_warnings: Vec<Option<LoggedWarning>>,
     callback: Option<ReloadCallback>,
+}
+
+/// Why the files are unusable.
+struct Problem {
+    reason: String,
+    since: Instant,
+    is_logged: bool,
+}
+
+#[derive(Clone, Copy)]
+struct LoggedWarning {
+    warning: DateWarning,
+    at: Instant,
 }
 
 /// A value whose files the thread of [`watch`] checks periodically.
 pub trait Watched: Send + Sync {
+    /// Reloads changed files, and logs lasting problems and expiry dates.
     fn watch(&self);
 }
 
 impl<T: Send + Sync> Reloading<T> {
     /// Builds the first value.
-    pub fn new(
+    pub(crate) fn new(
         name: &'static str,
         files: Vec<(PathBuf, FileUse)>,
         make: Make<T>,
@@ -104,20 +117,20 @@ impl<T: Send + Sync> Reloading<T> {
     }
 
     /// Checks the files and returns the current value.
-    pub fn current(&self) -> Arc<T> {
+    pub(crate) fn current(&self) -> Arc<T> {
         self.check_files();
         self.current.load_full()
     }
 
     /// Calls `callback` with the expiry dates of the current value, and again after each reload.
-    pub fn on_reload(&self, callback: ReloadCallback) {
+    pub(crate) fn on_reload(&self, callback: ReloadCallback) {
         let mut state = self.state.lock();
         callback(&state.expiries);
         state.callback = Some(callback);
     }
 
     /// Checks whether the files have changed. Returns at once if another thread is doing so.
-    pub fn check_files(&self) {
+    pub(crate) fn check_files(&self) {
         let Some(mut state) = self.state.try_lock() else {
             return;
         };
@@ -128,6 +141,7 @@ impl<T: Send + Sync> Reloading<T> {
         }
     }
 
+    /// Builds a new value if the files have changed. After a failure, the old one stays.
     fn refresh(&self, state: &mut State, now: Instant, unix_millis: i64) {
         if !state.changes.need_reload(now, unix_millis) {
             return;
@@ -140,7 +154,8 @@ impl<T: Send + Sync> Reloading<T> {
                 // The cause may be a lack of file descriptors, which does not change the files. So
                 // try again.
                 state.changes.force_reload();
-                return state.note_problem(now, &error);
+                state.note_problem(now, &error);
+                return;
             }
         };
         match (self.make)(&contents) {
@@ -165,43 +180,52 @@ impl<T: Send + Sync> Reloading<T> {
 
 impl State {
     fn note_problem(&mut self, now: Instant, error: &TlsError) {
-        let text = error.to_string();
-        if self
+        let reason = error.to_string();
+        let is_known = self
             .problem
             .as_ref()
-            .is_none_or(|(_, known, _)| *known != text)
-        {
-            self.problem = Some((now, text, false));
+            .is_some_and(|known| known.reason == reason);
+        if !is_known {
+            self.problem = Some(Problem {
+                reason,
+                since: now,
+                is_logged: false,
+            });
         }
     }
 
     /// Returns the warnings about expiry dates that are due: new ones, and each old one once a day.
     /// Each file is tracked separately, so one warning does not hide another.
-    fn due_warnings(&mut self, now: Instant, unix_secs: i64) -> Vec<(&Expiry, &'static str)> {
+    fn due_warnings(&mut self, now: Instant, unix_secs: i64) -> Vec<(&Expiry, DateWarning)> {
         self.logged_warnings.resize(self.expiries.len(), None);
-        let due = |(expiry, last): (_, &mut Option<(&'static str, Instant)>)| {
-            let warning = Expiry::warning(expiry, unix_secs)?;
-            let is_repeated = last.is_some_and(|(logged, at)| {
-                logged == warning && now.duration_since(at) < EXPIRY_WARNING_PAUSE
+        let mut due = Vec::new();
+        for (expiry, last) in self.expiries.iter().zip(&mut self.logged_warnings) {
+            let Some(warning) = expiry.warning(unix_secs) else {
+                continue;
+            };
+            let is_repeated = last.is_some_and(|last| {
+                last.warning == warning && now.duration_since(last.at) < EXPIRY_WARNING_PAUSE
             });
-            if is_repeated {
-                return None;
+            if !is_repeated {
+                *last = Some(LoggedWarning { warning, at: now });
+                due.push((expiry, warning));
             }
-            *last = Some((warning, now));
-            Some((expiry, warning))
-        };
-        self.expiries
-            .iter()
-            .zip(&mut self.logged_warnings)
-            .filter_map(due)
-            .collect()
+        }
+        due
     }
 
     fn warn_of_expiry(&mut self, now: Instant, name: &str) {
         let unix_secs = unix_millis() / 1000;
         for (expiry, warning) in self.due_warnings(now, unix_secs) {
             let days = (expiry.until - unix_secs) / (24 * 3600);
-            tracing::warn!(port = name, file = %expiry.path.display(), days, "the TLS {} {warning}", expiry.kind.name());
+            tracing::warn!(
+                port = name,
+                file = %expiry.path.display(),
+                days,
+                "the TLS {} {}",
+                expiry.kind.name(),
+                warning.text()
+            );
         }
     }
 }
@@ -212,13 +236,14 @@ impl<T: Send + Sync> Watched for Reloading<T> {
         let now = clock::now();
         state.checked_at = now;
         self.refresh(&mut state, now, unix_millis());
-        if let Some((since, reason, is_logged @ false)) = &mut state.problem
-            && now.duration_since(*since) >= LOG_PROBLEM_AFTER
+        if let Some(problem) = &mut state.problem
+            && !problem.is_logged
+            && now.duration_since(problem.since) >= LOG_PROBLEM_AFTER
         {
-            *is_logged = true;
+            problem.is_logged = true;
             tracing::warn!(
                 port = self.name,
-                reason,
+                reason = problem.reason,
                 "new TLS files can't be used; the old ones stay in use"
             );
         }
@@ -335,19 +360,25 @@ mod tests {
         assert_eq!(warnings_at(DAY / 2), []);
         assert_eq!(
             warnings_at(DAY * 3 / 4 + 1),
-            [("certificate", "expires soon")]
+            [("certificate", DateWarning::ExpiresSoon)]
         );
         assert_eq!(warnings_at(DAY * 3 / 4 + 2), []);
         assert_eq!(
             warnings_at(DAY * 3 / 4 + 3600),
-            [("authority", "expires soon")]
+            [("authority", DateWarning::ExpiresSoon)]
         );
-        assert_eq!(warnings_at(DAY + 1), [("certificate", "has expired")]);
-        assert_eq!(warnings_at(DAY + 3601), [("authority", "has expired")]);
+        assert_eq!(
+            warnings_at(DAY + 1),
+            [("certificate", DateWarning::Expired)]
+        );
+        assert_eq!(
+            warnings_at(DAY + 3601),
+            [("authority", DateWarning::Expired)]
+        );
         assert_eq!(warnings_at(DAY + 3602), []);
         assert_eq!(
             warnings_at(2 * DAY + 1),
-            [("certificate", "has expired")],
+            [("certificate", DateWarning::Expired)],
             "once a day"
         );
     }

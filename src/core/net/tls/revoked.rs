@@ -25,7 +25,7 @@ use super::{certificate::parse, files::Contents, settings_error::TlsError, signa
 
 /// Revoked serial numbers by issuer, both in DER.
 #[derive(Debug, Default)]
-pub struct Revoked {
+pub(crate) struct Revoked {
     by_issuer: BTreeMap<Vec<u8>, BTreeSet<Vec<u8>>>,
     /// When the first of the lists is due for an update, in seconds since 1970.
     pub next_update: Option<i64>,
@@ -39,7 +39,7 @@ impl Revoked {
     ///
     /// # Errors
     /// If a list cannot be read, or was not issued by one of the authorities.
-    pub fn read(
+    pub(crate) fn read(
         contents: &Contents,
         path: &Path,
         ca: &Path,
@@ -53,7 +53,7 @@ impl Revoked {
     }
 
     /// Calls `take` with each list in `path`, without verifying its issuer.
-    pub fn lists(
+    pub(crate) fn lists(
         contents: &Contents,
         path: &Path,
         mut take: impl FnMut(&CertificateRevocationList<'_>) -> Result<(), TlsError>,
@@ -70,6 +70,7 @@ impl Revoked {
         Ok(())
     }
 
+    /// Verifies a list's signature, and adds its serial numbers.
     fn add(
         &mut self,
         list: &CertificateRevocationList<'_>,
@@ -107,7 +108,7 @@ impl Revoked {
     }
 
     /// Returns the serial number of the first revoked certificate, in hexadecimal.
-    pub fn find_revoked<'c>(
+    pub(crate) fn find_revoked<'c>(
         &self,
         certificates: impl Iterator<Item = &'c CertificateDer<'c>>,
     ) -> Option<String> {

@@ -32,20 +32,24 @@ const DAYS_PER_YEAR: i64 = 365;
 
 /// Returns the certificate in the directory. Creates a new one if it is missing, unusable or about
 /// to expire.
-pub fn load_or_create(auto: &AutoTls) -> Result<IdentityFiles, TlsError> {
+pub(crate) fn load_or_create(auto: &AutoTls) -> Result<IdentityFiles, TlsError> {
     let files = IdentityFiles {
         cert: auto.dir.join(CERT),
         key: auto.dir.join(KEY_NAME),
     };
     let now = (clock::unix_millis() / 1000).cast_signed();
-    if !is_good(&files, now) {
-        make(auto, &files, now)?;
-        tracing::info!(cert = %files.cert.display(), hosts = ?auto.hosts, "made a certificate for this server");
+    if !is_usable(&files, now) {
+        create(auto, &files, now)?;
+        tracing::info!(
+            cert = %files.cert.display(),
+            hosts = ?auto.hosts,
+            "made a certificate for this server"
+        );
     }
     Ok(files)
 }
 
-fn is_good(files: &IdentityFiles, now: i64) -> bool {
+fn is_usable(files: &IdentityFiles, now: i64) -> bool {
     let Ok(contents) =
         Contents::read(&[(files.cert.clone(), CERTIFICATE), (files.key.clone(), KEY)])
     else {
@@ -58,16 +62,17 @@ fn is_good(files: &IdentityFiles, now: i64) -> bool {
     expiry.is_some_and(|expiry| expiry.warning(now).is_none())
 }
 
-fn make(auto: &AutoTls, files: &IdentityFiles, now: i64) -> Result<(), TlsError> {
+fn create(auto: &AutoTls, files: &IdentityFiles, now: i64) -> Result<(), TlsError> {
     let making = |error: rcgen::Error| TlsError::Making(error.to_string());
     let mut hosts = auto.hosts.clone();
     hosts.sort();
     hosts.dedup();
     // Unspecified addresses such as `0.0.0.0` identify no host, so they are left out.
-    hosts.retain(|host| {
-        host.parse::<IpAddr>()
-            .map_or(!host.is_empty(), |address| !address.is_unspecified())
+    hosts.retain(|host| match host.parse::<IpAddr>() {
+        Ok(address) => !address.is_unspecified(),
+        Err(_) => !host.is_empty(),
     });
+
     let mut params = CertificateParams::new(hosts).map_err(making)?;
     let mut subject = DistinguishedName::new();
     subject.push(DnType::OrganizationName, "quorate");

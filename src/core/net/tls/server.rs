@@ -52,14 +52,16 @@ impl ServerTls {
             settings.identity = Some(self_signed::load_or_create(auto)?);
         }
         settings.protocols.check()?;
-        if let (Some(crl), None) = (&settings.crl, &settings.ca) {
+        if let Some(crl) = &settings.crl
+            && settings.ca.is_none()
+        {
             return Err(TlsError::RevocationListAlone {
                 path: crl.clone(),
                 flag: ca_flag,
             });
         }
         let for_making = settings.clone();
-        let make = Box::new(move |contents: &Contents| make(contents, &for_making));
+        let make = Box::new(move |contents: &Contents| build_config(contents, &for_making));
         let configs = Arc::new(Reloading::new(
             name,
             settings.files(settings.identity.as_ref()),
@@ -78,6 +80,7 @@ impl ServerTls {
         Arc::clone(&self.configs.current().http_2)
     }
 
+    /// Returns the settings, including the files of a self-signed certificate.
     pub fn settings(&self) -> &TlsSettings {
         &self.settings
     }
@@ -94,7 +97,11 @@ impl ServerTls {
     }
 }
 
-fn make(contents: &Contents, settings: &TlsSettings) -> Result<(Configs, Expiries), TlsError> {
+/// Builds the configuration of rustls from the contents of the files. It runs at each reload.
+fn build_config(
+    contents: &Contents,
+    settings: &TlsSettings,
+) -> Result<(Configs, Expiries), TlsError> {
     let provider = settings.protocols.provider();
     let mut expiries = Expiries::new();
     let builder = ServerConfig::builder_with_provider(Arc::clone(&provider))
@@ -109,7 +116,7 @@ fn make(contents: &Contents, settings: &TlsSettings) -> Result<(Configs, Expirie
                 ca,
                 &trust.certificates,
             ));
-            let rules = rules(contents, settings, &trust, &mut expiries)?;
+            let rules = read_rules(contents, settings, &trust, &mut expiries)?;
             builder.with_client_cert_verifier(Arc::new(ClientVerifier {
                 trust,
                 rules,
@@ -117,6 +124,7 @@ fn make(contents: &Contents, settings: &TlsSettings) -> Result<(Configs, Expirie
             }))
         }
     };
+
     let Some(files) = &settings.identity else {
         return Err(TlsError::Setup("no certificate is configured".to_owned()));
     };
@@ -133,6 +141,7 @@ fn make(contents: &Contents, settings: &TlsSettings) -> Result<(Configs, Expirie
         config.session_storage = Arc::new(NoServerSessionStorage {});
         config.send_tls13_tickets = 0;
     }
+
     let offering = |protocols: &[&[u8]]| {
         let mut config = config.clone();
         config.alpn_protocols = protocols.iter().map(|name| name.to_vec()).collect();
@@ -148,27 +157,22 @@ fn make(contents: &Contents, settings: &TlsSettings) -> Result<(Configs, Expirie
 }
 
 /// Reads the rules that apply to valid certificates: revocation lists and allowed names.
-pub(crate) fn rules(
+pub(crate) fn read_rules(
     contents: &Contents,
     settings: &TlsSettings,
     trust: &Trust,
     expiries: &mut Expiries,
 ) -> Result<Rules, TlsError> {
-    let revoked = match (&settings.crl, &settings.ca) {
-        (Some(crl), Some(ca)) => Revoked::read(contents, crl, ca, &trust.certificates)?,
-        _ => Revoked::default(),
-    };
-    expiries.extend(
-        settings
-            .crl
-            .as_deref()
-            .and_then(|crl| Expiry::of_revoked(crl, &revoked)),
-    );
-    let allowed_cns = settings.allowed_cns.clone();
-    let allowed_hostnames = settings.allowed_hostnames.clone();
+    let mut revoked = Revoked::default();
+    if let Some(crl) = &settings.crl
+        && let Some(ca) = &settings.ca
+    {
+        revoked = Revoked::read(contents, crl, ca, &trust.certificates)?;
+        expiries.extend(Expiry::of_revoked(crl, &revoked));
+    }
     Ok(Rules {
-        allowed_cns,
-        allowed_hostnames,
+        allowed_cns: settings.allowed_cns.clone(),
+        allowed_hostnames: settings.allowed_hostnames.clone(),
         revoked,
     })
 }

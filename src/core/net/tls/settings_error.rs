@@ -22,16 +22,30 @@ pub enum TlsError {
     },
     #[error("{} is damaged: {reason}", .path.display())]
     Damaged { path: PathBuf, reason: String },
-    #[error("the key in {} does not belong to the certificate in {}: their public keys differ, or the certificate has a curve without a name", .key.display(), .cert.display())]
+    #[error(
+        "the key in {} does not belong to the certificate in {}: their public keys differ, or \
+         the certificate has a curve without a name",
+        .key.display(),
+        .cert.display()
+    )]
     KeyMismatch { cert: PathBuf, key: PathBuf },
-    #[error("the key in {} can't be used: {reason} (RSA from 2048 bits, ECDSA P-256, P-384 and P-521, and Ed25519 can)", .path.display())]
+    #[error(
+        "the key in {} can't be used: {reason} (RSA from 2048 bits, ECDSA P-256, P-384 and \
+         P-521, and Ed25519 can)",
+        .path.display()
+    )]
     Key { path: PathBuf, reason: String },
-    #[error("the key in {} is encrypted, and a server cannot ask for its password; store it without one", .path.display())]
+    #[error(
+        "the key in {} is encrypted, and a server cannot ask for its password; store it \
+         without one",
+        .path.display()
+    )]
     EncryptedKey { path: PathBuf },
     #[error("the certificate in {} can't be used: {reason}", .path.display())]
     Certificate { path: PathBuf, reason: String },
     #[error(
-        "the revocation list in {} was issued by \"{issuer}\", which is none of the authorities in {}; add that authority's certificate there",
+        "the revocation list in {} was issued by \"{issuer}\", which is none of the \
+         authorities in {}; add that authority's certificate there",
         .path.display(), .ca.display()
     )]
     ForeignRevocationList {
@@ -39,13 +53,22 @@ pub enum TlsError {
         issuer: String,
         ca: PathBuf,
     },
-    #[error("the revocation list in {} is not signed by \"{issuer}\" of {}, which it names as its issuer", .path.display(), .ca.display())]
+    #[error(
+        "the revocation list in {} is not signed by \"{issuer}\" of {}, which it names as its \
+         issuer",
+        .path.display(),
+        .ca.display()
+    )]
     ForgedRevocationList {
         path: PathBuf,
         issuer: String,
         ca: PathBuf,
     },
-    #[error("a revocation list, {}, needs the authorities whose certificates it revokes: set --{flag} too", .path.display())]
+    #[error(
+        "a revocation list, {}, needs the authorities whose certificates it revokes: set \
+         --{flag} too",
+        .path.display()
+    )]
     RevocationListAlone { path: PathBuf, flag: &'static str },
     #[error("the operating system has no authorities to trust: {0}")]
     NoSystemAuthorities(String),

@@ -17,7 +17,10 @@ pub(crate) fn has_signed(
     message: &[u8],
 ) -> bool {
     let key = SubjectPublicKeyInfoDer::from(key.raw);
-    let (Ok(key), Some(algorithm)) = (RawPublicKeyEntity::try_from(&key), encode(algorithm)) else {
+    let Ok(key) = RawPublicKeyEntity::try_from(&key) else {
+        return false;
+    };
+    let Some(algorithm) = encode(algorithm) else {
         return false;
     };
     let supported = default_provider().signature_verification_algorithms.all;

@@ -128,11 +128,19 @@ impl AsyncRead for Stream {
 macro_rules! forward_writes {
     ($wrapper:ty, $io:ident in $($pattern:pat),+) => {
         impl tokio::io::AsyncWrite for $wrapper {
-            fn poll_write(self: Pin<&mut Self>, cx: &mut Context<'_>, bytes: &[u8]) -> Poll<io::Result<usize>> {
+            fn poll_write(
+                self: Pin<&mut Self>,
+                cx: &mut Context<'_>,
+                bytes: &[u8],
+            ) -> Poll<io::Result<usize>> {
                 match self.get_mut() { $($pattern => Pin::new($io).poll_write(cx, bytes)),+ }
             }
 
-            fn poll_write_vectored(self: Pin<&mut Self>, cx: &mut Context<'_>, data: &[io::IoSlice]) -> Poll<io::Result<usize>> {
+            fn poll_write_vectored(
+                self: Pin<&mut Self>,
+                cx: &mut Context<'_>,
+                data: &[io::IoSlice],
+            ) -> Poll<io::Result<usize>> {
                 match self.get_mut() { $($pattern => Pin::new($io).poll_write_vectored(cx, data)),+ }
             }
 

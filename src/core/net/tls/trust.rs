@@ -84,9 +84,10 @@ impl Trust {
         let mut limits = Vec::new();
         let mut subjects = Vec::new();
         for certificate in &certificates {
-            let (Ok(anchor), Some(parsed)) =
-                (anchor_from_trusted_cert(certificate), parse(certificate))
-            else {
+            let Ok(anchor) = anchor_from_trusted_cert(certificate) else {
+                continue;
+            };
+            let Some(parsed) = parse(certificate) else {
                 continue;
             };
             subjects.push(DistinguishedName::in_sequence(&anchor.subject));
@@ -149,6 +150,7 @@ impl Trust {
             validity_period,
         )
         .map_err(|reason| {
+            // The error of webpki is reported, unless it only concerns the form.
             from_webpki(if is_format_error(&rejection) {
                 reason
             } else {
@@ -168,35 +170,10 @@ impl Trust {
     ) -> Result<(), webpki::Error> {
         let end_entity = EndEntityCert::try_from(leaf)?;
         // If this check fails for one path, webpki tries another.
-        let is_allowed = |path: &VerifiedPath<'_>| {
-            let at = self
-                .authorities
-                .iter()
-                .position(|authority| std::ptr::eq(authority, path.anchor()));
-            let limits = at
-                .map(|at| &self.limits[at])
-                .ok_or(webpki::Error::UnknownIssuer)?;
-            if validity_period == ValidityPeriod::Enforced && !limits.valid.contains(&secs(now)) {
-                return Err(webpki::Error::UnknownIssuer);
-            }
-            if !limits.allow(purpose) {
-                return Err(lacks_usage(purpose));
-            }
-            let mut between = 0;
-            for certificate in path.intermediate_certificates() {
-                between += 1;
-                if !parse(&certificate.der()).is_some_and(|parsed| may_sign(&parsed)) {
-                    return Err(webpki::Error::EndEntityUsedAsCa);
-                }
-            }
-            if between > limits.intermediates_max {
-                Err(webpki::Error::PathLenConstraintViolated)
-            } else {
-                Ok(())
-            }
-        };
+        let is_allowed =
+            |path: &VerifiedPath<'_>| self.check_path(path, purpose, now, validity_period);
         let usage = purpose.usage();
-        let way = end_entity.verify_for_usage(
+        end_entity.verify_for_usage(
             algorithms,
             &self.authorities,
             intermediates,
@@ -204,8 +181,43 @@ impl Trust {
             usage,
             None,
             Some(&is_allowed),
-        );
-        way.map(drop)
+        )?;
+        Ok(())
+    }
+
+    /// Checks what webpki leaves out: the authority's limits, and the key usage of intermediates.
+    fn check_path(
+        &self,
+        path: &VerifiedPath<'_>,
+        purpose: Purpose,
+        now: UnixTime,
+        validity_period: ValidityPeriod,
+    ) -> Result<(), webpki::Error> {
+        let at = self
+            .authorities
+            .iter()
+            .position(|authority| std::ptr::eq(authority, path.anchor()));
+        let limits = at
+            .map(|at| &self.limits[at])
+            .ok_or(webpki::Error::UnknownIssuer)?;
+        if validity_period == ValidityPeriod::Enforced && !limits.valid.contains(&secs(now)) {
+            return Err(webpki::Error::UnknownIssuer);
+        }
+        if !limits.allow(purpose) {
+            return Err(lacks_usage(purpose));
+        }
+        let mut between = 0;
+        for certificate in path.intermediate_certificates() {
+            between += 1;
+            if !parse(&certificate.der()).is_some_and(|parsed| may_sign(&parsed)) {
+                return Err(webpki::Error::EndEntityUsedAsCa);
+            }
+        }
+        if between > limits.intermediates_max {
+            Err(webpki::Error::PathLenConstraintViolated)
+        } else {
+            Ok(())
+        }
     }
 }
 
@@ -230,15 +242,15 @@ impl Limits {
 
 /// Returns whether webpki rejects the form of a certificate, not its contents.
 fn is_format_error(rejection: &webpki::Error) -> bool {
-    use webpki::Error as Of;
+    use webpki::Error as Webpki;
     matches!(
         rejection,
-        Of::BadDer
-            | Of::BadDerTime
-            | Of::CaUsedAsEndEntity
-            | Of::TrailingData(_)
-            | Of::UnsupportedCertVersion
-            | Of::UnsupportedCriticalExtension
+        Webpki::BadDer
+            | Webpki::BadDerTime
+            | Webpki::CaUsedAsEndEntity
+            | Webpki::TrailingData(_)
+            | Webpki::UnsupportedCertVersion
+            | Webpki::UnsupportedCriticalExtension
     )
 }
 

@@ -17,17 +17,21 @@ pub(crate) fn lacks_usage(purpose: Purpose) -> webpki::Error {
 
 /// Converts an error. One without a counterpart in rustls is kept in [`CertificateError::Other`].
 pub(crate) fn from_webpki(error: webpki::Error) -> Error {
-    use webpki::Error as Of;
+    use webpki::Error as Webpki;
     let error = match error {
-        Of::BadDer | Of::BadDerTime | Of::TrailingData(_) => CertificateError::BadEncoding,
-        Of::CertNotValidYet { time, not_before } => {
+        Webpki::BadDer | Webpki::BadDerTime | Webpki::TrailingData(_) => {
+            CertificateError::BadEncoding
+        }
+        Webpki::CertNotValidYet { time, not_before } => {
             CertificateError::NotValidYetContext { time, not_before }
         }
-        Of::CertExpired { time, not_after } => CertificateError::ExpiredContext { time, not_after },
-        Of::InvalidCertValidity => CertificateError::Expired,
-        Of::UnknownIssuer => CertificateError::UnknownIssuer,
-        Of::InvalidSignatureForPublicKey => CertificateError::BadSignature,
-        Of::RequiredEkuNotFoundContext(RequiredEkuNotFoundContext { required, present }) => {
+        Webpki::CertExpired { time, not_after } => {
+            CertificateError::ExpiredContext { time, not_after }
+        }
+        Webpki::InvalidCertValidity => CertificateError::Expired,
+        Webpki::UnknownIssuer => CertificateError::UnknownIssuer,
+        Webpki::InvalidSignatureForPublicKey => CertificateError::BadSignature,
+        Webpki::RequiredEkuNotFoundContext(RequiredEkuNotFoundContext { required, present }) => {
             CertificateError::InvalidPurposeContext {
                 required: purpose_of(required.oid_values().collect()),
                 presented: present.into_iter().map(purpose_of).collect(),

@@ -1,0 +1,64 @@
+//! Checks the validity periods of all files.
+
+use super::report::{CertificateFacts, Finding, Report};
+use crate::tls::expiry::{DateWarning, Expiry, ExpiryKind};
+
+/// What works in spite of wrong dates. Such dates cause only warnings.
+#[derive(Clone, Copy)]
+pub(crate) struct Usable {
+    /// At least one authority is valid, so an expired one affects only the certificates that it signed.
+    pub authority: bool,
+    /// A handshake accepts the certificate, so other expired certificates are not needed.
+    pub chain: bool,
+}
+
+/// Reports files that have expired, expire soon or are not valid yet.
+pub(crate) fn check_dates(report: &mut Report, unix_secs: i64, usable: Usable) {
+    for expiry in &report.expiries {
+        let Some(warning) = expiry.warning(unix_secs) else {
+            continue;
+        };
+        let is_error = match expiry.kind {
+            _ if warning == DateWarning::ExpiresSoon => false,
+            ExpiryKind::Certificate => !usable.chain,
+            ExpiryKind::Authority => !usable.authority,
+            // An outdated list still applies.
+            ExpiryKind::RevocationList => false,
+        };
+        let problem = match warning {
+            DateWarning::NotYetValid => "not-yet-valid",
+            DateWarning::ExpiresSoon => "expires-soon",
+            DateWarning::Expired => "expired",
+        };
+        let what = describe(&report.certificates, expiry, warning);
+        let days = (expiry.until - unix_secs).div_euclid(24 * 3600);
+        let text = match warning {
+            DateWarning::NotYetValid => format!("{what} is not valid yet"),
+            DateWarning::ExpiresSoon => format!("{what} expires in {days} days"),
+            DateWarning::Expired => format!("{what} has expired {} days ago", -days),
+        };
+        report.findings.push(Finding {
+            is_error,
+            problem,
+            text,
+        });
+    }
+}
+
+/// Names the file of a warning, and the certificate if the file has several.
+fn describe(certificates: &[CertificateFacts], expiry: &Expiry, warning: DateWarning) -> String {
+    let of_file: Vec<_> = certificates
+        .iter()
+        .filter(|found| found.file == expiry.path)
+        .collect();
+    let found = of_file.iter().find(|found| match warning {
+        DateWarning::NotYetValid => found.not_before == expiry.from,
+        DateWarning::ExpiresSoon | DateWarning::Expired => found.not_after == expiry.until,
+    });
+    let kind = expiry.kind.name();
+    let file = expiry.path.display();
+    match found {
+        Some(found) if of_file.len() > 1 => format!("the {kind} \"{}\" in {file}", found.subject),
+        _ => format!("the {kind} in {file}"),
+    }
+}
