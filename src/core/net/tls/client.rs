@@ -119,7 +119,7 @@ impl ClientTls {
     ///
     /// rustls rejects names that end in a number, such as `etcd.1`. For such a host no name is
     /// sent, but the certificate is still verified for it.
-    pub fn config_for(&self, host: &str) -> (Arc<ClientConfig>, ServerName<'static>) {
+    pub(crate) fn config_for(&self, host: &str) -> (Arc<ClientConfig>, ServerName<'static>) {
         let host = self.server_name.as_deref().unwrap_or(host).to_owned();
         let current = self.setup.current();
         let ClientSetup { config, verifier } = &*current;

@@ -31,16 +31,12 @@ pub mod accept;
 mod certificate;
 mod chain;
 pub mod check;
-#[cfg(test)]
-mod check_tests;
 mod client;
 pub mod connect;
 mod expiry;
 mod files;
 mod handshake_error;
 mod identity;
-#[cfg(test)]
-mod kinds_tests;
 mod peer_address;
 mod protocols;
 pub mod reload;
@@ -54,8 +50,6 @@ mod stream;
 #[cfg(test)]
 mod tests;
 mod trust;
-#[cfg(test)]
-mod trust_tests;
 mod verify;
 mod webpki_error;
 

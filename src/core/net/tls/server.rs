@@ -71,12 +71,12 @@ impl ServerTls {
     }
 
     /// Returns the configuration for a port that serves HTTP/2 and HTTP/1.1.
-    pub fn both(&self) -> Arc<ServerConfig> {
+    pub(crate) fn both(&self) -> Arc<ServerConfig> {
         Arc::clone(&self.configs.current().both)
     }
 
     /// Returns the configuration for a port that serves only HTTP/2.
-    pub fn http_2(&self) -> Arc<ServerConfig> {
+    pub(crate) fn http_2(&self) -> Arc<ServerConfig> {
         Arc::clone(&self.configs.current().http_2)
     }
 

@@ -50,7 +50,7 @@ impl Socket {
     }
 
     /// Makes the current runtime wait for this socket, instead of the one that accepted it.
-    pub fn into_this_runtime(self) -> io::Result<Self> {
+    pub(crate) fn into_this_runtime(self) -> io::Result<Self> {
         match self {
             Self::Tcp(stream) => TcpStream::from_std(stream.into_std()?).map(Self::Tcp),
             Self::Unix(stream) => UnixStream::from_std(stream.into_std()?).map(Self::Unix),

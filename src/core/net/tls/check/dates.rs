@@ -6,7 +6,8 @@ use crate::tls::expiry::{DateWarning, Expiry, ExpiryKind};
 /// What works in spite of wrong dates. Such dates cause only warnings.
 #[derive(Clone, Copy)]
 pub(crate) struct Usable {
-    /// At least one authority is valid, so an expired one affects only the certificates that it signed.
+    /// At least one authority is valid, so an expired one affects only the certificates that it
+    /// signed.
     pub authority: bool,
     /// A handshake accepts the certificate, so other expired certificates are not needed.
     pub chain: bool,

@@ -7,7 +7,7 @@ use base64::{Engine, prelude::BASE64_STANDARD};
 use rustls::pki_types::{CertificateDer, UnixTime};
 use serde::Deserialize;
 
-use super::{
+use crate::tls::{
     PeerCertificate, Protocols,
     certificate::{Purpose, ValidityPeriod},
     files::Contents,
@@ -71,7 +71,7 @@ const ACCEPTED: &[&str] = &[
 ];
 
 fn recorded() -> Recorded {
-    serde_json::from_str(include_str!("testdata/kinds/kinds.json")).unwrap()
+    serde_json::from_str(include_str!("../testdata/kinds/kinds.json")).unwrap()
 }
 
 #[test]

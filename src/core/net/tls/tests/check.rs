@@ -5,11 +5,13 @@ use std::fs;
 use quorate_testing::certificates::{Authority, Leaf};
 use rcgen::ExtendedKeyUsagePurpose;
 
-use super::{
-    check::{CheckRequest, check},
-    tests::TestPki,
+use crate::{
+    clock,
+    tls::{
+        check::{CheckRequest, check},
+        tests::support::TestPki,
+    },
 };
-use crate::clock;
 
 /// The findings, except for readable keys: that depends on the umask of the tests.
 fn problems(request: &CheckRequest, days: i64) -> Vec<&'static str> {

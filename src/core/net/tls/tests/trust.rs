@@ -7,15 +7,17 @@ use quorate_testing::certificates::{Authority, Issued, Leaf};
 use rcgen::ExtendedKeyUsagePurpose;
 use rustls::pki_types::UnixTime;
 
-use super::{
-    certificate::{Purpose, ValidityPeriod},
-    check::{CheckRequest, check},
-    files::{AUTHORITIES, CERTIFICATE, Contents},
-    tests::{TestPki, handshake},
-    trust::Trust,
-    *,
+use crate::{
+    clock,
+    tls::{
+        certificate::{Purpose, ValidityPeriod},
+        check::{CheckRequest, check},
+        files::{AUTHORITIES, CERTIFICATE, Contents},
+        tests::support::{TestPki, handshake},
+        trust::Trust,
+        *,
+    },
 };
-use crate::clock;
 
 /// An authority whose certificate has limits.
 fn authority(name: &'static str) -> Leaf<'static> {

@@ -1,0 +1,12 @@
+//! Tests of TLS that span several modules, by subject. `support` has what they share.
+
+mod accepting;
+mod algorithms;
+mod bundle;
+mod check;
+mod handshakes;
+mod kinds;
+mod reloading;
+mod support;
+mod trust;
+mod unusable_files;
