@@ -27,6 +27,23 @@ const LAYERS: &[(&str, &[&str])] = &[
         ],
     ),
     (
+        "src/bench/",
+        &[
+            "error",
+            "data",
+            "settings",
+            "connection",
+            "measure",
+            "report",
+            "driver",
+            "loads",
+            "versus",
+            "suite",
+            "check",
+            "entry",
+        ],
+    ),
+    (
         "src/core/storage/",
         &[
             "revision",
@@ -66,6 +83,7 @@ const LAYERS: &[(&str, &[&str])] = &[
 
 /// The folders of the crates in `src`. A folder comes before the one that contains it.
 const CRATES: &[&str] = &[
+    "src/bench/",
     "src/core/backup/",
     "src/core/net/",
     "src/core/raft/",
@@ -137,7 +155,7 @@ const USERS: &[(&str, &[&str])] = &[
         "rcgen",
         &[
             "src/core/net/tls/self_signed.rs",
-            "src/cmd/bench/suite/credentials.rs",
+            "src/bench/suite/credentials.rs",
         ],
     ),
     ("time", &["src/core/net/tls/self_signed.rs"]),
@@ -159,9 +177,15 @@ const USERS: &[(&str, &[&str])] = &[
     ("opentelemetry_otlp", &["src/core/listener/traces.rs"]),
     ("opentelemetry_sdk", &["src/core/listener/traces.rs"]),
     ("rustyline", &["src/cmd/shell/"]),
-    ("std::env", &["src/cmd/", "src/bin/"]),
+    (
+        "std::env",
+        &["src/bench/suite/servers.rs", "src/cmd/", "src/bin/"],
+    ),
     ("std::process::exit", &["src/cmd/serve/signals.rs"]),
-    ("std::process::Command", &["src/cmd/"]),
+    (
+        "std::process::Command",
+        &["src/bench/suite/servers.rs", "src/cmd/"],
+    ),
 ];
 
 /// Directories of a particular machine.
@@ -455,6 +479,7 @@ fn reached_by_modules() -> BTreeMap<String, Reach> {
     let root = root();
     let mut reached = BTreeMap::new();
     let mut open = [
+        "src/bench/lib.rs",
         "src/cmd/mod.rs",
         "src/core/lib.rs",
         "src/core/backup/lib.rs",

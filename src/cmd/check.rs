@@ -5,22 +5,15 @@
 
 use std::{sync::Arc, time::Duration};
 
-use bytes::Bytes;
-use quorate_proto::etcdserverpb::{CompactionRequest, DefragmentRequest, PutRequest, RangeRequest};
+use quorate_bench::{Arrivals, Distribution, Pace, check::Writes};
+use quorate_client::keys::{range::prefix_range, requests::with_prefix};
+use quorate_proto::etcdserverpb::{
+    CompactionRequest, DefragmentRequest, DeleteRangeRequest, RangeRequest,
+};
 use tokio::time::Instant;
 
 use super::{
-    bench::{
-        driver::drive_steps,
-        failure::Failure,
-        flags::{complete_password, parse_duration},
-        keys::{KeySpace, draw},
-        metrics,
-        pace::{Arrivals, Pace, Ticket},
-        progress::Progress,
-        requests,
-        tally::{Detail, Run},
-    },
+    bench::flags::{complete_password, parse_duration},
     support::{
         args::{extensions::HEADING, global::Global, unused_args::UnusedArgs},
         client::{Client, address, call},
@@ -35,8 +28,7 @@ use super::{
 
 /// Limit of connections. If there are more clients, they share these connections.
 const CONNECTIONS_MAX: usize = 50;
-/// Time limits of a put, and of each step of the cleanup.
-const PUT_TIMEOUT: Duration = Duration::from_secs(30);
+/// Time limit of each step of the cleanup.
 const CLEANUP_TIMEOUT: Duration = Duration::from_secs(600);
 /// What `perf` requires: a share of the target rate, and latencies in seconds.
 /// Source: etcd 3.7, `etcdctl/ctlv3/command/check.go`.
@@ -138,10 +130,15 @@ impl PerfArgs {
             rate: Some(size.rate),
             arrivals: Arrivals::Limited,
         };
-        let run = writer
-            .write(pace, size.clients, 256, 1024)
-            .await
-            .map_err(general)?;
+        let writes = Writes {
+            connections: &writer.connections,
+            clients: size.clients,
+            pace,
+            prefix: &self.prefix,
+            key_bytes: 256,
+            value_bytes: 1024,
+        };
+        let run = writes.run().await.map_err(general)?;
         let cleaned = writer.clean_up(&self.cleanup).await;
         if run.interrupted {
             if context.personality == Personality::Quorate {
@@ -151,17 +148,19 @@ impl PerfArgs {
                 )));
             }
             note(
-                "Warning: the check was interrupted, so its verdict covers only a part of the load",
+                "Warning: the check was interrupted, so its verdict covers only a part of the \
+                 load",
             );
         }
-        let detail = run.tally.detail(run.elapsed);
-        let (text, passed) = perf_verdict(&detail, size.rate);
+
+        let distribution = run.distribution;
+        let (text, passed) = perf_verdict(&distribution, size.rate);
         let row = row![
             "passed" => passed,
-            "writes_per_second" => detail.per_second(),
-            "slowest_seconds" => detail.slowest(),
-            "stddev_seconds" => detail.stddev,
-            "errors" => run.tally.failed(),
+            "writes_per_second" => distribution.per_second(),
+            "slowest_seconds" => distribution.slowest(),
+            "stddev_seconds" => distribution.stddev,
+            "errors" => run.failed,
         ];
         writer.output.line_or_row(&text, row)?;
         cleaned?;
@@ -190,20 +189,22 @@ impl DatascaleArgs {
         writer
             .output
             .remark(&format!("Start data scale check for work load [{load}]."))?;
-        let run = writer
-            .write(
-                Pace {
-                    total: Some(keys),
-                    ..Pace::default()
-                },
-                clients,
-                512,
-                512,
-            )
-            .await
-            .map_err(general)?;
+
+        let writes = Writes {
+            connections: &writer.connections,
+            clients,
+            pace: Pace {
+                total: Some(keys),
+                ..Pace::default()
+            },
+            prefix: &self.prefix,
+            key_bytes: 512,
+            value_bytes: 512,
+        };
+        let run = writes.run().await.map_err(general)?;
         let after = resident_bytes(&writer, "after").await;
         writer.clean_up(&self.cleanup).await?;
+
         let used = (after? - before) / f64::from(1 << 20);
         if run.interrupted {
             return Err(CliError::new(
@@ -211,10 +212,10 @@ impl DatascaleArgs {
                 "the check was interrupted",
             ));
         }
-        if run.tally.failed() > 0 {
+        if run.failed > 0 {
             writer
                 .output
-                .remark(error_lines(&run.tally.detail(run.elapsed)).trim_end())?;
+                .remark(error_lines(&run.distribution).trim_end())?;
             return Err(CliError::already_reported(Kind::General));
         }
         writer.output.line_or_row(
@@ -274,7 +275,7 @@ impl<'a> Writer<'a> {
             // This read also connects and logs in, which must not count as latency.
             let request = RangeRequest {
                 limit: 1,
-                ..requests::with_prefix(prefix)
+                ..with_prefix(&prefix.to_owned().into(), 0)
             };
             let found = call!(client, Idempotent, kv.range(request)).await?;
             if !found.kvs.is_empty() {
@@ -295,43 +296,6 @@ impl<'a> Writer<'a> {
         })
     }
 
-    async fn write(
-        &self,
-        pace: Pace,
-        clients: usize,
-        key_bytes: usize,
-        value_bytes: usize,
-    ) -> anyhow::Result<Run> {
-        let space = KeySpace::binary(1 << 63, key_bytes)?;
-        let value = Bytes::from(vec![0; value_bytes]);
-        let put = &async |n: usize, ticket: Ticket| {
-            let key = [
-                self.prefix.as_bytes(),
-                &space.key(draw(0, ticket.step) % space.keys()),
-            ]
-            .concat()
-            .into();
-            let request = PutRequest {
-                key,
-                value: value.clone(),
-                ..PutRequest::default()
-            };
-            let client = &self.connections[n % CONNECTIONS_MAX];
-            let deadline = Some(Instant::now() + PUT_TIMEOUT);
-            let put = call!(client, AtMostOnce, kv.put(request), until = deadline);
-            put.await
-                .map(drop)
-                .map_err(|error| Failure::Other(error.to_string()))
-        };
-        drive_steps(
-            pace,
-            clients,
-            &Progress::on_terminal("", &pace),
-            &|n, ticket| Box::pin(put(n, ticket)),
-        )
-        .await
-    }
-
     /// Deletes the prefix, and compacts and defragments if asked to. A further interrupt ends this.
     async fn clean_up(&self, cleanup: &Cleanup) -> Result<(), CliError> {
         let outcome = tokio::select! {
@@ -348,7 +312,12 @@ impl<'a> Writer<'a> {
         let client = &self.connections[0];
         let until = || Some(Instant::now() + CLEANUP_TIMEOUT);
         client.connection(client.deadline()).await?;
-        let request = requests::deletion(requests::with_prefix(self.prefix));
+        let (key, range_end) = prefix_range(self.prefix.to_owned().into());
+        let request = DeleteRangeRequest {
+            key,
+            range_end,
+            prev_kv: false,
+        };
         let deleted = call!(
             client,
             Idempotent,
@@ -357,7 +326,7 @@ impl<'a> Writer<'a> {
         )
         .await?;
         if cleanup.auto_compact {
-            let revision = requests::revision(&deleted.header);
+            let revision = deleted.header.map_or(0, |header| header.revision);
             self.output
                 .remark(&format!("Compacting with revision {revision}"))?;
             let request = CompactionRequest {
@@ -368,7 +337,10 @@ impl<'a> Writer<'a> {
             self.output
                 .remark(&format!("Compacted with revision {revision}"))?;
         }
-        for endpoint in self.global.endpoints.iter().filter(|_| cleanup.auto_defrag) {
+        if !cleanup.auto_defrag {
+            return Ok(());
+        }
+        for endpoint in &self.global.endpoints {
             let member = self.global.client_of(endpoint)?;
             let name = quote(endpoint.as_bytes());
             self.output.remark(&format!("Defragmenting {name}"))?;
@@ -386,6 +358,7 @@ impl<'a> Writer<'a> {
     }
 }
 
+/// Returns the memory of the first endpoint. `when` is "before" or "after", for the error text.
 async fn resident_bytes(
     Writer { global, output, .. }: &Writer<'_>,
     when: &str,
@@ -396,22 +369,24 @@ async fn resident_bytes(
     } else {
         None
     };
-    let usage = metrics::read(&url, tls.as_ref(), global.command_timeout).await;
+    let usage =
+        quorate_bench::check::resident_bytes(&url, tls.as_ref(), global.command_timeout).await;
     if usage.is_err() {
         output.remark(&format!(
             "FAIL: Could not read process_resident_memory_bytes {when} the put operations."
         ))?;
     }
-    Ok(usage.map_err(general)?.memory_bytes as f64)
+    Ok(usage.map_err(general)? as f64)
 }
 
 /// Returns the output of `perf`, and whether the check has passed.
-fn perf_verdict(detail: &Detail, rate: f64) -> (String, bool) {
-    let mut text = error_lines(detail);
-    let mut passed = detail.errors.is_empty();
-    let reached = detail.per_second();
-    let slowest = detail.slowest();
-    let stddev = detail.stddev;
+fn perf_verdict(distribution: &Distribution, rate: f64) -> (String, bool) {
+    let mut text = error_lines(distribution);
+    let mut passed = distribution.errors.is_empty();
+    let reached = distribution.per_second();
+    let slowest = distribution.slowest();
+    let stddev = distribution.stddev;
+    // etcdctl also adds one.
     let writes = format!("{} writes/s", reached as u64 + 1);
     for (is_good, good, bad, value) in [
         (
@@ -439,20 +414,18 @@ fn perf_verdict(detail: &Detail, rate: f64) -> (String, bool) {
     (text + if passed { "PASS" } else { "FAIL" }, passed)
 }
 
-fn error_lines(detail: &Detail) -> String {
-    let mut text = if detail.errors.is_empty() {
-        ""
-    } else {
-        "FAIL: too many errors\n"
+fn error_lines(distribution: &Distribution) -> String {
+    if distribution.errors.is_empty() {
+        return String::new();
     }
-    .to_owned();
-    for (error, count) in &detail.errors {
+    let mut text = "FAIL: too many errors\n".to_owned();
+    for (error, count) in &distribution.errors {
         text += &format!("FAIL: ERROR({error}) -> {count}\n");
     }
     text
 }
 
-fn general(error: anyhow::Error) -> CliError {
+fn general(error: impl Into<anyhow::Error>) -> CliError {
     CliError::caused(Kind::General, error)
 }
 
@@ -462,45 +435,46 @@ mod tests {
 
     #[test]
     fn each_limit_fails_the_perf_check() {
-        let good = Detail {
+        let good = Distribution {
             elapsed: Duration::from_secs(1),
             latencies: vec![(0.5, 136)],
             stddev: 0.1,
-            ..Detail::default()
+            ..Distribution::default()
         };
-        let text = "PASS: Throughput is 137 writes/s\nPASS: Slowest request took 0.500000s\nPASS: Stddev is 0.100000s\nPASS";
+        let text = "PASS: Throughput is 137 writes/s\nPASS: Slowest request took 0.500000s\nPASS: \
+             Stddev is 0.100000s\nPASS";
         assert_eq!(perf_verdict(&good, 150.0), (text.to_owned(), true));
-        for (detail, line) in [
+        for (distribution, line) in [
             (
-                Detail {
+                Distribution {
                     latencies: vec![(0.5, 135)],
                     ..good.clone()
                 },
                 "FAIL: Throughput too low: 136 writes/s\n",
             ),
             (
-                Detail {
+                Distribution {
                     latencies: vec![(0.6, 136)],
                     ..good.clone()
                 },
                 "\nSlowest request took too long: 0.600000s\n",
             ),
             (
-                Detail {
+                Distribution {
                     stddev: 0.2,
                     ..good.clone()
                 },
                 "\nStddev too high: 0.200000s\n",
             ),
             (
-                Detail {
+                Distribution {
                     errors: [("x".to_owned(), 2)].into(),
                     ..good
                 },
                 "FAIL: too many errors\nFAIL: ERROR(x) -> 2\n",
             ),
         ] {
-            let (text, passed) = perf_verdict(&detail, 150.0);
+            let (text, passed) = perf_verdict(&distribution, 150.0);
             assert!(
                 !passed && text.contains(line) && text.ends_with("\nFAIL"),
                 "{text}"

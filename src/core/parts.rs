@@ -1,4 +1,4 @@
-//! The inner parts of a member, for the simulator and the disk tests.
+//! The inner parts of a member, for the simulator, the disk tests and the micro-benchmarks.
 //!
 //! They connect these parts to their own clock, network and disk. Commands use none of them.
 
@@ -41,4 +41,5 @@ pub use crate::{
         watch::watch_loop::{WatchHandle, WatchRequests, WatchResponses},
     },
     startup::{OpenedMember, open_member, replace_state_and_log},
+    watch::ranges::{End, RangeIndex},
 };

@@ -138,7 +138,7 @@ impl Pool {
         let voters = list.members.iter().filter(|member| !member.is_learner);
         voters
             .filter_map(|member| member.client_ur_ls.first())
-            .map(|url| url.parse())
+            .map(|url| Ok(url.parse()?))
             .collect()
     }
 

@@ -51,6 +51,8 @@ impl TimeLimit {
 
 #[cfg(test)]
 mod tests {
+    use std::pin::pin;
+
     use super::*;
 
     #[tokio::test]

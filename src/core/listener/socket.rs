@@ -14,8 +14,8 @@ use std::{
     time::{Duration, Instant},
 };
 
-use bytes::{Buf, BytesMut};
 use parking_lot::Mutex;
+use quorate_net::joined_writes::JoinedWrites;
 use tokio::{
     io::{AsyncRead, AsyncReadExt, AsyncWrite, ReadBuf},
     time::{Sleep, sleep},
@@ -30,10 +30,7 @@ use crate::runtime::clock;
 /// Reads in a row before the calls have their turn. One read may contain more than 100 calls, and
 /// the HTTP/2 library reads all available data before it hands out the first call.
 const READS_PER_TURN: usize = 2;
-/// Bytes of HTTP/2 frames that are joined into one write. Frames of half this size are not copied.
-const JOINED_BYTES_MAX: usize = 64 * 1024;
-/// Most writes fit into a buffer of this size.
-const FIRST_BUFFER_BYTES: usize = 4 * 1024;
+
 /// Time for a response after the client has closed its sending side. It is above the default
 /// request timeout.
 const HALF_CLOSED_MAX: Duration = Duration::from_secs(10);
@@ -56,67 +53,9 @@ pub struct ClientStream<IO> {
     reads: usize,
     half_close: Option<HalfClose>,
     /// `None` in HTTP/1.
-    output: Option<Output>,
+    output: Option<JoinedWrites>,
     /// When the client last sent something.
     pub(super) last_read: Arc<Mutex<Instant>>,
-}
-
-/// Frames that are not written yet.
-///
-/// The HTTP/2 library writes and flushes each frame of more than 256 bytes separately. So a flush
-/// only makes the connection run again, and the frames are written before its next read.
-#[derive(Default)]
-struct Output {
-    bytes: BytesMut,
-    /// Whether bytes were added since the last flush.
-    is_new: bool,
-}
-
-impl Output {
-    /// Adds frames to the buffer, or writes them directly if they are large.
-    fn poll_add(
-        &mut self,
-        io: &mut (impl AsyncWrite + Unpin),
-        cx: &mut Context<'_>,
-        data: &[IoSlice<'_>],
-    ) -> Poll<io::Result<usize>> {
-        let length: usize = data.iter().map(|part| part.len()).sum();
-        let is_large = length >= JOINED_BYTES_MAX / 2;
-        if is_large || self.bytes.len() + length > JOINED_BYTES_MAX {
-            ready!(self.poll_write(io, cx))?;
-        }
-        self.is_new = true;
-        if is_large {
-            return Pin::new(io).poll_write_vectored(cx, data);
-        }
-        let capacity = if self.bytes.len() + length <= FIRST_BUFFER_BYTES {
-            FIRST_BUFFER_BYTES
-        } else {
-            JOINED_BYTES_MAX
-        };
-        self.bytes.reserve(capacity - self.bytes.len());
-        for part in data {
-            self.bytes.extend_from_slice(part);
-        }
-        Poll::Ready(Ok(length))
-    }
-
-    /// Writes and flushes the whole buffer.
-    fn poll_write(
-        &mut self,
-        io: &mut (impl AsyncWrite + Unpin),
-        cx: &mut Context<'_>,
-    ) -> Poll<io::Result<()>> {
-        while !self.bytes.is_empty() {
-            match ready!(Pin::new(&mut *io).poll_write(cx, &self.bytes))? {
-                0 => return Poll::Ready(Err(io::ErrorKind::WriteZero.into())),
-                written => self.bytes.advance(written),
-            }
-        }
-        // An idle connection keeps no buffer.
-        self.bytes = BytesMut::new();
-        Pin::new(io).poll_flush(cx)
-    }
 }
 
 /// Hides the end of the input until the responses are sent, because hyper drops its call at that
@@ -177,13 +116,8 @@ impl<IO: AsyncRead + Unpin> ClientStream<IO> {
 }
 
 impl<IO> ClientStream<IO> {
-    /// Wraps the client's own end of an HTTP/2 connection, so that its writes are joined too.
-    pub fn outgoing(io: IO) -> Self {
-        Self::new(io, Protocol::Http2, &[])
-    }
-
     fn new(io: IO, protocol: Protocol, first_bytes: &[u8]) -> Self {
-        let output = (protocol == Protocol::Http2).then(Output::default);
+        let output = (protocol == Protocol::Http2).then(JoinedWrites::default);
         let last_read = Arc::new(Mutex::new(clock::now()));
         Self {
             io,
@@ -276,9 +210,7 @@ impl<IO: AsyncWrite + Unpin> AsyncWrite for ClientStream<IO> {
 
     fn poll_flush(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<io::Result<()>> {
         if let Some(output) = &mut self.output {
-            if std::mem::take(&mut output.is_new) {
-                cx.waker().wake_by_ref();
-            }
+            output.schedule_write(cx);
             return Poll::Ready(Ok(()));
         }
         ready!(Pin::new(&mut self.io).poll_flush(cx))?;

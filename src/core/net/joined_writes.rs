@@ -49,8 +49,9 @@ impl JoinedWrites {
             JOINED_BYTES_MAX
         };
         self.bytes.reserve(capacity - self.bytes.len());
-        data.iter()
-            .for_each(|part| self.bytes.extend_from_slice(part));
+        for part in data {
+            self.bytes.extend_from_slice(part);
+        }
         Poll::Ready(Ok(length))
     }
 

@@ -21,6 +21,6 @@ pub mod clock;
 pub mod file_changes;
 pub mod host_names;
 pub mod http_limits;
-pub mod log_limiter;
 pub mod joined_writes;
+pub mod log_limiter;
 pub mod tls;

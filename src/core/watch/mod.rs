@@ -38,7 +38,7 @@ mod encode;
 mod group;
 mod history;
 mod hub;
-mod ranges;
+pub(crate) mod ranges;
 mod read_order;
 mod watcher;
 

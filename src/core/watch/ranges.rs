@@ -11,7 +11,7 @@ use quorate_state::key_range::KeyRange;
 use slab::Slab;
 
 #[derive(Clone, Debug, PartialEq, Eq, Hash, PartialOrd, Ord)]
-pub(super) enum End {
+pub enum End {
     /// The first key after the range.
     Before(Bytes),
     /// The range contains every key from its start on.
@@ -88,7 +88,7 @@ impl Keys {
 
 /// Maps distinct ranges to values, and finds the ranges that contain a key.
 #[derive(Debug)]
-pub(super) struct RangeIndex<T> {
+pub struct RangeIndex<T> {
     nodes: Slab<Box<Node<T>>>,
     root: Link,
 }
@@ -133,7 +133,7 @@ impl<T: Copy> RangeIndex<T> {
     }
 
     /// Inserts a range, which must not be in the index yet.
-    pub(crate) fn insert(&mut self, start: Bytes, end: End, value: T) {
+    pub fn insert(&mut self, start: Bytes, end: End, value: T) {
         let last = self.nodes.vacant_key();
         let new = self.nodes.insert(Box::new(Node {
             start,
@@ -152,7 +152,7 @@ impl<T: Copy> RangeIndex<T> {
     }
 
     /// Calls `found` with the value of each range that contains `key`.
-    pub(crate) fn search(&self, key: &[u8], mut found: impl FnMut(T)) {
+    pub fn search(&self, key: &[u8], mut found: impl FnMut(T)) {
         self.search_below(self.root, key, &mut found);
     }
 
