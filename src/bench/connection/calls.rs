@@ -141,8 +141,8 @@ pub(crate) struct MethodClient {
 }
 
 impl MethodClient {
-    /// Sends `framed` (see [`frame`]) as the only message and waits for the status. The content of
-    /// the response is ignored.
+    /// Sends `framed`, which has its length prefix, as the only message and waits for the status.
+    /// The content of the response is ignored.
     pub(crate) async fn call(&mut self, framed: Bytes) -> Result<(), Failure> {
         self.exchange(framed, None).await
     }

@@ -232,6 +232,15 @@ mod tests {
             (1003, 3, 500.0)
         );
         let latency = figures.latency_us;
+        let recorded = LatencyUs {
+            p50: 500_170.8,
+            p90: 900_202.5,
+            p99: 990_380.0,
+            p999: 999_292.9,
+            max: 1_000_341.5,
+            mean: 500_500.3,
+        };
+        assert_eq!(latency, recorded);
         for (found, expected) in [
             (latency.p50, 500e3),
             (latency.p90, 900e3),

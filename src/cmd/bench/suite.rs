@@ -88,10 +88,8 @@ const FILL: &str = "load --total 1000 --val-size 256 --clients 100";
 /// COMMAND gets etcd's flags for name, data directory and URLs. Each round takes --duration, by
 /// default 3s. The HTML report is written to --report, by default bench-report.html.
 #[derive(clap::Args, Clone, Debug)]
-#[command(
-    after_help = "Examples:\n  quorate bench suite --vs etcd\n  quorate bench suite --vs etcd --members \
-         3 --only get"
-)]
+#[command(after_help = "Examples:\n  quorate bench suite --vs etcd\n  \
+         quorate bench suite --vs etcd --members 3 --only get")]
 pub(crate) struct SuiteArgs {
     /// Members on each side
     #[arg(long, default_value_t = 1, value_parser = clap::value_parser!(u32).range(1..=9))]

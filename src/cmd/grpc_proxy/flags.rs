@@ -6,7 +6,6 @@ use anyhow::{bail, ensure};
 use quorate_net::tls::{
     AutoTls, ClientTls, ClientTlsSettings, IdentityFiles, PeerCertificate, Protocols, ServerTls,
     TlsSettings, TlsVersion,
-    files::{CERTIFICATE, Contents},
 };
 
 use crate::cmd::support::{
@@ -272,13 +271,7 @@ impl Flags {
     pub(crate) fn client_tls(&self) -> anyhow::Result<Arc<ClientTls>> {
         let identity = identity(&self.cert, &self.key, "--cert and --key")?;
         if let Some(IdentityFiles { cert, .. }) = &identity {
-            let chain =
-                Contents::read(&[(cert.clone(), CERTIFICATE)])?.certificates(cert, CERTIFICATE)?;
-            let name = chain
-                .first()
-                .and_then(PeerCertificate::read)
-                .unwrap_or_default()
-                .common_name;
+            let name = PeerCertificate::of_file(cert)?.common_name;
             ensure!(
                 name.is_empty(),
                 "--cert has the common name {name:?}, so all clients could act as that user; use one without"

@@ -5,9 +5,7 @@ use std::{path::Path, sync::Arc};
 
 use http::Uri;
 use quorate_net::tls::{
-    ClientTls, Expiries, Expiry, PeerCertificate, ServerTls, TlsError, TlsSettings,
-    files::{CERTIFICATE, Contents},
-    reload,
+    ClientTls, Expiries, Expiry, PeerCertificate, ServerTls, TlsError, TlsSettings, reload,
 };
 
 use super::error::ServeError;
@@ -106,9 +104,7 @@ impl MemberTls {
 /// Logs a warning if the certificate is not valid for a URL of this member. Without it, only the
 /// logs of the other members would show the problem.
 fn warn_of_other_names(path: &Path, urls: &[String]) -> Result<(), TlsError> {
-    let chain =
-        Contents::read(&[(path.to_owned(), CERTIFICATE)])?.certificates(path, CERTIFICATE)?;
-    let certificate = PeerCertificate::read(&chain[0]).unwrap_or_default();
+    let certificate = PeerCertificate::of_file(path)?;
     for url in urls {
         if let Ok(uri) = url.parse::<Uri>()
             && uri

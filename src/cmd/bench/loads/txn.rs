@@ -28,9 +28,8 @@ impl From<TxnArgs> for quorate_bench::TxnLoad {
 
 /// Mix transactions that read a range with transactions that put a key
 #[derive(clap::Args, Clone, Debug)]
-#[command(
-    after_help = "Examples:\n  quorate bench txn-mixed --rw-ratio 4 --key-space-size 1000 --clients 50"
-)]
+#[command(after_help = "Examples:\n  \
+        quorate bench txn-mixed --rw-ratio 4 --key-space-size 1000 --clients 50")]
 pub(crate) struct MixedArgs {
     /// Reads for each write
     #[arg(long, default_value_t = 1.0)]

@@ -1,7 +1,7 @@
 //! The results of a command in each output format.
 //!
 //! - [`text`] is for a terminal. JSON is the serialized form of the results.
-//! - [`csv`](self::csv) has a row for each round, and for each of its parts.
+//! - `csv` has a row for each round, and for each of its parts.
 //! - [`etcd`] is the output of etcd's `benchmark`.
 //! - [`html`] is one page without scripts or links. [`plot`] draws its plots.
 

@@ -1,6 +1,6 @@
 //! Names, addresses and purposes in a certificate.
 
-use std::{net::IpAddr, sync::Arc, time::Duration};
+use std::{net::IpAddr, path::Path, sync::Arc, time::Duration};
 
 use rustls::pki_types::{CertificateDer, UnixTime};
 use x509_parser::{
@@ -8,6 +8,11 @@ use x509_parser::{
     extensions::GeneralName,
     prelude::FromDer,
     x509::{X509Name, X509Version},
+};
+
+use super::{
+    files::{CERTIFICATE, Contents},
+    settings_error::TlsError,
 };
 
 /// The verified certificate of the other side of a connection. Cheap to clone.
@@ -24,8 +29,19 @@ pub struct PeerCertificate {
 }
 
 impl PeerCertificate {
+    /// Reads the first certificate of a PEM file, without verifying it. A malformed one has no
+    /// names.
+    ///
+    /// # Errors
+    /// If the file cannot be read, or has no certificate.
+    pub fn of_file(path: &Path) -> Result<Self, TlsError> {
+        let contents = Contents::read(&[(path.to_owned(), CERTIFICATE)])?;
+        let chain = contents.certificates(path, CERTIFICATE)?;
+        Ok(Self::read(&chain[0]).unwrap_or_default())
+    }
+
     /// Parses a certificate; returns `None` if it is malformed.
-    pub fn read(certificate: &CertificateDer<'_>) -> Option<Self> {
+    pub(crate) fn read(certificate: &CertificateDer<'_>) -> Option<Self> {
         let parsed = parse(certificate)?;
         let (dns_names, ip_addresses) = alternative_names(&parsed);
         Some(Self {

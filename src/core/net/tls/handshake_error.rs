@@ -24,7 +24,7 @@ pub(crate) enum RuleViolation {
 }
 
 /// Returns the error text for a failed handshake.
-pub fn explain(error: &io::Error) -> String {
+pub(crate) fn explain(error: &io::Error) -> String {
     match error
         .get_ref()
         .and_then(|inner| inner.downcast_ref::<Error>())
@@ -163,8 +163,8 @@ pub(crate) fn certificate_text(error: &CertificateError) -> String {
 
 /// The text for an unsupported signature algorithm. That of rustls is a long list of object
 /// identifiers.
-const UNIMPLEMENTED: &str = "cannot verify signature: algorithm unimplemented or insecure (such as SHA-1), or not for \
-     this kind of key";
+const UNIMPLEMENTED: &str = "cannot verify signature: algorithm unimplemented or insecure \
+     (such as SHA-1), or not for this kind of key";
 
 /// Describes errors that rustls has no type for. Most concern certificates that were made by hand.
 fn webpki_text(error: &webpki::Error) -> String {

@@ -208,8 +208,8 @@ mod tests {
         })
         .await
         .unwrap_err();
-        let begin = "tls: 127.0.0.1 does not match the names in its certificate, *.example, 10.0.0.1 \
-             (127.0.0.1 is called n1.lan); ";
+        let begin = "tls: 127.0.0.1 does not match the names in its certificate, *.example, \
+             10.0.0.1 (127.0.0.1 is called n1.lan); ";
         assert!(refusal.starts_with(begin), "{refusal}");
     }
 }

@@ -141,7 +141,9 @@ macro_rules! forward_writes {
                 cx: &mut Context<'_>,
                 data: &[io::IoSlice],
             ) -> Poll<io::Result<usize>> {
-                match self.get_mut() { $($pattern => Pin::new($io).poll_write_vectored(cx, data)),+ }
+                match self.get_mut() {
+                    $($pattern => Pin::new($io).poll_write_vectored(cx, data)),+
+                }
             }
 
             fn is_write_vectored(&self) -> bool {

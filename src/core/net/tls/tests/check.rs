@@ -445,8 +445,8 @@ fn mixed_up_files_are_identified() {
         torn.ends_with("is damaged: it ends before the line -----END CERTIFICATE-----"),
         "{torn}"
     );
-    let old = "-----BEGIN RSA PRIVATE KEY-----\nProc-Type: 4,ENCRYPTED\nDEK-Info: AES-256-CBC,00\n\n\
-         AAAA\n-----END RSA PRIVATE KEY-----\n";
+    let old = "-----BEGIN RSA PRIVATE KEY-----\nProc-Type: 4,ENCRYPTED\n\
+         DEK-Info: AES-256-CBC,00\n\nAAAA\n-----END RSA PRIVATE KEY-----\n";
     let old = of_key(pki.files().write("old.key", old));
     assert!(old.contains("is encrypted"), "{old}");
 }

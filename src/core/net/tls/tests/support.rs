@@ -13,7 +13,7 @@ use crate::{
         ClientTls, ClientTlsSettings, IdentityFiles, PeerCertificate, ServerTls, Socket,
         TlsSettings,
         accept::{HANDSHAKE_TIMEOUT, Handshakes},
-        explain,
+        handshake_error::explain,
         reload::CHECK_INTERVAL,
     },
 };
