@@ -1,6 +1,6 @@
 //! A backup outlives its cluster, and says when it does not work.
 
-use std::{cell::Cell, fs};
+use std::{cell::Cell, fs, path::Path};
 
 use rustix::process::Signal;
 
@@ -387,5 +387,64 @@ async fn plain_objects_are_neither_added_to_an_encrypted_backup_nor_read_with_a_
             .await
             .unwrap_err()
             .contains("it has no key")
+    );
+}
+
+#[tokio::test]
+async fn dead_end_is_deleted_by_the_command_that_its_warning_names() {
+    let cluster = Cluster::single().await;
+    let backup = Backup::local();
+    let put_and_save = async |value: &str| {
+        put(&mut cluster.clients().await, "k", value).await;
+        let process = backup.follow(&cluster.endpoints(), &[]).await;
+        process.stop(&backup).await;
+    };
+    put_and_save("first").await;
+    let first_run = objects(&backup.url, "");
+    put_and_save("second").await;
+    let mut second_run = objects(&backup.url, "");
+    second_run.retain(|object| !first_run.contains(object));
+
+    // The third process does not see the second run, so both continue the first one. After a pause
+    // of more than 5 s, nothing proves that both have followed the same cluster.
+    let hidden = |object: &Path| backup.path("").join(object.file_name().unwrap());
+    for object in &second_run {
+        fs::rename(object, hidden(object)).unwrap();
+    }
+    let end_of_pause = jiff::Timestamp::now() + jiff::SignedDuration::from_millis(5100);
+    wait_until("the pause is over", async || {
+        jiff::Timestamp::now() > end_of_pause
+    })
+    .await;
+    put_and_save("third").await;
+    for object in &second_run {
+        fs::rename(hidden(object), object).unwrap();
+    }
+
+    let printed = backup
+        .run("restore", &["--snapshot-file=before"])
+        .await
+        .unwrap();
+    let advice = printed
+        .split('`')
+        .find_map(|part| part.strip_prefix("backup remove "));
+    let mut flags: Vec<_> = advice.expect(&printed).split(' ').collect();
+    let count = objects(&backup.url, "").len();
+    let error = backup.run("remove", &flags).await.unwrap_err();
+    assert!(error.contains("Give --yes"), "{error}");
+    assert_eq!(objects(&backup.url, "").len(), count);
+
+    flags.push("--yes");
+    backup.run("remove", &flags).await.unwrap();
+    assert!(second_run.iter().any(|object| !object.exists()));
+    assert!(first_run.iter().all(|object| object.exists()));
+    let printed = backup
+        .run("restore", &["--snapshot-file=after"])
+        .await
+        .unwrap();
+    assert!(!printed.contains("dead end"), "{printed}");
+    assert_eq!(
+        restored(&backup, &[]).await,
+        hash(&mut cluster.clients().await, 0).await
     );
 }

@@ -1,7 +1,14 @@
 //! Each test provokes an error about a member's files, and follows its remedy until the data is
 //! served again.
 
-use std::fs;
+use std::{
+    fs,
+    path::{Path, PathBuf},
+};
+
+use quorate_proto::etcdserverpb::{
+    AlarmRequest, AlarmType, LeaseGrantRequest, alarm_request::AlarmAction,
+};
 
 use super::{corruption::corrupt_value, data_dir::on_etcds_files};
 use crate::common::{
@@ -589,4 +596,149 @@ async fn larger_quota_ends_the_alarm_and_a_smaller_one_works_after_deletes() {
     cluster.members[0].add_flags(&["--quota-backend-bytes=500000"]);
     cluster.members[0].restart().await;
     assert!(put_batch(&mut cluster.clients().await, 0).await);
+}
+
+/// Prepares a member on a new directory of etcd, with the data of a backup or a directory.
+fn exported_from(source: &Path) -> Cluster {
+    let cluster = Cluster::prepare(&ServerCommand::under_test(), 1, &[]);
+    make_dir(&["migrate", "export", text(source)], &cluster.members[0]);
+    cluster
+}
+
+/// Regression: the new cluster refused writes, for the alarm of a member that it never had.
+#[tokio::test]
+async fn export_for_a_new_cluster_leaves_the_alarms_out() {
+    let mut source = Cluster::single().await;
+    write_value(&source).await;
+    let mut clients = source.clients().await;
+    let alarm = AlarmRequest {
+        action: AlarmAction::Activate.into(),
+        member_id: 7,
+        alarm: AlarmType::Nospace.into(),
+    };
+    clients.maintenance.alarm(alarm).await.unwrap();
+    let backup = source.dir().join("backup");
+    step(&source, &["snapshot", "save", text(&backup)]).await;
+    assert_eq!(
+        alarms(&mut clients).await,
+        Some(vec![(AlarmType::Nospace, 7)])
+    );
+    source.members[0].kill();
+
+    for from in [&backup, &source.members[0].data_dir] {
+        // A conversion keeps the alarms that etcd's database has.
+        let mut cluster = exported_from(from);
+        cluster.members[0].restart().await;
+        assert_eq!(alarms(&mut cluster.clients().await).await, Some(vec![]));
+        assert_serves_value(&cluster.members[0]).await;
+    }
+}
+
+#[tokio::test]
+async fn conversion_over_the_quota_succeeds_with_a_higher_one() {
+    let mut source = Cluster::single().await;
+    write_value(&source).await;
+    // The quota counts each lease with its largest size. These are smaller in etcd's file.
+    let mut clients = source.clients().await;
+    for id in 1..=500 {
+        clients
+            .lease
+            .lease_grant(LeaseGrantRequest { id, ttl: 3600 })
+            .await
+            .unwrap();
+    }
+    source.members[0].kill();
+
+    let mut cluster = exported_from(&source.members[0].data_dir);
+    let member = &mut cluster.members[0];
+    let database = fs::read(member.data_dir.join(DATABASE)).unwrap();
+    member.add_flags(&[&format!("--quota-backend-bytes={}", database.len() + 1)]);
+    let log = refusal(member).await;
+    assert!(log.contains("Give a higher --quota-backend-bytes"), "{log}");
+    assert!(
+        fs::read(member.data_dir.join(DATABASE)).unwrap() == database,
+        "the directory is still etcd's"
+    );
+
+    member.add_flags(&["--quota-backend-bytes=10000000"]);
+    member.restart().await;
+    assert_serves_value(member).await;
+}
+
+#[tokio::test]
+async fn interrupted_move_of_the_log_is_completed_with_the_same_flag() {
+    let mut cluster = Cluster::single().await;
+    write_value(&cluster).await;
+    let target = cluster.dir().join("wal");
+    let member = &mut cluster.members[0];
+    member.kill();
+    // The copies were created, but nothing was written to them.
+    fs::create_dir(&target).unwrap();
+    for file in fs::read_dir(member.data_dir.join("member/wal")).unwrap() {
+        fs::write(target.join(file.unwrap().file_name()), "").unwrap();
+    }
+    fs::write(member.data_dir.join("member/moving-log"), "").unwrap();
+
+    let log = refusal(member).await;
+    assert!(
+        log.contains("start the member with that flag again"),
+        "{log}"
+    );
+    member.add_flags(&[&format!("--wal-dir={}", target.display())]);
+    member.restart().await;
+    assert_serves_value(member).await;
+}
+
+/// Stops a member, and makes its directory one of etcd. Returns that directory.
+async fn give_back_to_etcd(cluster: &mut Cluster, at: usize) -> PathBuf {
+    cluster.members[at].terminate().await;
+    let data_dir = cluster.members[at].data_dir.clone();
+    step(
+        cluster,
+        &["migrate", "export", "--in-place", text(&data_dir)],
+    )
+    .await;
+    data_dir
+}
+
+/// Regression: these errors named no remedy.
+#[tokio::test]
+async fn member_with_a_damaged_log_of_etcd_is_replaced_or_another_one_is_imported() {
+    const ADVICE: &str = "replace this member, or import another one";
+    /// A byte of the member's id, in the second record of the log.
+    const DAMAGED_BYTE: usize = 38;
+    let mut cluster = in_etcd_mode(3).await;
+    let ids = write_value(&cluster).await;
+    let damaged = give_back_to_etcd(&mut cluster, 2).await;
+
+    let first = damaged.join("member/wal/0000000000000000-0000000000000000.wal");
+    let third = damaged.join("member/wal/0000000000000002-0000000000000009.wal");
+    fs::copy(&first, &third).unwrap();
+    let log = refusal(&mut cluster.members[2]).await;
+    assert!(
+        log.contains("lacks the file") && log.contains(ADVICE),
+        "{log}"
+    );
+    fs::remove_file(third).unwrap();
+
+    let mut bytes = fs::read(&first).unwrap();
+    bytes[DAMAGED_BYTE] ^= 1;
+    fs::write(&first, bytes).unwrap();
+    let log = refusal(&mut cluster.members[2]).await;
+    assert!(
+        log.contains("damaged at byte") && log.contains(ADVICE),
+        "{log}"
+    );
+    let mut imported = Cluster::prepare(&ServerCommand::under_test(), 1, &[]);
+    let import = imported.members[0].creation_flags(&["migrate", "import", text(&damaged)]);
+    refused_step(&imported, &import, ADVICE).await;
+
+    let command = replacement(&cluster.members[2], ids[2]);
+    replace(&mut cluster, 2, &command).await;
+    assert_serves_value(&cluster.members[2]).await;
+
+    let intact = give_back_to_etcd(&mut cluster, 0).await;
+    make_dir(&["migrate", "import", text(&intact)], &imported.members[0]);
+    imported.members[0].restart().await;
+    assert_serves_value(&imported.members[0]).await;
 }

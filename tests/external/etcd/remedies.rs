@@ -2,15 +2,21 @@
 
 use std::{fs, os::unix::process::CommandExt, process::Command};
 
-use quorate_proto::etcdserverpb::{HashRequest, MemberAddRequest, PutRequest, RangeRequest};
+use quorate_proto::{
+    authpb::permission::Type,
+    etcdserverpb::{
+        AuthRoleAddRequest, AuthRoleGetRequest, AuthRoleRevokePermissionRequest, HashRequest,
+        MemberAddRequest, PutRequest, RangeRequest,
+    },
+};
+use quorate_state::membership::Membership;
+use quorate_storage::{backend::Table, data_dir::DataDir};
 
 use super::runbooks::{FLAGS, as_root, change, start, state};
 use crate::{
     common::{
-        Clients, Cluster, Member, ServerCommand,
-        auth::{
-            with_token, {self},
-        },
+        Clients, Cluster, Member, ServerCommand, auth,
+        auth::with_token,
         blocking::run,
         faults::disk::SmallDisks,
         http,
@@ -20,9 +26,8 @@ use crate::{
         storage::{alarms, delete_op, fill, txn},
         wait_until, wait_until_writable,
     },
-    programs::{
-        ETCD_RELEASES, {self},
-    },
+    programs,
+    programs::ETCD_RELEASES,
 };
 
 const DATABASE: &str = "member/snap/db";
@@ -399,4 +404,91 @@ async fn export_works_as_the_owner_that_it_names() {
     assert!(output.status.success(), "{output:?}");
     start(&mut cluster.members, &etcd).await;
     assert_eq!(count_keys(&cluster.members[0]).await, 1);
+}
+
+/// Gives `m2` another name in the list of a stopped member of Quorate, with a valid checksum.
+fn falsify_member_list(member: &Member) {
+    let dir = DataDir::open(&member.data_dir, None).unwrap();
+    let state = dir.open_state().unwrap();
+    let members = Membership::load(&*state.read().unwrap()).unwrap();
+    let mut renamed = members
+        .iter()
+        .find(|other| other.name == "m2")
+        .unwrap()
+        .clone();
+    renamed.name = "another".into();
+    state
+        .commit(&mut |batch| batch.put(Table::Member, &renamed.id.to_be_bytes(), &renamed.encode()))
+        .unwrap();
+}
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn check_passes_when_the_member_with_another_list_is_replaced() {
+    let etcd = newest_etcd().await;
+    let mut cluster = Cluster::start_with(&etcd, 3, &FLAGS).await;
+    let member = &mut cluster.members[0];
+    let mut clients = Clients::to(&member.endpoint()).await;
+    put(&mut clients, "k", "v").await;
+    let id = clients.status().await.unwrap().header.unwrap().member_id;
+    swap_to_quorate(member).await;
+    member.terminate().await;
+    falsify_member_list(member);
+    member.restart().await;
+    refused_step(&cluster, &CHECK, "the lists differ between").await;
+
+    cluster.members[0].terminate().await;
+    cluster.members[0].set_command(etcd);
+    let command = replacement(&cluster.members[0], id);
+    replace(&mut cluster, 0, &command).await;
+    step(&cluster, &CHECK).await;
+    assert_eq!(count_keys(&cluster.members[0]).await, 1);
+}
+
+/// Above 12 grants, etcd has no fixed order for those with the same start key. The guide advises
+/// to revoke a range before it is granted again.
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn both_programs_keep_the_same_grants_when_a_range_is_revoked_first() {
+    let mut cluster = Cluster::start_with(&newest_etcd().await, 3, &FLAGS).await;
+    swap_to_quorate(&mut cluster.members[0]).await;
+    wait_until_writable(&cluster.members[0].endpoint()).await;
+    let mut roles = cluster.clients().await.auth;
+    roles
+        .role_add(AuthRoleAddRequest { name: "r".into() })
+        .await
+        .unwrap();
+    let ranges: Vec<_> = (0..20)
+        .map(|at| (format!("a{}", at % 3), format!("b{at:02}")))
+        .collect();
+    for (key, end) in &ranges {
+        roles
+            .role_grant_permission(auth::grant("r", Type::Readwrite, key, end))
+            .await
+            .unwrap();
+    }
+
+    let mut expected = Vec::new();
+    for (key, end) in ranges {
+        let grant = auth::grant("r", Type::Read, &key, &end);
+        expected.push(grant.perm.clone().unwrap());
+        let revoke = AuthRoleRevokePermissionRequest {
+            role: "r".into(),
+            key: key.into(),
+            range_end: end.into(),
+        };
+        roles.role_revoke_permission(revoke).await.unwrap();
+        roles.role_grant_permission(grant).await.unwrap();
+    }
+
+    for member in &cluster.members {
+        let mut clients = Clients::to(&member.endpoint()).await;
+        // A linearizable read waits until the member has applied the last grant.
+        range_all(&mut clients).await.unwrap();
+        let role = clients
+            .auth
+            .role_get(AuthRoleGetRequest { role: "r".into() })
+            .await;
+        let mut grants = role.unwrap().into_inner().perm;
+        grants.sort_by_key(|grant| grant.range_end.clone());
+        assert_eq!(grants, expected, "{}", member.name);
+    }
 }

@@ -172,6 +172,7 @@ pub fn copy(from: &Database<impl ReadAt>, file: &mut dyn Buckets) -> Result<()> 
 
 /// Filters the rows that are written to the database of a new etcd cluster. It replaces the members
 /// and the position in the log, and leaves out the versions, which etcd adds at its first start.
+/// It also leaves out the alarms, which belong to the old members.
 pub struct ForNewCluster<'a> {
     file: &'a mut dyn Buckets,
     members: &'a [Member],
@@ -253,7 +254,7 @@ impl Buckets for ForNewCluster<'_> {
             META if [SCHEDULED_COMPACTION, FINISHED_COMPACTION].contains(&key) => {
                 self.rows.extend([(key.to_vec(), value.to_vec())]);
             }
-            META | CLUSTER | MEMBERS | MEMBERS_REMOVED => {}
+            ALARM | META | CLUSTER | MEMBERS | MEMBERS_REMOVED => {}
             _ => self.file.row(key, value)?,
         }
         Ok(())
