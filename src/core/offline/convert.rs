@@ -43,9 +43,8 @@ pub fn needs_conversion(paths: &DataPaths) -> Result<bool, OfflineError> {
     {
         return Ok(true);
     }
-    fs::remove_file(&database)
-        .map(|()| false)
-        .map_err(io_at(&database))
+    fs::remove_file(&database).map_err(io_at(&database))?;
+    Ok(false)
 }
 
 /// Converts the directory that `etcd` was opened from. `progress` is called with the bytes that are
@@ -96,12 +95,15 @@ fn write_state(
     // The quota counts pages of 4 KiB, and etcd may have had larger ones. An alarm would stop the
     // writes of all members.
     let charged = data.state.sizes()?.charged;
-    if let Some(quota) = quota_bytes.filter(|quota| total < *quota && charged >= *quota) {
+    let quota = quota_bytes.unwrap_or(u64::MAX);
+    let fitted_in_etcd = total < quota;
+    if fitted_in_etcd && charged >= quota {
         return Err(OfflineError::OverQuota { charged, quota });
     }
     data.close_and_sync()
 }
 
+/// Writes our log, with the entries, the term and the vote of etcd's.
 fn write_log(etcd: &EtcdMember, dir: &DataDir) -> Result<(), OfflineError> {
     let log = EngineLog::open(dir.log())?;
     let start = etcd.log.start;

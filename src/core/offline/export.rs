@@ -31,12 +31,12 @@ use quorate_storage::{
     backend::{Durable, Generation},
     bbolt::{Buckets, measure, write},
     data_dir::{
-        DataDirError, StoredIdentity, check_owner, etcd_files,
+        DataDirError, check_owner, etcd_files,
         paths::{log_dir, state_dir},
         unchanged::is_vacant,
     },
     etcd_log::{
-        EtcdLog, snapshot,
+        EtcdEntry, EtcdLog, snapshot,
         write::{FIRST_FILE, write_etcd_log},
     },
 };
@@ -80,9 +80,11 @@ pub fn export(from: &Export, cluster: &NewCluster, data_dir: &Path) -> Result<bo
     fs::remove_file(&member)
         .and_then(|()| fs::rename(&part, &member))
         .map_err(io_at(&member))?;
-    sync_folder(data_dir).map(|()| has_ttls)
+    sync_folder(data_dir)?;
+    Ok(has_ttls)
 }
 
+/// Writes and syncs all files in the folder `part`. Returns whether the data has TTLs.
 fn fill(part: &Path, from: &Export, cluster: &NewCluster) -> Result<bool, OfflineError> {
     let database = part.join("snap/db");
     let has_ttls = match from {
@@ -102,10 +104,9 @@ fn fill(part: &Path, from: &Export, cluster: &NewCluster) -> Result<bool, Offlin
         }
     };
     let mut members = Membership::default();
-    cluster
-        .members
-        .iter()
-        .for_each(|member| members.set(member.clone(), &Generation::default()));
+    for member in &cluster.members {
+        members.set(member.clone(), &Generation::default());
+    }
     let start = LogPoint {
         index: members.len() as u64,
         term: 1,
@@ -123,10 +124,10 @@ fn fill(part: &Path, from: &Export, cluster: &NewCluster) -> Result<bool, Offlin
         ..EtcdLog::default()
     };
     write_log(&log, &members, &part.join("snap"), &part.join("wal"))?;
-    [&part.join("snap"), &part.join("wal"), part]
-        .into_iter()
-        .try_for_each(sync_folder)
-        .map(|()| has_ttls)
+    sync_folder(&part.join("snap"))?;
+    sync_folder(&part.join("wal"))?;
+    sync_folder(part)?;
+    Ok(has_ttls)
 }
 
 /// Writes the log, and the snapshot with which it begins.
@@ -178,6 +179,7 @@ pub fn export_in_place(paths: &DataPaths) -> Result<Exported, OfflineError> {
     if etcd_files::settle(root, wal_dir)? {
         return Ok(Exported::Already);
     }
+
     let nothing_received = || OfflineError::NothingReceived {
         path: root.display().to_string(),
     };
@@ -192,48 +194,27 @@ pub fn export_in_place(paths: &DataPaths) -> Result<Exported, OfflineError> {
     if last == 0 && member.hard_state.vote == 0 {
         return Err(nothing_received());
     }
+
     let members = Membership::load(disk.as_ref())?;
     let tail = if start.index < last {
         member.log.entries(start.index + 1, last + 1, u64::MAX)?
     } else {
         Vec::new()
     };
-    let log_bytes = tail
-        .iter()
-        .map(|entry| 2 * entry.weight() as u64)
-        .sum::<u64>()
-        + ETCD_LOG_FILE_BYTES;
-    if members.is_etcd_mode()
-        && tail
-            .iter()
-            .any(|entry| must_be_applied_here(entry, &members))
-    {
-        return Err(OfflineError::NeedsCleanStop {
-            path: root.display().to_string(),
-        });
-    }
-    // The entry that ends etcd mode may be in the log, and may be committed.
-    let entries = tail
-        .into_iter()
-        .map(to_etcd_entry)
-        .collect::<Option<_>>()
-        .filter(|_| members.is_etcd_mode());
-    let entries = entries.ok_or_else(|| OfflineError::NotInEtcdMode {
-        path: root.display().to_string(),
-    })?;
-    let StoredIdentity {
-        member_id,
-        cluster_id,
-        ..
-    } = *member.identity();
+    // An entry with its frame takes less than twice its weight in etcd's log.
+    let entry_bytes: u64 = tail.iter().map(|entry| 2 * entry.weight() as u64).sum();
+    let log_bytes = entry_bytes + ETCD_LOG_FILE_BYTES;
+    let entries = entries_for_etcd(tail, &members, root)?;
+    let member_id = member.identity().member_id;
     let log = EtcdLog {
         member_id,
-        cluster_id,
+        cluster_id: member.identity().cluster_id,
         hard_state: member.log_state.hard_state,
         start,
         entries,
         ..EtcdLog::default()
     };
+
     let fill = |file: &mut dyn Buckets| export_member(disk.as_ref(), file);
     let bytes = measure(fill).map_err(at(root))?;
     let wal = log_dir(root, wal_dir);
@@ -246,6 +227,27 @@ pub fn export_in_place(paths: &DataPaths) -> Result<Exported, OfflineError> {
         id: member_id,
         cluster_version: members.cluster_version().map(str::to_owned),
     })
+}
+
+/// Converts the entries that are not applied yet. Fails if etcd cannot take all of them over.
+fn entries_for_etcd(
+    tail: Vec<LogEntry>,
+    members: &Membership,
+    root: &Path,
+) -> Result<Vec<EtcdEntry>, OfflineError> {
+    let path = root.display().to_string();
+    if !members.is_etcd_mode() {
+        return Err(OfflineError::NotInEtcdMode { path });
+    }
+    if tail
+        .iter()
+        .any(|entry| must_be_applied_here(entry, members))
+    {
+        return Err(OfflineError::NeedsCleanStop { path });
+    }
+    // The entry that ends etcd mode may be in the log, and may be committed.
+    let entries: Option<Vec<_>> = tail.into_iter().map(to_etcd_entry).collect();
+    entries.ok_or(OfflineError::NotInEtcdMode { path })
 }
 
 /// Whether an entry must not be left to etcd. An older etcd does not start before a downgrade is
@@ -275,9 +277,10 @@ fn begin(data_dir: &Path) -> Result<PathBuf, OfflineError> {
         fs::remove_dir_all(&part).map_err(io_at(&part))?;
     }
     let member = data_dir.join("member");
-    if member.is_file()
-        && fs::read(&member).is_ok_and(|text| UNFINISHED.as_bytes().starts_with(&text))
-    {
+    // A crash may have left only the beginning of the text.
+    let is_placeholder = member.is_file()
+        && fs::read(&member).is_ok_and(|text| UNFINISHED.as_bytes().starts_with(&text));
+    if is_placeholder {
         fs::remove_file(&member).map_err(io_at(&member))?;
     }
     if !is_vacant(data_dir)? {
@@ -315,5 +318,6 @@ fn write_database(
     };
     let bytes = measure(fill).map_err(at(source))?;
     disk_space::check_file(path, bytes)?;
-    create_file(path, |file| write(file, bytes, fill)).map(|()| has_ttls.get())
+    create_file(path, |file| write(file, bytes, fill))?;
+    Ok(has_ttls.get())
 }

@@ -35,6 +35,15 @@ impl NewCluster {
             ..ServerConfig::default()
         };
         config.check_bootstrap()?;
+        Self::derive(name, initial_cluster, token)
+    }
+
+    /// Like [`Self::of`], for flags that are already checked.
+    pub(crate) fn derive(
+        name: &str,
+        initial_cluster: &[InitialMember],
+        token: &str,
+    ) -> Result<Self, BootstrapError> {
         let member = |initial: &InitialMember| Member {
             id: member_id(&initial.peer_urls, token),
             peer_urls: initial.peer_urls.clone(),

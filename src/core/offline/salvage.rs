@@ -89,9 +89,8 @@ pub fn salvage(from: &DataPaths, path: &Path) -> Result<Salvaged, OfflineError> 
             dir.state.display()
         ));
     }
-    if notes::damage(&from.data_dir)
-        .is_ok_and(|reason| reason.is_some_and(|reason| reason.contains(DIFFERS_FROM_PEERS)))
-    {
+    let damage = notes::damage(&from.data_dir).unwrap_or_default();
+    if damage.is_some_and(|reason| reason.contains(DIFFERS_FROM_PEERS)) {
         losses.push(
             "state: this member's data has differed from that of the other members, so it may \
              be wrong"
@@ -117,8 +116,9 @@ pub fn salvage(from: &DataPaths, path: &Path) -> Result<Salvaged, OfflineError> 
 }
 
 /// The log replaces a lost commit, unless that commit was the last step of a copy.
-const LAST_COMMIT: &str = "state: its last commit may be unreadable; if that ended a defragmentation or a snapshot, \
-     users, roles and prefix quotas may be missing";
+const LAST_COMMIT: &str = "\
+    state: its last commit may be unreadable; if that ended a defragmentation or a snapshot, \
+    users, roles and prefix quotas may be missing";
 
 /// Builds the index from its remaining leaves and from the records, with a file in `scratch`.
 fn rebuild_index(state: &Lmdb, scratch: &Path, rows: &mut RowLosses) -> backend::Result<()> {
@@ -195,7 +195,9 @@ fn make_restorable(
     let last = disk
         .last(Table::Record)?
         .and_then(|(key, _)| Revision::from_record_key(key));
-    if last.map_or(1, |(last, _)| last.main).max(compact) < revision {
+    // A restore takes its revision from the last record, or from the compaction.
+    let restored_revision = last.map_or(1, |(last, _)| last.main).max(compact);
+    if restored_revision < revision {
         add_empty_record(batch, revision)?;
     }
     if tree_last.is_some() && tree_oldest.is_none() {
@@ -277,7 +279,7 @@ fn check_keys(
     losses: &mut Vec<String>,
 ) -> backend::Result<()> {
     let compact = StoredRevisions::read(disk)?.compact;
-    let has = |revision: Revision, version: Version| {
+    let has_record = |revision: Revision, version: Version| {
         disk.get(
             Table::Record,
             revision.record_key(version.tombstone).as_ref(),
@@ -297,13 +299,15 @@ fn check_keys(
                 revision, version, ..
             },
         ) = found?;
-        let newer = previous
-            .replace((key.clone(), revision))
-            .filter(|(before, _)| *before == key)
-            .map(|(_, newer)| newer);
+        // The versions of a key come newest first.
+        let newer = match &previous {
+            Some((previous_key, newer)) if *previous_key == key => Some(*newer),
+            _ => None,
+        };
+        previous = Some((key.clone(), revision));
         let mut report =
             |text: String| losses.push(format!("key \"{}\": {text}", key.escape_ascii()));
-        match (has(revision, version)?, newer) {
+        match (has_record(revision, version)?, newer) {
             (false, _) if version.tombstone => {
                 let record = KeyValue {
                     key: key.into(),
@@ -319,7 +323,7 @@ fn check_keys(
                 ));
             }
             // A version that was replaced at or before the compact revision is unreadable anyway.
-            (false, Some(newer)) => older_lost += u64::from(newer.main > compact),
+            (false, Some(newer)) if newer.main > compact => older_lost += 1,
             (true, None) if rows.doubtful.contains(revision.record_key(false).as_ref()) => {
                 report(format!(
                     "its value of revision {} may have been replaced or deleted",
@@ -329,7 +333,7 @@ fn check_keys(
             (true, None) if version.lease != 0 && lacks_lease(version.lease)? => {
                 report("its lease is lost, so it will not expire".into());
             }
-            (true, _) => {}
+            _ => {}
         }
     }
     if older_lost > 0 {

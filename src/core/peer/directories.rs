@@ -140,8 +140,10 @@ impl Directories {
         self.save_new(theirs).await
     }
 
+    /// Checks `theirs` against the known ids, and durably adds those that are new.
     async fn save_new(self: &Arc<Self>, theirs: DirectoryIds) -> Result<(), CompareError> {
-        if theirs.is_empty() || self.known.lock().is_empty() || self.merged(&theirs)?.is_none() {
+        let both_have_ids = !theirs.is_empty() && !self.known.lock().is_empty();
+        if !both_have_ids || self.merged(&theirs)?.is_none() {
             return Ok(());
         }
         let this = Arc::clone(self);

@@ -7,7 +7,10 @@
 use std::{
     io,
     pin::Pin,
-    sync::Arc,
+    sync::{
+        Arc,
+        atomic::{AtomicUsize, Ordering},
+    },
     task::{Context, Poll},
     time::{Duration, Instant},
 };
@@ -25,16 +28,26 @@ pub(crate) const PING_TIMEOUT: Duration = Duration::from_secs(24 * 60 * 60);
 
 /// Counts the requests of a connection during which its caller sends nothing, as in etcd's streams.
 #[derive(Clone, Default)]
-#[expect(
-    clippy::redundant_allocation,
-    reason = "the inner one counts requests, and not clones"
-)]
-pub(crate) struct LongRequests(Arc<Arc<()>>);
+pub(crate) struct LongRequests(Arc<AtomicUsize>);
+
+/// A request that is counted until this is dropped.
+pub(crate) struct LongRequest(Arc<AtomicUsize>);
 
 impl LongRequests {
     /// Keeps the connection open until the result is dropped.
-    pub(crate) fn begin(&self) -> Arc<()> {
-        Arc::clone(&*self.0)
+    pub(crate) fn begin(&self) -> LongRequest {
+        self.0.fetch_add(1, Ordering::Relaxed);
+        LongRequest(Arc::clone(&self.0))
+    }
+
+    fn is_any_open(&self) -> bool {
+        self.0.load(Ordering::Relaxed) > 0
+    }
+}
+
+impl Drop for LongRequest {
+    fn drop(&mut self) {
+        self.0.fetch_sub(1, Ordering::Relaxed);
     }
 }
 
@@ -81,7 +94,7 @@ impl AsyncRead for IdleTimeout {
         let this = self.get_mut();
         let before = buffer.filled().len();
         let read = Pin::new(&mut this.io).poll_read(context, buffer);
-        if buffer.filled().len() > before || Arc::strong_count(&*this.long_requests.0) > 1 {
+        if buffer.filled().len() > before || this.long_requests.is_any_open() {
             this.last_received = clock::now();
         }
         if read.is_pending() && this.poll_expired(context).is_ready() {

@@ -6,7 +6,7 @@
 //! ```text
 //!  node loop ──── Outbox::send ──► queue ──► link ═══ replicate stream ═══► service ──► Inbound
 //!                             └──► queue ──► link ═══ control stream ═════► service ──► Inbound
-//!                             └──► snapshot thread ══ snapshot stream ════► receive slot ──► SnapshotSink
+//!                             └──► snapshot thread ══ snapshot stream ════► SnapshotSink
 //! ```
 //!
 //! | stream    | carries                                             |

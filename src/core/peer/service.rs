@@ -116,20 +116,7 @@ impl PeerService {
     /// Checks the metadata of a call and returns the id of the caller.
     fn admit(&self, metadata: &MetadataMap) -> Result<u64, Status> {
         let from = check(metadata, self.ids).map_err(|mismatch| {
-            if self.warnings.is_due((mismatch.from, mismatch.cluster_id)) {
-                let is_replaced = dialled_url(metadata)
-                    .is_some_and(|url| self.is_url_of_other_member(&mismatch, url));
-                let text = if is_replaced {
-                    "ignored streaming request; ID mismatch"
-                } else {
-                    "refused a call from a peer"
-                };
-                warn!(
-                    peer = %format_args!("{:x}", mismatch.from),
-                    reason = mismatch.reason,
-                    "{text}"
-                );
-            }
+            self.log_mismatch(&mismatch, metadata);
             Status::failed_precondition(mismatch.reason)
         })?;
         if self.inbound.is_removed(from) {
@@ -139,6 +126,21 @@ impl PeerService {
             return Err(removed_status(&*self.inbound));
         }
         Ok(from)
+    }
+
+    /// Logs a call for another member or cluster, unless that was done recently.
+    fn log_mismatch(&self, mismatch: &Mismatch, metadata: &MetadataMap) {
+        if !self.warnings.is_due((mismatch.from, mismatch.cluster_id)) {
+            return;
+        }
+        let is_replaced =
+            dialled_url(metadata).is_some_and(|url| self.is_url_of_other_member(mismatch, url));
+        let text = if is_replaced {
+            "ignored streaming request; ID mismatch"
+        } else {
+            "refused a call from a peer"
+        };
+        warn!(peer = %format_args!("{:x}", mismatch.from), reason = mismatch.reason, "{text}");
     }
 
     /// Returns whether another member of this cluster expects a third one at `url`, where this
@@ -198,6 +200,7 @@ impl PeerService {
         Ok(outbox)
     }
 
+    /// Connects to a caller at once, because its call shows that it runs.
     fn call_back(&self, from: u64) {
         if let Some(outbox) = &self.outbox {
             outbox.retry_now(from);
@@ -237,8 +240,10 @@ impl Peer for PeerService {
         let ids = self.ids;
         let stopping = self.stopping.clone();
         spawn_task(async move {
+            let receiving =
+                receive::receive(&inbound, &slot, ids, from, request.into_inner(), &answers);
             let received = tokio::select! {
-                received = receive::receive(&inbound, &slot, (ids, from), request.into_inner(), &answers) => received,
+                received = receiving => received,
                 () = stopped(stopping) => Err(Status::unavailable("this member is stopping")),
             };
             let answer = received.map(|applied_index| wire::SnapshotAnswer {
@@ -411,7 +416,9 @@ impl Peer for PeerService {
                 }
             }
             known = outbox.directories().announced();
-            if let Some(peer) = outbox.peer(from).filter(|_| !version.is_empty()) {
+            if !version.is_empty()
+                && let Some(peer) = outbox.peer(from)
+            {
                 peer.version.store(Some(Arc::new(version)));
                 // If this member cannot connect to the caller, only this call shows that it no
                 // longer runs etcd.

@@ -19,10 +19,10 @@ pub(crate) fn open_directories(
     let known = match dir.directories()? {
         Some(known) => known,
         None => {
-            let first = [(own, random())]
-                .into_iter()
-                .chain(origin.map(|origin| (CLUSTER, origin)))
-                .collect();
+            let mut first = DirectoryIds::from([(own, random())]);
+            if let Some(origin) = origin {
+                first.insert(CLUSTER, origin);
+            }
             dir.set_directories(&first)?;
             first
         }

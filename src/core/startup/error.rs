@@ -14,8 +14,9 @@ use crate::{
 };
 
 /// The remedy for a damaged member that the other members cannot help.
-const WITHOUT_QUORUM: &str = "If the other members are too few for a quorum, make a new cluster from one of them with \
-     `quorate recover`, or if it runs etcd with --force-new-cluster";
+const WITHOUT_QUORUM: &str = "\
+    If the other members are too few for a quorum, make a new cluster from one of them with \
+    `quorate recover`, or if it runs etcd with --force-new-cluster";
 
 /// Why a server did not start, or stopped without being told to. Each text is one line.
 #[derive(Debug, Error)]

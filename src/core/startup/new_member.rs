@@ -1,9 +1,10 @@
 //! What a new data directory is created from. `joining` finds it, and `opening` writes it.
 
-use quorate_state::membership::{Member, cluster_id, member_id};
+use quorate_state::membership::Member;
 
 use crate::{
-    config::{BootstrapError, InitialMember, ServerConfig},
+    config::{BootstrapError, ServerConfig},
+    offline::new_cluster::NewCluster,
     server::Identity,
 };
 
@@ -22,31 +23,23 @@ pub(crate) struct NewMember {
 impl NewMember {
     /// Returns a member of a new cluster. All ids are derived from `initial_cluster` and its token.
     pub(crate) fn from_flags(config: &ServerConfig) -> Result<Self, BootstrapError> {
-        let member = |initial: &InitialMember| Member {
-            id: member_id(&initial.peer_urls, &config.initial_cluster_token),
-
-            peer_urls: initial.peer_urls.clone(),
-            ..Member::default()
-        };
-        config.check_bootstrap().or_else(|error| match error {
+        match config.check_bootstrap() {
             // Different URLs may lead to the same host. `cmd/serve` has already checked that they
             // do.
-            BootstrapError::OtherUrls { .. } => Ok(()),
-            other => Err(other),
-        })?;
-        let members: Vec<_> = config.initial_cluster.iter().map(member).collect();
-        let own = config
-            .initial_cluster
-            .iter()
-            .position(|initial| initial.name == config.name)
-            .expect("checked just above");
-        let cluster_id = cluster_id(members.iter().map(|member| member.id).collect());
+            Ok(()) | Err(BootstrapError::OtherUrls { .. }) => {}
+            Err(error) => return Err(error),
+        }
+        let cluster = NewCluster::derive(
+            &config.name,
+            &config.initial_cluster,
+            &config.initial_cluster_token,
+        )?;
         Ok(Self {
             identity: Identity {
-                cluster_id,
-                member_id: members[own].id,
+                cluster_id: cluster.cluster_id,
+                member_id: cluster.own,
             },
-            members,
+            members: cluster.members,
             peers: Vec::new(),
             term: 0,
         })

@@ -71,6 +71,7 @@ pub(crate) fn open_or_create(
         lease_ttl_secs_min: config.lease_ttl_secs_min(),
         learners_max: config.max_learners as u64,
     };
+
     let log_lost = || DataDirError::LogLost {
         log: dir.log().display().to_string(),
         data_dir: config.data_dir.display().to_string(),
@@ -85,10 +86,10 @@ pub(crate) fn open_or_create(
         return Err(log_lost().into());
     }
     if stored.is_none() && !found.is_empty() {
-        if applier.applied().index > 0
-            || found.start.index > 0
-            || found.last.term.max(found.hard_state.term) > FIRST_TERM
-        {
+        let last_term = found.last.term.max(found.hard_state.term);
+        let has_run =
+            applier.applied().index > 0 || found.start.index > 0 || last_term > FIRST_TERM;
+        if has_run {
             return Err(dir.identity_lost().into());
         }
         // The first start was interrupted, and may have had other flags.
@@ -96,14 +97,14 @@ pub(crate) fn open_or_create(
         drop(EngineLog::recreate(dir.log())?);
         log = Arc::new(EngineLog::open_sized(dir.log(), log_files)?);
     }
+
     let (identity, seeds) = match stored {
         Some(stored) => {
             check_same_member(config, &stored, &state.members.read())?;
             // Only `snap` and `wal` were replaced, by those of a restore with other ids.
-            if found.start == found.last
-                && found.last.term == FIRST_TERM
-                && state.members.read().get(stored.member_id).is_none()
-            {
+            let is_just_restored = found.start == found.last && found.last.term == FIRST_TERM;
+            let is_listed = state.members.read().get(stored.member_id).is_some();
+            if is_just_restored && !is_listed {
                 return Err(DataDirError::OtherState {
                     path: config.data_dir.display().to_string(),
                 }
@@ -168,13 +169,13 @@ pub(crate) fn open_or_create(
 /// read, that is the reason: `error` would call it empty, and scripts would delete it.
 pub(super) fn blame_directory(config: &ServerConfig, error: ServeError) -> ServeError {
     let log = log_dir(&config.data_dir, config.wal_dir.as_deref());
-    if state_file(&config.data_dir)
-        .try_exists()
-        .is_ok_and(|exists| !exists)
-        && log_files(&log).is_ok_and(|files| files.is_empty())
-    {
+    let has_no_state = matches!(state_file(&config.data_dir).try_exists(), Ok(false));
+    let has_no_log = log_files(&log).is_ok_and(|files| files.is_empty());
+    if has_no_state && has_no_log {
         return error;
     }
+    // Opening fails with its own error if the files are at fault. Otherwise it asks for the new
+    // member, and gets `error`.
     let mut error = Some(error);
     let opened = open_or_create(config, FileSizes::default(), || {
         Err(error.take().expect("it is called once"))

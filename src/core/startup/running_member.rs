@@ -210,6 +210,7 @@ impl RunningMember {
             hash_jobs,
         } = assembly;
         let flush = flusher.signal.clone();
+
         let ids = Ids {
             cluster_id: identity.cluster_id,
             member_id: identity.member_id,
@@ -228,10 +229,11 @@ impl RunningMember {
         )
         .with_source_address(config.peer_source_address)
         .with_election_timeout(config.election_timeout);
-        let origin = state
-            .is_etcd_mode()
-            .then(|| state.members.read().origin())
-            .flatten();
+        let origin = if state.is_etcd_mode() {
+            state.members.read().origin()
+        } else {
+            None
+        };
         let directories = open_directories(&dir, identity.member_id, origin)?;
         let outbox = Arc::new(
             outbox
@@ -329,23 +331,22 @@ impl RunningMember {
             was_removed,
             ..
         } = self;
-        for (name, has_panicked) in [
-            ("raft", jobs.block_on(raft).is_err()),
-            ("apply", apply.join().is_err()),
-        ] {
-            if has_panicked {
-                faults.report(format!("the thread {name} panicked"));
-            }
+        if jobs.block_on(raft).is_err() {
+            faults.report("the thread raft panicked".into());
+        }
+        if apply.join().is_err() {
+            faults.report("the thread apply panicked".into());
         }
         flush.stop();
         if flusher.join().is_err() {
             faults.report("the thread flush panicked".into());
         }
-        match faults.first.lock().take() {
-            Some(fault) => Err(ServeError::Fault(fault)),
-            None => was_removed
-                .filter(|_| has_left.load(Ordering::Relaxed))
-                .map_or(Ok(()), Err),
+        if let Some(fault) = faults.first.lock().take() {
+            return Err(ServeError::Fault(fault));
+        }
+        match was_removed {
+            Some(removed) if has_left.load(Ordering::Relaxed) => Err(removed),
+            _ => Ok(()),
         }
     }
 }
@@ -370,6 +371,7 @@ fn stop_when_removed(
     })
 }
 
+/// Chooses the sizes of the log files by the size of their disk.
 fn log_files(config: &ServerConfig) -> FileSizes {
     // The directory may not exist yet.
     let path = Path::new(".").join(config.wal_dir.as_ref().unwrap_or(&config.data_dir));

@@ -26,7 +26,7 @@ impl MemberTls {
     /// Reads the files and starts the thread that reloads them.
     pub(crate) fn new(config: &ServerConfig) -> Result<Self, ServeError> {
         let listening = |urls: &[crate::config::ListenUrl]| urls.iter().any(|url| url.tls);
-        let clients = [
+        let serves_clients = [
             &config.listen_client,
             &config.listen_client_http,
             &config.listen_metrics,
@@ -44,7 +44,12 @@ impl MemberTls {
             }
             ServerTls::new(name, flag, settings).map(Arc::new).map(Some)
         };
-        let clients = serving("client", "trusted-ca-file", &config.client_tls, clients)?;
+        let clients = serving(
+            "client",
+            "trusted-ca-file",
+            &config.client_tls,
+            serves_clients,
+        )?;
         let peers = serving(
             "peer",
             "peer-trusted-ca-file",
@@ -111,7 +116,8 @@ fn warn_of_other_names(path: &Path, urls: &[String]) -> Result<(), TlsError> {
                 .host()
                 .is_some_and(|host| !certificate.is_valid_for(host))
         {
-            let (certificate, names) = (path.display(), certificate.hosts().join(", "));
+            let names = certificate.hosts().join(", ");
+            let certificate = path.display();
             tracing::warn!(
                 %certificate,
                 names,
@@ -130,9 +136,8 @@ pub(crate) fn peer_calls(config: &ServerConfig) -> Result<Option<Arc<ClientTls>>
         .iter()
         .flat_map(|member| &member.peer_urls);
     let mut urls = others.chain(&config.initial_advertise_peer_urls);
-    if config.peer_tls == TlsSettings::default()
-        && !urls.any(|url| url.starts_with("https:") || url.starts_with("unixs:"))
-    {
+    let has_tls_url = urls.any(|url| url.starts_with("https:") || url.starts_with("unixs:"));
+    if config.peer_tls == TlsSettings::default() && !has_tls_url {
         return Ok(None);
     }
     ClientTls::of_member(&config.peer_tls)

@@ -117,11 +117,13 @@ async fn follow_cluster(data_dir: PathBuf, server: ServerHandle, mut saved: Last
             save(data_dir.clone(), &server).await;
         }
         if let Some(fault) = exclusion(&server) {
-            return (server.on_fault)(fault);
+            (server.on_fault)(fault);
+            return;
         }
     }
 }
 
+/// Returns what the next start must know even if the state is damaged by then.
 fn last_run(server: &ServerHandle) -> LastRun {
     let (own, others): (Vec<_>, Vec<_>) = server
         .members()

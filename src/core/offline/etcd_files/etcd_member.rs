@@ -44,6 +44,7 @@ pub enum Source {
 }
 
 impl Source {
+    /// Returns the file of the backup, or the data directory.
     pub fn path(&self) -> &Path {
         match self {
             Self::Backup { path, .. } => path,
@@ -71,7 +72,6 @@ impl EtcdMember {
     /// # Errors
     /// If a server uses it, it is damaged or incomplete, or it has keys of the v2 API.
     pub fn open(source: &Source) -> Result<Self, OfflineError> {
-        let (log, entries, members) = Default::default();
         match source {
             Source::Backup {
                 path,
@@ -79,9 +79,9 @@ impl EtcdMember {
             } => Ok(Self {
                 database: open(path, !skip_hash_check)?,
                 path: path.clone(),
-                log,
-                entries,
-                members,
+                log: EtcdLog::default(),
+                entries: Vec::new(),
+                members: Membership::default(),
                 _replaced: None,
             }),
             Source::Member(paths) => Self::open_dir(&paths.data_dir, paths.wal_dir.as_deref()),
@@ -90,7 +90,6 @@ impl EtcdMember {
 
     fn open_dir(root: &Path, wal_dir: Option<&Path>) -> Result<Self, OfflineError> {
         let mut path = state_file(root);
-        let mut replaced = None;
         if !path.exists() {
             return Err(OfflineError::NoEtcdMember {
                 path: root.display().to_string(),
@@ -103,6 +102,8 @@ impl EtcdMember {
         let mut database = open(&path, false)?;
         let applied = applied_index(&database).map_err(at(&path))?;
         let log = read_etcd_log(&wal, applied)?;
+
+        let mut replaced = None;
         if log.snapshot.index > applied {
             // The leader had sent a database, and the member was killed before it used it.
             path = state_dir(root).join(format!("{:016x}.snap.db", log.snapshot.index));
@@ -115,6 +116,7 @@ impl EtcdMember {
             }
             replaced = Some(std::mem::replace(&mut database, open(&path, false)?));
         }
+
         let v2_store = || {
             let file = fs::read(state_dir(root).join(snapshot::file_name(log.snapshot)));
             file.ok()
@@ -158,12 +160,8 @@ impl EtcdMember {
 
     /// Checks that `to` has space for the converted data, and for this many further bytes.
     pub(crate) fn check_space(&self, to: &DataPaths, further: u64) -> Result<(), OfflineError> {
-        let further = further
-            + self
-                .entries
-                .iter()
-                .map(|entry| entry.weight() as u64)
-                .sum::<u64>();
+        let log_bytes: u64 = self.entries.iter().map(|entry| entry.weight() as u64).sum();
+        let further = further + log_bytes;
         // Our records and their index need up to one and a half times the space.
         if disk_space::check(to, self.database.bytes() / 2 * 3 + further).is_err() {
             // They may still fit, because records are compressed. Only a trial shows that.

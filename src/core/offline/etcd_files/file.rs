@@ -71,22 +71,12 @@ pub(crate) fn open(path: &Path, check_digest: bool) -> Result<Database<File>, Of
 fn export_state_file(path: &Path) -> Result<File, OfflineError> {
     let real = path.canonicalize().map_err(io_at(path))?;
     // A running member would change the file while it is read.
-    let _lock = real
-        .ancestors()
-        .nth(3)
-        .filter(|root| state_file(root) == real)
-        .map(lock_unchanged)
-        .transpose()?;
+    let data_dir = real.ancestors().find(|root| state_file(root) == real);
+    let _lock = data_dir.map(lock_unchanged).transpose()?;
     let state = Lmdb::open_read_only(path)?;
     let disk = state.read()?;
     let bytes = measure(|file| export(disk.as_ref(), file)).map_err(at(path))?;
-    let beside = real
-        .parent()
-        .filter(|folder| disk_space::check_file(folder, bytes).is_ok());
-    let file = beside
-        .and_then(|folder| tempfile::tempfile_in(folder).ok())
-        .map_or_else(tempfile::tempfile, Ok);
-    let file = file.map_err(OfflineError::Scratch)?;
+    let file = temporary_file_near(&real, bytes).map_err(OfflineError::Scratch)?;
     let mut writer = BufWriter::new(&file);
     write(&mut writer, bytes, |file| export(disk.as_ref(), file))
         .and_then(|()| Ok(writer.flush()?))
@@ -95,10 +85,19 @@ fn export_state_file(path: &Path) -> Result<File, OfflineError> {
     Ok(file)
 }
 
+/// Creates a file without a name. It is beside `path` if that folder can take `bytes` more,
+/// because the system's folder for temporary files may be small.
+fn temporary_file_near(path: &Path, bytes: u64) -> std::io::Result<File> {
+    if let Some(folder) = path.parent()
+        && disk_space::check_file(folder, bytes).is_ok()
+    {
+        return tempfile::tempfile_in(folder).or_else(|_| tempfile::tempfile());
+    }
+    tempfile::tempfile()
+}
+
 /// Opens a backup and checks its SHA-256, or opens the database of a member, which has none.
 fn open_any(path: &Path) -> Result<Database<File>, OfflineError> {
-    open(
-        path,
-        digest::has_digest(path.metadata().map_err(io_at(path))?.len()),
-    )
+    let bytes = path.metadata().map_err(io_at(path))?.len();
+    open(path, digest::has_digest(bytes))
 }

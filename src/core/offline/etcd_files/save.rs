@@ -100,7 +100,8 @@ fn create_locked(path: &Path) -> io::Result<File> {
         .mode(0o600)
         .open(path)?;
     // Some file systems have no locks. A backup must work there too.
-    if matches!(file.try_lock(), Err(TryLockError::WouldBlock)) || !has_name(&file, path) {
+    let is_taken = matches!(file.try_lock(), Err(TryLockError::WouldBlock));
+    if is_taken || !has_name(&file, path) {
         return Err(io::Error::other(
             "another command saves a snapshot under this name; wait for it, or choose another name",
         ));
@@ -111,7 +112,10 @@ fn create_locked(path: &Path) -> io::Result<File> {
 
 /// Returns whether `path` still names the open file. Another command may have renamed it.
 fn has_name(file: &File, path: &Path) -> bool {
-    matches!((file.metadata(), fs::metadata(path)), (Ok(open), Ok(named)) if open.ino() == named.ino())
+    match (file.metadata(), fs::metadata(path)) {
+        (Ok(open), Ok(named)) => open.ino() == named.ino(),
+        _ => false,
+    }
 }
 
 impl Drop for IncomingBackup {

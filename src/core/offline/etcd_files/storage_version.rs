@@ -54,7 +54,9 @@ pub fn set_storage_version(
     let database = open(&path, false)?;
     let mut meta = meta_rows(&database).map_err(at(&path))?;
     let old = meta.remove(VERSION);
-    if old.is_none() && !meta.contains_key(&b"term"[..]) && !force {
+    // etcd stores the term since 3.5, and the version since 3.6.
+    let is_before_3_5 = old.is_none() && !meta.contains_key(&b"term"[..]);
+    if is_before_3_5 && !force {
         return Err(OfflineError::NoStorageVersion {
             path: path.display().to_string(),
         });
@@ -62,7 +64,10 @@ pub fn set_storage_version(
     if old.as_deref() == version.map(str::as_bytes) {
         return Ok(VersionChange::UpToDate);
     }
-    meta.extend(version.map(|version| (VERSION.to_vec(), version.into())));
+    if let Some(version) = version {
+        meta.insert(VERSION.to_vec(), version.into());
+    }
+
     let bytes = measure(|to| copy(&database, &meta, to)).map_err(at(&path))?;
     disk_space::check_file(&path, bytes)?;
     let replace = || {
@@ -95,6 +100,7 @@ fn meta_rows(database: &Database<File>) -> Result<Rows, EtcdFileError> {
     Ok(rows)
 }
 
+/// Copies all buckets, with `meta` in place of the bucket of that name.
 fn copy(database: &Database<File>, meta: &Rows, to: &mut dyn Buckets) -> Result<(), EtcdFileError> {
     for name in database.buckets()? {
         to.bucket(&name)?;

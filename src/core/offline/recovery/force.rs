@@ -61,33 +61,25 @@ pub fn force_new_cluster(
     if configuration == alone && others.is_empty() {
         return Ok(others);
     }
-    let mut changes = Vec::new();
-    if !configuration.voters.contains(&own) {
-        changes.push((MembershipChange::AddVoter(own), Operation::Promote, own));
-    }
-    changes.extend(
-        others
-            .iter()
-            .map(|&id| (MembershipChange::Remove(id), Operation::Remove, id)),
-    );
+
     let term = state.hard_state.term.max(state.last.term) + TERMS_AHEAD;
-    let context = |operation, id| -> Bytes {
-        MemberChange::new(
-            operation,
-            Member {
-                id,
-                ..Member::default()
-            },
-        )
-        .encode_to_vec()
-        .into()
+    let mut entries = Vec::new();
+    let mut append = |change, operation, id| {
+        let index = state.last.index + 1 + entries.len() as u64;
+        let member = Member {
+            id,
+            ..Member::default()
+        };
+        let context = Bytes::from(MemberChange::new(operation, member).encode_to_vec());
+        entries.push(change_entry(index, term, change, context));
     };
-    let entries: Vec<_> = (state.last.index + 1..)
-        .zip(changes)
-        .map(|(index, (change, operation, id))| {
-            change_entry(index, term, change, context(operation, id))
-        })
-        .collect();
+    if !configuration.voters.contains(&own) {
+        append(MembershipChange::AddVoter(own), Operation::Promote, own);
+    }
+    for &id in &others {
+        append(MembershipChange::Remove(id), Operation::Remove, id);
+    }
+
     // Applies the entries now, to check the resulting configuration before they are written.
     replay.apply(entries.clone())?;
     assert_eq!(

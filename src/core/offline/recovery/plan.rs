@@ -70,19 +70,8 @@ pub fn plan(places: &[DataPaths]) -> Result<Plan, OfflineError> {
         .enumerate()
         .filter_map(|(at, found)| Some((at, found.facts.as_ref().ok()?)))
         .collect();
-    if let [(first, one), others @ ..] = intact.as_slice()
-        && let Some((second, other)) = others
-            .iter()
-            .find(|(_, other)| other.identity.cluster_id != one.identity.cluster_id)
-    {
-        let path = |at: usize| found[at].place.data_dir.display().to_string();
-        return Err(OfflineError::DifferentClusters {
-            first: path(*first),
-            first_cluster: one.identity.cluster_id,
-            second: path(*second),
-            second_cluster: other.identity.cluster_id,
-        });
-    }
+    refuse_different_clusters(places, &intact)?;
+
     // `max_by_key` returns the last of equal items, so the reverse order chooses the first.
     let best = intact
         .iter()
@@ -102,13 +91,35 @@ pub fn plan(places: &[DataPaths]) -> Result<Plan, OfflineError> {
             .collect();
         Quorum { voters, surviving }
     });
-    let (best, token) = (best.map(|(at, _)| at), best.map(|(_, facts)| token(facts)));
+    let token = best.map(|(_, facts)| token(facts));
+    let best = best.map(|(at, _)| at);
     Ok(Plan {
         found,
         best,
         quorum,
         token,
     })
+}
+
+/// Refuses directories of several clusters. `intact` has indexes into `places`.
+fn refuse_different_clusters(
+    places: &[DataPaths],
+    intact: &[(usize, &Facts)],
+) -> Result<(), OfflineError> {
+    let Some((first, one)) = intact.first() else {
+        return Ok(());
+    };
+    for (second, other) in intact {
+        if other.identity.cluster_id != one.identity.cluster_id {
+            return Err(OfflineError::DifferentClusters {
+                first: places[*first].data_dir.display().to_string(),
+                first_cluster: one.identity.cluster_id,
+                second: places[*second].data_dir.display().to_string(),
+                second_cluster: other.identity.cluster_id,
+            });
+        }
+    }
+    Ok(())
 }
 
 fn refuse_duplicates(places: &[DataPaths]) -> Result<(), OfflineError> {

@@ -81,6 +81,7 @@ pub(crate) fn check_files(files: &[(&Path, u64)]) -> Result<(), OfflineError> {
     )
 }
 
+/// Measures the file system that `path` is on, or will be on.
 fn demand(path: &Path, reclaimable: u64, needed: u64) -> Result<Demand, OfflineError> {
     let directory = nearest_existing(path)?;
     let disk = rustix::fs::statvfs(&directory).map_err(|error| at(path)(error.into()))?;
@@ -147,14 +148,15 @@ fn bytes_in(folder: &Path) -> Result<u64, OfflineError> {
 pub(crate) fn nearest_existing(path: &Path) -> Result<PathBuf, OfflineError> {
     let mut nearest = path;
     loop {
-        match fs::canonicalize(if nearest.as_os_str().is_empty() {
+        let directory = if nearest.as_os_str().is_empty() {
             Path::new(".")
         } else {
             nearest
-        }) {
+        };
+        match fs::canonicalize(directory) {
             Ok(real) => return Ok(real),
-            Err(error) if error.kind() == io::ErrorKind::NotFound && nearest.parent().is_some() => {
-                nearest = nearest.parent().expect("just seen");
+            Err(error) if error.kind() == io::ErrorKind::NotFound => {
+                nearest = nearest.parent().ok_or_else(|| at(path)(error))?;
             }
             Err(error) => return Err(at(path)(error)),
         }

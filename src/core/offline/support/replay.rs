@@ -26,6 +26,7 @@ pub(crate) struct Replay {
 }
 
 impl Replay {
+    /// Loads the state. Its file changes only at a flush.
     pub(crate) fn begin(backend: Arc<Backend>) -> Result<Self, OfflineError> {
         let state = SharedState::load(Arc::clone(&backend))?;
         let mut applier = Applier::open(state.clone())?;
@@ -78,6 +79,7 @@ impl Replay {
         )?)
     }
 
+    /// Applies entries in memory, whether they are committed or not.
     pub(crate) fn apply(&mut self, entries: Vec<LogEntry>) -> Result<(), OfflineError> {
         for entry in entries {
             self.bytes += entry.weight() as u64;
@@ -87,6 +89,7 @@ impl Replay {
         Ok(())
     }
 
+    /// Commits the changes in memory to the file.
     pub(crate) fn flush(&mut self) -> Result<(), OfflineError> {
         let closed = self
             .applier

@@ -9,7 +9,7 @@ pub trait LeaderLink: Send + Sync + 'static {
     /// Renews leases at the leader and returns their TTLs in seconds, or 0 for a lease that does
     /// not exist.
     ///
-    /// The result may cover only the first lease, because older leaders renew one at a time. Fails
+    /// The result may cover only the first leases, if the leader runs etcd. Fails
     /// with `Unavailable` while the leader cannot be reached. Renewing twice does no harm, so the
     /// caller may try again, also with another leader.
     fn lease_keep_alive(&self, leader: u64, ids: Vec<i64>) -> LeaderFuture<Vec<i64>>;

@@ -28,7 +28,8 @@ use crate::peer::calls::traits::HashScope;
 /// etcd renews one lease in each request. This many are sent at the same time.
 const RENEWALS_AT_ONCE: usize = 16;
 /// etcd does not wait until it has a revision. It is asked this often, with this pause.
-const HASH_ATTEMPTS: (usize, Duration) = (20, Duration::from_millis(100));
+const HASH_ATTEMPTS: usize = 20;
+const HASH_PAUSE: Duration = Duration::from_millis(100);
 
 /// The refusals of a promotion, with the status and the text by which etcd recognizes them.
 pub(super) const PROMOTE_REFUSALS: [(PromoteVerdict, StatusCode, &str); 5] = [
@@ -147,21 +148,19 @@ impl HttpPeer {
         id: u64,
         token: Option<String>,
     ) -> Result<PromoteVerdict, Status> {
-        let request = self.request(Method::POST, &format!("/members/promote/{id}"));
-        let response = self
-            .ask(
-                token.into_iter().fold(request, |request, token| {
-                    request.header(AUTHORIZATION, token)
-                }),
-                Vec::new(),
-            )
-            .await?;
+        let mut request = self.request(Method::POST, &format!("/members/promote/{id}"));
+        if let Some(token) = token {
+            request = request.header(AUTHORIZATION, token);
+        }
+        let response = self.ask(request, Vec::new()).await?;
+        if response.status() == StatusCode::OK {
+            return Ok(PromoteVerdict::Promoted);
+        }
         let text = String::from_utf8_lossy(response.body());
         match PROMOTE_REFUSALS
             .iter()
             .find(|(.., known)| text.trim().ends_with(known))
         {
-            _ if response.status() == StatusCode::OK => Ok(PromoteVerdict::Promoted),
             Some((verdict, ..)) => Ok(*verdict),
             None => Err(Status::unavailable(refusal(&response))),
         }
@@ -189,13 +188,13 @@ impl HttpPeer {
         })
     }
 
-    /// Revision 0 is the current one.
+    /// Asks for the hash of the history up to `revision`. Revision 0 is the current one.
     pub(in crate::peer) async fn hash_at(
         &self,
         cluster_id: u64,
         revision: i64,
     ) -> Result<HashResponse, Status> {
-        let mut attempts = HASH_ATTEMPTS.0;
+        let mut attempts = HASH_ATTEMPTS;
         loop {
             let request = self
                 .request(Method::GET, "/members/hashkv")
@@ -207,21 +206,21 @@ impl HttpPeer {
                 )
                 .await?;
             attempts -= 1;
-            match (
-                serde_json::from_slice(response.body())
-                    .ok()
-                    .filter(|_| response.status() == StatusCode::OK),
-                refusal(&response),
-            ) {
-                (Some(response), _) => return Ok(response),
-                (None, text) if text.contains("future revision") && attempts > 0 => {
-                    tokio::time::sleep(HASH_ATTEMPTS.1).await
-                }
-                (None, text) if text.contains("compacted") => {
-                    return Err(Status::failed_precondition(text));
-                }
-                (None, text) => return Err(Status::unavailable(text)),
+            if response.status() == StatusCode::OK
+                && let Ok(hashed) = serde_json::from_slice(response.body())
+            {
+                return Ok(hashed);
             }
+
+            let text = refusal(&response);
+            if text.contains("compacted") {
+                return Err(Status::failed_precondition(text));
+            }
+            let may_catch_up = text.contains("future revision") && attempts > 0;
+            if !may_catch_up {
+                return Err(Status::unavailable(text));
+            }
+            tokio::time::sleep(HASH_PAUSE).await;
         }
     }
 

@@ -102,8 +102,12 @@ impl HttpPeer {
         let page = self
             .call(self.request(Method::GET, "/version"), Vec::new())
             .await?;
+        // Quorate serves the same page, but names itself in a header.
         let is_etcd = page.status() == StatusCode::OK && !page.headers().contains_key(SERVER);
-        Ok(serde_json::from_slice(page.body()).ok().filter(|_| is_etcd))
+        if !is_etcd {
+            return Ok(None);
+        }
+        Ok(serde_json::from_slice(page.body()).ok())
     }
 
     /// Asks etcd for its cluster. It reports neither its term nor removed members.
@@ -114,24 +118,15 @@ impl HttpPeer {
         let page = self
             .call(self.request(Method::GET, "/members"), Vec::new())
             .await?;
-        let members =
-            Member::list_from_json(page.body()).zip(hex_header(page.headers(), CLUSTER_ID));
-        let (members, cluster_id) = members.ok_or_else(|| refusal(&page))?;
-        let members = members.into_iter().map(
-            |Member {
-                 id,
-                 name,
-                 peer_urls,
-                 client_urls,
-                 is_learner,
-             }| wire::ClusterMember {
-                id,
-                name,
-                peer_urls,
-                client_urls,
-                is_learner,
-            },
-        );
+        let members = Member::list_from_json(page.body()).ok_or_else(|| refusal(&page))?;
+        let cluster_id = hex_header(page.headers(), CLUSTER_ID).ok_or_else(|| refusal(&page))?;
+        let members = members.into_iter().map(|member| wire::ClusterMember {
+            id: member.id,
+            name: member.name,
+            peer_urls: member.peer_urls,
+            client_urls: member.client_urls,
+            is_learner: member.is_learner,
+        });
         let cluster_version = if versions.cluster == "not_decided" {
             String::new()
         } else {
@@ -147,6 +142,7 @@ impl HttpPeer {
     }
 }
 
+/// Returns a body that consists of these bytes.
 pub(super) fn full(bytes: impl Into<Bytes>) -> Body {
     Body::new(http_body_util::Full::new(bytes.into()))
 }
@@ -157,6 +153,8 @@ pub(super) fn hex_header(headers: &http::HeaderMap, name: &str) -> Option<u64> {
 
 /// Describes a response that reports no success.
 pub(super) fn refusal(response: &Response<Bytes>) -> String {
-    let text = String::from_utf8_lossy(&response.body()[..response.body().len().min(200)]);
+    const QUOTED_BYTES_MAX: usize = 200;
+    let body = response.body();
+    let text = String::from_utf8_lossy(&body[..body.len().min(QUOTED_BYTES_MAX)]);
     format!("etcd answered {}: {}", response.status(), text.trim())
 }

@@ -2,7 +2,7 @@
 //! u64.
 //!
 //! ```text
-//! message   length, message                       a heartbeat without sender keeps the stream alive
+//! message   length, message                       a heartbeat without sender is a keep-alive
 //! msgapp    0                                     keeps the stream alive
 //!           1, count, (length, entry)*, commit    continues the last append
 //!           2, length, message                    an append
@@ -21,6 +21,11 @@ use crate::peer::{
     limits::RECEIVE_BYTES_MAX,
     message_type::{APPEND, HEARTBEAT, PROPOSE, Route, SNAPSHOT, route},
 };
+
+// The first byte of a frame on the stream of appends.
+const FRAME_KEEP_ALIVE: u8 = 0;
+const FRAME_ENTRIES: u8 = 1;
+const FRAME_MESSAGE: u8 = 2;
 
 /// One of the two streams from a member to another.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
@@ -48,16 +53,19 @@ impl StreamKind {
             ..RaftMessage::default()
         };
         if self == Self::Append {
-            Bytes::from_static(&[0])
+            Bytes::from_static(&[FRAME_KEEP_ALIVE])
         } else {
             self.frames([&heartbeat])
         }
     }
 
+    /// Encodes messages for this stream, one frame each.
     pub(super) fn frames<'a>(self, messages: impl IntoIterator<Item = &'a RaftMessage>) -> Bytes {
         let mut frames = Vec::new();
         for message in messages {
-            frames.extend((self == Self::Append).then_some(2));
+            if self == Self::Append {
+                frames.push(FRAME_MESSAGE);
+            }
             frames.put_u64(message.encoded_len() as u64);
             message.encode_raw(&mut frames);
         }
@@ -107,14 +115,12 @@ impl RaftMessage {
             #[prost(message, repeated, tag = "7")]
             entries: Vec<()>,
         }
-        if bytes.len() > 2 * ENTRIES_MAX
-            && Entries::decode(bytes)
-                .map_err(|error| error.to_string())?
-                .entries
-                .len()
-                > ENTRIES_MAX
-        {
-            return Err(format!("a message has more than {ENTRIES_MAX} entries"));
+        // An entry takes at least two bytes, so a shorter message cannot have too many.
+        if bytes.len() > 2 * ENTRIES_MAX {
+            let counted = Entries::decode(bytes).map_err(|error| error.to_string())?;
+            if counted.entries.len() > ENTRIES_MAX {
+                return Err(format!("a message has more than {ENTRIES_MAX} entries"));
+            }
         }
         Self::decode(bytes).map_err(|error| error.to_string())
     }
@@ -193,8 +199,10 @@ impl RaftMessage {
         self,
         member: u64,
     ) -> Result<(wire::Message, AppliedState, Vec<u8>), String> {
-        let found = snapshot::decode_message(&self.snapshot).filter(|_| self.kind == SNAPSHOT);
-        let (applied, v2_store) = found.ok_or("the message has no snapshot")?;
+        let (applied, v2_store) = match snapshot::decode_message(&self.snapshot) {
+            Some(found) if self.kind == SNAPSHOT => found,
+            _ => return Err("the message has no snapshot".into()),
+        };
         let voters = applied.configuration.voters.clone();
         let learners = applied.configuration.learners.clone();
         let snapshot = Some(wire::Snapshot {
@@ -295,6 +303,7 @@ enum NoFrame {
 }
 
 impl StreamDecoder {
+    /// Begins a stream from the member `from` of etcd to the member `to`.
     pub fn new(kind: StreamKind, from: u64, to: u64) -> Self {
         Self {
             kind,
@@ -321,7 +330,9 @@ impl StreamDecoder {
             match self.frame(&mut rest) {
                 Ok(message) => {
                     self.buffer.advance(self.buffer.len() - rest.len());
-                    messages.extend(message.map(|message| self.take(message)).transpose()?);
+                    if let Some(message) = message {
+                        messages.push(self.take(message)?);
+                    }
                 }
                 Err(NoFrame::Incomplete) if self.buffer.len() <= RECEIVE_BYTES_MAX => {
                     return Ok(messages);
@@ -334,6 +345,7 @@ impl StreamDecoder {
         }
     }
 
+    /// Converts a message, and remembers where a following frame of entries continues.
     fn take(&mut self, message: RaftMessage) -> Result<wire::Message, String> {
         let next = &mut self.next_append;
         next.term = message.term;
@@ -350,11 +362,11 @@ impl StreamDecoder {
         let kind = if self.kind == StreamKind::Append {
             rest.try_get_u8().map_err(|_| NoFrame::Incomplete)?
         } else {
-            2
+            FRAME_MESSAGE
         };
         match kind {
-            0 => Ok(None),
-            1 => {
+            FRAME_KEEP_ALIVE => Ok(None),
+            FRAME_ENTRIES => {
                 // Nothing is decoded before the frame is complete.
                 let count = number(rest)?;
                 if count > ENTRIES_MAX as u64 {
@@ -371,10 +383,11 @@ impl StreamDecoder {
                     ..self.next_append.clone()
                 }))
             }
-            2 => Ok(
-                Some(RaftMessage::read(with_length(rest)?).map_err(NoFrame::Invalid)?)
-                    .filter(|message| (message.kind, message.from) != (HEARTBEAT, 0)),
-            ),
+            FRAME_MESSAGE => {
+                let message = RaftMessage::read(with_length(rest)?).map_err(NoFrame::Invalid)?;
+                let is_keep_alive = message.kind == HEARTBEAT && message.from == 0;
+                Ok(if is_keep_alive { None } else { Some(message) })
+            }
             _ => Err(NoFrame::Invalid(format!("unknown type {kind} of a frame"))),
         }
     }
@@ -384,6 +397,7 @@ fn number(rest: &mut &[u8]) -> Result<u64, NoFrame> {
     rest.try_get_u64().map_err(|_| NoFrame::Incomplete)
 }
 
+/// Reads a length, and returns that many bytes.
 fn with_length<'a>(rest: &mut &'a [u8]) -> Result<&'a [u8], NoFrame> {
     match number(rest)? {
         length if length > RECEIVE_BYTES_MAX as u64 => {
@@ -398,125 +412,4 @@ fn decode<M: Message + Default>(bytes: &[u8]) -> Result<M, NoFrame> {
 }
 
 #[cfg(test)]
-mod tests {
-    use quorate_proto::etcdserverpb::PutRequest;
-    use quorate_state::apply::{Command, Proposal};
-
-    use super::*;
-
-    fn entry(index: u64, command: Command) -> wire::Entry {
-        wire::Entry {
-            term: 3,
-            index,
-            data: Proposal {
-                id: index,
-                author: Default::default(),
-                command,
-            }
-            .encode(),
-            ..Default::default()
-        }
-    }
-
-    fn append(index: u64, commit: u64) -> wire::Message {
-        let entries = vec![entry(
-            index + 1,
-            Command::Put(PutRequest {
-                key: "k".into(),
-                ..PutRequest::default()
-            }),
-        )];
-        wire::Message {
-            r#type: APPEND,
-            from: 1,
-            to: 2,
-            term: 3,
-            log_term: 3,
-            index,
-            entries,
-            commit,
-            ..Default::default()
-        }
-    }
-
-    #[test]
-    fn entries_of_a_message_are_limited() {
-        let with = |count| {
-            RaftMessage {
-                entries: vec![EtcdEntry::default(); count],
-                ..RaftMessage::default()
-            }
-            .encode_to_vec()
-        };
-        assert!(RaftMessage::read(&with(ENTRIES_MAX)).is_ok());
-        assert!(RaftMessage::read(&with(ENTRIES_MAX + 1)).is_err());
-    }
-
-    /// Returns a stream with a whole append, a sign of life, and a frame that continues the append.
-    fn appends() -> Vec<u8> {
-        let [first, second] =
-            [append(7, 5), append(8, 6)].map(|message| RaftMessage::of(message).unwrap());
-        let number = u64::to_be_bytes;
-        let entry = second.entries[0].encode_to_vec();
-        [
-            &StreamKind::Append.frames([&first])[..],
-            &[0, 1],
-            &number(1),
-            &number(entry.len() as u64),
-            &entry,
-            &number(6),
-        ]
-        .concat()
-    }
-
-    #[test]
-    fn streams_are_decoded_across_any_boundary() {
-        let messages = [
-            &StreamKind::Message.keep_alive()[..],
-            &StreamKind::Message.frames(&RaftMessage::of(append(7, 5))),
-        ]
-        .concat();
-        for (kind, stream, expected) in [
-            (
-                StreamKind::Append,
-                appends(),
-                vec![append(7, 5), append(8, 6)],
-            ),
-            (StreamKind::Message, messages, vec![append(7, 5)]),
-        ] {
-            for size in 1..=stream.len() {
-                let mut decoder = StreamDecoder::new(kind, 1, 2);
-                assert_eq!(
-                    stream
-                        .chunks(size)
-                        .flat_map(|bytes| decoder.add(bytes).unwrap())
-                        .collect::<Vec<_>>(),
-                    expected
-                );
-            }
-        }
-    }
-
-    #[test]
-    fn own_operations_are_neither_sent_nor_accepted() {
-        let end = entry(8, Command::EndEtcdMode);
-        let mut forged = RaftMessage::of(append(7, 5)).unwrap();
-        forged.entries[0].data = end.data.clone();
-        assert!(forged.received_by(2).unwrap_err().contains("entry 8"));
-        assert_eq!(
-            RaftMessage::of(wire::Message {
-                entries: vec![end],
-                ..append(7, 5)
-            }),
-            None
-        );
-    }
-
-    #[test]
-    fn malformed_streams_are_errors() {
-        let add = |to, bytes: &[u8]| StreamDecoder::new(StreamKind::Append, 1, to).add(bytes);
-        assert!(add(9, &appends()).unwrap_err().contains("came to 9"));
-        assert!(add(2, &[3]).is_err() && add(2, &[2, 1, 0, 0, 0, 0, 0, 0, 0]).is_err());
-        quorate_testing::mangle::never_panics(&[appends()], |bytes| drop(add(2, bytes)));
-    }
-}
+mod tests;

@@ -75,13 +75,14 @@ pub(in crate::peer) async fn identify(peer: &Peer) -> Result<Option<HttpPeer>, D
                     reason: refusal.to_string(),
                 }
             }
-            Ok(Ok(versions)) => {
-                let client = versions.as_ref().map(|_| client);
-                peer.etcd.store(client.clone().map(Arc::new));
-                versions
-                    .into_iter()
-                    .for_each(|versions| peer.version.store(Some(Arc::new(versions.server))));
-                return Ok(client);
+            Ok(Ok(Some(versions))) => {
+                peer.etcd.store(Some(Arc::new(client.clone())));
+                peer.version.store(Some(Arc::new(versions.server)));
+                return Ok(Some(client));
+            }
+            Ok(Ok(None)) => {
+                peer.etcd.store(None);
+                return Ok(None);
             }
             Ok(Err(reason)) => DialError::Connect { url, reason },
             Err(_) => DialError::TimedOut { url },
@@ -119,12 +120,14 @@ impl EtcdLink<'_> {
             ("x-raft-to", format!("{:x}", self.peer.id)),
             (CLUSTER_ID, format!("{:x}", ids.cluster_id)),
         ];
-        Ok(headers.into_iter().fold(
-            self.client.request(method, path),
-            |request, (name, value)| request.header(name, value),
-        ))
+        let mut request = self.client.request(method, path);
+        for (name, value) in headers {
+            request = request.header(name, value);
+        }
+        Ok(request)
     }
 
+    /// Delivers the messages of the peer's stream for this route, until that fails.
     async fn receive(&self, route: Route) -> Result<Infallible, String> {
         let own = self.peer.dialer.ids.member_id;
         let id = self.peer.id;
@@ -176,10 +179,10 @@ impl EtcdLink<'_> {
             let response = timeout(SILENCE_MAX, self.client.open(request, Body::empty()))
                 .await
                 .map_err(|_| "no answer in time")??;
+            if response.headers().contains_key(http::header::SERVER) {
+                return Err("it runs Quorate now".into());
+            }
             match response.status() {
-                _ if response.headers().contains_key(http::header::SERVER) => {
-                    return Err("it runs Quorate now".into());
-                }
                 StatusCode::OK => return Ok(response.into_body()),
                 StatusCode::NOT_FOUND => sleep(RETRY_PAUSE_UNREACHABLE).await,
                 StatusCode::GONE => {

@@ -4,7 +4,7 @@
 //! Two members of Quorate always use their own protocol, so the end of etcd mode changes no link.
 //!
 //! ```text
-//!               ┌─► body of the peer's GET /raft/stream/…, also if this member cannot connect to it
+//!               ┌─► body of the peer's GET /raft/stream/…, also if it cannot be dialled
 //! queue ─► link ┤
 //!               └─► POST /raft, while the peer has no such stream
 //!

@@ -37,7 +37,7 @@ use crate::{
         calls::traits::HashScope,
         inbound::{EtcdMode, Inbound},
         introduction::Ids,
-        keep_alive::LongRequests,
+        keep_alive::{LongRequest, LongRequests},
         limits::RECEIVE_BYTES_MAX,
         links::outbox::Outbox,
     },
@@ -102,13 +102,9 @@ impl EtcdService {
             }
             (&Method::POST, "/raft/snapshot") => {
                 let from = self.admit(head, StatusCode::FORBIDDEN)?;
-                let _busy = head
-                    .extensions
-                    .get::<LongRequests>()
-                    .map(LongRequests::begin);
-                snapshot::receive(&self.inbound, (from, self.ids.member_id), body)
-                    .await
-                    .map(|()| (StatusCode::NO_CONTENT, Body::empty()))
+                let _busy = keep_connection_open(head);
+                snapshot::receive(&self.inbound, from, self.ids.member_id, body).await?;
+                Ok((StatusCode::NO_CONTENT, Body::empty()))
             }
             (&Method::GET, "/raft/probing") => {
                 let now = jiff::Timestamp::try_from(clock::wall_time()).unwrap_or_default();
@@ -123,10 +119,7 @@ impl EtcdService {
                 .await?
                 .encode_to_vec()),
             (&Method::GET, "/members/hashkv") => {
-                let _busy = head
-                    .extensions
-                    .get::<LongRequests>()
-                    .map(LongRequests::begin);
+                let _busy = keep_connection_open(head);
                 let Revision { revision } =
                     serde_json::from_slice(&read(body).await?).map_err(bad_request)?;
                 ok(serde_json::to_vec(&self.hash(revision).await?).expect("numbers are JSON"))
@@ -149,9 +142,10 @@ impl EtcdService {
     /// Checks a request below `/raft`, and returns its sender. A removed one gets the status
     /// `if_removed`.
     fn admit(&self, head: &Parts, if_removed: StatusCode) -> Result<u64, Refusal> {
-        let from = hex_header(&head.headers, "x-server-from")
-            .filter(|_| head.headers.contains_key(CLUSTER_ID));
-        let from = from.ok_or_else(|| bad_request("the request names no sender or no cluster"))?;
+        let from = match hex_header(&head.headers, "x-server-from") {
+            Some(from) if head.headers.contains_key(CLUSTER_ID) => from,
+            _ => return Err(bad_request("the request names no sender or no cluster")),
+        };
         if self.inbound.is_removed(from) {
             return Err((
                 if_removed,
@@ -193,10 +187,7 @@ impl EtcdService {
             send_without_link(peer, kind, Arc::clone(&self.inbound)),
             |task| task.abort(),
         );
-        let busy = head
-            .extensions
-            .get::<LongRequests>()
-            .map(LongRequests::begin);
+        let busy = keep_connection_open(head);
         let frames = stream::unfold(
             (frames, self.clone(), (sending, busy)),
             move |(mut frames, mut service, guards)| async move {
@@ -207,8 +198,11 @@ impl EtcdService {
                     next = timeout(KEEP_ALIVE_INTERVAL, frames.recv()) => next,
                     _ = service.stopping.wait_for(|stopping| *stopping) => return None,
                 };
-                let next = next
-                    .unwrap_or_else(|_| service.inbound.etcd_mode().map(|_| kind.keep_alive()))?;
+                let next = match next {
+                    Ok(frames) => frames?,
+                    Err(_) if service.inbound.etcd_mode().is_some() => kind.keep_alive(),
+                    Err(_) => return None,
+                };
                 Some((next, (frames, service, guards)))
             },
         );
@@ -251,15 +245,12 @@ impl EtcdService {
         }
         // The caller fills the header in, and needs it for that.
         let header = Some(ResponseHeader::default());
-        let id = request.id;
-        let ttl = found.ttl_secs;
-        let granted_ttl = found.granted_ttl_secs;
         Ok(TimeToLiveResponse {
             response: LeaseTimeToLiveResponse {
                 header,
-                id,
-                ttl,
-                granted_ttl,
+                id: request.id,
+                ttl: found.ttl_secs,
+                granted_ttl: found.granted_ttl_secs,
                 keys: found.keys,
             },
         })
@@ -267,17 +258,20 @@ impl EtcdService {
 
     async fn promote(&self, id: u64) -> Result<(), Refusal> {
         let verdict: PromoteVerdict = self.inbound.promote_member(id).await.map_err(failure)?;
-        PROMOTE_REFUSALS
-            .iter()
-            .find(|(known, ..)| *known == verdict)
-            .map_or(Ok(()), |(_, status, text)| Err((*status, (*text).into())))
+        for (refusal, status, text) in PROMOTE_REFUSALS {
+            if refusal == verdict {
+                return Err((status, text.into()));
+            }
+        }
+        Ok(())
     }
 
     /// Returns the hash that was made for a compaction at this revision, or else that of the
     /// history.
     async fn hash(&self, revision: i64) -> Result<HashResponse, Refusal> {
         let found = match self.inbound.hash(HashScope::Compaction(revision)).await {
-            // etcd would compare only a hash of all data.
+            // etcd would compare only a hash of all data. One of changes has an impossible compact
+            // revision: the lowest real one is -1.
             Ok(found) if found.compact_revision < -1 => {
                 Err(Status::failed_precondition("compacted"))
             }
@@ -297,15 +291,20 @@ impl EtcdService {
         })?;
         // etcd raises an alarm if the revision in the header is above its own. That of its request
         // never is.
-        let hash = found.hash;
-        let compact_revision = found.compact_revision;
         Ok(HashResponse {
             header: Revision { revision },
-            hash,
-            compact_revision,
+            hash: found.hash,
+            compact_revision: found.compact_revision,
             hash_revision: revision,
         })
     }
+}
+
+/// Suspends the idle timeout of the connection of a request, until the result is dropped.
+fn keep_connection_open(head: &Parts) -> Option<LongRequest> {
+    head.extensions
+        .get::<LongRequests>()
+        .map(LongRequests::begin)
 }
 
 async fn read(body: Body) -> Result<Bytes, Refusal> {

@@ -12,7 +12,7 @@ use std::{
     sync::{Arc, atomic::Ordering},
 };
 
-use bytes::{Buf, Bytes};
+use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
 use http::{Method, StatusCode};
 use http_body::Frame;
@@ -79,6 +79,7 @@ pub(in crate::peer) async fn send(
         );
         write(&*source.read()?, message, began, out).map_err(|error| error.to_string())
     });
+
     let posting = async {
         // etcd waits only 5 seconds for the first byte, and measuring the state may take longer.
         beginning.await.map_err(|_| "the state cannot be read")?;
@@ -108,12 +109,18 @@ pub(in crate::peer) async fn send(
             Err(format!("etcd answered {status}"))
         }
     };
-    let ended = async {
+
+    // This completes only with an error: the writer has failed, or etcd does not answer.
+    let failure = async {
         writing.await.map_err(|error| error.to_string())??;
         tokio::time::sleep(SNAPSHOT_FINISH_TIMEOUT).await;
         Err(format!("no answer within {SNAPSHOT_FINISH_TIMEOUT:?}"))
     };
-    let result = tokio::select! { biased; failed = ended => failed, posted = posting => posted };
+    let result = tokio::select! {
+        biased;
+        failed = failure => failed,
+        posted = posting => posted,
+    };
     let seconds = metrics.end(result.is_ok()).as_secs_f64();
     match &result {
         Ok(()) => {
@@ -191,7 +198,8 @@ impl Write for Chunks<'_> {
 /// etcd keeps its log while the request is open. So it is answered only at the end.
 pub(super) async fn receive(
     inbound: &Arc<dyn Inbound>,
-    (from, own): (u64, u64),
+    from: u64,
+    own: u64,
     body: Body,
 ) -> Result<(), Refusal> {
     let chunks = tokio_stream::StreamExt::timeout(
@@ -238,13 +246,15 @@ pub(super) async fn receive(
 
 fn read_message(body: &mut impl Read) -> io::Result<RaftMessage> {
     let mut length = [0; 8];
-    let mut message = Vec::new();
     body.read_exact(&mut length)?;
-    let length = (&length[..]).get_u64();
-    if length > RECEIVE_BYTES_MAX as u64
-        || body.take(length).read_to_end(&mut message)? as u64 != length
-    {
-        return Err(io::Error::other("the message is incomplete or too large"));
+    let length = u64::from_be_bytes(length);
+    if length > RECEIVE_BYTES_MAX as u64 {
+        return Err(io::Error::other("the message is too large"));
+    }
+    let mut message = Vec::new();
+    body.take(length).read_to_end(&mut message)?;
+    if message.len() as u64 != length {
+        return Err(io::Error::other("the message is incomplete"));
     }
     RaftMessage::read(&message).map_err(io::Error::other)
 }

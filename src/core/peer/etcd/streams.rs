@@ -27,7 +27,9 @@ impl Streams {
     }
 
     pub(in crate::peer) fn close(&self) {
-        self.0.iter().for_each(|stream| *stream.lock() = None);
+        for stream in &self.0 {
+            *stream.lock() = None;
+        }
     }
 
     pub(super) fn get(&self, kind: StreamKind) -> Option<mpsc::Sender<Bytes>> {

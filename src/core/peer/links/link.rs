@@ -37,8 +37,9 @@ use crate::{
 
 /// How often the round-trip time to a peer is measured.
 const ROUND_TRIP_INTERVAL: Duration = Duration::from_secs(5);
-const NO_ETCD_MODE: &str = "it runs etcd, but this member is not in etcd mode; start Quorate there. To join a new \
-     cluster of etcd, remove this member's directory, and start it after the others";
+const NO_ETCD_MODE: &str = "\
+    it runs etcd, but this member is not in etcd mode; start Quorate there. To join a new \
+    cluster of etcd, remove this member's directory, and start it after the others";
 
 /// Keeps one stream to a peer connected until the task is aborted. `stream` is [`Route::Replicate`]
 /// or [`Route::Control`].
@@ -47,38 +48,12 @@ pub(crate) async fn keep_connected(peer: Arc<Peer>, stream: Route, inbound: Arc<
     loop {
         match open(&peer, stream, &*inbound).await {
             Ok(Opened::Etcd(client)) => {
-                let link = EtcdLink {
-                    peer: &peer,
-                    client: &client,
-                    inbound: &*inbound,
-                };
-                let reason = tokio::select! {
-                    reason = link.run(stream, peer.queue(stream).attach()) => reason,
-                    never = measure_round_trips(peer.id, &*inbound, || client.etcd_versions()), if stream == Route::Control => match never {},
-                };
-                on_lost(&peer, stream, &reason, &*inbound);
+                run_etcd_link(&peer, stream, &client, &*inbound).await;
                 pause = RETRY_PAUSE_UNREACHABLE;
             }
             Ok(Opened::Quorate(client, responses)) => {
                 let since = clock::now();
-                let ask = || {
-                    let mut client = client.clone();
-                    async move {
-                        client
-                            .cluster_information(wire::ClusterQuery::default())
-                            .await
-                    }
-                };
-                inbound.directories_compared(peer.id, Ok(()));
-                on_connected(&peer, stream, Client::clone(&client));
-                let (reason, removal) = tokio::select! {
-                    ended = receive_responses(*responses, &peer, stream, &*inbound) => ended,
-                    never = measure_round_trips(peer.id, &*inbound, ask), if stream == Route::Control => match never {},
-                };
-                if let Some(Removal { by_voter }) = removal {
-                    inbound.removal_reported(peer.id, by_voter);
-                }
-                on_lost(&peer, stream, &reason, &*inbound);
+                run_quorate_link(&peer, stream, &client, *responses, &*inbound).await;
                 if since.elapsed() >= LINK_STABLE_AFTER {
                     pause = RETRY_PAUSE_MIN;
                 }
@@ -105,12 +80,56 @@ pub(crate) async fn keep_connected(peer: Arc<Peer>, stream: Route, inbound: Arc<
     }
 }
 
+/// Exchanges messages with a member of etcd until the link is lost.
+async fn run_etcd_link(peer: &Peer, stream: Route, client: &HttpPeer, inbound: &dyn Inbound) {
+    let link = EtcdLink {
+        peer,
+        client,
+        inbound,
+    };
+    let measuring = measure_round_trips(peer.id, inbound, || client.etcd_versions());
+    let reason = tokio::select! {
+        reason = link.run(stream, peer.queue(stream).attach()) => reason,
+        never = measuring, if stream == Route::Control => match never {},
+    };
+    on_lost(peer, stream, &reason, inbound);
+}
+
+/// Serves an open stream to a member of Quorate until it is lost.
+async fn run_quorate_link(
+    peer: &Peer,
+    stream: Route,
+    client: &Client,
+    responses: Streaming<wire::Batch>,
+    inbound: &dyn Inbound,
+) {
+    inbound.directories_compared(peer.id, Ok(()));
+    on_connected(peer, stream, client.clone());
+    let measuring = measure_round_trips(peer.id, inbound, || {
+        let mut client = client.clone();
+        async move {
+            client
+                .cluster_information(wire::ClusterQuery::default())
+                .await
+        }
+    });
+    let (reason, removal) = tokio::select! {
+        ended = receive_responses(responses, peer, stream, inbound) => ended,
+        never = measuring, if stream == Route::Control => match never {},
+    };
+    if let Some(Removal { by_voter }) = removal {
+        inbound.removal_reported(peer.id, by_voter);
+    }
+    on_lost(peer, stream, &reason, inbound);
+}
+
 /// A new link, by the program that the peer runs.
 enum Opened {
     Quorate(Box<Client>, Box<Streaming<wire::Batch>>),
     Etcd(Box<HttpPeer>),
 }
 
+/// Connects to a peer, in the protocol of the program that it runs.
 async fn open(peer: &Peer, stream: Route, inbound: &dyn Inbound) -> Result<Opened, DialError> {
     if inbound.etcd_mode().is_some()
         && let Some(client) = identify(peer).await?
@@ -128,24 +147,7 @@ async fn open(peer: &Peer, stream: Route, inbound: &dyn Inbound) -> Result<Opene
         mut client,
         url,
         version,
-    } = match dial(&peer.urls(), &peer.dialer, peer.id, keep_alive_timeout).await {
-        // etcd's peer port fails on HTTP/2.
-        Err(DialError::Connect { url, reason })
-            if reason.contains("http2") || reason.contains("h2 ") =>
-        {
-            let is_etcd = matches!(identify(peer).await, Ok(Some(_)));
-            peer.etcd.store(None);
-            return Err(if is_etcd {
-                DialError::Refused {
-                    url,
-                    reason: NO_ETCD_MODE.into(),
-                }
-            } else {
-                DialError::Connect { url, reason }
-            });
-        }
-        dialled => dialled?,
-    };
+    } = dial_quorate(peer, keep_alive_timeout).await?;
     peer.version.store(Some(Arc::new(version)));
     if !is_bulk {
         let dialer = wire::Dialer {
@@ -160,6 +162,7 @@ async fn open(peer: &Peer, stream: Route, inbound: &dyn Inbound) -> Result<Opene
             Err(_) => return Err(DialError::TimedOut { url }),
         }
     }
+
     let outgoing = peer.queue(stream).attach();
     let opening = async {
         if is_bulk {
@@ -176,6 +179,25 @@ async fn open(peer: &Peer, stream: Route, inbound: &dyn Inbound) -> Result<Opene
         Ok(Err(status)) => Err(DialError::from_status(&url, &status)),
         Err(_) => Err(DialError::TimedOut { url }),
     }
+}
+
+/// Like [`dial`], with a better error if the peer turns out to run etcd.
+async fn dial_quorate(peer: &Peer, keep_alive_timeout: Duration) -> Result<Dialled, DialError> {
+    let dialled = dial(&peer.urls(), &peer.dialer, peer.id, keep_alive_timeout).await;
+    // etcd's peer port fails on HTTP/2.
+    if let Err(DialError::Connect { url, reason }) = &dialled
+        && (reason.contains("http2") || reason.contains("h2 "))
+    {
+        let is_etcd = matches!(identify(peer).await, Ok(Some(_)));
+        peer.etcd.store(None);
+        if is_etcd {
+            return Err(DialError::Refused {
+                url: url.clone(),
+                reason: NO_ETCD_MODE.into(),
+            });
+        }
+    }
+    dialled
 }
 
 /// Delivers messages from the response stream until it ends. A peer that cannot connect to this
@@ -255,17 +277,10 @@ fn on_lost(peer: &Peer, stream: Route, reason: &str, inbound: &dyn Inbound) {
     }
 }
 
+/// Logs a failed attempt to connect. Repeated failures are logged only at the level `debug`.
 fn on_failed(peer: &Peer, stream: Route, error: &DialError, inbound: &dyn Inbound) {
     // Scripts delete the data directory after this line of etcd, which tries only the listed URLs.
-    if let DialError::Refused { url, reason } = error
-        && reason.starts_with(OTHER_CLUSTER)
-        && inbound
-            .cluster(0)
-            .members
-            .iter()
-            .any(|member| member.id == peer.id && member.peer_urls.contains(url))
-        && peer.warnings.is_due("cluster")
-    {
+    if is_other_cluster_at_listed_url(peer, error, inbound) && peer.warnings.is_due("cluster") {
         let text = "request sent was ignored by remote peer due to cluster ID mismatch";
         warn!(peer = %format_args!("{:x}", peer.id), error = "cluster ID mismatch", "{text}");
     }
@@ -286,4 +301,13 @@ fn on_failed(peer: &Peer, stream: Route, error: &DialError, inbound: &dyn Inboun
     } else {
         debug!(peer = %format_args!("{:x}", peer.id), ?stream, %error, "cannot reach a peer");
     }
+}
+
+fn is_other_cluster_at_listed_url(peer: &Peer, error: &DialError, inbound: &dyn Inbound) -> bool {
+    let DialError::Refused { url, reason } = error else {
+        return false;
+    };
+    let has_url =
+        |member: &wire::ClusterMember| member.id == peer.id && member.peer_urls.contains(url);
+    reason.starts_with(OTHER_CLUSTER) && inbound.cluster(0).members.iter().any(has_url)
 }

@@ -238,7 +238,8 @@ impl Outbox {
                 peer = %format_args!("{:x}", peer.id),
                 "a snapshot transfer is already in progress"
             );
-            return report.end(false);
+            report.end(false);
+            return;
         }
         let task = match peer.etcd.load_full() {
             Some(client) => {
@@ -250,6 +251,7 @@ impl Outbox {
         *links.snapshot.lock() = Some(self.runtime.spawn(task).abort_handle());
     }
 
+    /// Starts the two tasks that keep a new peer connected.
     fn link(&self, id: u64, urls: Vec<String>) -> Links {
         let peer = Arc::new(Peer::new(
             id,
@@ -309,12 +311,14 @@ impl Transport for Outbox {
         }
     }
 
+    /// The caller must not hold the lock on the members: `Inbound::is_removed` takes it.
     fn set_peers(&self, peers: Vec<(u64, Vec<String>)>) {
         let mut known = self.known.lock();
         let before = std::mem::replace(&mut known.members, peers.into_iter().collect());
         let Known { members, callers } = &mut *known;
         callers.retain(|id, _| {
-            (members.contains_key(id) || !before.contains_key(id)) && !self.inbound.is_removed(*id)
+            let has_left = before.contains_key(id) && !members.contains_key(id);
+            !has_left && !self.inbound.is_removed(*id)
         });
         self.link_to(&known);
     }
@@ -336,15 +340,8 @@ impl Transport for Outbox {
     }
 
     fn version_of(&self, member: u64) -> Option<String> {
-        Some(
-            self.peers
-                .load()
-                .get(&member)?
-                .peer
-                .version
-                .load_full()?
-                .to_string(),
-        )
+        let version = self.peer(member)?.version.load_full()?;
+        Some(version.to_string())
     }
 }
 

@@ -36,6 +36,7 @@ pub(crate) struct Queue {
 
 #[derive(Default)]
 struct State {
+    /// Each message with its weight in bytes.
     waiting: VecDeque<(usize, wire::Message)>,
     bytes: usize,
     /// Number of the stream that may take messages. [`Queue::attach`] increments it.
@@ -117,19 +118,23 @@ impl Queue {
             state.current_waker().take()
         };
         drop(state);
-        waker.into_iter().for_each(Waker::wake);
+        if let Some(waker) = waker {
+            waker.wake();
+        }
     }
 
     /// Creates a stream that takes from this queue. Any earlier one ends.
     pub(crate) fn attach(self: &Arc<Self>) -> Outgoing {
-        let (stream, earlier) = {
-            let mut state = self.state.lock();
-            state.stream += 1;
-            state.taken = false;
-            state.is_linked = true;
-            (state.stream, state.waker.take())
-        };
-        earlier.into_iter().for_each(Waker::wake);
+        let mut state = self.state.lock();
+        state.stream += 1;
+        state.taken = false;
+        state.is_linked = true;
+        let stream = state.stream;
+        let earlier = state.waker.take();
+        drop(state);
+        if let Some(waker) = earlier {
+            waker.wake();
+        }
         Outgoing {
             queue: Arc::clone(self),
             stream,
@@ -151,7 +156,9 @@ impl Queue {
             },
         );
         drop(state);
-        earlier.waker.into_iter().for_each(Waker::wake);
+        if let Some(waker) = earlier.waker {
+            waker.wake();
+        }
         Outgoing {
             queue: Arc::clone(self),
             stream: number,
@@ -163,22 +170,20 @@ impl Queue {
     ///
     /// Returns whether messages were lost or may have been lost.
     pub(crate) fn detach(&self) -> bool {
-        let (lost, wakers, dropped) = {
-            let mut state = self.state.lock();
-            state.stream += 1;
-            state.is_linked = false;
-            state.return_stream.link_has_failed = true;
-            let dropped = if state.return_stream.is_open {
-                VecDeque::new()
-            } else {
-                state.clear()
-            };
-            (
-                std::mem::take(&mut state.taken) || !dropped.is_empty(),
-                [state.waker.take(), state.return_stream.waker.take()],
-                dropped,
-            )
+        let mut state = self.state.lock();
+        state.stream += 1;
+        state.is_linked = false;
+        state.return_stream.link_has_failed = true;
+        let dropped = if state.return_stream.is_open {
+            VecDeque::new()
+        } else {
+            state.clear()
         };
+        let lost = state.taken || !dropped.is_empty();
+        state.taken = false;
+        let wakers = [state.waker.take(), state.return_stream.waker.take()];
+        // Freeing the messages may take long, so the lock is released first.
+        drop(state);
         drop(dropped);
         wakers.into_iter().flatten().for_each(Waker::wake);
         lost
@@ -206,13 +211,15 @@ pub(crate) struct Outgoing {
 impl Outgoing {
     /// Returns whether no newer stream of the same kind exists.
     pub(crate) fn is_newest(&self) -> bool {
-        let state = self.queue.state.lock();
-        self.stream
-            == if self.is_return {
-                state.return_stream.number
-            } else {
-                state.stream
-            }
+        self.is_newest_in(&self.queue.state.lock())
+    }
+
+    fn is_newest_in(&self, state: &State) -> bool {
+        if self.is_return {
+            self.stream == state.return_stream.number
+        } else {
+            self.stream == state.stream
+        }
     }
 }
 
@@ -221,12 +228,7 @@ impl Stream for Outgoing {
 
     fn poll_next(self: Pin<&mut Self>, context: &mut Context<'_>) -> Poll<Option<wire::Batch>> {
         let mut state = self.queue.state.lock();
-        let newest = if self.is_return {
-            state.return_stream.number
-        } else {
-            state.stream
-        };
-        if state.is_closed || newest != self.stream {
+        if state.is_closed || !self.is_newest_in(&state) {
             return Poll::Ready(None);
         }
         if state.waiting.is_empty() || (self.is_return && state.waits_for_link()) {
@@ -238,11 +240,11 @@ impl Stream for Outgoing {
             *waker = Some(context.waker().clone());
             return Poll::Pending;
         }
-        *(if self.is_return {
-            &mut state.return_stream.taken
+        if self.is_return {
+            state.return_stream.taken = true;
         } else {
-            &mut state.taken
-        }) = true;
+            state.taken = true;
+        }
         Poll::Ready(Some(state.take_batch()))
     }
 }
@@ -310,162 +312,4 @@ impl State {
 }
 
 #[cfg(test)]
-mod tests {
-    use std::task::Waker;
-
-    use super::*;
-    use crate::peer::message_type::APPEND;
-
-    fn message(index: u64, bytes: usize) -> wire::Message {
-        let entry = wire::Entry {
-            index,
-            data: vec![7; bytes].into(),
-            ..Default::default()
-        };
-        wire::Message {
-            r#type: APPEND,
-            index,
-            entries: vec![entry],
-            ..Default::default()
-        }
-    }
-
-    fn take(stream: &mut Outgoing) -> Poll<Option<Vec<u64>>> {
-        let mut context = Context::from_waker(Waker::noop());
-        let batch = Pin::new(stream).poll_next(&mut context);
-        batch.map(|batch| {
-            batch.map(|batch| batch.messages.iter().map(|message| message.index).collect())
-        })
-    }
-
-    #[test]
-    fn queued_messages_leave_in_one_batch_in_order() {
-        let queue = Arc::new(Queue::new(100, 1 << 20));
-        let mut stream = queue.attach();
-        assert_eq!(take(&mut stream), Poll::Pending);
-        (0..50).for_each(|index| queue.push(message(index, 10)).unwrap());
-        assert_eq!(take(&mut stream), Poll::Ready(Some((0..50).collect())));
-        assert_eq!(take(&mut stream), Poll::Pending);
-    }
-
-    #[test]
-    fn batch_size_is_limited_but_holds_at_least_one_message() {
-        let queue = Arc::new(Queue::new(100, 1 << 30));
-        let mut stream = queue.attach();
-        queue.push(message(1, 3 * BATCH_BYTES_MAX)).unwrap();
-        (2..5).for_each(|index| {
-            queue
-                .push(message(index, BATCH_BYTES_MAX / 2 - 200))
-                .unwrap()
-        });
-        assert_eq!(take(&mut stream), Poll::Ready(Some(vec![1])));
-        assert_eq!(take(&mut stream), Poll::Ready(Some(vec![2, 3])));
-        assert_eq!(take(&mut stream), Poll::Ready(Some(vec![4])));
-    }
-
-    #[test]
-    fn full_queue_refuses_by_count_and_by_bytes() {
-        let by_count = Queue::new(2, 1 << 20);
-        assert_eq!(
-            [1, 2, 3].map(|index| by_count.push(message(index, 1))),
-            [Ok(()), Ok(()), Err(PushError::Full)]
-        );
-        let by_bytes = Queue::new(100, 1000);
-        assert_eq!(
-            [1, 2, 3].map(|index| by_bytes.push(message(index, 300))),
-            [Ok(()), Ok(()), Err(PushError::Full)]
-        );
-    }
-
-    #[test]
-    fn empty_queue_takes_one_oversized_message_up_to_the_peers_limit() {
-        let queue = Queue::new(100, 1000);
-        assert_eq!(queue.push(message(1, 5000)), Ok(()));
-        assert_eq!(queue.push(message(2, 1)), Err(PushError::Full));
-        let oversized = Queue::new(100, 1000).push(message(1, MESSAGE_BYTES_MAX));
-        assert!(
-            matches!(oversized, Err(PushError::Oversized(_))),
-            "{oversized:?}"
-        );
-    }
-
-    #[test]
-    fn older_stream_ends_and_takes_no_messages() {
-        let queue = Arc::new(Queue::new(100, 1000));
-        let mut older = queue.attach();
-        let mut newer = queue.attach();
-        queue.push(message(1, 1)).unwrap();
-        assert_eq!(take(&mut older), Poll::Ready(None));
-        assert_eq!(take(&mut newer), Poll::Ready(Some(vec![1])));
-    }
-
-    #[test]
-    fn detach_returns_whether_messages_may_be_lost() {
-        let queue = Arc::new(Queue::new(100, 1000));
-        assert!(!queue.detach(), "nothing waited");
-        queue.push(message(1, 1)).unwrap();
-        assert!(queue.detach(), "a waiting message was dropped");
-        let mut stream = queue.attach();
-        queue.push(message(2, 1)).unwrap();
-        assert_eq!(take(&mut stream), Poll::Ready(Some(vec![2])));
-        assert!(queue.detach(), "a taken message may not have arrived");
-        assert_eq!(take(&mut stream), Poll::Ready(None));
-        assert!(!queue.detach());
-    }
-
-    #[test]
-    fn return_stream_takes_messages_while_the_link_is_down() {
-        let queue = Arc::new(Queue::new(100, 1000));
-        let mut replaced = queue.attach_return();
-        let mut return_stream = queue.attach_return();
-        queue.push(message(1, 1)).unwrap();
-        assert_eq!(take(&mut replaced), Poll::Ready(None));
-        drop(replaced);
-        assert_eq!(take(&mut return_stream), Poll::Ready(Some(vec![1])));
-        let mut own = queue.attach();
-        queue.push(message(2, 1)).unwrap();
-        assert_eq!(take(&mut return_stream), Poll::Pending);
-        assert_eq!(take(&mut own), Poll::Ready(Some(vec![2])));
-        queue.push(message(3, 1)).unwrap();
-        assert!(queue.detach(), "the second message may be lost");
-        assert_eq!(take(&mut return_stream), Poll::Ready(Some(vec![3])));
-        assert!(!queue.detach(), "a failed attempt to connect costs nothing");
-        queue.push(message(4, 1)).unwrap();
-        drop(return_stream);
-        assert!(queue.detach());
-        assert!(queue.state.lock().waiting.is_empty());
-    }
-
-    #[test]
-    fn large_backlog_waits_for_the_next_attempt_to_connect() {
-        let queue = Arc::new(Queue::new(100, 1 << 20));
-        queue.detach();
-        let mut return_stream = queue.attach_return();
-        queue.push(message(1, RETURN_BACKLOG_BYTES_MAX)).unwrap();
-        assert_eq!(
-            take(&mut return_stream),
-            Poll::Pending,
-            "a failure before the peer connected does not count"
-        );
-        assert_eq!(take(&mut queue.attach()), Poll::Ready(Some(vec![1])));
-
-        queue.detach();
-        let mut return_stream = queue.attach_return();
-        queue.push(message(2, RETURN_BACKLOG_BYTES_MAX)).unwrap();
-        assert_eq!(take(&mut return_stream), Poll::Pending);
-        assert!(!queue.detach(), "the failed attempt drops nothing");
-        assert_eq!(take(&mut return_stream), Poll::Ready(Some(vec![2])));
-    }
-
-    #[test]
-    fn closed_queue_ends_all_streams_and_drops_messages() {
-        let queue = Arc::new(Queue::new(100, 1000));
-        let mut stream = queue.attach();
-        queue.push(message(1, 1)).unwrap();
-        queue.close();
-        queue.push(message(2, 1)).unwrap();
-        assert_eq!(take(&mut stream), Poll::Ready(None));
-        assert_eq!(take(&mut queue.attach()), Poll::Ready(None));
-        assert!(queue.state.lock().waiting.is_empty());
-    }
-}
+mod tests;

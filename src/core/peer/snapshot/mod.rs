@@ -6,7 +6,7 @@
 //! ```text
 //!  sender                                       receiver
 //!  send ──── header (sender, nonce) ──────────► receive
-//!  send ◄─── stored: chunks, rows, checksum ─── receive      0 for a new snapshot, more for a resumed one
+//!  send ◄─── stored: chunks, rows, checksum ─── receive      0 unless it is resumed
 //!  send ──── rows, rows, .. ──────────────────► receive
 //!  send ◄─── stored: .. ─────────────────────── receive      after each chunk
 //!  send ──── trailer (totals) ────────────────► receive

@@ -83,7 +83,8 @@ impl ProgressReports {
 pub(crate) async fn receive(
     inbound: &Arc<dyn Inbound>,
     slot: &Arc<ReceiveSlot>,
-    (ids, from): (Ids, u64),
+    ids: Ids,
+    from: u64,
     mut stream: Streaming<wire::SnapshotChunk>,
     answers: &Answers,
 ) -> Result<u64, Status> {
@@ -124,9 +125,10 @@ async fn receive_parts(
         let reports = Arc::clone(&reports);
         move || {
             let begun = resume_or_begin(inbound.as_ref(), from, &header, previous);
-            let outcome = begun.map_or_else(StoreResult::Rejected, |receiving| {
-                store(receiving, waiting, &reports, is_kept)
-            });
+            let outcome = match begun {
+                Ok(receiving) => store(receiving, waiting, &reports, is_kept),
+                Err(status) => StoreResult::Rejected(status),
+            };
             // This fails only while the member is stopping. The stored rows are dropped here then.
             drop(end.send(outcome));
         }
@@ -136,9 +138,12 @@ async fn receive_parts(
             "cannot start a thread to store the snapshot: {error}"
         ))
     })?;
+
     let stream_end = tokio::select! {
         stream_end = forward_parts(&mut stream, &parts) => stream_end,
-        () = guard.cancelled() => Some(StreamEnd::Broken(Status::aborted("a newer transfer replaced this one"))),
+        () = guard.cancelled() => {
+            Some(StreamEnd::Broken(Status::aborted("a newer transfer replaced this one")))
+        }
         () = reports.repeat() => None,
     };
     if matches!(stream_end, Some(StreamEnd::Broken(_))) {
@@ -148,6 +153,7 @@ async fn receive_parts(
         drop(keep);
     }
     drop(parts);
+
     let stored = ended
         .await
         .map_err(|_| Status::internal("storing the snapshot failed"))?;
@@ -204,7 +210,8 @@ async fn forward_parts(
                 let is_last = matches!(part, Part::Trailer(_));
                 // The channel is closed when storing has failed. That error is more useful than one
                 // from here.
-                if parts.send(part).await.is_err() || is_last {
+                let sent = parts.send(part).await;
+                if sent.is_err() || is_last {
                     return None;
                 }
             }
@@ -313,12 +320,10 @@ fn store(
             }
             Part::Trailer(trailer) => {
                 let bytes = receiving.bytes();
-                return receiving
-                    .finish(trailer)
-                    .map_or_else(StoreResult::Rejected, |index| StoreResult::Complete {
-                        index,
-                        bytes,
-                    });
+                return match receiving.finish(trailer) {
+                    Ok(index) => StoreResult::Complete { index, bytes },
+                    Err(status) => StoreResult::Rejected(status),
+                };
             }
         }
     }

@@ -105,6 +105,7 @@ impl ReceiveSlot {
             .map_err(late)?
     }
 
+    /// Returns `None` if an active attempt was cancelled and must end first.
     fn try_acquire(
         self: &Arc<Self>,
         from: u64,
@@ -113,12 +114,12 @@ impl ReceiveSlot {
         let term = header.message.as_ref().map_or(0, |message| message.term);
         let mut current = self.current.lock();
         if let Stage::Active {
-            from: other,
-            term: others,
+            from: active_from,
+            term: active_term,
             cancel,
         } = &current.stage
         {
-            if *other != from && *others >= term {
+            if *active_from != from && *active_term >= term {
                 return Err(Status::unavailable(
                     "this member is receiving a snapshot from another member",
                 ));

@@ -35,7 +35,7 @@ impl SnapshotReceiver {
 
     /// Returns whether this header continues the same transfer.
     pub fn is_of(&self, from: u64, header: &wire::SnapshotHeader) -> bool {
-        (self.from, self.nonce) == (from, header.nonce)
+        self.from == from && self.nonce == header.nonce
     }
 
     /// The totals of the chunks that were stored.

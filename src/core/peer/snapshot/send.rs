@@ -265,6 +265,7 @@ struct SharedProgress {
 }
 
 impl ReaderThread {
+    /// Starts the thread. It drops `busy` when it has closed the snapshot.
     fn start(
         source: Arc<dyn SnapshotSource>,
         message: wire::Message,
@@ -307,9 +308,7 @@ impl ReaderThread {
         let opened = self.opened.take().ok_or(SendError::Cancelled)?;
         match tokio::time::timeout(SNAPSHOT_STALL_TIMEOUT, opened).await {
             Ok(Ok(header)) => Ok(header),
-            Ok(Err(_)) => Err(self
-                .failure()
-                .map_or(SendError::Cancelled, SendError::Source)),
+            Ok(Err(_)) => Err(self.reason_for_end()),
             Err(_) => Err(SendError::Stalled(SNAPSHOT_STALL_TIMEOUT)),
         }
     }
@@ -317,6 +316,12 @@ impl ReaderThread {
     /// Returns why reading failed, if it has failed. Does not wait for a source that hangs.
     fn failure(&mut self) -> Option<String> {
         self.failed.try_recv().ok()
+    }
+
+    /// Returns why the thread has ended.
+    fn reason_for_end(&mut self) -> SendError {
+        self.failure()
+            .map_or(SendError::Cancelled, SendError::Source)
     }
 
     /// Sends the parts that the receiver does not have yet. Returns the applied index of the
@@ -352,16 +357,9 @@ impl ReaderThread {
                             .store(stored.chunks, Ordering::Relaxed);
                     }
                     // The first response says where to continue.
-                    if let Some(chunks) = chunks.take()
-                        && self
-                            .requests
-                            .send(ReadRequest { stored, chunks })
-                            .await
-                            .is_err()
-                    {
-                        return Err(self
-                            .failure()
-                            .map_or(SendError::Cancelled, SendError::Source));
+                    if let Some(chunks) = chunks.take() {
+                        let sent = self.requests.send(ReadRequest { stored, chunks }).await;
+                        sent.map_err(|_| self.reason_for_end())?;
                     }
                 }
             }
@@ -382,29 +380,23 @@ impl ReaderThread {
             } else {
                 SNAPSHOT_STALL_TIMEOUT
             };
-            match tokio::time::timeout(limit.saturating_sub(since.elapsed()), answers.message())
-                .await
-            {
+            let remaining = limit.saturating_sub(since.elapsed());
+            let Ok(received) = tokio::time::timeout(remaining, answers.message()).await else {
+                // If the trailer was sent meanwhile, the longer limit applies.
+                let is_finishing = self.shared.is_all_read.load(Ordering::Relaxed);
+                if is_finishing && since.elapsed() < SNAPSHOT_FINISH_TIMEOUT {
+                    continue;
+                }
+                return Err(SendError::Stalled(since.elapsed()));
+            };
+            let response = received
+                .map_err(|status| SendError::from_status(&status))?
+                .ok_or_else(|| SendError::Broken("the stream ended without a response".into()))?;
+            match response.answer {
                 // This is a repeated report, which is only a keep-alive.
-                Ok(Ok(Some(wire::SnapshotAnswer {
-                    answer: Some(Answer::Stored(stored)),
-                }))) if !is_first && stored.chunks <= self.confirmed => {}
-                Ok(Ok(Some(wire::SnapshotAnswer {
-                    answer: Some(answer),
-                }))) => return Ok(answer),
-                Ok(Ok(Some(wire::SnapshotAnswer { answer: None }))) => {
-                    return Err(SendError::Peer("an empty answer".into()));
-                }
-                Ok(Ok(None)) => {
-                    return Err(SendError::Broken(
-                        "the stream ended without a response".into(),
-                    ));
-                }
-                Ok(Err(status)) => return Err(SendError::from_status(&status)),
-                Err(_)
-                    if self.shared.is_all_read.load(Ordering::Relaxed)
-                        && since.elapsed() < SNAPSHOT_FINISH_TIMEOUT => {}
-                Err(_) => return Err(SendError::Stalled(since.elapsed())),
+                Some(Answer::Stored(stored)) if !is_first && stored.chunks <= self.confirmed => {}
+                Some(answer) => return Ok(answer),
+                None => return Err(SendError::Peer("an empty answer".into())),
             }
         }
     }
@@ -430,11 +422,8 @@ fn read(
             let part = sending.next_part()?;
             let is_last = matches!(part, Part::Trailer(_));
             shared.is_all_read.store(is_last, Ordering::Relaxed);
-            if chunks
-                .blocking_send(wire::SnapshotChunk { part: Some(part) })
-                .is_err()
-                || is_last
-            {
+            let sent = chunks.blocking_send(wire::SnapshotChunk { part: Some(part) });
+            if sent.is_err() || is_last {
                 break;
             }
         }

@@ -81,10 +81,11 @@ impl HashJobs {
     pub fn spawn(self, on_fault: impl Fn(String) + Send + 'static) -> io::Result<()> {
         let thread = std::thread::Builder::new().name("hash".into());
         thread.spawn(move || {
-            self.0.iter().for_each(|job| {
-                job.run()
-                    .unwrap_or_else(|error| on_fault(error.to_string()))
-            })
+            for job in self.0 {
+                if let Err(error) = job.run() {
+                    on_fault(error.to_string());
+                }
+            }
         })?;
         Ok(())
     }
@@ -99,9 +100,11 @@ impl HashJobs {
     /// # Errors
     /// When the backend cannot be read.
     pub fn step(&self) -> Result<bool, BackendError> {
-        self.0
-            .try_recv()
-            .map_or(Ok(false), |job| job.run().map(|()| true))
+        let Ok(job) = self.0.try_recv() else {
+            return Ok(false);
+        };
+        job.run()?;
+        Ok(true)
     }
 }
 

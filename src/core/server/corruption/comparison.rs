@@ -36,8 +36,9 @@ const CONNECT_POLL: Duration = Duration::from_millis(20);
 /// How often that check asks a member while compactions interfere. Then the member is skipped.
 const ATTEMPTS_MAX: u32 = 30;
 
-const NO_MAJORITY_WITH_ETCD: &str = "the members have different hashes, and none has a quorum; members of etcd 3.5 and 3.6 can \
-     differ among themselves. Run `quorate migrate status` before you replace another member";
+const NO_MAJORITY_WITH_ETCD: &str = "\
+    the members have different hashes, and none has a quorum; members of etcd 3.5 and 3.6 can \
+    differ among themselves. Run `quorate migrate status` before you replace another member";
 
 /// Compares members.
 #[derive(Clone)]

@@ -18,8 +18,8 @@ pub(crate) fn exclusion(server: &ServerHandle) -> Option<String> {
         DIFFERS_FROM_PEERS
     };
     // A member that is alone, as after `--force-new-cluster`, continues: no other copy is left.
-    (alarms.has(AlarmKind::Damaged, own) && !server.node.status().is_alone)
-        .then(|| format!("{reason}; {DAMAGE_REMEDY}"))
+    let is_excluded = alarms.has(AlarmKind::Damaged, own) && !server.node.status().is_alone;
+    is_excluded.then(|| format!("{reason}; {DAMAGE_REMEDY}"))
 }
 
 /// Whether the connected voters are a quorum without `member`.

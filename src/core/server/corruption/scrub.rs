@@ -51,7 +51,8 @@ pub(crate) fn spawn_scrubber(
         while scrubber.log.strong_count() > 0 {
             sleep(interval);
             if let Err(fault) = scrubber.pass() {
-                return (scrubber.server.on_fault)(fault);
+                (scrubber.server.on_fault)(fault);
+                return;
             }
         }
     })
@@ -64,6 +65,7 @@ struct Scrubber {
 }
 
 impl Scrubber {
+    /// Checks all data once. An error is the fault with which the member must stop.
     fn pass(&self) -> Result<(), String> {
         if let Err(fault) = self.check_log() {
             if self.exclude_this_member() {
@@ -99,12 +101,11 @@ impl Scrubber {
     }
 
     fn check_state(&self) -> Result<(), BackendError> {
-        Table::ALL
-            .into_iter()
-            .try_for_each(|table| self.check_table(table))?;
-        [Tree::Current, Tree::History]
-            .into_iter()
-            .try_for_each(|tree| self.check_summaries(tree))?;
+        for table in Table::ALL {
+            self.check_table(table)?;
+        }
+        self.check_summaries(Tree::Current)?;
+        self.check_summaries(Tree::History)?;
         self.check_pages()
     }
 
@@ -136,6 +137,7 @@ impl Scrubber {
         Ok(())
     }
 
+    /// Runs one step, and then pauses in proportion to its time.
     fn paced<T>(&self, step: impl FnOnce() -> T) -> T {
         let began = self.server.clock.now();
         let result = step();
@@ -156,10 +158,16 @@ impl Scrubber {
             .read()?
             .last(table)?
             .map(|(key, _)| key.to_vec());
-        let (Some(last), mut after) = (last, Vec::new()) else {
+        let Some(last) = last else {
             return Ok(());
         };
-        while after < last && self.paced(|| self.check_rows(table, &mut after))? {}
+        let mut after = Vec::new();
+        while after < last {
+            let has_more = self.paced(|| self.check_rows(table, &mut after))?;
+            if !has_more {
+                break;
+            }
+        }
         Ok(())
     }
 
@@ -167,18 +175,16 @@ impl Scrubber {
     fn check_rows(&self, table: Table, after: &mut Vec<u8>) -> Result<bool, BackendError> {
         let disk = self.server.state.store.backend().state().durable.read()?;
         let mut bytes = 0;
-        let mut previous = None;
+        let mut previous: Option<&[u8]> = None;
         for row in disk.scan(table, after)? {
             let (key, value) = row?;
-            if previous
-                .replace(key)
-                .is_some_and(|previous| previous >= key)
-            {
+            if previous.is_some_and(|previous| previous >= key) {
                 return Err(BackendError::Damaged {
                     table: table.name(),
                     key: key.to_vec(),
                 });
             }
+            previous = Some(key);
             bytes += key.len() + value.len();
             if bytes >= STEP_BYTES && key > after.as_slice() {
                 key.clone_into(after);
@@ -199,8 +205,10 @@ impl Scrubber {
                     // The log may have been cut during the read. Damage shows again at the same
                     // entry.
                     sleep(PAUSE_MAX);
-                    let is_damage = matches!(self.check_entries(next, end), Err((again, LogFault::Corrupt { .. })) if again == first);
-                    return if is_damage { Err(fault) } else { Ok(()) };
+                    return match self.check_entries(next, end) {
+                        Err((again, LogFault::Corrupt { .. })) if again == first => Err(fault),
+                        _ => Ok(()),
+                    };
                 }
             }
         }
@@ -218,10 +226,9 @@ impl Scrubber {
         if low >= high {
             return Ok(end);
         }
-        Ok(low
-            + log
-                .entries(low, high, STEP_BYTES as u64)
-                .map_err(|fault| (low, fault))?
-                .len() as u64)
+        let entries = log
+            .entries(low, high, STEP_BYTES as u64)
+            .map_err(|fault| (low, fault))?;
+        Ok(low + entries.len() as u64)
     }
 }

@@ -56,7 +56,8 @@ pub(crate) async fn find(config: &ServerConfig) -> Result<NewMember, ServeError>
         }
         Ok(found_or_join(&listed, NewMember::from_flags(&listed)?).await?)
     };
-    Ok(tokio::try_join!(refuse_etcd_peers(config, &urls), found)?.1)
+    let ((), member) = tokio::try_join!(refuse_etcd_peers(config, &urls), found)?;
+    Ok(member)
 }
 
 /// Refuses to start while an etcd of an unsupported version runs at one of these peer URLs.
@@ -74,13 +75,15 @@ pub(crate) async fn refuse_etcd_peers(
         )
     }))
     .await;
-    let etcd = urls
-        .iter()
-        .zip(answers)
-        .find_map(|(url, refusal)| Some((url.clone(), refusal?)));
-    etcd.map_or(Ok(()), |(url, refusal)| {
-        Err(ServeError::UnsupportedEtcd { url, refusal })
-    })
+    for (url, answer) in urls.iter().zip(answers) {
+        if let Some(refusal) = answer {
+            return Err(ServeError::UnsupportedEtcd {
+                url: url.clone(),
+                refusal,
+            });
+        }
+    }
+    Ok(())
 }
 
 /// Refuses to start a cluster with one member while the members of an earlier one call it.
@@ -96,10 +99,16 @@ pub(crate) async fn refuse_running_cluster(
         cluster_id: own.cluster_id,
         member_id: own.member_id,
     };
-    let is_local = |url: &ListenUrl| !matches!(url.address, ListenAddress::Tcp(address) if !address.ip().is_loopback());
+    let is_external = |url: &ListenUrl| {
+        if let ListenAddress::Tcp(address) = url.address {
+            !address.ip().is_loopback()
+        } else {
+            false
+        }
+    };
     let mut wait =
         config.heartbeat_interval.max(peer::RETRY_PAUSE_UNREACHABLE) * CALLS_AWAITED_HEARTBEATS;
-    if !config.listen_peer.iter().all(is_local) {
+    if config.listen_peer.iter().any(is_external) {
         // A caller on another machine may first have to give up an attempt that got no answer.
         wait += config.election_timeout;
     }
