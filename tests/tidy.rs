@@ -170,12 +170,18 @@ const USERS: &[(&str, &[&str])] = &[
         "prometheus",
         &[
             "src/core/server/metrics/",
-            "src/core/listener/call_metrics.rs",
+            "src/core/listener/grpc/call_metrics.rs",
         ],
     ),
-    ("opentelemetry", &["src/core/listener/traces.rs"]),
-    ("opentelemetry_otlp", &["src/core/listener/traces.rs"]),
-    ("opentelemetry_sdk", &["src/core/listener/traces.rs"]),
+    ("opentelemetry", &["src/core/listener/traces/exporter.rs"]),
+    (
+        "opentelemetry_otlp",
+        &["src/core/listener/traces/exporter.rs"],
+    ),
+    (
+        "opentelemetry_sdk",
+        &["src/core/listener/traces/exporter.rs"],
+    ),
     ("rustyline", &["src/cmd/shell/"]),
     (
         "std::env",

@@ -5,18 +5,10 @@
 
 #![no_main]
 
-// These two files use nothing else of `quorate-core`. Without that crate, the build is much
-// shorter.
-#[expect(dead_code, reason = "the target only reads requests")]
-#[path = "../../src/core/message_json.rs"]
-mod message_json;
-#[path = "../../src/core/api/json_gateway/object_scanner.rs"]
-mod object_scanner;
-
 use libfuzzer_sys::fuzz_target;
-use message_json::{MessageType, Style};
-use object_scanner::ObjectScanner;
+use quorate_core::parts::ObjectScanner;
 use quorate_fuzz::write_seeds;
+use quorate_proto::json::{MessageType, Style};
 use serde::de::IgnoredAny;
 
 fuzz_target!(init: write_seeds("json_request", &seeds(), check), |input: &[u8]| {

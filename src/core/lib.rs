@@ -57,8 +57,11 @@ pub use quorate_state::tree::entries::is_entry_key;
 /// The parts of the client port that the gRPC proxy uses too, so that both serve the same clients.
 pub mod client_port {
     pub use crate::listener::{
-        gzip::{Decompressed, encode_page, take_gzip_header},
-        paths::{redirect_to_clean, unescaped_path},
-        socket::{ClientStream, Protocol},
+        connection::socket::{ClientStream, Protocol},
+        grpc::gzip::{Decompressed, DecompressionBudget, take_gzip_header},
+        http::{
+            compression::encode_page,
+            paths::{redirect_to_clean, unescaped_path},
+        },
     };
 }

@@ -1,4 +1,4 @@
-//! The inner parts of a member, for the simulator, the disk tests and the micro-benchmarks.
+//! The inner parts of a member, for the simulator, disk tests, fuzz targets and micro-benchmarks.
 //!
 //! They connect these parts to their own clock, network and disk. Commands use none of them.
 
@@ -10,6 +10,7 @@ pub use crate::{
             credentials::RequestCredentials,
             error::{ApiError, PREFIX_QUOTA_EXCEEDED},
         },
+        json_gateway::object_scanner::ObjectScanner,
         kv::{
             range::local_range,
             txn::local_txn,

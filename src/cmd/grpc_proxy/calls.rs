@@ -49,7 +49,8 @@ pub(crate) async fn answer(
     };
     let bytes_max = request_bytes_max.saturating_add(OVERSIZE_BYTES);
     if take_gzip_header(request.headers_mut()) {
-        request = request.map(|body| Body::new(Decompressed::new(body, bytes_max)));
+        let budget = method.proxy.decompression.clone();
+        request = request.map(|body| Body::new(Decompressed::new(body, bytes_max, budget)));
     }
     Grpc::new(Encoded)
         .max_decoding_message_size(bytes_max)

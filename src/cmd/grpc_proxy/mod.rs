@@ -37,7 +37,7 @@ use std::{
 use flags::Flags;
 use parking_lot::Mutex;
 use proxy::Proxy;
-use quorate_core::config::LogLevel;
+use quorate_core::{client_port::DecompressionBudget, config::LogLevel};
 use server::{Port, Services};
 
 use super::support::{
@@ -97,6 +97,7 @@ async fn serve(flags: Flags) -> anyhow::Result<()> {
         feeds: Arc::default(),
         revision: AtomicI64::new(0),
         violations: AtomicU64::new(0),
+        decompression: DecompressionBudget::default(),
         flags,
     });
     tracing::info!(address = %listener.address, "started gRPC proxy");

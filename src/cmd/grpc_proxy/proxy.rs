@@ -6,6 +6,7 @@ use std::sync::{
 };
 
 use parking_lot::Mutex;
+use quorate_core::client_port::DecompressionBudget;
 
 use super::{cache, flags::Flags, namespace, upstream, watch};
 
@@ -19,4 +20,5 @@ pub(crate) struct Proxy {
     pub revision: AtomicI64,
     /// Connections that were closed because their client violated the protocol.
     pub violations: AtomicU64,
+    pub decompression: DecompressionBudget,
 }

@@ -163,12 +163,10 @@ impl auth_server::Auth for AuthService {
             RequestCredentials::of_stream(request.metadata().as_ref(), request.extensions());
         let AuthenticateRequest { name, password } = request.into_inner();
         let caller = async { Ok(credentials.anonymous_caller(&self.server)) };
-        let change = self
-            .server
-            .auth
-            .audit()
-            .map(|_| Change::login(&name))
-            .unwrap_or_default();
+        let change = match self.server.auth.audit() {
+            Some(_) => Change::login(&name),
+            None => Change::default(),
+        };
         let server = self.server.clone();
         let login = Login {
             name,

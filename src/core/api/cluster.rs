@@ -164,6 +164,8 @@ impl ClusterService {
         })
     }
 
+    /// Promotes the learner here if this member leads, or else asks the leader. Repeats that until
+    /// a leader has decided.
     async fn promote_at_leader(&self, id: u64, token: Option<String>) -> Result<(), ChangeError> {
         loop {
             match promote_member_here(&self.server, id).await {
@@ -192,7 +194,10 @@ impl ClusterService {
                     }
                     Ok(PromoteVerdict::NotLeader) => {}
                     Err(error) => {
-                        tracing::debug!(%error, "the leader did not answer a promotion request; asking again")
+                        tracing::debug!(
+                            %error,
+                            "the leader did not answer a promotion request; asking again"
+                        );
                     }
                 }
             }
@@ -234,7 +239,7 @@ impl cluster_server::Cluster for ClusterService {
         let removed_member_query = request
             .metadata()
             .get_bin(WAS_REMOVED)
-            .and_then(|who| String::from_utf8(who.to_bytes().ok()?.into()).ok());
+            .and_then(|member| String::from_utf8(member.to_bytes().ok()?.into()).ok());
         let (credentials, request) = accept_request(&self.server, request)?;
         credentials.require_user(&self.server).await?;
         if request.linearizable {
@@ -244,12 +249,14 @@ impl cluster_server::Cluster for ClusterService {
             header: Some(self.server.header()),
             members: self.members(),
         });
-        if let Some(who) = removed_member_query {
-            let answer = if self.server.state.members.read().was_removed(&who) {
-                "true"
-            } else {
-                "false"
-            };
+        if let Some(member) = removed_member_query {
+            let answer = self
+                .server
+                .state
+                .members
+                .read()
+                .was_removed(&member)
+                .to_string();
             response
                 .metadata_mut()
                 .insert_bin(WAS_REMOVED, MetadataValue::from_bytes(answer.as_bytes()));

@@ -5,6 +5,7 @@ use std::time::Duration;
 
 use quorate_proto::{
     etcdserverpb::{TxnResponse, alarm_request::AlarmAction},
+    metadata::NOT_ALL_QUORATE,
     storage::{
         ActivityRequest, ActivityResponse, EndEtcdModeRequest, EndEtcdModeResponse,
         ListQuotasRequest, Quota, Quotas, ReadTreeRequest, ReadTreeResponse, RepairRequest,
@@ -65,7 +66,8 @@ impl ExtensionsService {
         let turn = admit_long_read(&server, credentials).await?;
         run_blocking(move || {
             let _turn = turn;
-            Ok(read_result(&server, read(&server.state.store))?.0)
+            let (result, _revision) = read_result(&server, read(&server.state.store))?;
+            Ok(result)
         })
         .await
     }
@@ -93,7 +95,8 @@ impl ExtensionsService {
             .ok_or(ApiError::MemberNotFound)?;
         if self.server.state.is_etcd_mode() {
             return Err(Status::failed_precondition(format!(
-                "quorate: in etcd mode a damaged member must be replaced: `quorate member replace {member:x} {} --peer-urls={}`",
+                "quorate: in etcd mode a damaged member must be replaced: `quorate member \
+                 replace {member:x} {} --peer-urls={}`",
                 damaged.name,
                 damaged.peer_urls.join(",")
             )));
@@ -104,6 +107,27 @@ impl ExtensionsService {
             Err(ApiError::TooManyDamaged.into())
         }
     }
+}
+
+/// Fails with a list of the members that run etcd, or may run it.
+fn check_all_run_quorate(server: &ServerHandle) -> Result<(), Status> {
+    let mut problems = Vec::new();
+    for member in server.possible_etcd_members() {
+        let is_connected = server.transport.active_since(member.id).is_some();
+        let problem = if is_connected && server.transport.runs_etcd(member.id) {
+            "still runs etcd"
+        } else {
+            "cannot be reached"
+        };
+        problems.push(format!("{} ({:x}) {problem}", member.name, member.id));
+    }
+    if problems.is_empty() {
+        return Ok(());
+    }
+    Err(Status::failed_precondition(format!(
+        "{NOT_ALL_QUORATE}{}",
+        problems.join(", ").trim()
+    )))
 }
 
 /// Counts the usage of a prefix quota, and then adds the changes that were made during the count.
@@ -169,15 +193,15 @@ impl storage_server::Storage for ExtensionsService {
             credentials.require_root(&self.server),
         )
         .await?;
-        let change = match (quota.keys_max, quota.bytes_max) {
-            (0, 0) => PrefixQuotaChange {
+        let removes_quota = quota.keys_max == 0 && quota.bytes_max == 0;
+        let change = if removes_quota {
+            PrefixQuotaChange {
                 quota,
                 counted_at: 0,
-            },
-            _ => {
-                self.read(&credentials, move |store| count_usage(store, &quota))
-                    .await?
             }
+        } else {
+            self.read(&credentials, move |store| count_usage(store, &quota))
+                .await?
         };
         audited::propose(&self.server, &credentials, caller, Command::Quota(change)).await?;
         Ok(self.quotas())
@@ -259,33 +283,7 @@ impl storage_server::Storage for ExtensionsService {
         let was_on = self.server.state.is_etcd_mode();
         if was_on {
             // A member of etcd would stop at the entry.
-            let describe = |member: &quorate_state::membership::Member| {
-                let is_etcd = self.server.transport.runs_etcd(member.id)
-                    && self.server.transport.active_since(member.id).is_some();
-                format!(
-                    "{} ({:x}) {}",
-                    member.name,
-                    member.id,
-                    if is_etcd {
-                        "still runs etcd"
-                    } else {
-                        "cannot be reached"
-                    }
-                )
-            };
-            let others: Vec<_> = self
-                .server
-                .possible_etcd_members()
-                .iter()
-                .map(describe)
-                .collect();
-            if !others.is_empty() {
-                return Err(Status::failed_precondition(format!(
-                    "{}{}",
-                    quorate_proto::metadata::NOT_ALL_QUORATE,
-                    others.join(", ").trim()
-                )));
-            }
+            check_all_run_quorate(&self.server)?;
             audited::propose(&self.server, &credentials, caller, Command::EndEtcdMode).await?;
         }
         Ok(Response::new(EndEtcdModeResponse { was_on }))

@@ -5,7 +5,8 @@
 //! | [`kv`], [`watch`], [`lease`] | keys, watches and leases |
 //! | [`auth`], [`cluster`], [`maintenance`] | users, members, and operations on one member |
 //! | [`coordination`] | Lock and Election |
-//! | [`health_check`], [`reflection`] | the standard services of gRPC |
+//! | [`health`] | `/health`, `/livez`, `/readyz`, and the health service of gRPC |
+//! | [`reflection`] | describes the gRPC services to tools |
 //! | [`extensions`] | the service that etcd lacks: `Storage` |
 //! | [`json_gateway`] | the gRPC services as JSON |
 //! | [`v2`] | the HTTP keys API: keys as files and directories |
@@ -28,7 +29,7 @@ pub(crate) mod cluster;
 pub(crate) mod coordination;
 pub(crate) mod extensions;
 pub(crate) mod grpc;
-pub(crate) mod health_check;
+pub(crate) mod health;
 pub(crate) mod http;
 pub(crate) mod json_gateway;
 pub(crate) mod kv;

@@ -6,7 +6,7 @@
 //! client's certificate.
 //!
 //! Malformed bytes or a panic in a handler close only the connection concerned.
-//! The limits for clients are in the modules beside this one.
+//! The limits for clients are in [`limits`](super::limits).
 //!
 //! On stop, a listener accepts no more connections. Open requests have [`STOP_GRACE`] to finish,
 //! then their connections are closed.
@@ -16,65 +16,31 @@ mod tests;
 #[cfg(test)]
 mod tls_tests;
 
-use std::{
-    convert::Infallible,
-    future::Future,
-    pin::{Pin, pin},
-    sync::Arc,
-    time::Duration,
-};
+use std::sync::Arc;
 
-use futures_util::FutureExt;
-use http::{Request, Response};
-use hyper::service::service_fn;
-use hyper_util::rt::TokioIo;
 use parking_lot::Mutex;
 use quorate_net::{
-    accept::{Accepted, Acceptor, Offer, protocol_violation, remote_name},
-    http_limits::{h2_server, http1_server},
+    accept::{Accepted, Acceptor, Offer, remote_name},
     tls::{Stream, accept::HandshakeError},
 };
-use tokio::{sync::oneshot, task::JoinSet, time::timeout};
+use tokio::{task::JoinSet, time::timeout};
 use tokio_util::sync::CancellationToken;
-use tower_service::Service;
 
-pub(crate) use super::{
-    bind::{ListenError, Listener},
-    limits::ConnectionLimits,
-};
 use super::{
-    body::{BoxError, ByteBody, Incoming},
-    call_metrics::RequestBody,
-    calls::{CallQueue, WithCalls},
-    connection_info::{AfterUpgrade, ConnectionInfo},
-    connections::CloseReason,
-    http::HttpHandler,
-    http2::{Http2Connection, wait_until_silent},
+    bind::Listener,
+    body::ByteBody,
+    connection::{
+        calls::CallQueue,
+        info::{AfterUpgrade, ConnectionInfo},
+        serve::{ConnectionService, STOP_GRACE, handle_requests},
+        socket::{ClientStream, Protocol},
+    },
+    grpc::request_body::RequestBody,
+    http::handler::HttpHandler,
+    limits::connection_limits::ConnectionLimits,
     requests::{RequestHandler, Serves},
-    socket::{ClientStream, Protocol},
 };
 use crate::{runtime::background::all_ended, security::users::Source, server::metrics::Metrics};
-
-/// Time for open requests to finish when the server stops.
-const STOP_GRACE: Duration = Duration::from_millis(500);
-
-/// A service for requests with bodies `Q` and responses with bodies `A`. It is cloned for each
-/// connection.
-pub(crate) trait ConnectionService<Q, A>:
-    Service<Request<Q>, Response = Response<A>, Error = Infallible, Future: Send + Unpin>
-    + Clone
-    + Send
-    + 'static
-{
-}
-
-impl<S, Q, A> ConnectionService<Q, A> for S where
-    S: Service<Request<Q>, Response = Response<A>, Error = Infallible, Future: Send + Unpin>
-        + Clone
-        + Send
-        + 'static
-{
-}
 
 /// What is needed to serve one connection.
 struct ConnectionServer<G, H> {
@@ -158,7 +124,10 @@ impl<G, H: HttpHandler> ConnectionServer<G, H> {
         let remote = remote_name(accepted.remote);
         let accepted = match accepted.prepare() {
             Ok(accepted) => accepted,
-            Err(error) => return tracing::debug!(remote, %error, "a connection closed immediately"),
+            Err(error) => {
+                tracing::debug!(remote, %error, "a connection closed immediately");
+                return;
+            }
         };
         let opened = tokio::select! {
             () = stop.cancelled() => return,
@@ -238,119 +207,4 @@ async fn open(
         return Err(OpenError::Rejected(reason.to_owned()));
     }
     Ok((protocol, stream))
-}
-
-/// Handles the requests of a connection until it is closed.
-async fn handle_requests<G, GB, H>(
-    mut io: ClientStream<Stream>,
-    handler: RequestHandler<G, H>,
-    stop: &CancellationToken,
-    mut close_requested: oneshot::Receiver<CloseReason>,
-) where
-    G: ConnectionService<RequestBody, GB>,
-    GB: ByteBody,
-    H: HttpHandler,
-{
-    let info = Arc::clone(&handler.connection);
-    let ConnectionInfo {
-        limits,
-        metrics,
-        address,
-        ..
-    } = &*info;
-    let close = &mut close_requested;
-    let ended = match info.calls.clone() {
-        None => {
-            let short_calls = io.allow_half_close();
-            let service = service_fn(move |request: Request<hyper::body::Incoming>| {
-                let short_call = (!H::may_wait(request.uri())).then(|| short_calls.add());
-                handler
-                    .handle(request.map(Incoming::Http1), short_call)
-                    .map(Ok::<_, Infallible>)
-            });
-            let connection = http1_server()
-                .serve_connection(TokioIo::new(io), service)
-                .with_upgrades();
-            let ended = run_until_closed(pin!(connection), stop, close, |connection| {
-                connection.graceful_shutdown()
-            })
-            .await;
-            match info.after_upgrade.take() {
-                Some(work) if matches!(ended, Ok(Ok(()))) => {
-                    run_until_closed(pin!(work.map(Ok::<_, Infallible>)), stop, close, |_| {}).await
-                }
-                _ => ended,
-            }
-        }
-        Some(calls) => {
-            let last_read = Arc::clone(&io.last_read);
-            // This does not wait for the client, because its preface has been read.
-            let Ok(mut h2) = h2_server(limits.streams_max).handshake(io).await else {
-                return;
-            };
-            let silent = wait_until_silent(
-                h2.ping_pong().expect("it is taken once"),
-                last_read,
-                limits.pings,
-            );
-            let connection = pin!(Http2Connection {
-                h2,
-                calls: calls.clone(),
-                handle: move |request| handler.handle(request, None)
-            });
-            let connection = pin!(WithCalls::new(connection, calls));
-            tokio::select! {
-                ended = run_until_closed(connection, stop, close, |mut all| all.connection().h2.graceful_shutdown()) => ended,
-                () = silent => Ok(Ok(())),
-            }
-        }
-    };
-    let remote = &**address;
-    match ended {
-        Ok(Ok(())) => {}
-        Ok(Err(error)) => match protocol_violation(&*error) {
-            Some(violation) => limits.report_violation(metrics, remote, &violation),
-            None => tracing::debug!("remote-addr" = remote, ?error, "a connection broke"),
-        },
-        Err(reason) => {
-            metrics
-                .connections_closed
-                .with_label_values(&[reason.label()])
-                .inc();
-            limits.rejections.log_closed(remote, &reason.to_string());
-        }
-    }
-}
-
-/// Runs a connection until it ends. Fails with the reason if the server has to close it.
-///
-/// | cause | open requests |
-/// |---|---|
-/// | the server stops | may finish, new ones are refused |
-/// | [`CloseReason::Idle`] | may finish within [`STOP_GRACE`] |
-/// | [`CloseReason::Unread`] | are cut off |
-async fn run_until_closed<C, E>(
-    mut connection: Pin<&mut C>,
-    stop: &CancellationToken,
-    close_requested: &mut oneshot::Receiver<CloseReason>,
-    finish: impl FnOnce(Pin<&mut C>),
-) -> Result<Result<(), BoxError>, CloseReason>
-where
-    C: Future<Output = Result<(), E>>,
-    E: Into<BoxError>,
-{
-    let reason = tokio::select! {
-        ended = connection.as_mut() => return Ok(ended.map_err(Into::into)),
-        () = stop.cancelled() => {
-            finish(connection.as_mut());
-            return Ok(connection.await.map_err(Into::into));
-        }
-        Ok(reason) = close_requested => reason,
-    };
-    if reason == CloseReason::Idle {
-        finish(connection.as_mut());
-        // The connection is closed in any case.
-        let _ = timeout(STOP_GRACE, connection).await;
-    }
-    Err(reason)
 }

@@ -24,7 +24,8 @@ const BACKLOG: u32 = 4096;
 #[derive(Debug, Error)]
 pub enum ListenError {
     #[error(
-        "can't listen on {url} (--{flag}): the address is in use by another process; stop it or choose another port"
+        "can't listen on {url} (--{flag}): the address is in use by another process; stop it \
+         or choose another port"
     )]
     InUse { flag: &'static str, url: String },
     #[error("can't listen on {url} (--{flag}): {source}")]
@@ -40,7 +41,8 @@ pub enum ListenError {
         path: PathBuf,
     },
     #[error(
-        "{url} (--{flag}) needs a certificate and its key: set --{prefix}cert-file and --{prefix}key-file, or --{prefix}auto-tls"
+        "{url} (--{flag}) needs a certificate and its key: set --{prefix}cert-file and \
+         --{prefix}key-file, or --{prefix}auto-tls"
     )]
     NoCertificate {
         flag: &'static str,
@@ -70,7 +72,8 @@ impl Listener {
     /// `prefix`. URLs with and without TLS may share an address.
     pub(crate) fn bind_all(
         urls: &[ListenUrl],
-        (flag, prefix): (&'static str, &'static str),
+        flag: &'static str,
+        prefix: &'static str,
         tls: Option<&Arc<ServerTls>>,
         config: &ServerConfig,
     ) -> Result<Vec<Self>, ListenError> {

@@ -10,7 +10,7 @@ use bytes::Bytes;
 use h2::{Reason, RecvStream};
 use http::{HeaderMap, HeaderValue};
 use http_body::{Body, Frame};
-use http_body_util::{Either, Full, combinators::UnsyncBoxBody};
+use http_body_util::{BodyExt, Either, Full, combinators::UnsyncBoxBody};
 use tonic::Status;
 
 /// Each gRPC message begins with a compression flag (1 byte) and its length (4 bytes).
@@ -46,13 +46,10 @@ impl Body for Incoming {
             Self::Http2(stream) => stream,
         };
         Poll::Ready(match ready!(stream.poll_data(cx)) {
-            Some(Ok(data)) => Some(
-                stream
-                    .flow_control()
-                    .release_capacity(data.len())
-                    .map(|()| Frame::data(data))
-                    .map_err(Into::into),
-            ),
+            Some(Ok(data)) => match stream.flow_control().release_capacity(data.len()) {
+                Ok(()) => Some(Ok(Frame::data(data))),
+                Err(error) => Some(Err(error.into())),
+            },
             // This only asks to stop reading. Source: RFC 9113, section 8.1.
             Some(Err(error)) if error.reason() == Some(Reason::NO_ERROR) => None,
             Some(Err(error)) => Some(Err(error.into())),
@@ -73,6 +70,18 @@ impl Body for Incoming {
 ///
 /// It is one type, so that the gRPC services are compiled only once.
 pub(crate) type CallBody = Either<Incoming, Either<Full<Bytes>, UnsyncBoxBody<Bytes, Status>>>;
+
+/// Creates the body of a call from one encoded message.
+pub(crate) fn one_message(message: Bytes) -> CallBody {
+    Either::Right(Either::Left(Full::new(message)))
+}
+
+/// Creates the body of a call from messages that this process produces.
+pub(crate) fn message_stream(
+    messages: impl Body<Data = Bytes, Error = Status> + Send + 'static,
+) -> CallBody {
+    Either::Right(Either::Right(messages.boxed_unsync()))
+}
 
 /// Returns the first value of a header field. `name` is in lower case.
 ///

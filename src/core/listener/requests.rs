@@ -7,12 +7,7 @@ use std::{
     task::{Context, Poll, ready},
 };
 
-use futures_util::{
-    FutureExt,
-    future::{
-        BoxFuture, {self},
-    },
-};
+use futures_util::{FutureExt, future, future::BoxFuture};
 use http::{
     HeaderMap, Request, Response, Version,
     header::{CONNECTION, CONTENT_LENGTH, CONTENT_TYPE, DATE, TRANSFER_ENCODING, UPGRADE},
@@ -25,11 +20,14 @@ use tower_service::Service;
 
 use super::{
     body::{BoxError, ByteBody, CallBody, Incoming},
-    call_metrics::{Call, RequestBody, ResponseBody},
-    connection_info::{ConnectionInfo, add_connection},
-    connections::{ActiveCall, ConnectionUsage, UnreadCharge, UnreadData},
+    connection::info::{ConnectionInfo, add_connection},
     counter::Counted,
-    http::{Body as HttpBody, HttpHandler},
+    grpc::{
+        call_metrics::{Call, ResponseBody},
+        request_body::RequestBody,
+    },
+    http::handler::{Body as HttpBody, HttpHandler},
+    limits::connections::{ActiveCall, ConnectionUsage, UnreadCharge, UnreadData},
 };
 use crate::runtime::clock;
 
@@ -84,13 +82,13 @@ where
                 .map(|response| response.map(Either::Left))
                 .left_future()
         } else {
-            self.call_http(request, call.is_some())
+            self.call_http(request, call.as_ref())
                 .map(|response| response.map(Either::Right))
                 .right_future()
         };
         response.map(move |response| {
             response.map(|body| CountedBody {
-                held: held(&body, &usage),
+                held: charge_held(&body, &usage),
                 body,
                 usage,
                 _call: call,
@@ -103,9 +101,9 @@ where
     fn call_http(
         &self,
         mut request: Request<Incoming>,
-        is_admitted: bool,
+        call: Option<&ActiveCall>,
     ) -> BoxFuture<'static, Response<HttpBody>> {
-        let refused = if is_admitted {
+        let refused = if call.is_some() {
             self.refuse_host(&request)
         } else {
             Some(
@@ -163,10 +161,12 @@ fn for_http2(mut response: Response<HttpBody>) -> Response<HttpBody> {
         .exact()
         .filter(|length| *length > 0);
     let headers = response.headers_mut();
-    [CONNECTION, TRANSFER_ENCODING, UPGRADE]
-        .into_iter()
-        .for_each(|name| drop(headers.remove(name)));
-    headers.extend(length.map(|length| (CONTENT_LENGTH, length.into())));
+    for name in [CONNECTION, TRANSFER_ENCODING, UPGRADE] {
+        headers.remove(name);
+    }
+    if let Some(length) = length {
+        headers.insert(CONTENT_LENGTH, length.into());
+    }
     headers.insert(
         DATE,
         httpdate::fmt_http_date(clock::wall_time())
@@ -213,7 +213,8 @@ pub(crate) struct CountedBody<GB> {
     _short_call: Option<Counted>,
 }
 
-fn held(body: &impl Body, usage: &Arc<ConnectionUsage>) -> Option<UnreadCharge> {
+/// Charges the connection for a large body that is completely in memory.
+fn charge_held(body: &impl Body, usage: &Arc<ConnectionUsage>) -> Option<UnreadCharge> {
     let bytes = body
         .size_hint()
         .exact()
@@ -233,7 +234,7 @@ impl<GB: ByteBody> Body for CountedBody<GB> {
         let frame = ready!(Pin::new(&mut this.body).poll_frame(cx));
         let counted = frame.map(|frame| Ok(frame?.map_data(|data| this.usage.count_unread(data))));
         if this.held.is_some() {
-            this.held = held(&this.body, &this.usage);
+            this.held = charge_held(&this.body, &this.usage);
         }
         Poll::Ready(counted)
     }

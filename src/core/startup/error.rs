@@ -23,11 +23,11 @@ const WITHOUT_QUORUM: &str = "\
 pub enum ServeError {
     /// An address cannot be bound.
     #[error(transparent)]
-    Listen(#[from] crate::listener::accept::ListenError),
+    Listen(#[from] crate::listener::bind::ListenError),
     /// A TLS file cannot be read or used.
     #[error(transparent)]
     Tls(#[from] TlsError),
-    #[error("--distributed-tracing-address must be HOST:PORT: {0}")]
+    #[error(transparent)]
     Traces(#[from] TracesError),
     /// Threads, timers or file descriptors are not available.
     #[error("the runtime can't be started: {0}")]

@@ -49,7 +49,7 @@ use self::{
 use crate::{
     api::http::log_level::SetLogLevel,
     config::ServerConfig,
-    listener::{call_metrics, traces::Traces},
+    listener::{grpc::call_metrics, traces::Traces},
     offline::convert::needs_conversion,
     peer::{Outbox, Transport},
     runtime::{background::return_free_memory, clock::now},

@@ -28,10 +28,10 @@ use crate::{
         coordination::{ElectionService, LocalClient, LockService},
         extensions::ExtensionsService,
         grpc::{leader_loss::LeaderLoss, router::GrpcRouter},
-        health_check::HealthCheck,
+        health::{grpc::HealthCheck, server_facts::ServerHealth},
         http::{
-            health_facts::ServerHealth,
             log_level::{LogLevelService, SetLogLevel},
+            pages::HttpService,
             router::HttpRouter,
         },
         json_gateway::JsonGateway,
@@ -42,16 +42,8 @@ use crate::{
     },
     config::{ListenUrl, ServerConfig},
     listener::{
-        accept::{
-            ConnectionLimits, Listener, {self},
-        },
-        early::{
-            Versions, {self},
-        },
-        http::HttpService,
-        origins::AllowedOrigins,
-        requests::Serves,
-        traces::Traces,
+        accept, bind::Listener, early, early::Versions, http::origins::AllowedOrigins,
+        limits::connection_limits::ConnectionLimits, requests::Serves, traces::Traces,
     },
     peer,
     runtime::background::all_ended,
@@ -116,7 +108,7 @@ impl BoundPorts {
     pub(crate) fn bind(config: &ServerConfig, member_tls: &MemberTls) -> Result<Self, ServeError> {
         let split = !config.listen_client_http.is_empty();
         let bind = |urls: &[ListenUrl], flag| {
-            Listener::bind_all(urls, (flag, ""), member_tls.clients.as_ref(), config)
+            Listener::bind_all(urls, flag, "", member_tls.clients.as_ref(), config)
         };
         let serves = if split {
             Serves::Grpc
@@ -133,7 +125,8 @@ impl BoundPorts {
         let metrics = bind(&config.listen_metrics, "listen-metrics-urls")?;
         let peers = Listener::bind_all(
             &config.listen_peer,
-            ("listen-peer-urls", "peer-"),
+            "listen-peer-urls",
+            "peer-",
             member_tls.peers.as_ref(),
             config,
         )?;

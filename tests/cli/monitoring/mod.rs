@@ -10,6 +10,7 @@
 mod logs;
 mod metrics;
 mod overload;
+#[cfg(feature = "traces")]
 mod traces;
 
 use crate::common::{Member, http::get, wait_until};

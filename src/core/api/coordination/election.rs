@@ -14,7 +14,7 @@ use super::{
     local_client::{CallerClient, LocalClient},
     observe,
     queue::{
-        Joined, {self},
+        Joined, LeaseOwner, {self},
     },
     queue_entry::{Queue, QueueEntry, proclaim, resign},
     waiting_call::{Responder, spawn_call},
@@ -134,9 +134,12 @@ async fn campaign(
         header: Some(header),
         leader: Some(leader),
     };
-    let delivered = outcome.is_some_and(|outcome| responder.send(outcome.map(answer)));
+    let delivered = match outcome {
+        Some(outcome) => responder.send(outcome.map(answer)),
+        None => false,
+    };
     if !delivered && !was_leader {
-        queue::leave(&client, &entry, revision, lease == 0).await;
+        queue::leave(&client, &entry, revision, LeaseOwner::of_request(lease)).await;
     }
 }
 
@@ -165,8 +168,8 @@ async fn wait_until_first(
         return Ok(());
     }
     queue::wait_for_predecessors(client, &entry.queue, joined.revision).await?;
-    queue::still_queued(client, entry, joined.revision)
-        .await?
-        .map(|_| ())
-        .ok_or_else(|| CoordinationError::ElectionSessionExpired.into())
+    match queue::still_queued(client, entry, joined.revision).await? {
+        Some(_) => Ok(()),
+        None => Err(CoordinationError::ElectionSessionExpired.into()),
+    }
 }

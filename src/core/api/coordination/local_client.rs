@@ -307,6 +307,7 @@ fn decoded(events: &Events) -> Vec<Event> {
     response.events
 }
 
+/// Decodes the first record of a range.
 fn first(kvs: &KvList) -> Result<Option<KeyValue>, Status> {
     let decoded = kvs.iter().next().map(KeyValue::decode).transpose();
     decoded.map_err(|error| {

@@ -10,7 +10,7 @@ use super::{
     error::CoordinationError,
     local_client::{CallerClient, LocalClient},
     queue::{
-        Joined, {self},
+        Joined, LeaseOwner, {self},
     },
     queue_entry::QueueEntry,
     waiting_call::{Responder, spawn_call},
@@ -66,16 +66,25 @@ async fn lock(client: CallerClient, request: LockRequest, mut responder: Respond
     let outcome = responder
         .unless_disconnected(wait_until_first(&client, &entry, joined))
         .await;
-    let failed = !matches!(outcome, Some(Ok(_)));
-    let key = entry.key.clone();
-    let delivered = outcome.is_some_and(|outcome| {
-        responder.send(outcome.map(|header| LockResponse {
+    let client_has_lock = match outcome {
+        Some(Ok(header)) => responder.send(Ok(LockResponse {
             header: Some(header),
-            key,
-        }))
-    });
-    if (failed || !delivered) && !was_holder {
-        queue::leave(&client, &entry, revision, request.lease == 0).await;
+            key: entry.key.clone(),
+        })),
+        Some(Err(status)) => {
+            responder.send(Err(status));
+            false
+        }
+        None => false,
+    };
+    if !client_has_lock && !was_holder {
+        queue::leave(
+            &client,
+            &entry,
+            revision,
+            LeaseOwner::of_request(request.lease),
+        )
+        .await;
     }
 }
 

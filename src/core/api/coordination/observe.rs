@@ -71,6 +71,7 @@ pub(crate) fn leaders(
     ReceiverStream::new(stream)
 }
 
+/// Reports one leader after another, until the stream must end.
 async fn follow(client: &CallerClient, queue: &Queue, sender: &LeaderSender) -> End {
     loop {
         let round = match next_leader(client, queue).await {

@@ -26,6 +26,24 @@ pub(crate) struct Joined {
     pub is_first: bool,
 }
 
+/// Where the lease of a key in a queue comes from.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum LeaseOwner {
+    Client,
+    /// The request named no lease, so the server granted one.
+    Server,
+}
+
+impl LeaseOwner {
+    pub(crate) fn of_request(lease: i64) -> Self {
+        if lease == 0 {
+            Self::Server
+        } else {
+            Self::Client
+        }
+    }
+}
+
 /// Creates the caller's key in the queue if it does not exist. Grants a lease if `lease` is 0.
 ///
 /// Must run to its end even if the client disconnects. The key may have been created and must be
@@ -50,10 +68,10 @@ pub(crate) async fn join(
         mut found,
     } = client.txn(entry.join(value)).await?;
     let found = found.pop().flatten();
-    let revision = found
-        .as_ref()
-        .filter(|_| !succeeded)
-        .map_or(header.revision, |kv| kv.create_revision);
+    let revision = match &found {
+        Some(existing) if !succeeded => existing.create_revision,
+        _ => header.revision,
+    };
     // A local read is sufficient: this member has applied the entry, and so all entries before it.
     let predecessor = RangeRequest {
         serializable: true,
@@ -71,7 +89,7 @@ pub(crate) async fn join(
             },
         )),
         Err(status) => {
-            leave(client, &entry, revision, lease == 0).await;
+            leave(client, &entry, revision, LeaseOwner::of_request(lease)).await;
             Err(status)
         }
     }
@@ -134,21 +152,19 @@ pub(crate) async fn still_queued(
     revision: i64,
 ) -> Result<Option<ResponseHeader>, Status> {
     let own = client.first_key(get(entry.key.clone())).await?;
-    Ok(own
-        .kv
-        .filter(|kv| kv.create_revision == revision)
-        .map(|_| own.header))
+    let is_same_key = own.kv.is_some_and(|kv| kv.create_revision == revision);
+    Ok(is_same_key.then_some(own.header))
 }
 
-/// Deletes the key created at `revision`. If the server granted the lease (`with_lease`), revokes
+/// Deletes the key created at `revision`. If the server granted the lease, revokes
 /// the lease instead: the client does not know its id.
 pub(crate) async fn leave(
     client: &CallerClient,
     entry: &QueueEntry,
     revision: i64,
-    with_lease: bool,
+    lease_owner: LeaseOwner,
 ) {
-    let done = if with_lease {
+    let done = if lease_owner == LeaseOwner::Server {
         client.revoke(entry.lease).await
     } else {
         client

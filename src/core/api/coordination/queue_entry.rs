@@ -45,7 +45,8 @@ impl Queue {
     pub(crate) fn predecessor(&self, revision: i64) -> RangeRequest {
         assert!(
             revision > 1,
-            "a key is created at revision 2 at the earliest, as the first is that of the empty store"
+            "a key is created at revision 2 at the earliest, as the first is that of the \
+             empty store"
         );
         self.first_by_creation(SortOrder::Descend, revision - 1)
     }
@@ -116,6 +117,7 @@ pub(crate) fn resign(key: Bytes, revision: i64) -> TxnRequest {
     )
 }
 
+/// Runs `request` only if the key that was created at `revision` still exists.
 fn guarded(key: Bytes, revision: i64, request: Request) -> TxnRequest {
     TxnRequest {
         compare: vec![created_at(key, revision)],

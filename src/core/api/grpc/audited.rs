@@ -34,11 +34,14 @@ tokio::task_local! {
     static HAS_PROPOSED: Cell<bool>;
 }
 
+/// The handler's own future `F`, or a boxed one that also writes to the audit log.
+type Audited<F, A> = Either<F, BoxFuture<'static, Result<A, Status>>>;
+
 /// Wraps the handler of a write, so that a request that it refuses is logged too.
 pub(crate) fn audited<Q, A, F>(
     handler: impl Fn(ServerHandle, RequestCredentials, Q) -> F,
     describe: fn(&Q) -> Change,
-) -> impl Fn(ServerHandle, RequestCredentials, Q) -> Either<F, BoxFuture<'static, Result<A, Status>>>
+) -> impl Fn(ServerHandle, RequestCredentials, Q) -> Audited<F, A>
 where
     Q: Clone + Send + 'static,
     A: Send + 'static,
@@ -53,7 +56,9 @@ where
         let handling = handler(server.clone(), credentials.clone(), request.clone());
         Either::Right(Box::pin(HAS_PROPOSED.scope(Cell::new(false), async move {
             let result = handling.await;
-            if let (Err(refused), false) = (&result, HAS_PROPOSED.with(Cell::get)) {
+            if let Err(refused) = &result
+                && !HAS_PROPOSED.with(Cell::get)
+            {
                 let change = describe(&request);
                 record_refusal(&server, &credentials, &change, refused).await;
             }
@@ -73,8 +78,10 @@ pub(crate) async fn check<T, C: Into<Option<Change>>>(
     check: impl Future<Output = Result<T, Status>>,
 ) -> Result<T, Status> {
     let checked = check.await;
-    if let Err(refused) = &checked {
-        let Some(change) = server.auth.audit().and_then(|_| change().into()) else {
+    if let Err(refused) = &checked
+        && server.auth.audit().is_some()
+    {
+        let Some(change) = change().into() else {
             return checked;
         };
         record_refusal(server, credentials, &change, refused).await;
@@ -138,13 +145,11 @@ pub(crate) async fn run<T: Send + 'static>(
     let working = async move {
         let done = work.await;
         if let Some(audit) = server.auth.audit() {
-            audit
-                .record(
-                    &caller,
-                    &change,
-                    done.as_ref().map_or_else(Status::message, |_| "ok"),
-                )
-                .await;
+            let verdict = match &done {
+                Ok(_) => "ok",
+                Err(status) => status.message(),
+            };
+            audit.record(&caller, &change, verdict).await;
         }
         done
     };
@@ -153,6 +158,7 @@ pub(crate) async fn run<T: Send + 'static>(
         .unwrap_or_else(|error| Err(Status::internal(format!("quorate: {error}"))))
 }
 
+/// Proposes a command, and writes its outcome to the audit log.
 async fn propose_and_record(
     server: ServerHandle,
     credentials: RequestCredentials,
@@ -171,12 +177,15 @@ async fn propose_and_record(
         ),
         Err(unavailable) => (Change::of_command(&command), unknown_outcome(*unavailable)),
     };
-    if let (Some(change), Some(audit)) = (change, server.auth.audit()) {
+    if let Some(change) = change
+        && let Some(audit) = server.auth.audit()
+    {
         audit.record(&caller, &change, &verdict).await;
     }
     outcome
 }
 
+/// Logs a request that was refused before it was proposed.
 async fn record_refusal(
     server: &ServerHandle,
     credentials: &RequestCredentials,
@@ -194,13 +203,12 @@ async fn record_refusal(
 
 /// Text in the audit log for a command with a reply.
 fn verdict_of(reply: &Reply) -> Cow<'static, str> {
-    match reply {
-        Reply::Tree(reply) => reply.result.as_ref().map_or_else(
-            |refusal| refusal.problem.to_string().into(),
-            |_| "ok".into(),
-        ),
-        _ => "ok".into(),
+    if let Reply::Tree(reply) = reply
+        && let Err(refusal) = &reply.result
+    {
+        return refusal.problem.to_string().into();
     }
+    "ok".into()
 }
 
 /// Text in the audit log for a command without a result. Most of these may still be applied.

@@ -21,8 +21,8 @@ use tonic::{Request, Status};
 use super::error::ApiError;
 use crate::{
     listener::{
-        body::header, call_metrics::RequestBody, connection_info::ConnectionInfo,
-        connections::ConnectionUsage,
+        body::header, connection::info::ConnectionInfo, grpc::request_body::RequestBody,
+        limits::connections::ConnectionUsage,
     },
     runtime::background::spawn_task,
     security::users::{Caller, Source},
@@ -63,13 +63,14 @@ impl RequestCredentials {
         certificate: Option<&PeerCertificate>,
     ) -> Self {
         let are_needed = server.state.auth.is_enabled() || server.auth.audit().is_some();
+        let credentials = if are_needed {
+            Self::read(headers, certificate)
+        } else {
+            Self::default()
+        };
         Self {
             connection,
-            ..if are_needed {
-                Self::read(headers, certificate)
-            } else {
-                Self::default()
-            }
+            ..credentials
         }
     }
 
@@ -90,6 +91,7 @@ impl RequestCredentials {
         }
     }
 
+    /// Takes the token from the metadata, and the name from the certificate.
     fn read(headers: &HeaderMap, certificate: Option<&PeerCertificate>) -> Self {
         let token = header(headers, "token")
             .or_else(|| header(headers, "authorization"))
@@ -120,10 +122,11 @@ impl RequestCredentials {
     pub async fn caller(&self, server: &ServerHandle) -> Result<Caller, Status> {
         let credentials = Credentials {
             token: self.token.as_deref(),
-            certificate_name: self
-                .certificate_name
-                .as_deref()
-                .filter(|_| !self.from_gateway),
+            certificate_name: if self.from_gateway {
+                None
+            } else {
+                self.certificate_name.as_deref()
+            },
         };
         let author = match &self.verified {
             Some(author) => Author::clone(author),
@@ -138,11 +141,12 @@ impl RequestCredentials {
 
     /// A caller without a user name. Has the client's address if there is an audit log.
     pub(crate) fn anonymous_caller(&self, server: &ServerHandle) -> Caller {
-        let address = server
-            .auth
-            .audit()
-            .and(self.connection.as_ref())
-            .map(|connection| Arc::clone(&connection.address));
+        let address = match &self.connection {
+            Some(connection) if server.auth.audit().is_some() => {
+                Some(Arc::clone(&connection.address))
+            }
+            _ => None,
+        };
         Caller {
             author: Author::default(),
             address,
@@ -195,9 +199,10 @@ impl RequestCredentials {
 
     /// Returns the client's address in the form under which failed logins are counted.
     pub fn source(&self) -> Source {
-        self.connection
-            .as_ref()
-            .map_or_else(Source::default, |connection| connection.source)
+        match &self.connection {
+            Some(connection) => connection.source,
+            None => Source::default(),
+        }
     }
 
     /// Identifies the user and checks permissions with `check`.

@@ -227,7 +227,8 @@ impl ApiError {
             Self::TooManyRequests => (Unknown, "etcdserver: too many requests"),
             Self::UnreadResponses => (
                 Unavailable,
-                "quorate: no memory for a large answer until clients have read earlier ones; try again",
+                "quorate: no memory for a large answer until clients have read earlier ones; \
+                 try again",
             ),
             Self::NoLeader => (Unavailable, "etcdserver: no leader"),
             Self::NotLeader => (FailedPrecondition, "etcdserver: not leader"),
@@ -326,11 +327,13 @@ impl ApiError {
             ),
             Self::SharedTtl => (
                 FailedPrecondition,
-                "quorate: a key and a directory have the same path, and only one can have a TTL; delete or rename one of them",
+                "quorate: a key and a directory have the same path, and only one can have a \
+                 TTL; delete or rename one of them",
             ),
             Self::EtcdMode => (
                 FailedPrecondition,
-                "quorate: etcd lacks this feature, and the cluster can still go back to etcd; `quorate migrate finish` ends that",
+                "quorate: etcd lacks this feature, and the cluster can still go back to etcd; \
+                 `quorate migrate finish` ends that",
             ),
             Self::Quota(refusal) => quota_code_and_text(refusal),
         }
@@ -470,8 +473,14 @@ pub(crate) fn read_result<T>(
     server: &ServerHandle,
     read: Result<Result<T, impl Into<ApiError>>, BackendError>,
 ) -> Result<T, Status> {
-    read.map_err(|error| read_fault(server, error))?
-        .map_err(|refusal| refusal.into().into())
+    match read {
+        Ok(Ok(result)) => Ok(result),
+        Ok(Err(refusal)) => {
+            let error: ApiError = refusal.into();
+            Err(error.into())
+        }
+        Err(fault) => Err(read_fault(server, fault)),
+    }
 }
 
 /// Reports a failed read of the backend. If the data is damaged, this member stops.

@@ -25,16 +25,14 @@ pub(super) fn check_encoding(headers: &HeaderMap) -> Result<(), Status> {
 pub(super) async fn next_data(
     body: &mut (impl Body<Data = Bytes, Error: Into<StdError>> + Unpin),
 ) -> Result<Option<Bytes>, Status> {
-    match body
-        .frame()
-        .await
-        .transpose()
-        .map_err(|error| error.into().downcast::<Status>())
-    {
-        Ok(frame) => Ok(frame.and_then(|frame| frame.into_data().ok())),
-        // This server cancelled the request.
-        Err(Ok(status)) => Err(*status),
-        Err(Err(_)) => Err(Status::cancelled("context canceled")),
+    match body.frame().await {
+        None => Ok(None),
+        Some(Ok(frame)) => Ok(frame.into_data().ok()),
+        Some(Err(error)) => match error.into().downcast::<Status>() {
+            // This server cancelled the request.
+            Ok(status) => Err(*status),
+            Err(_) => Err(Status::cancelled("context canceled")),
+        },
     }
 }
 
@@ -43,20 +41,22 @@ pub(super) async fn next_data(
 /// # Errors
 /// `ResourceExhausted` above `bytes_max`.
 pub(super) fn announced_length(data: &[u8], bytes_max: usize) -> Result<Option<usize>, Status> {
-    match data
-        .first_chunk::<PREFIX_BYTES>()
-        .map(|[_, length @ ..]| u32::from_be_bytes(*length) as usize)
-    {
-        Some(length) if length > bytes_max => Err(Status::resource_exhausted(format!(
+    let Some([_is_compressed, length @ ..]) = data.first_chunk::<PREFIX_BYTES>() else {
+        return Ok(None);
+    };
+    let length = u32::from_be_bytes(*length) as usize;
+    if length > bytes_max {
+        return Err(Status::resource_exhausted(format!(
             "grpc: received message larger than max ({length} vs. {bytes_max})"
-        ))),
-        length => Ok(length),
+        )));
     }
+    Ok(Some(length))
 }
 
 /// Decodes a complete message with its prefix.
 pub(super) fn decode_message<Q: Message + Default>(mut data: impl Buf) -> Result<Q, Status> {
-    if data.get_u8() != 0 {
+    let is_compressed = data.get_u8() != 0;
+    if is_compressed {
         return Err(Status::internal(
             "grpc: compressed flag set with identity or empty encoding",
         ));
@@ -81,14 +81,15 @@ pub(super) fn prefix(length: usize) -> Result<[u8; PREFIX_BYTES], Status> {
 
 /// Builds the HTTP response of a call. After an error it has only headers.
 pub(super) fn response_with<B: Default>(body: Result<B, Status>) -> Response<B> {
-    body.map_or_else(Status::into_http, |body| {
-        let mut response = Response::new(body);
-        *response.headers_mut() = one_field(
-            CONTENT_TYPE,
-            const { HeaderValue::from_static("application/grpc") },
-        );
-        response
-    })
+    let mut response = match body {
+        Ok(body) => Response::new(body),
+        Err(status) => return status.into_http(),
+    };
+    *response.headers_mut() = one_field(
+        CONTENT_TYPE,
+        const { HeaderValue::from_static("application/grpc") },
+    );
+    response
 }
 
 /// Returns the trailers that end a call with this result.
@@ -97,9 +98,10 @@ pub(super) fn trailers(result: Result<(), Status>) -> Result<HeaderMap, Status> 
         const { HeaderName::from_static("grpc-status") },
         const { HeaderValue::from_static("0") },
     );
-    result
-        .or_else(|status| status.add_header(&mut trailers))
-        .map(|()| trailers)
+    if let Err(status) = result {
+        status.add_header(&mut trailers)?;
+    }
+    Ok(trailers)
 }
 
 fn one_field(name: HeaderName, value: HeaderValue) -> HeaderMap {

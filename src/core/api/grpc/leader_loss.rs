@@ -19,7 +19,7 @@ use tokio::{
 };
 use tonic::{Status, body::Body};
 
-use super::{error::ApiError, framing::trailers, unary::GrpcBody};
+use super::{error::ApiError, framing::trailers, response_body::GrpcBody};
 use crate::runtime::{background::spawn_task, clock};
 
 /// Streams end after this number of polls in a row without a leader. Source: etcd 3.7,

@@ -1,7 +1,7 @@
 //! What all gRPC services share.
 //!
 //! - [`router`] passes each call to its service. [`unary`] and [`streaming`] serve the frequent
-//!   calls without tonic, and share [`framing`].
+//!   calls without tonic, and share [`framing`]. [`response_body`] encodes unary responses.
 //! - Before the work, [`credentials`] checks the metadata and identifies the user, and
 //!   [`space_quota`] checks that a write fits.
 //! - Around the work, [`audited`] writes the audit log, [`reads`] limits the memory of responses,
@@ -18,6 +18,7 @@ mod framing;
 pub(crate) mod leader_loss;
 pub(crate) mod older_versions;
 pub(crate) mod reads;
+pub(crate) mod response_body;
 pub(crate) mod router;
 pub(crate) mod space_quota;
 pub(crate) mod streaming;

@@ -113,6 +113,8 @@ pub(crate) async fn read_within_limits<T: Send + 'static>(
         if reservation.needs_turn() {
             reservation.begin(admit_long_read(server, credentials).await?);
         }
+        // The blocking thread must own `read` and `reservation`. It returns them for the next
+        // attempt.
         let found;
         (found, read, reservation) = run_blocking(move || {
             let found = read(&mut reservation)?;
@@ -128,6 +130,7 @@ pub(crate) async fn read_within_limits<T: Send + 'static>(
     Err(Unavailable::UnreadResponses.into())
 }
 
+/// Waits for at most the request timeout, and counts that time as the stage `Admission`.
 async fn admit<T>(
     server: &ServerHandle,
     waiting: impl Future<Output = T>,

@@ -26,8 +26,9 @@ use super::{
     credentials::requires_leader,
     leader_loss::LeaderLoss,
     older_versions,
+    response_body::GrpcBody,
     streaming::respond_with_stream,
-    unary::{Decode, GrpcBody, HttpFuture, serve_unary},
+    unary::{Decode, HttpFuture, serve_unary},
 };
 use crate::{
     api::{
@@ -35,10 +36,10 @@ use crate::{
         cluster::ClusterService,
         coordination::{ElectionService, LockService},
         extensions::ExtensionsService,
-        health_check::HealthCheck,
+        health::grpc::HealthCheck,
         kv::{
             encoding::RangeStreamResponse,
-            range::range,
+            range::{LargeResult, range},
             range_stream,
             txn::txn,
             writes::{compact, delete_range, put},
@@ -49,7 +50,8 @@ use crate::{
         watch::WatchService,
     },
     listener::{
-        call_metrics::RequestBody, connection_info::add_connection, gzip::take_gzip_header,
+        connection::info::add_connection,
+        grpc::{gzip::take_gzip_header, request_body::RequestBody},
     },
     security::audit::Change,
     server::ServerHandle,
@@ -88,22 +90,22 @@ impl Service<Request<RequestBody>> for GrpcRouter {
         let path = request.uri().path();
         if self.server.is_learner() && !may_serve_as_learner(path) {
             let status = older_versions::not_for_learner(&self.server);
-            return by_tonic(async move { Ok(status.into_http()) });
+            return refuse(status);
         }
-        if path.starts_with("/etcdserverpb.KV/") && !path.ends_with("/RangeStream") {
+
+        // The most frequent calls need none of the steps below.
+        let is_unary_kv = path.starts_with("/etcdserverpb.KV/") && !path.ends_with("/RangeStream");
+        if is_unary_kv {
             return call_kv(self.server.clone(), request);
         }
+
+        // Lease calls take the connection from their body, and all others from the extensions.
         if !path.starts_with("/etcdserverpb.Lease/") {
             let (mut head, body) = request.into_parts();
             add_connection(&mut head.extensions, &body.connection, body.certificate());
             request = Request::from_parts(head, body);
         }
-        let service = request
-            .uri()
-            .path()
-            .strip_prefix('/')
-            .and_then(|path| path.split_once('/'))
-            .map_or("", |(service, _)| service);
+        let service = service_name(request.uri().path());
         let loss = requires_leader(request.headers()).then(|| self.leader_loss.clone());
         let answer = match service {
             "etcdserverpb.KV" => call_kv(self.server.clone(), request),
@@ -121,7 +123,7 @@ impl Service<Request<RequestBody>> for GrpcRouter {
             }
             _ => {
                 let status = Status::unimplemented(format!("unknown service {service}"));
-                by_tonic(async move { Ok(status.into_http()) })
+                refuse(status)
             }
         };
         let Some(loss) = loss else { return answer };
@@ -136,7 +138,9 @@ fn call_kv(server: ServerHandle, request: Request<RequestBody>) -> HttpFuture {
             request,
             server,
             Decode::Flat,
-            |server, credentials, request| range(server, credentials, request, true),
+            |server, credentials, request| {
+                range(server, credentials, request, LargeResult::InParts)
+            },
         ),
         "/etcdserverpb.KV/Put" => {
             serve_unary(request, server, Decode::Put, audited(put, Change::put))
@@ -154,14 +158,9 @@ fn call_kv(server: ServerHandle, request: Request<RequestBody>) -> HttpFuture {
             Decode::Flat,
             audited(compact, Change::compact),
         ),
-        "/etcdserverpb.KV/RangeStream" if server.state.is_etcd_mode_before("3.7") => {
-            by_tonic(async {
-                Ok(
-                    Status::unimplemented("unknown method RangeStream for service etcdserverpb.KV")
-                        .into_http(),
-                )
-            })
-        }
+        "/etcdserverpb.KV/RangeStream" if server.state.is_etcd_mode_before("3.7") => refuse(
+            Status::unimplemented("unknown method RangeStream for service etcdserverpb.KV"),
+        ),
         "/etcdserverpb.KV/RangeStream" => {
             let mut grpc = Grpc::new(ProstCodec::<RangeStreamResponse, RangeRequest>::default())
                 .apply_max_message_size_config(
@@ -174,7 +173,7 @@ fn call_kv(server: ServerHandle, request: Request<RequestBody>) -> HttpFuture {
                     .await)
             })
         }
-        _ => by_tonic(async { Ok(Status::unimplemented("").into_http()) }),
+        _ => refuse(Status::unimplemented("")),
     }
 }
 
@@ -186,9 +185,14 @@ fn call_lease(
 ) -> HttpFuture {
     macro_rules! unary {
         ($method:ident) => {
-            serve_unary(request, server.clone(), Decode::Flat, |_, credentials, message| async move {
-                leases.$method(&credentials, message).await
-            })
+            serve_unary(
+                request,
+                server.clone(),
+                Decode::Flat,
+                |_, credentials, message| async move {
+                    leases.$method(&credentials, message).await
+                },
+            )
         };
     }
     match request.uri().path() {
@@ -199,7 +203,7 @@ fn call_lease(
         "/etcdserverpb.Lease/LeaseRevoke" => unary!(revoke),
         "/etcdserverpb.Lease/LeaseTimeToLive" => unary!(time_to_live),
         "/etcdserverpb.Lease/LeaseLeases" => unary!(list),
-        _ => by_tonic(async { Ok(Status::unimplemented("").into_http()) }),
+        _ => refuse(Status::unimplemented("")),
     }
 }
 
@@ -217,6 +221,19 @@ fn may_serve_as_learner(path: &str) -> bool {
     )
 }
 
+/// Returns `SERVICE` of the path `/SERVICE/METHOD`, or an empty name for any other path.
+fn service_name(path: &str) -> &str {
+    let names = path
+        .strip_prefix('/')
+        .and_then(|names| names.split_once('/'));
+    names.map_or("", |(service, _method)| service)
+}
+
+fn refuse(status: Status) -> HttpFuture {
+    by_tonic(ready(Ok(status.into_http())))
+}
+
+/// Converts the response of a service that has one of tonic's bodies.
 fn by_tonic(
     answer: impl Future<Output = Result<Response<Body>, Infallible>> + Send + 'static,
 ) -> HttpFuture {

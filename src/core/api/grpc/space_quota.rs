@@ -55,19 +55,18 @@ fn space_for(server: &ServerHandle, cost: usize, uncounted: usize) -> Space {
     }
     let cost = cost as u64;
     let in_memory = server.state.store.backend().unflushed_bytes() as u64;
-    let of_quota = server.limits.space_quota().saturating_sub(
-        server
-            .flush
-            .disk_sizes()
-            .charged
-            .saturating_sub(uncounted as u64),
-    );
-    let of_disk = server.flush.usable_bytes() / DISK_BYTES_PER_BYTE;
-    if cost >= of_quota {
+    let charged = server.flush.disk_sizes().charged;
+    let quota_used = charged.saturating_sub(uncounted as u64);
+    let quota_left = server.limits.space_quota().saturating_sub(quota_used);
+    let disk_left = server.flush.usable_bytes() / DISK_BYTES_PER_BYTE;
+    let flush_may_fill_quota = cost + in_memory * QUOTA_BYTES_PER_BYTE >= quota_left;
+    let flush_may_fill_disk = cost + in_memory >= disk_left;
+
+    if cost >= quota_left {
         Space::QuotaFull
-    } else if cost >= of_disk {
+    } else if cost >= disk_left {
         Space::DiskFull
-    } else if cost + in_memory * QUOTA_BYTES_PER_BYTE >= of_quota || cost + in_memory >= of_disk {
+    } else if flush_may_fill_quota || flush_may_fill_disk {
         Space::UnknownUntilFlush
     } else {
         Space::Enough

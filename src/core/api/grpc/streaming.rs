@@ -29,6 +29,7 @@ pub(crate) struct Requests<B> {
     bytes_max: usize,
     /// What has arrived and is not decoded yet.
     buffer: BytesMut,
+    /// Bytes that were decoded since [`Self::end_long_turn`] was last called.
     bytes_in_turn: usize,
 }
 
@@ -46,7 +47,8 @@ impl<B: Body<Data = Bytes, Error: Into<StdError>> + Unpin> Requests<B> {
     /// Lets other connections run after large messages. The body does that too, but not if the wait
     /// for it is cancelled.
     pub(crate) async fn end_long_turn(&mut self) {
-        if std::mem::take(&mut self.bytes_in_turn) > JOINED_BYTES {
+        let decoded_bytes = std::mem::take(&mut self.bytes_in_turn);
+        if decoded_bytes > JOINED_BYTES {
             tokio::task::yield_now().await;
         }
     }
@@ -97,11 +99,19 @@ pub(crate) fn respond_with_stream<M: StreamMessage>(
     }))
 }
 
+/// The body of a response: the messages, and then the trailers.
 struct Responses<S> {
     /// `None` after the last one.
     messages: Option<S>,
     /// The result of the call, until it is sent.
     end: Option<Result<(), Status>>,
+}
+
+impl<S> Responses<S> {
+    fn finish(&mut self, result: Result<(), Status>) {
+        self.messages = None;
+        self.end = Some(result);
+    }
 }
 
 impl<M: StreamMessage, S: Stream<Item = Result<M, Status>> + Unpin> Body for Responses<S> {
@@ -115,36 +125,30 @@ impl<M: StreamMessage, S: Stream<Item = Result<M, Status>> + Unpin> Body for Res
         let mut ready = Vec::new();
         let mut bytes = 0;
         while bytes < JOINED_BYTES
-            && let Some(Poll::Ready(next)) = self
-                .messages
-                .as_mut()
-                .map(|messages| messages.poll_next_unpin(cx))
+            && let Some(messages) = &mut self.messages
         {
-            let added = next.map(|message| {
-                let message = message?;
-                let length = message.bytes();
-                ready.push((prefix(length)?, message));
-                bytes += PREFIX_BYTES + length;
-                Ok(())
-            });
-            if !matches!(added, Some(Ok(()))) {
-                *self = Self {
-                    messages: None,
-                    end: added.or(Some(Ok(()))),
-                };
+            match messages.poll_next_unpin(cx) {
+                Poll::Ready(Some(Ok(message))) => {
+                    let length = message.bytes();
+                    match prefix(length) {
+                        Ok(prefix) => {
+                            ready.push((prefix, message));
+                            bytes += PREFIX_BYTES + length;
+                        }
+                        Err(too_large) => self.finish(Err(too_large)),
+                    }
+                }
+                Poll::Ready(Some(Err(status))) => self.finish(Err(status)),
+                Poll::Ready(None) => self.finish(Ok(())),
+                Poll::Pending if ready.is_empty() => return Poll::Pending,
+                Poll::Pending => break,
             }
         }
         if ready.is_empty() {
-            let end = self
-                .end
-                .take()
-                .map(|end| trailers(end).map(Frame::trailers));
-            return if self.messages.is_some() {
-                Poll::Pending
-            } else {
-                Poll::Ready(end)
-            };
+            let end = self.end.take();
+            return Poll::Ready(end.map(|end| trailers(end).map(Frame::trailers)));
         }
+
         let mut data = Vec::with_capacity(bytes);
         for (prefix, message) in &ready {
             data.extend_from_slice(prefix);

@@ -4,40 +4,28 @@
 //! is usually a single DATA frame, which is decoded in place here. The response is one frame and
 //! the trailers. This saves a considerable part of the cost of a request.
 
-use std::{
-    convert::Infallible,
-    future::Future,
-    pin::Pin,
-    sync::Arc,
-    task::{Context, Poll, ready},
-};
+use std::{convert::Infallible, future::Future, pin::Pin, sync::Arc};
 
 use bytes::{BufMut, Bytes, BytesMut};
 use http::{HeaderMap, Request, Response};
-use http_body::{Body, Frame, SizeHint};
+use http_body::Body;
 use prost::Message;
-use tokio::sync::Semaphore;
 use tonic::{Status, codegen::StdError};
 
 use super::{
     blocking::run_blocking,
     credentials::{RequestCredentials, check_metadata},
-    framing::{
-        PREFIX_BYTES, announced_length, check_encoding, decode_message, next_data, prefix,
-        response_with, trailers,
-    },
+    framing::{PREFIX_BYTES, announced_length, check_encoding, decode_message, next_data},
+    response_body::{GrpcBody, UnaryResponse, respond},
 };
 use crate::{
-    api::kv::range_parts::RangeParts,
-    listener::call_metrics::RequestBody,
-    server::{Reservation, ServerHandle, Stage, Unavailable},
+    listener::{grpc::request_body::RequestBody, limits::conversions::ConversionSlots},
+    server::{ServerHandle, Stage, Unavailable},
 };
 
 /// A larger message that may contain any number of others, such as a transaction, is decoded on a
 /// blocking thread. That takes much more time and memory than its size suggests.
 pub(crate) const NESTED_BYTES_MAX: usize = 256 * 1024;
-/// Large messages that may wait to be decoded.
-const DECODES_WAITING_MAX: usize = 256;
 
 /// The kinds of messages that differ in when and where they are decoded.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -68,18 +56,17 @@ where
             check_metadata(&server, &headers)?;
             let bytes = read_bytes(&headers, &mut body, server.limits.message_bytes_max()).await?;
             // With an audit log, a request must be decoded to be logged.
-            if kind != Decode::Flat
-                && body.connection.usage.writes().is_full()
-                && server.auth.audit().is_none()
-            {
+            let may_refuse_undecoded = kind != Decode::Flat && server.auth.audit().is_none();
+            if may_refuse_undecoded && body.connection.usage.writes().is_full() {
                 let connection = Arc::clone(&body.connection);
+                // The request must not stay in memory during the delay.
                 drop((headers, body, bytes));
                 Stage::Admission.begin();
                 Box::pin(connection.usage.writes().delay_refusal(&server.clock)).await;
                 server.metrics.writes_refused.inc();
                 return Err(Unavailable::TooManyRequests.into());
             }
-            let request = decode(bytes, kind).await?;
+            let request = decode(bytes, kind, &body.connection.limits.conversions).await?;
             Stage::Check.begin();
             let credentials = RequestCredentials::of_connection(
                 &server,
@@ -96,10 +83,14 @@ where
 }
 
 /// Decodes a request with its prefix.
-async fn decode<Q: Message + Default + 'static>(bytes: Bytes, kind: Decode) -> Result<Q, Status> {
+async fn decode<Q: Message + Default + 'static>(
+    bytes: Bytes,
+    kind: Decode,
+    slots: &ConversionSlots,
+) -> Result<Q, Status> {
     let is_large = kind == Decode::Txn && bytes.len() > NESTED_BYTES_MAX;
     if is_large {
-        Box::pin(decode_blocking(move || decode_message(bytes))).await
+        Box::pin(decode_blocking(slots, move || decode_message(bytes))).await
     } else {
         decode_message(bytes)
     }
@@ -109,19 +100,13 @@ async fn decode<Q: Message + Default + 'static>(bytes: Bytes, kind: Decode) -> R
 /// the memory for decoding is limited.
 ///
 /// # Errors
-/// Those of `decode`, and "too many requests" above [`DECODES_WAITING_MAX`].
+/// Those of `decode`, and "too many requests" if too many messages wait.
 pub(crate) async fn decode_blocking<T: Send + 'static>(
+    slots: &ConversionSlots,
     decode: impl FnOnce() -> Result<T, Status> + Send + 'static,
 ) -> Result<T, Status> {
-    static LARGE_DECODE: Semaphore = Semaphore::const_new(1);
-    static WAITING: Semaphore = Semaphore::const_new(DECODES_WAITING_MAX);
-    let _place = WAITING
-        .try_acquire()
-        .map_err(|_| Unavailable::TooManyRequests)?;
-    let turn = LARGE_DECODE
-        .acquire()
-        .await
-        .expect("the semaphore is never closed");
+    let _queued = slots.queue_request().ok_or(Unavailable::TooManyRequests)?;
+    let turn = slots.request_turn().await;
     // The thread holds the permit until it is done, even if the client disconnects.
     run_blocking(move || Ok((decode()?, turn)))
         .await
@@ -138,6 +123,7 @@ where
     B: Body<Data = Bytes, Error: Into<StdError>> + Unpin,
 {
     check_encoding(headers)?;
+    // Most messages arrive in one frame, and are not copied to the buffer.
     let mut first = next_data(&mut body).await?.unwrap_or_default();
     let mut buffer = BytesMut::new();
     let mut length = announced_length(&first, bytes_max)?;
@@ -158,218 +144,19 @@ where
     }
 }
 
-/// Builds the HTTP response of a call.
-pub(crate) fn respond<A: UnaryResponse>(answer: Result<A, Status>) -> Response<UnaryBody> {
-    response_with(answer.and_then(UnaryResponse::into_body))
-}
-
-/// A response that can be encoded into a [`UnaryBody`].
-pub(crate) trait UnaryResponse: Sized {
-    /// Encodes the response.
-    ///
-    /// # Errors
-    /// If the message is too large for gRPC.
-    fn into_body(self) -> Result<UnaryBody, Status>;
-}
-
-/// A response that is always encoded into one buffer.
-pub(crate) trait PlainResponse: Message {}
-
-impl<A: PlainResponse> UnaryResponse for A {
-    fn into_body(self) -> Result<UnaryBody, Status> {
-        encode_body(&self)
-    }
-}
-
-/// A response with the memory that is reserved for it until the client has read it.
-pub(crate) struct Reserved<A>(pub A, pub Reservation);
-
-impl<A: UnaryResponse> UnaryResponse for Reserved<A> {
-    fn into_body(self) -> Result<UnaryBody, Status> {
-        let mut body = self.0.into_body()?;
-        let rest = body.rest.iter_mut().flat_map(|rest| &mut rest.pieces);
-        let largest = rest
-            .chain([&mut body.first])
-            .max_by_key(|piece| piece.len())
-            .expect("there is a first piece");
-        *largest = self.1.hold(std::mem::take(largest));
-        Ok(body)
-    }
-}
-
-/// Encodes a message into one buffer. Best for all but large messages.
-///
-/// # Errors
-/// See [`UnaryResponse::into_body`].
-pub(crate) fn encode_body<A: Message>(message: &A) -> Result<UnaryBody, Status> {
-    let length = message.encoded_len();
-    // prost writes byte by byte, which is several times faster in a vector than in `BytesMut`.
-    let mut data = Vec::with_capacity(PREFIX_BYTES + length);
-    data.put_slice(&prefix(length)?);
-    message.encode_raw(&mut data);
-    Ok(UnaryBody {
-        first: data.into(),
-        rest: None,
-        with_trailers: true,
-    })
-}
-
-/// Builds a body from an encoded message in several pieces, without copying them.
-///
-/// # Errors
-/// See [`UnaryResponse::into_body`].
-pub(crate) fn body_from_pieces(pieces: [Bytes; 3]) -> Result<UnaryBody, Status> {
-    let prefix = prefix(pieces.iter().map(Bytes::len).sum())?;
-    Ok(UnaryBody::in_pieces(
-        prefix,
-        Rest {
-            pieces,
-            parts: None,
-        },
-    ))
-}
-
-/// Builds a body from an encoded message, whose second piece is empty and is sent in parts.
-///
-/// # Errors
-/// See [`UnaryResponse::into_body`].
-pub(crate) fn body_in_parts(
-    [before, _, behind]: [Bytes; 3],
-    parts: RangeParts,
-) -> Result<UnaryBody, Status> {
-    let prefix = prefix(before.len() + parts.bytes() + behind.len())?;
-    Ok(UnaryBody::in_pieces(
-        prefix,
-        Rest {
-            pieces: [before, Bytes::new(), behind],
-            parts: Some(parts),
-        },
-    ))
-}
-
-/// One message, and the trailers of success. Empty if the call failed.
-#[derive(Default)]
-pub(crate) struct UnaryBody {
-    first: Bytes,
-    /// Only large messages have more pieces. The box keeps the others small, which are moved many
-    /// times.
-    rest: Option<Box<Rest>>,
-    with_trailers: bool,
-}
-
-struct Rest {
-    /// Those that were sent are empty.
-    pieces: [Bytes; 3],
-    /// Sent before the last piece.
-    parts: Option<RangeParts>,
-}
-
-impl UnaryBody {
-    fn in_pieces(prefix: [u8; PREFIX_BYTES], rest: Rest) -> Self {
-        Self {
-            first: Bytes::copy_from_slice(&prefix),
-            rest: Some(Box::new(rest)),
-            with_trailers: true,
-        }
-    }
-}
-
-impl Body for UnaryBody {
-    type Data = Bytes;
-    type Error = Status;
-
-    fn poll_frame(
-        mut self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
-        let take =
-            |piece: &mut Bytes| (!piece.is_empty()).then(|| Ok(Frame::data(std::mem::take(piece))));
-        let mut next = take(&mut self.first);
-        if let (
-            None,
-            Some(Rest {
-                pieces: [a, b, last],
-                parts,
-            }),
-        ) = (&next, self.rest.as_deref_mut())
-        {
-            next = take(a).or_else(|| take(b));
-            if let (None, Some(reading)) = (&next, parts.as_mut()) {
-                next = ready!(reading.poll_next(cx)).map(|part| part.map(Frame::data));
-                parts.take_if(|_| next.is_none());
-            }
-            next = next.or_else(|| take(last));
-        }
-        Poll::Ready(next.or_else(|| {
-            std::mem::take(&mut self.with_trailers).then(|| trailers(Ok(())).map(Frame::trailers))
-        }))
-    }
-
-    fn is_end_stream(&self) -> bool {
-        !self.with_trailers
-    }
-
-    /// Returns the exact size if the whole body is in memory. The listener then counts it as
-    /// unread.
-    fn size_hint(&self) -> SizeHint {
-        let rest = match self.rest.as_deref() {
-            Some(Rest { parts: Some(_), .. }) => return SizeHint::default(),
-            rest => rest
-                .iter()
-                .flat_map(|rest| &rest.pieces)
-                .map(Bytes::len)
-                .sum::<usize>(),
-        };
-        SizeHint::with_exact((self.first.len() + rest) as u64)
-    }
-}
-
-/// The body of a response, from the fast path or from tonic.
-pub(crate) enum GrpcBody {
-    Unary(UnaryBody),
-    Tonic(tonic::body::Body),
-}
-
-impl Body for GrpcBody {
-    type Data = Bytes;
-    type Error = Status;
-
-    fn poll_frame(
-        self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, Status>>> {
-        match self.get_mut() {
-            Self::Unary(body) => Pin::new(body).poll_frame(cx),
-            Self::Tonic(body) => Pin::new(body).poll_frame(cx),
-        }
-    }
-
-    fn is_end_stream(&self) -> bool {
-        match self {
-            Self::Unary(body) => body.is_end_stream(),
-            Self::Tonic(body) => body.is_end_stream(),
-        }
-    }
-
-    fn size_hint(&self) -> SizeHint {
-        match self {
-            Self::Unary(body) => body.size_hint(),
-            Self::Tonic(body) => body.size_hint(),
-        }
-    }
-}
-
 /// The response of a service, as a future.
 pub(crate) type HttpFuture =
     Pin<Box<dyn Future<Output = Result<Response<GrpcBody>, Infallible>> + Send>>;
 
 #[cfg(test)]
 mod tests {
+    use http_body::Frame;
     use http_body_util::{BodyExt, Full, StreamBody};
     use quorate_proto::etcdserverpb::PutRequest;
     use tonic::Code;
 
     use super::*;
+    use crate::api::grpc::response_body::PlainResponse;
 
     impl PlainResponse for PutRequest {}
 
@@ -389,6 +176,7 @@ mod tests {
             decode(
                 read_bytes(&HeaderMap::new(), Full::new(Bytes::from(body)), max).await?,
                 Decode::Put,
+                &ConversionSlots::default(),
             )
             .await
         })
@@ -429,7 +217,7 @@ mod tests {
         };
         for kind in [Decode::Flat, Decode::Txn] {
             assert_eq!(
-                decode::<PutRequest>(framed(&request).into(), kind)
+                decode::<PutRequest>(framed(&request).into(), kind, &ConversionSlots::default())
                     .await
                     .unwrap(),
                 request

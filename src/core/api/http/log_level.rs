@@ -6,7 +6,7 @@
 use std::{sync::Arc, time::Duration};
 
 use bytes::Bytes;
-use http::{HeaderValue, Method, Request, Response, StatusCode, header::ALLOW};
+use http::{Method, Request, Response, StatusCode};
 use http_body_util::{BodyExt, Limited};
 use serde::Deserialize;
 use tokio::time::timeout;
@@ -17,7 +17,7 @@ use crate::{
     config::LogLevel,
     listener::{
         body::ByteBody,
-        http::{Body, JSON, complete, failure},
+        http::handler::{Body, JSON, complete, method_not_allowed},
     },
     server::ServerHandle,
 };
@@ -48,11 +48,7 @@ impl LogLevelService {
     pub(crate) async fn answer(self, request: Request<impl ByteBody>) -> Response<Body> {
         let (head, body) = request.into_parts();
         if head.method != Method::PUT {
-            let mut response = failure(StatusCode::METHOD_NOT_ALLOWED, "Method Not Allowed");
-            response
-                .headers_mut()
-                .insert(ALLOW, HeaderValue::from_static("PUT"));
-            return response;
+            return method_not_allowed("PUT");
         }
         if let Err(refused) = RequestCredentials::of(&self.server, &head.headers, &head.extensions)
             .require_root(&self.server)
@@ -78,15 +74,12 @@ impl LogLevelService {
 }
 
 async fn read_level(body: impl ByteBody) -> Option<LogLevel> {
-    let body = timeout(BODY_WITHIN, Limited::new(body, BODY_BYTES_MAX).collect())
-        .await
-        .ok()?
-        .ok()?;
-    LogLevel::parse(
-        &serde_json::from_slice::<LevelChange>(&body.to_bytes())
-            .ok()?
-            .level,
-    )
+    let reading = Limited::new(body, BODY_BYTES_MAX).collect();
+    let Ok(Ok(body)) = timeout(BODY_WITHIN, reading).await else {
+        return None;
+    };
+    let change: LevelChange = serde_json::from_slice(&body.to_bytes()).ok()?;
+    LogLevel::parse(&change.level)
 }
 
 fn error(status: StatusCode, message: &str) -> Response<Body> {

@@ -14,14 +14,16 @@ use http::{
     header::{ORIGIN, UPGRADE},
 };
 
-use super::log_level::LogLevelService;
+use super::{log_level::LogLevelService, pages::HttpService};
 use crate::{
     api::{json_gateway::JsonGateway, v2::KeysApi},
     listener::{
         body::Incoming,
-        http::{Body, HttpHandler, HttpService, failure},
-        origins::AllowedOrigins,
-        paths::{redirect_to_clean, unescaped_path},
+        http::{
+            handler::{Body, HttpHandler, failure},
+            origins::AllowedOrigins,
+            paths::{redirect_to_clean, unescaped_path},
+        },
     },
 };
 
@@ -41,7 +43,11 @@ pub(crate) struct HttpRouter {
 impl HttpHandler for HttpRouter {
     async fn handle(self, request: Request<Incoming>) -> Response<Body> {
         let origin = request.headers().get(ORIGIN).cloned();
-        let keys = self.keys.filter(|_| KeysApi::serves(request.uri().path()));
+        let keys = if KeysApi::serves(request.uri().path()) {
+            self.keys
+        } else {
+            None
+        };
         let is_for_gateway = JsonGateway::serves(&unescaped_path(request.uri()));
         // Browsers send WebSockets and simple requests without a CORS preflight request.
         let is_allowed = if keys.is_some() {
@@ -67,9 +73,8 @@ impl HttpHandler for HttpRouter {
             redirect_to_clean(request.uri(), Body::Left(Default::default()))
         {
             redirect
-        } else if let Some(log_level) = self
-            .log_level
-            .filter(|_| unescaped_path(request.uri()) == LogLevelService::PATH)
+        } else if let Some(log_level) = self.log_level
+            && unescaped_path(request.uri()) == LogLevelService::PATH
         {
             log_level.answer(request).await
         } else {

@@ -9,7 +9,7 @@ use http::{
     header::TRANSFER_ENCODING, request::Parts,
 };
 use http_body::Body as HttpBody;
-use http_body_util::{BodyExt, Either, Full};
+use http_body_util::BodyExt;
 use parking_lot::Mutex;
 use quorate_net::tls::PeerCertificate;
 use quorate_proto::json::Style;
@@ -22,26 +22,27 @@ use tonic::Status;
 use super::{
     errors::{ErrorFormat, undecodable},
     large_responses::{LargeResponse, PIECE_BYTES},
-    metadata,
-    requests::{
-        JsonMessages, {self},
-    },
+    metadata, requests,
+    requests::{JsonMessages, Objects},
     responses::{GrpcMessages, UnaryResponse},
     routes::Route,
     streams::{LineBody, Lines, RequestStream},
 };
 use crate::{
     api::grpc::{
+        response_body::GrpcBody,
         router::GrpcRouter,
-        unary::{GrpcBody, NESTED_BYTES_MAX, decode_blocking},
+        unary::{NESTED_BYTES_MAX, decode_blocking},
     },
     listener::{
-        accept::ConnectionLimits,
-        body::{BoxError, ByteBody, CallBody},
-        call_metrics::ResponseBody,
-        connection_info::ConnectionInfo,
-        http::{Body, JSON, complete, failure},
-        paths::unescaped_path,
+        body::{BoxError, ByteBody, CallBody, message_stream, one_message},
+        connection::info::ConnectionInfo,
+        grpc::call_metrics::ResponseBody,
+        http::{
+            handler::{Body, JSON, complete, failure},
+            paths::unescaped_path,
+        },
+        limits::connection_limits::ConnectionLimits,
         requests::call_grpc,
     },
     server::metrics::Metrics,
@@ -79,6 +80,7 @@ impl JsonGateway {
         }
     }
 
+    /// Calls the method that the path names, and returns its response or its error as JSON.
     pub(super) async fn answer_call(self, head: Parts, body: impl ByteBody) -> Response<Body> {
         if let Some(refused) = self.refuse_common_name(&head.extensions) {
             return refused;
@@ -113,14 +115,8 @@ impl JsonGateway {
     }
 
     fn error_format(&self) -> ErrorFormat {
-        if self
-            .inner
-            .grpc
-            .lock()
-            .server
-            .state
-            .is_etcd_mode_before("3.6")
-        {
+        let grpc = self.inner.grpc.lock();
+        if grpc.server.state.is_etcd_mode_before("3.6") {
             ErrorFormat::V1
         } else {
             ErrorFormat::V2
@@ -133,11 +129,13 @@ impl JsonGateway {
         let has_name = extensions
             .get::<PeerCertificate>()
             .is_some_and(|certificate| !certificate.common_name.is_empty());
-        let text = "CommonName of client sending a request against gateway will be ignored and not used as expected";
-        (has_name && self.inner.grpc.lock().server.state.auth.is_enabled())
-            .then(|| failure(StatusCode::BAD_REQUEST, text))
+        let text = "CommonName of client sending a request against gateway will be ignored \
+            and not used as expected";
+        let is_refused = has_name && self.inner.grpc.lock().server.state.auth.is_enabled();
+        is_refused.then(|| failure(StatusCode::BAD_REQUEST, text))
     }
 
+    /// Calls a method that returns one message, within the time that the client has set.
     async fn unary(
         &self,
         route: &Route,
@@ -145,42 +143,36 @@ impl JsonGateway {
         body: impl ByteBody,
     ) -> Result<Response<Body>, Status> {
         let request = self.read_request(route, head, body).await?;
-        let call = async {
-            let response = UnaryResponse::begin(
-                self.call(route, head, Either::Right(Either::Left(Full::new(request))))
-                    .await,
-            )
-            .await?;
-            if response.bytes > PIECE_BYTES {
-                let usage = head
-                    .extensions
-                    .get::<Arc<ConnectionInfo>>()
-                    .map(|connection| Arc::clone(&connection.usage));
-                let body = LargeResponse::new(
-                    route.method.response.clone(),
-                    response.first,
-                    response.rest,
-                    usage,
-                );
-                return Ok(streamed(body));
-            }
-            let json = route
-                .method
-                .response
-                .decode(response.read().await?, Style::Gateway)
-                .map_err(undecodable)?;
-            Ok(complete(
-                StatusCode::OK,
-                JSON,
-                serde_json::to_vec(&json).map_err(undecodable)?,
-            ))
-        };
+        let call = self.call_and_convert(route, head, request);
         match metadata::timeout(&head.headers)? {
             Some(within) => timeout(within, call)
                 .await
                 .unwrap_or_else(|_| Err(metadata::deadline_exceeded())),
             None => call.await,
         }
+    }
+
+    /// Makes a unary call, and converts its response to JSON.
+    async fn call_and_convert(
+        &self,
+        route: &Route,
+        head: &Parts,
+        request: Bytes,
+    ) -> Result<Response<Body>, Status> {
+        let response = self.call(route, head, one_message(request)).await;
+        let response = UnaryResponse::begin(response).await?;
+        let kind = &route.method.response;
+        if response.bytes > PIECE_BYTES {
+            let connection = head.extensions.get::<Arc<ConnectionInfo>>();
+            let usage = connection.map(|connection| Arc::clone(&connection.usage));
+            let body = LargeResponse::new(kind.clone(), response.first, response.rest, usage);
+            return Ok(streamed(body));
+        }
+
+        let encoded = response.read().await?;
+        let message = kind.decode(encoded, Style::Gateway).map_err(undecodable)?;
+        let json = serde_json::to_vec(&message).map_err(undecodable)?;
+        Ok(complete(StatusCode::OK, JSON, json))
     }
 
     /// Calls a method that returns a stream.
@@ -193,22 +185,16 @@ impl JsonGateway {
         let deadline = metadata::timeout(&head.headers)?.map(|within| Box::pin(sleep(within)));
         let (failed, request_error) = oneshot::channel();
         let response = if route.method.takes_stream {
-            let messages = self.json_messages(body, true);
+            let messages = self.json_messages(body, Objects::Stream);
             let requests = RequestStream {
                 messages,
                 kind: route.method.request.clone(),
                 failed: Some(failed),
             };
-            self.call(
-                route,
-                head,
-                Either::Right(Either::Right(requests.boxed_unsync())),
-            )
-            .await
+            self.call(route, head, message_stream(requests)).await
         } else {
             let request = self.read_request(route, head, body).await?;
-            self.call(route, head, Either::Right(Either::Left(Full::new(request))))
-                .await
+            self.call(route, head, one_message(request)).await
         };
         let mut lines = Lines {
             responses: GrpcMessages::new(response),
@@ -216,6 +202,7 @@ impl JsonGateway {
             request_error: Some(request_error),
             incomplete: None,
             large_line: None,
+            conversions: Arc::clone(&self.inner.limits.conversions),
             deadline,
         };
         let Some(first) = poll_fn(|cx| lines.poll_next(cx)).await.transpose()? else {
@@ -235,7 +222,7 @@ impl JsonGateway {
         head: &Parts,
         body: impl ByteBody,
     ) -> Result<Bytes, Status> {
-        let mut messages = self.json_messages(body, false);
+        let mut messages = self.json_messages(body, Objects::One);
         let json = poll_fn(|cx| messages.poll_next(cx))
             .await
             .transpose()?
@@ -248,16 +235,16 @@ impl JsonGateway {
         let is_large = json.len() > NESTED_BYTES_MAX;
         let encode = move || requests::encode(&kind, &json).map_err(requests::malformed);
         if is_large {
-            decode_blocking(encode).await
+            decode_blocking(&self.inner.limits.conversions, encode).await
         } else {
             encode()
         }
     }
 
-    fn json_messages<B>(&self, body: B, is_stream: bool) -> JsonMessages<B> {
+    fn json_messages<B>(&self, body: B, objects: Objects) -> JsonMessages<B> {
         JsonMessages::new(
             body,
-            is_stream,
+            objects,
             self.inner.json_bytes_max,
             Arc::clone(&self.inner.limits.unfinished),
         )

@@ -5,8 +5,10 @@ use http::{Request, Response, StatusCode};
 use super::{calls::JsonGateway, openapi, routes, websocket};
 use crate::listener::{
     body::Incoming,
-    http::{Body, JSON, complete},
-    paths::unescaped_path,
+    http::{
+        handler::{Body, JSON, complete},
+        paths::unescaped_path,
+    },
 };
 
 impl JsonGateway {

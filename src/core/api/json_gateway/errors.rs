@@ -5,7 +5,7 @@ use http::{HeaderValue, Response, StatusCode, header::WWW_AUTHENTICATE};
 use serde::Serialize;
 use tonic::{Code, Status};
 
-use crate::listener::http::{Body, JSON, complete};
+use crate::listener::http::handler::{Body, JSON, complete};
 
 /// The version of grpc-gateway whose errors a client gets.
 #[derive(Clone, Copy, PartialEq, Eq)]

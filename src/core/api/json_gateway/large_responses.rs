@@ -31,7 +31,7 @@ use super::{
 };
 use crate::listener::{
     body::BoxError,
-    connections::{ConnectionUsage, UnreadCharge},
+    limits::connections::{ConnectionUsage, UnreadCharge},
 };
 
 /// Larger responses are converted in pieces of about this size.
@@ -86,17 +86,32 @@ impl Level {
         if length > PIECE_BYTES
             && let Some(kind) = field.message()
         {
-            if self.separate(number, json) {
+            let continues_list = self.list == Some(number);
+            self.write_separator(number, json);
+            if !continues_list {
                 json.extend_from_slice(format!("\"{}\":", field.name()).as_bytes());
-                json.extend(field.is_list().then_some(b'['));
+                if field.is_list() {
+                    json.push(b'[');
+                }
             }
             self.list = field.is_list().then_some(number);
             let mut message = self.buffer.split_to(length);
-            decode_key(&mut message)
-                .and_then(|_| decode_varint(&mut message))
-                .map_err(undecodable)?;
+            // The field's tag and length come before the message.
+            decode_key(&mut message).map_err(undecodable)?;
+            decode_varint(&mut message).map_err(undecodable)?;
             return Ok(Some(Self::new(kind, message)));
         }
+        self.convert_small_fields(number, length, json)?;
+        Ok(None)
+    }
+
+    /// Converts the next field and the small ones after it, up to about [`PIECE_BYTES`].
+    fn convert_small_fields(
+        &mut self,
+        number: u32,
+        length: usize,
+        json: &mut Vec<u8>,
+    ) -> Result<(), Status> {
         let mut end = length;
         let mut last = number;
         while end < PIECE_BYTES
@@ -104,49 +119,49 @@ impl Level {
             && length <= PIECE_BYTES
         {
             last = number;
-            end = end + length;
+            end += length;
         }
         let fields = self
             .kind
             .decode(self.buffer.split_to(end), Style::Gateway)
             .map_err(undecodable)?;
         let fields = serde_json::to_vec(&fields).map_err(undecodable)?;
+        // The piece continues an object, so its own braces are left out.
         let mut fields = &fields[1..fields.len() - 1];
         if fields.is_empty() {
             // Only default values, which JSON leaves out.
-            return Ok(None);
+            return Ok(());
         }
-        if !self.separate(number, json) {
-            let list = fields
+
+        self.write_separator(number, json);
+        let continues_list = self.list == Some(number);
+        if continues_list {
+            let bracket = fields
                 .iter()
                 .position(|byte| *byte == b'[')
                 .expect("the first field is a list");
-            fields = &fields[list + 1..];
+            fields = &fields[bracket + 1..];
         }
-        self.list = self
-            .kind
-            .field(last)
-            .is_some_and(|field| field.is_list())
-            .then_some(last);
-        json.extend_from_slice(if self.list.is_some() {
-            &fields[..fields.len() - 1]
-        } else {
-            fields
-        });
-        Ok(None)
+        let ends_with_list = self.kind.field(last).is_some_and(|field| field.is_list());
+        if ends_with_list {
+            // The list stays open, because the next piece may continue it.
+            fields = &fields[..fields.len() - 1];
+        }
+        self.list = ends_with_list.then_some(last);
+        json.extend_from_slice(fields);
+        Ok(())
     }
 
-    /// Writes what stands between the last field and this one. Returns `false` if the field
-    /// continues the list before it.
-    fn separate(&mut self, number: u32, json: &mut Vec<u8>) -> bool {
+    /// Writes what stands between the last field and the field with this number.
+    fn write_separator(&mut self, number: u32, json: &mut Vec<u8>) {
         let text: &[u8] = match self.list {
             Some(list) if list == number => b",",
             Some(_) => b"],",
-            None if mem::replace(&mut self.has_begun, true) => b",",
+            None if self.has_begun => b",",
             None => b"{",
         };
         json.extend_from_slice(text);
-        self.list != Some(number)
+        self.has_begun = true;
     }
 
     /// Writes the end of the message.
@@ -231,7 +246,8 @@ impl<B: Body<Data = Bytes, Error = Status> + Unpin> Body for LargeResponse<B> {
         mut self: Pin<&mut Self>,
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, BoxError>>> {
-        if mem::take(&mut self.must_yield) {
+        if self.must_yield {
+            self.must_yield = false;
             cx.waker().wake_by_ref();
             return Poll::Pending;
         }

@@ -13,7 +13,7 @@ use std::time::Duration;
 use http::{HeaderMap, HeaderName, header::AUTHORIZATION};
 use tonic::Status;
 
-use crate::listener::grpc_timeout::parse_timeout;
+use crate::listener::grpc::timeout::parse_timeout;
 
 /// The metadata for a call.
 pub(crate) fn of(headers: &HeaderMap) -> HeaderMap {

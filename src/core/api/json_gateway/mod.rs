@@ -11,7 +11,7 @@
 //! ```
 //!
 //! The services check permissions and limits, and metrics count the calls, as for gRPC. The mapping
-//! between JSON and protobuf is in [`message_json`](quorate_proto::json).
+//! between JSON and protobuf is in [`quorate_proto::json`].
 //!
 //! - A **unary** call takes one JSON object and returns one.
 //! - A **stream** takes any number of objects and returns a line for each response:
@@ -23,7 +23,7 @@ mod dispatch;
 mod errors;
 mod large_responses;
 mod metadata;
-mod object_scanner;
+pub(crate) mod object_scanner;
 pub(crate) mod openapi;
 mod requests;
 mod responses;

@@ -3,7 +3,7 @@
 /// Finds the end of a JSON object that arrives in pieces, and counts its values. Reads each byte
 /// once.
 #[derive(Default)]
-pub(crate) struct ObjectScanner {
+pub struct ObjectScanner {
     /// Bytes of the current object that were read.
     pub scanned: usize,
     depth: usize,
@@ -17,7 +17,7 @@ impl ObjectScanner {
     /// Returns the length of the object at the beginning of `bytes`, and starts again. `None` if it
     /// is incomplete. The next call must then have the same bytes and more. The first byte must be
     /// `{`.
-    pub(crate) fn find_end(&mut self, bytes: &[u8]) -> Option<usize> {
+    pub fn find_end(&mut self, bytes: &[u8]) -> Option<usize> {
         if self.scanned == 0 {
             *self = Self::default();
         }

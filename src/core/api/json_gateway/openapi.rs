@@ -26,13 +26,16 @@ pub fn document() -> &'static str {
 fn build() -> Value {
     let mut schemas = BTreeMap::from([("Error".to_owned(), error_schema())]);
     let mut paths = BTreeMap::new();
+    let content = |schema: &Value| json!({"application/json": {"schema": schema}});
+    let error_content = content(&schema_reference("Error"));
     for (path, service, name) in routes::PATHS {
         let method = Method::named(service, name);
         let request = method.request.add_schema(&mut schemas);
         let mut response = method.response.add_schema(&mut schemas);
         let mut description = "The response";
         if method.returns_stream {
-            response = json!({"type": "object", "properties": {"result": response, "error": schema_reference("Error")}});
+            let properties = json!({"result": response, "error": schema_reference("Error")});
+            response = json!({"type": "object", "properties": properties});
             description = STREAM;
         }
         let tag = service.rsplit('.').next().expect("a name has a last part");
@@ -40,10 +43,10 @@ fn build() -> Value {
             "operationId": path.replace(['/', '-'], "_"),
             "summary": format!("{tag}.{name}"),
             "tags": [tag],
-            "requestBody": {"content": {"application/json": {"schema": request}}},
+            "requestBody": {"content": content(&request)},
             "responses": {
-                "200": {"description": description, "content": {"application/json": {"schema": response}}},
-                "default": {"description": "An error", "content": {"application/json": {"schema": schema_reference("Error")}}},
+                "200": {"description": description, "content": content(&response)},
+                "default": {"description": "An error", "content": error_content},
             },
         });
         paths.insert(format!("/v3/{path}"), json!({"post": operation}));
@@ -54,7 +57,9 @@ fn build() -> Value {
         "paths": paths,
         "components": {
             "schemas": schemas,
-            "securitySchemes": {"token": {"type": "apiKey", "in": "header", "name": "Authorization"}},
+            "securitySchemes": {
+                "token": {"type": "apiKey", "in": "header", "name": "Authorization"},
+            },
         },
         "security": [{}, {"token": []}],
     })

@@ -17,7 +17,7 @@ use super::object_scanner::ObjectScanner;
 pub(crate) use crate::listener::body::PREFIX_BYTES;
 use crate::listener::{
     body::BoxError,
-    unfinished_requests::{UnfinishedRequest, UnfinishedRequests},
+    limits::unfinished_requests::{UnfinishedRequest, UnfinishedRequests},
 };
 
 /// Limit for the values in one request. Decoded, a small value takes up to 90 times the memory of
@@ -42,6 +42,14 @@ pub(crate) fn malformed(error: impl Display) -> Status {
     Status::invalid_argument(format!("malformed request: {error}"))
 }
 
+/// How many objects a body has.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum Objects {
+    One,
+    /// Any number. The client may pause between them without a limit.
+    Stream,
+}
+
 /// The JSON objects in the body of a request.
 ///
 /// A message that does not arrive completely is cancelled after a time, and when all such messages
@@ -53,8 +61,7 @@ pub(crate) struct JsonMessages<B> {
     buffer: BytesMut,
     scanner: ObjectScanner,
     bytes_max: usize,
-    /// Whether the body is a stream, which may pause between its objects without a limit.
-    is_stream: bool,
+    objects: Objects,
     unfinished: Arc<UnfinishedRequests>,
     waiting: Option<UnfinishedRequest>,
 }
@@ -62,18 +69,17 @@ pub(crate) struct JsonMessages<B> {
 impl<B> JsonMessages<B> {
     pub(crate) fn new(
         body: B,
-        is_stream: bool,
+        objects: Objects,
         bytes_max: usize,
         unfinished: Arc<UnfinishedRequests>,
     ) -> Self {
-        let (buffer, scanner) = Default::default();
         Self {
             body,
             has_ended: false,
-            buffer,
-            scanner,
+            buffer: BytesMut::new(),
+            scanner: ObjectScanner::default(),
             bytes_max,
-            is_stream,
+            objects,
             unfinished,
             waiting: None,
         }
@@ -118,11 +124,18 @@ impl<B: Body<Data = Bytes, Error: Into<BoxError>> + Unpin> JsonMessages<B> {
     pub(crate) async fn finish(mut self, held_bytes: usize) -> Result<(), Status> {
         poll_fn(|cx| {
             while let Poll::Ready(frame) = Pin::new(&mut self.body).poll_frame(cx) {
-                if !matches!(frame, Some(Ok(frame)) if frame.data_ref().is_some_and(|data| data.trim_ascii().is_empty())) {
+                let is_blank = match &frame {
+                    Some(Ok(frame)) => frame
+                        .data_ref()
+                        .is_some_and(|data| data.trim_ascii().is_empty()),
+                    Some(Err(_)) | None => false,
+                };
+                if !is_blank {
                     return Poll::Ready(Ok(()));
                 }
             }
-            self.waiting.get_or_insert_with(|| self.unfinished.add()).poll_cancelled(held_bytes, cx).map(Err)
+            let waiting = self.waiting.get_or_insert_with(|| self.unfinished.add());
+            waiting.poll_cancelled(held_bytes, cx).map(Err)
         })
         .await
     }
@@ -144,7 +157,7 @@ impl<B: Body<Data = Bytes, Error: Into<BoxError>> + Unpin> JsonMessages<B> {
             }
             match Pin::new(&mut self.body).poll_frame(cx) {
                 Poll::Ready(None) => self.has_ended = true,
-                Poll::Ready(Some(Err(_))) if self.is_stream => {
+                Poll::Ready(Some(Err(_))) if self.objects == Objects::Stream => {
                     return Poll::Ready(Some(Err(Status::cancelled("context canceled"))));
                 }
                 Poll::Ready(Some(Err(error))) => {
@@ -160,16 +173,15 @@ impl<B: Body<Data = Bytes, Error: Into<BoxError>> + Unpin> JsonMessages<B> {
                         self.buffer.extend_from_slice(&data)
                     }
                 }
-                Poll::Pending if self.is_stream && self.buffer.is_empty() => {
+                Poll::Pending if self.objects == Objects::Stream && self.buffer.is_empty() => {
                     // An empty buffer still holds the memory of the last object.
                     self.buffer = BytesMut::new();
                     return Poll::Pending;
                 }
                 Poll::Pending => {
                     let waiting = self.waiting.get_or_insert_with(|| self.unfinished.add());
-                    return Poll::Ready(Some(Err(ready!(
-                        waiting.poll_cancelled(self.buffer.len(), cx)
-                    ))));
+                    let status = ready!(waiting.poll_cancelled(self.buffer.len(), cx));
+                    return Poll::Ready(Some(Err(status)));
                 }
             }
         }
@@ -191,8 +203,12 @@ mod tests {
             .map(|part| Ok::<_, Status>(Frame::data(Bytes::copy_from_slice(part))))
             .collect();
         let body = StreamBody::new(tokio_stream::iter(frames));
-        let mut messages =
-            JsonMessages::new(body, true, 40, Arc::new(UnfinishedRequests::new(1 << 20)));
+        let mut messages = JsonMessages::new(
+            body,
+            Objects::Stream,
+            40,
+            Arc::new(UnfinishedRequests::new(1 << 20)),
+        );
         let mut found = Vec::new();
         while let Some(message) = poll_fn(|cx| messages.poll_next(cx)).await {
             let is_error = message.is_err();

@@ -40,6 +40,7 @@ impl<B: Body<Data = Bytes, Error = Status> + Unpin> UnaryResponse<B> {
                 data.ok_or_else(|| undecodable("a response has no message"))?,
             );
         }
+        // The prefix has the compression flag, and then the length.
         first.advance(1);
         Ok(Self {
             bytes: first.get_u32() as usize,

@@ -5,6 +5,7 @@
 
 use std::{
     pin::Pin,
+    sync::Arc,
     task::{Context, Poll, ready},
 };
 
@@ -12,25 +13,21 @@ use bytes::Bytes;
 use futures_util::{FutureExt, future::BoxFuture};
 use http_body::{Body as HttpBody, Frame};
 use quorate_proto::json::{MessageType, Style};
-use tokio::{
-    sync::{Semaphore, oneshot},
-    task::JoinSet,
-    time::Sleep,
-};
+use tokio::{sync::oneshot, task::JoinSet, time::Sleep};
 use tonic::Status;
 
 use super::{
     errors::{ErrorFormat, undecodable},
     large_responses::PIECE_BYTES,
-    metadata,
-    requests::{
-        JsonMessages, {self},
-    },
+    metadata, requests,
+    requests::JsonMessages,
     responses::GrpcMessages,
 };
 use crate::{
-    api::grpc::{blocking::run_blocking, unary::GrpcBody},
-    listener::{body::BoxError, call_metrics::ResponseBody},
+    api::grpc::{blocking::run_blocking, response_body::GrpcBody},
+    listener::{
+        body::BoxError, grpc::call_metrics::ResponseBody, limits::conversions::ConversionSlots,
+    },
 };
 
 /// Why the requests of a stream ended.
@@ -85,9 +82,12 @@ pub(super) struct Lines {
     pub kind: MessageType,
     /// `None` when there will be no error.
     pub request_error: Option<oneshot::Receiver<RequestError>>,
+    /// The error for an incomplete last request. It is sent after all responses.
     pub incomplete: Option<Status>,
     /// The end of the time that the client has set.
     pub deadline: Option<Pin<Box<Sleep>>>,
+    pub conversions: Arc<ConversionSlots>,
+    /// Set while a large message is converted on another thread.
     pub large_line: Option<BoxFuture<'static, Result<Bytes, Status>>>,
 }
 
@@ -96,10 +96,8 @@ impl Lines {
         &mut self,
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Bytes, Status>>> {
-        if self
-            .deadline
-            .as_mut()
-            .is_some_and(|deadline| deadline.as_mut().poll(cx).is_ready())
+        if let Some(deadline) = &mut self.deadline
+            && deadline.as_mut().poll(cx).is_ready()
         {
             return Poll::Ready(Some(Err(metadata::deadline_exceeded())));
         }
@@ -115,16 +113,13 @@ impl Lines {
                     return Poll::Ready(Some(line(&self.kind, message)));
                 }
                 Some(message) => {
-                    self.large_line = Some(large_line(self.kind.clone(), message).boxed())
+                    let slots = Arc::clone(&self.conversions);
+                    self.large_line = Some(large_line(slots, self.kind.clone(), message).boxed())
                 }
                 // The call may have read its requests only now.
                 None => {
-                    return Poll::Ready(
-                        self.check_requests(cx)
-                            .err()
-                            .or_else(|| self.incomplete.take())
-                            .map(Err),
-                    );
+                    self.check_requests(cx)?;
+                    return Poll::Ready(self.incomplete.take().map(Err));
                 }
             }
         }
@@ -132,10 +127,8 @@ impl Lines {
 
     /// Fails if a request was malformed.
     fn check_requests(&mut self, cx: &mut Context<'_>) -> Result<(), Status> {
-        if let Some(Poll::Ready(error)) = self
-            .request_error
-            .as_mut()
-            .map(|receiver| receiver.poll_unpin(cx))
+        if let Some(receiver) = &mut self.request_error
+            && let Poll::Ready(error) = receiver.poll_unpin(cx)
         {
             self.request_error = None;
             match error {
@@ -149,6 +142,7 @@ impl Lines {
     }
 }
 
+/// Converts a message to the line `{"result":…}`.
 fn line(kind: &MessageType, message: Bytes) -> Result<Bytes, Status> {
     let json = kind.decode(message, Style::Gateway).map_err(undecodable)?;
     let mut line = b"{\"result\":".to_vec();
@@ -161,16 +155,20 @@ fn line(kind: &MessageType, message: Bytes) -> Result<Bytes, Status> {
 /// converted at a time.
 ///
 /// The task has its turn even if the client stops reading meanwhile.
-async fn large_line(kind: MessageType, message: Bytes) -> Result<Bytes, Status> {
-    static TURNS: Semaphore = Semaphore::const_new(2);
+async fn large_line(
+    slots: Arc<ConversionSlots>,
+    kind: MessageType,
+    message: Bytes,
+) -> Result<Bytes, Status> {
     // Dropping the set cancels the task.
     let mut task = JoinSet::new();
     task.spawn(async move {
-        let turn = TURNS
-            .acquire()
-            .await
-            .expect("the semaphore is never closed");
-        run_blocking(move || line(&kind, message).inspect(|_| drop(turn))).await
+        let turn = slots.response_turn().await;
+        run_blocking(move || {
+            let _turn = turn;
+            line(&kind, message)
+        })
+        .await
     });
     task.join_next()
         .await

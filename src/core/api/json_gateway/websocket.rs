@@ -61,10 +61,12 @@ use tokio_util::io::InspectReader;
 use super::calls::JsonGateway;
 use crate::listener::{
     body::BoxError,
-    connection_info::ConnectionInfo,
-    connections::{ConnectionUsage, UnreadData},
-    http::{Body, failure},
-    unfinished_requests::{UnfinishedRequest, UnfinishedRequests},
+    connection::info::ConnectionInfo,
+    http::handler::{Body, failure},
+    limits::{
+        connections::{ConnectionUsage, UnreadData},
+        unfinished_requests::{UnfinishedRequest, UnfinishedRequests},
+    },
 };
 
 type Reader = WebSocketStream<Join<InspectReader<ReadHalf<TokioIo<Upgraded>>, CountBytes>, Sink>>;
@@ -97,18 +99,21 @@ impl JsonGateway {
     /// Accepts a WebSocket. The call begins when the connection has changed to its protocol.
     pub(super) fn open_websocket(self, mut head: Parts) -> Response<Body> {
         let connection = head.extensions.get::<Arc<ConnectionInfo>>().cloned();
-        let (Some(upgrade), Some(connection)) = (head.extensions.remove::<OnUpgrade>(), connection)
-        else {
+        let upgrade = head.extensions.remove::<OnUpgrade>();
+        let (Some(upgrade), Some(connection)) = (upgrade, connection) else {
             return failure(StatusCode::BAD_REQUEST, "WebSockets need HTTP/1.1");
         };
         let is_valid =
             head.method == Method::GET && lists(&head.headers, SEC_WEBSOCKET_VERSION, "13");
-        let Some(key) = head.headers.get(SEC_WEBSOCKET_KEY).filter(|_| is_valid) else {
-            return failure(
-                StatusCode::BAD_REQUEST,
-                "a WebSocket needs GET, a Sec-WebSocket-Key, and Sec-WebSocket-Version 13",
-            );
+        let key = match head.headers.get(SEC_WEBSOCKET_KEY) {
+            Some(key) if is_valid => key,
+            _ => {
+                let text =
+                    "a WebSocket needs GET, a Sec-WebSocket-Key, and Sec-WebSocket-Version 13";
+                return failure(StatusCode::BAD_REQUEST, text);
+            }
         };
+
         let mut response = Response::builder()
             .status(StatusCode::SWITCHING_PROTOCOLS)
             .header(CONNECTION, "Upgrade")
@@ -130,108 +135,111 @@ impl JsonGateway {
         let usage = Arc::clone(&connection.usage);
         let remote = Arc::clone(&connection.address);
         connection.after_upgrade.set(async move {
-            if let (Ok(upgraded), Some(_call)) = (upgrade.await, usage.begin_call())
-                && let Err(error) = self.clone().serve_websocket(upgraded, head, &usage).await
-            {
-                match error.downcast_ref() {
-                    None
-                    | Some(
-                        Error::Io(_) | Error::Protocol(ProtocolError::ResetWithoutClosingHandshake),
-                    ) => {
-                        tracing::debug!(%error, "a WebSocket broke");
-                    }
-                    Some(error) => self.inner.limits.report_violation(
-                        &self.inner.metrics,
-                        &remote,
-                        &error.to_string(),
-                    ),
-                }
+            let Ok(upgraded) = upgrade.await else {
+                return;
+            };
+            let Some(_call) = usage.begin_call() else {
+                return;
+            };
+            if let Err(error) = self.clone().serve_websocket(upgraded, head, &usage).await {
+                self.report_error(&remote, &error);
             }
         });
         response
     }
 
+    /// Logs why a WebSocket failed, with a warning if the client violated the protocol.
+    fn report_error(&self, remote: &str, error: &BoxError) {
+        match error.downcast_ref() {
+            None
+            | Some(Error::Io(_) | Error::Protocol(ProtocolError::ResetWithoutClosingHandshake)) => {
+                tracing::debug!(%error, "a WebSocket broke");
+            }
+            Some(violation) => {
+                let inner = &self.inner;
+                inner
+                    .limits
+                    .report_violation(&inner.metrics, remote, &violation.to_string());
+            }
+        }
+    }
+
+    /// Runs the call until the client or the response ends.
     async fn serve_websocket(
         self,
         upgraded: Upgraded,
         head: Parts,
         usage: &Arc<ConnectionUsage>,
     ) -> Result<(), BoxError> {
-        let received = Arc::<AtomicUsize>::default();
-        let counter = Arc::clone(&received);
-        let count: CountBytes =
-            Box::new(move |data| _ = counter.fetch_add(data.len(), Ordering::Relaxed));
         let (reader, writer) = tokio::io::split(TokioIo::new(upgraded));
-        let reader = tokio::io::join(InspectReader::new(reader, count), tokio::io::sink());
         let writer = Mutex::new(writer);
-        let source = Reader::from_raw_socket(
-            reader,
-            Role::Server,
-            Some(http_limits::websocket(self.inner.json_bytes_max)),
-        )
-        .await;
-        let send_control = async |kind, payload| {
-            send(
-                &writer,
-                OpCode::Control(kind),
-                true,
-                vec![usage.count_unread(payload)],
-            )
-            .await
-        };
         let unfinished = Arc::clone(&self.inner.limits.unfinished);
-        let mut messages = Messages {
-            source,
-            received,
-            unfinished,
-            waiting: None,
-        };
+        let mut messages = Messages::new(reader, self.inner.json_bytes_max, unfinished).await;
         let (requests, body) = mpsc::channel(1);
-        let body = StreamBody::new(
-            ReceiverStream::new(body).map(|data| Ok::<_, Infallible>(Frame::data(data))),
-        );
+        let frames = ReceiverStream::new(body).map(|data| Ok::<_, Infallible>(Frame::data(data)));
+
+        // Each side writes the last frame itself, because the other one may be within a frame.
         let read = async {
-            // The buffer keeps the size of the largest message.
-            let mut buffer_bytes = FREE_BUFFER_BYTES;
-            let mut _buffer = None;
-            // Also reads when the call needs no more requests: to answer pings, and to notice the
-            // end.
-            while let Some(message) = poll_fn(|cx| messages.poll_next(cx)).await.transpose()? {
-                if message.len() > buffer_bytes {
-                    buffer_bytes = message.len();
-                    _buffer = Some(usage.charge(buffer_bytes));
-                }
-                match message {
-                    // The receiver is gone if the call needs no more requests.
-                    Message::Text(_) | Message::Binary(_) => {
-                        _ = requests.send(message.into_data()).await
-                    }
-                    Message::Ping(payload) => send_control(Control::Pong, payload).await?,
-                    Message::Close(reason) => {
-                        let code =
-                            reason.map(|reason| u16::from(reason.code).to_be_bytes().to_vec());
-                        return Ok(code.unwrap_or_default().into());
-                    }
-                    Message::Pong(_) | Message::Frame(_) => {}
-                }
-            }
-            Ok(Bytes::new())
+            let close_code = forward_requests(&mut messages, &requests, &writer, usage).await?;
+            close(&writer, usage.count_unread(close_code)).await
         };
         let write = async {
-            let response = self.answer_call(head, body).await;
-            send_lines(response.into_body(), &writer, usage).await
-        };
-        // Each side writes the last frame itself, because the other one may be within a frame.
-        let close = async |ended: Result<Bytes, BoxError>| {
-            Ok(timeout(CLOSE_WITHIN, send_control(Control::Close, ended?))
-                .await
-                .unwrap_or(Ok(()))?)
+            let response = self.answer_call(head, StreamBody::new(frames)).await;
+            send_lines(response.into_body(), &writer, usage).await?;
+            close(&writer, usage.count_unread(Bytes::new())).await
         };
         tokio::select! {
-            ended = async { close(read.await).await } => ended,
-            ended = async { close(write.await.map(|()| Bytes::new())).await } => ended,
+            ended = read => ended,
+            ended = write => ended,
         }
     }
+}
+
+/// Passes the client's messages to the call. Returns the encoded status code with which the client
+/// closed the WebSocket, or no bytes if it gave none.
+///
+/// It also reads when the call needs no more requests: to answer pings, and to notice the end.
+async fn forward_requests(
+    messages: &mut Messages,
+    requests: &mpsc::Sender<Bytes>,
+    writer: &Writer,
+    usage: &Arc<ConnectionUsage>,
+) -> Result<Bytes, BoxError> {
+    // The library's buffer keeps the size of the largest message.
+    let mut buffer_bytes = FREE_BUFFER_BYTES;
+    let mut _buffer_charge = None;
+    while let Some(message) = poll_fn(|cx| messages.poll_next(cx)).await.transpose()? {
+        if message.len() > buffer_bytes {
+            buffer_bytes = message.len();
+            _buffer_charge = Some(usage.charge(buffer_bytes));
+        }
+        match message {
+            Message::Text(_) | Message::Binary(_) => {
+                // The receiver is gone if the call needs no more requests.
+                let _ = requests.send(message.into_data()).await;
+            }
+            Message::Ping(payload) => {
+                let pong = final_frame(OpCode::Control(Control::Pong));
+                send(writer, pong, vec![usage.count_unread(payload)]).await?;
+            }
+            Message::Close(Some(reason)) => {
+                let code = u16::from(reason.code);
+                return Ok(Bytes::copy_from_slice(&code.to_be_bytes()));
+            }
+            Message::Close(None) => break,
+            Message::Pong(_) | Message::Frame(_) => {}
+        }
+    }
+    Ok(Bytes::new())
+}
+
+/// Sends the frame that closes the WebSocket, if the client takes it within [`CLOSE_WITHIN`].
+async fn close(writer: &Writer, payload: UnreadData) -> Result<(), BoxError> {
+    let frame = final_frame(OpCode::Control(Control::Close));
+    if let Ok(sent) = timeout(CLOSE_WITHIN, send(writer, frame, vec![payload])).await {
+        sent?;
+    }
+    Ok(())
 }
 
 /// The messages of the client. For unfinished ones, the same limits apply as for all requests.
@@ -244,10 +252,31 @@ struct Messages {
 }
 
 impl Messages {
+    async fn new(
+        reader: ReadHalf<TokioIo<Upgraded>>,
+        bytes_max: usize,
+        unfinished: Arc<UnfinishedRequests>,
+    ) -> Self {
+        let received = Arc::<AtomicUsize>::default();
+        let counter = Arc::clone(&received);
+        let count: CountBytes = Box::new(move |data| {
+            counter.fetch_add(data.len(), Ordering::Relaxed);
+        });
+        let read_only = tokio::io::join(InspectReader::new(reader, count), tokio::io::sink());
+        let config = http_limits::websocket(bytes_max);
+        let source = Reader::from_raw_socket(read_only, Role::Server, Some(config)).await;
+        Self {
+            source,
+            received,
+            unfinished,
+            waiting: None,
+        }
+    }
+
     fn poll_next(&mut self, cx: &mut Context<'_>) -> Poll<Option<Result<Message, BoxError>>> {
         let message = self.source.poll_next_unpin(cx)?;
         let received = self.received.load(Ordering::Relaxed);
-        let left = match &message {
+        let unfinished_bytes = match &message {
             // A ping may arrive between the parts of another message.
             Poll::Ready(Some(ping)) if ping.is_ping() || ping.is_pong() => {
                 received.saturating_sub(FRAME_HEADER_BYTES + ping.len())
@@ -255,12 +284,15 @@ impl Messages {
             Poll::Ready(_) => 0,
             Poll::Pending => received,
         };
-        self.received.store(left, Ordering::Relaxed);
-        if left == 0 {
+        self.received.store(unfinished_bytes, Ordering::Relaxed);
+        if unfinished_bytes == 0 {
             self.waiting = None;
         } else if message.is_pending() {
             let waiting = self.waiting.get_or_insert_with(|| self.unfinished.add());
-            return Poll::Ready(Some(Err(ready!(waiting.poll_cancelled(left, cx)).into())));
+            return Poll::Ready(Some(Err(ready!(
+                waiting.poll_cancelled(unfinished_bytes, cx)
+            )
+            .into())));
         }
         message.map(|message| message.map(Ok))
     }
@@ -282,52 +314,51 @@ async fn send_lines(
             continue;
         };
         if !pieces.is_empty() && usage.is_memory_short() {
-            send(
-                writer,
-                OpCode::Data(mem::replace(&mut kind, Data::Continue)),
-                false,
-                mem::take(&mut pieces),
-            )
-            .await?;
+            let frame = FrameHeader {
+                is_final: false,
+                opcode: OpCode::Data(kind),
+                ..FrameHeader::default()
+            };
+            send(writer, frame, mem::take(&mut pieces)).await?;
+            kind = Data::Continue;
         }
-        let is_last = data.ends_with(b"\n");
-        data.truncate(data.len() - usize::from(is_last));
+        let ends_line = data.ends_with(b"\n");
+        if ends_line {
+            data.truncate(data.len() - 1);
+        }
         pieces.push(usage.count_unread(data));
-        if is_last {
-            send(
-                writer,
-                OpCode::Data(mem::replace(&mut kind, Data::Text)),
-                true,
-                mem::take(&mut pieces),
-            )
-            .await?;
+        if ends_line {
+            let frame = final_frame(OpCode::Data(kind));
+            send(writer, frame, mem::take(&mut pieces)).await?;
+            kind = Data::Text;
         }
     }
     if !pieces.is_empty() {
-        send(writer, OpCode::Data(kind), true, pieces).await?;
+        send(writer, final_frame(OpCode::Data(kind)), pieces).await?;
     }
     Ok(())
 }
 
-/// Writes one frame. Each piece counts as unread until it is written to the connection.
-async fn send(
-    writer: &Writer,
-    opcode: OpCode,
-    is_final: bool,
-    pieces: Vec<UnreadData>,
-) -> io::Result<()> {
-    let mut header = Vec::new();
-    let bytes = pieces.iter().map(Buf::remaining).sum::<usize>();
+/// Returns the header of a frame that ends its message.
+fn final_frame(opcode: OpCode) -> FrameHeader {
     FrameHeader {
-        is_final,
+        is_final: true,
         opcode,
         ..FrameHeader::default()
     }
-    .format(bytes as u64, &mut header)
-    .map_err(io::Error::other)?;
+}
+
+/// Writes one frame. Each piece counts as unread until it is written to the connection.
+async fn send(writer: &Writer, frame: FrameHeader, pieces: Vec<UnreadData>) -> io::Result<()> {
+    let mut header = Vec::new();
+    let bytes = pieces.iter().map(Buf::remaining).sum::<usize>();
+    frame
+        .format(bytes as u64, &mut header)
+        .map_err(io::Error::other)?;
     let mut header = Bytes::from(header);
     let mut writer = writer.lock().await;
     for piece in pieces {
+        // The header is written together with the first piece.
         writer
             .write_all_buf(&mut mem::take(&mut header).chain(piece))
             .await?;

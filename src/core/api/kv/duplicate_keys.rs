@@ -24,7 +24,7 @@ use quorate_proto::etcdserverpb::{DeleteRangeRequest, RequestOp, TxnRequest, req
 pub(crate) fn has_duplicate_key(request: &TxnRequest) -> bool {
     let mut writes = Writes::default();
     writes.add_branches(request);
-    writes.clash()
+    writes.have_conflict()
 }
 
 #[derive(Clone, Copy)]
@@ -65,6 +65,7 @@ impl<'a> Writes<'a> {
         }
     }
 
+    /// Adds the writes of one list: deletes, then nested transactions, then puts.
     fn add(&mut self, ops: &'a [RequestOp]) {
         for op in ops {
             if let Some(Request::RequestDeleteRange(delete)) = &op.request {
@@ -83,6 +84,7 @@ impl<'a> Writes<'a> {
         }
     }
 
+    /// Moves all writes from position `at` on by this distance in the second order.
     fn shift(&mut self, at: usize, by: isize) {
         if self.shifts.len() <= at {
             self.shifts.resize(at + 1, 0);
@@ -90,44 +92,58 @@ impl<'a> Writes<'a> {
         self.shifts[at] += by;
     }
 
-    fn clash(&self) -> bool {
+    fn have_conflict(&self) -> bool {
         if self.list.len() < 2 {
             return false;
         }
-        let mut seconds = Vec::with_capacity(self.list.len());
+        let second_order = self.second_order();
+        let puts = self.sorted_puts(&second_order);
+        // If any two puts of a key have the same order in both, then so have two adjacent ones.
+        let puts_conflict = puts
+            .windows(2)
+            .any(|pair| pair[0].key == pair[1].key && pair[0].second < pair[1].second);
+        puts_conflict || self.delete_conflicts(&puts, &second_order)
+    }
+
+    /// Returns the position of each write in the second order.
+    fn second_order(&self) -> Vec<usize> {
+        let mut second_order = Vec::with_capacity(self.list.len());
         let mut shift = 0;
         for first in 0..self.list.len() {
             shift += self.shifts.get(first).copied().unwrap_or(0);
-            seconds.push(
+            second_order.push(
                 first
                     .checked_add_signed(shift)
                     .expect("the second order has the same places"),
             );
         }
-        let mut puts: Vec<Put<'_>> = Vec::new();
+        second_order
+    }
+
+    fn sorted_puts(&self, second_order: &[usize]) -> Vec<Put<'a>> {
+        let mut puts = Vec::new();
         for (first, write) in self.list.iter().enumerate() {
             if let Write::Put(key) = write {
                 puts.push(Put {
                     key,
                     first,
-                    second: seconds[first],
+                    second: second_order[first],
                 });
             }
         }
         puts.sort_unstable();
-        // If any two puts of a key have the same order in both, then so have two adjacent ones.
-        if puts
-            .windows(2)
-            .any(|pair| pair[0].key == pair[1].key && pair[0].second < pair[1].second)
-        {
-            return true;
-        }
-        if puts.len() == self.list.len() {
+        puts
+    }
+
+    /// Whether a delete comes before a put of one of its keys in both orders.
+    fn delete_conflicts(&self, puts: &[Put<'_>], second_order: &[usize]) -> bool {
+        let has_deletes = puts.len() < self.list.len();
+        if !has_deletes {
             return false;
         }
-        let mut places = vec![0; self.list.len()];
+        let mut index_in_puts = vec![0; self.list.len()];
         for (at, put) in puts.iter().enumerate() {
-            places[put.first] = at;
+            index_in_puts[put.first] = at;
         }
         let mut earliest = Earliest::new(puts.len());
         for (first, write) in self.list.iter().enumerate() {
@@ -135,9 +151,11 @@ impl<'a> Writes<'a> {
                 Write::Delete(delete) => {
                     let start = puts.partition_point(|put| *put.key < *delete.key);
                     let end = puts.partition_point(|put| ends_behind(delete, put.key));
-                    earliest.lower(start, end, seconds[first]);
+                    earliest.lower(start, end, second_order[first]);
                 }
-                Write::Put(_) if earliest.of(places[first]) < seconds[first] => return true,
+                Write::Put(_) if earliest.of(index_in_puts[first]) < second_order[first] => {
+                    return true;
+                }
                 Write::Put(_) => {}
             }
         }
@@ -187,6 +205,7 @@ impl Earliest {
         }
     }
 
+    /// Returns the position of the earliest delete that covers a put, or `usize::MAX`.
     fn of(&self, put: usize) -> usize {
         let leaf = put + self.tree.len() / 2;
         let above = std::iter::successors(Some(leaf), |at| Some(at / 2).filter(|at| *at > 0));

@@ -16,7 +16,7 @@ use quorate_state::{
 };
 use tonic::Status;
 
-use crate::api::grpc::unary::{
+use crate::api::grpc::response_body::{
     PlainResponse, UnaryBody, UnaryResponse, body_from_pieces, encode_body,
 };
 

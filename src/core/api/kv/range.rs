@@ -20,7 +20,7 @@ use crate::{
         credentials::{RequestCredentials, check_auth_unchanged},
         older_versions,
         reads::{INLINE_READ, admit_short_read, read_at, read_within_limits},
-        unary::{Reserved, UnaryBody, UnaryResponse, body_in_parts},
+        response_body::{Reserved, UnaryBody, UnaryResponse, body_in_parts},
     },
     runtime::clock,
     server::{PinnedRecords, Reservation, ServerHandle, Stage},
@@ -43,6 +43,14 @@ impl UnaryResponse for RangeAnswer {
     }
 }
 
+/// How the records of a large result are read.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum LargeResult {
+    AtOnce,
+    /// They are only located at first, and read while the response is sent.
+    InParts,
+}
+
 /// The result of a read: a complete reply, or one whose records are still to be read.
 struct Found {
     reply: RangeReply,
@@ -61,10 +69,12 @@ pub async fn local_range(
     credentials: RequestCredentials,
     request: RangeRequest,
 ) -> Result<RangeResponse, Status> {
-    Ok(range(server, credentials, request, false).await?.response)
+    Ok(range(server, credentials, request, LargeResult::AtOnce)
+        .await?
+        .response)
 }
 
-/// Serves `Range`. With `may_split`, the records of a large response are read while it is sent.
+/// Serves `Range`.
 ///
 /// # Errors
 /// Those of [`local_range`].
@@ -72,7 +82,7 @@ pub(crate) async fn range(
     server: ServerHandle,
     credentials: RequestCredentials,
     request: RangeRequest,
-    may_split: bool,
+    large: LargeResult,
 ) -> Result<RangeAnswer, Status> {
     validate::range(&request)?;
     let request_timer = server.metrics.time_request("Range", clock::now());
@@ -96,34 +106,28 @@ pub(crate) async fn range(
         INLINE_READ
     };
     let mut reservation = server.response_budget.reservation();
-    let (Found { reply, records }, reservation) =
-        if let Some(found) = read(&server, &request, inline, &mut reservation, false)? {
-            (found, reservation)
-        } else {
-            // Without values, a response is small enough to be sent in one piece.
-            let (on_thread, request, may_split) = (
-                server.clone(),
-                request.clone(),
-                may_split && !request.keys_only,
-            );
-            let read_all = move |reservation: &mut _| {
-                read(
-                    &on_thread,
-                    &request,
-                    RangeBudget::UNLIMITED,
-                    reservation,
-                    may_split,
-                )
-            };
-            // In a box, so that the future of a short read is small.
-            Box::pin(read_within_limits(
+    let short = read(
+        &server,
+        &request,
+        inline,
+        &mut reservation,
+        LargeResult::AtOnce,
+    )?;
+    let (Found { reply, records }, reservation) = match short {
+        Some(found) => (found, reservation),
+        // The future is boxed, so that it does not enlarge the future of a short read.
+        None => {
+            Box::pin(read_long(
                 &server,
                 &credentials,
+                request.clone(),
                 reservation,
-                read_all,
+                large,
             ))
             .await?
-        };
+        }
+    };
+
     let end = Stage::Respond.begin();
     read_timer.succeeded(end);
     let bytes = records
@@ -147,15 +151,41 @@ pub(crate) async fn range(
     })
 }
 
+/// Reads a range of any size on a blocking thread.
+async fn read_long(
+    server: &ServerHandle,
+    credentials: &RequestCredentials,
+    request: RangeRequest,
+    reservation: Reservation,
+    large: LargeResult,
+) -> Result<(Found, Reservation), Status> {
+    // Without values, a response is small enough to be sent in one piece.
+    let large = if request.keys_only {
+        LargeResult::AtOnce
+    } else {
+        large
+    };
+    let on_thread = server.clone();
+    let read_all = move |reservation: &mut _| {
+        read(
+            &on_thread,
+            &request,
+            RangeBudget::UNLIMITED,
+            reservation,
+            large,
+        )
+    };
+    read_within_limits(server, credentials, reservation, read_all).await
+}
+
 /// Reads a range. Returns `None` if that takes more than `budget`, or more memory than can be
-/// reserved now. With `may_split`, the records of a large result are only located, to be read
-/// later.
+/// reserved now.
 fn read(
     server: &ServerHandle,
     request: &RangeRequest,
     budget: RangeBudget,
     reservation: &mut Reservation,
-    may_split: bool,
+    large: LargeResult,
 ) -> Result<Option<Found>, Status> {
     let mut options = range_options(request);
     options.keys_have_leases = options.keys_only && server.state.keys_have_leases();
@@ -163,20 +193,26 @@ fn read(
     let large_bytes = server.response_budget.large_bytes();
     let (found, revision) = read_at(server, request.revision, |view| {
         let mut left = budget;
-        let mut bytes = 0;
+        let mut bytes_in_parts = None;
         let mut admit = |size| match size {
-            ResultSize::Exactly(exact) if may_split && exact > large_bytes => {
-                bytes = exact;
+            ResultSize::Exactly(exact) if large == LargeResult::InParts && exact > large_bytes => {
+                bytes_in_parts = Some(exact);
                 Admission::InParts
             }
-            size if reservation.admit(size) => Admission::Admitted,
-            _ => Admission::Refused,
+            size => {
+                let is_admitted = reservation.admit(size);
+                if is_admitted {
+                    Admission::Admitted
+                } else {
+                    Admission::Refused
+                }
+            }
         };
         let Some(mut found) = run_range_if(view, &options, &mut left, &mut admit)? else {
             return Ok(None);
         };
         let revisions = std::mem::take(&mut found.found);
-        let records = (bytes > 0).then(|| {
+        let records = bytes_in_parts.map(|bytes| {
             (
                 PinnedRecords::new(store, &server.sweep, view.upper().main, revisions),
                 bytes,

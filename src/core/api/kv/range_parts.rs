@@ -17,7 +17,7 @@ use tonic::Status;
 
 use crate::{
     api::grpc::{blocking::run_blocking, error::read_fault},
-    listener::connections::{ConnectionUsage, UnreadCharge},
+    listener::limits::connections::{ConnectionUsage, UnreadCharge},
     runtime::background::spawn_task,
     server::{PinnedRecords, ServerHandle},
 };
@@ -87,6 +87,7 @@ impl RangeParts {
     }
 }
 
+/// Reads the records part by part, each when the queue has space for it.
 async fn send_parts(
     server: ServerHandle,
     usage: Option<Arc<ConnectionUsage>>,
@@ -97,7 +98,7 @@ async fn send_parts(
     let _charge = usage
         .as_ref()
         .map(|usage| usage.charge(records.memory_bytes()));
-    let record_bytes = bytes / records.len().max(1) + 1;
+    let mean_record_bytes = bytes / records.len().max(1) + 1;
     let mut part_bytes = PART_BYTES_MIN;
     let clock = &server.clock;
     let mut pin_expired = pin!(clock.sleep(PINNED_MAX));
@@ -114,6 +115,7 @@ async fn send_parts(
             }
         };
         let Ok(slot) = slot else { return };
+
         let is_fast = clock.now() - asked < FAST;
         let budget = &server.response_budget;
         let turn = budget
@@ -127,10 +129,11 @@ async fn send_parts(
         part_bytes = part_bytes
             .min(budget.part_bytes())
             .clamp(PART_BYTES_MIN, PART_BYTES_MAX);
+
         let on_thread = server.clone();
         let read = run_blocking(move || {
             let part = records
-                .next_part(part_bytes / record_bytes + 1, part_bytes)
+                .next_part(part_bytes / mean_record_bytes + 1, part_bytes)
                 .map_err(|error| read_fault(&on_thread, error))?;
             Ok((part, records))
         });

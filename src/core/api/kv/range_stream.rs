@@ -34,7 +34,7 @@ use crate::{
         error::ApiError,
         reads::{admit_long_read, read_at},
     },
-    listener::connections::UnreadCharge,
+    listener::limits::connections::UnreadCharge,
     runtime::background::spawn_task,
     server::ServerHandle,
 };
@@ -118,6 +118,8 @@ struct Progress {
     from: Bytes,
     chunk_keys: usize,
     sent: usize,
+    /// Whether the last message has been read.
+    is_done: bool,
     /// Half the maximum size of a request. After a smaller chunk, the next one has twice as many
     /// keys.
     small_bytes: usize,
@@ -141,16 +143,17 @@ impl Progress {
             from: options.range.start().clone(),
             chunk_keys: FIRST_CHUNK_KEYS,
             sent: 0,
+            is_done: false,
             small_bytes: server.limits.request_bytes_max / 2,
             options,
         })
     }
 
-    /// Reads the next message. Returns `true` with the last one.
+    /// Reads the next message.
     ///
     /// Each chunk has its own view of the store, so no read transaction stays open while the client
     /// reads.
-    fn next(&mut self, server: &ServerHandle) -> Result<(RangeResponse, bool), Status> {
+    fn next(&mut self, server: &ServerHandle) -> Result<RangeResponse, Status> {
         let count_only = self.options.count_only;
         let wanted = if count_only {
             0
@@ -175,13 +178,10 @@ impl Progress {
                 } else if bytes > self.small_bytes * 4 {
                     self.chunk_keys = (self.chunk_keys / 2).max(1);
                 }
-                Ok((
-                    RangeResponse {
-                        kvs: chunk.kvs,
-                        ..RangeResponse::default()
-                    },
-                    false,
-                ))
+                Ok(RangeResponse {
+                    kvs: chunk.kvs,
+                    ..RangeResponse::default()
+                })
             }
             next => {
                 let more = next.is_some() && !count_only;
@@ -192,10 +192,8 @@ impl Progress {
                     more,
                     count,
                 };
-                Ok((
-                    RangeResponse::new(server.header_at(self.current), reply),
-                    true,
-                ))
+                self.is_done = true;
+                Ok(RangeResponse::new(server.header_at(self.current), reply))
             }
         }
     }
@@ -218,12 +216,12 @@ async fn send_all(
         let slot = chunks.reserve().await.map_err(|_| gone())?;
         let turn = admit_long_read(server, credentials).await?;
         let on_thread = server.clone();
-        let (response, is_last);
-        (response, is_last, progress) = run_blocking(move || {
-            let (response, is_last) = progress.next(&on_thread)?;
-            Ok((response, is_last, progress))
+        let (response, advanced) = run_blocking(move || {
+            let response = progress.next(&on_thread)?;
+            Ok((response, progress))
         })
         .await?;
+        progress = advanced;
         let charge = credentials
             .usage()
             .map(|usage| usage.charge(response.kvs.frames().len()));
@@ -243,7 +241,7 @@ async fn send_all(
             }),
             charge,
         ));
-        if is_last {
+        if progress.is_done {
             return Ok(());
         }
     }
@@ -269,13 +267,12 @@ fn read_chunk(
     while let Some((key, found)) = scan.next_key()? {
         if kvs.len() == keys {
             let next = Bytes::copy_from_slice(key);
-            let rest = is_last
-                .then(|| {
-                    view.count(&options.range.starting_at(next.clone()), &mut {
-                        usize::MAX
-                    })
-                })
-                .transpose()?;
+            let rest = if is_last {
+                let mut unlimited = usize::MAX;
+                Some(view.count(&options.range.starting_at(next.clone()), &mut unlimited)?)
+            } else {
+                None
+            };
             return Ok(Chunk {
                 kvs,
                 next: Some(next),

@@ -42,6 +42,8 @@ use crate::{
 const KEYS_MAX: usize = 1024;
 /// A write with more entries is refused.
 const ENTRIES_MAX: usize = 8192;
+/// An error shows at most this much of a key.
+const SHOWN_KEY_BYTES_MAX: usize = 256;
 /// A later time of expiry is refused. It is in the year 5138, and can still be shown as a date.
 const EXPIRES_MILLIS_MAX: u64 = 100_000_000_000_000;
 
@@ -176,14 +178,9 @@ async fn propose_write(
         .entries
         .iter()
         .filter(|entry| entry.action() != Action::Remove);
-    check_space(
-        &server,
-        txn_cost(txn)
-            + stored
-                .map(|entry| PUT_COST_BYTES + entry.key.len())
-                .sum::<usize>(),
-    )
-    .await?;
+    let entries_cost: usize = stored.map(|entry| PUT_COST_BYTES + entry.key.len()).sum();
+    check_space(&server, txn_cost(txn) + entries_cost).await?;
+
     let caller = credentials.caller(&server).await?;
     match propose(
         &server,
@@ -214,6 +211,7 @@ fn refused(refusal: RevisionRefusal) -> ApiError {
     Refusal::from(refusal).into()
 }
 
+/// Checks that the author may read all keys with this prefix.
 fn check_prefix(auth: &AuthStore, author: &Author, prefix: &Bytes) -> Result<(), AuthRefusal> {
     let unlimited = Bytes::from_static(&[0]);
     let start = if prefix.is_empty() {
@@ -254,6 +252,7 @@ fn hide_forbidden(
     Ok(())
 }
 
+/// Whether all operations are puts or deletes of one key that need no stored value.
 fn writes_single_keys(txn: &TxnRequest) -> bool {
     txn.success
         .iter()
@@ -276,9 +275,10 @@ fn validate_entries(entries: &[TreeEntry]) -> Result<(), String> {
     }
     let mut keys = HashSet::new();
     for entry in entries {
+        let is_repeated = !keys.insert(&entry.key);
         let problem = match Action::try_from(entry.action) {
             _ if !is_entry_key(&entry.key) => "is no path of the HTTP keys API",
-            _ if !keys.insert(&entry.key) => "is given twice",
+            _ if is_repeated => "is given twice",
             _ if entry.expires_millis > Some(EXPIRES_MILLIS_MAX) => "expires after the year 5138",
             Ok(Action::Remove) if directory_path(&entry.key).is_none() => "is no directory",
             Ok(_) => continue,
@@ -286,12 +286,13 @@ fn validate_entries(entries: &[TreeEntry]) -> Result<(), String> {
         };
         return Err(format!(
             "\"{}\" {problem}",
-            entry.key[..entry.key.len().min(256)].escape_ascii()
+            entry.key[..entry.key.len().min(SHOWN_KEY_BYTES_MAX)].escape_ascii()
         ));
     }
     Ok(())
 }
 
+/// Converts a reply to the generated message, without headers.
 fn response_of(reply: &TxnReply) -> TxnResponse {
     let responses = reply.replies.iter().map(|reply| match reply {
         OpReply::Put(_) => Some(Response::ResponsePut(PutResponse::default())),

@@ -26,8 +26,8 @@ use crate::{
             INLINE_READ, admit_large_response, admit_long_read, admit_long_response,
             admit_short_read, read_at,
         },
+        response_body::Reserved,
         space_quota::{check_space, txn_cost},
-        unary::Reserved,
     },
     config::limits,
     runtime::clock,
@@ -49,7 +49,8 @@ pub async fn local_txn(
     credentials: RequestCredentials,
     request: TxnRequest,
 ) -> Result<TxnResponse, Status> {
-    Ok(txn(server, credentials, request).await?.0)
+    let Reserved(response, _) = txn(server, credentials, request).await?;
+    Ok(response)
 }
 
 /// Serves `Txn`. It is not `async`, so that its future holds the request only once.
@@ -69,6 +70,7 @@ pub(crate) fn txn(
     }
 }
 
+/// Serves a transaction that may write.
 async fn write_txn(
     server: ServerHandle,
     credentials: RequestCredentials,
@@ -105,16 +107,11 @@ async fn read_txn(
     let timer = server.metrics.time_request("ReadonlyTxn", clock::now());
     validate::txn(&request, server.limits.txn_ops_max)?;
     server.metrics.activity.txn(credentials.address(), &request);
-    let is_serializable = |op: &RequestOp| matches!(&op.request, Some(OpRequest::RequestRange(range)) if range.serializable);
-    if !request
-        .success
-        .iter()
-        .chain(&request.failure)
-        .all(is_serializable)
-    {
+    if !operations(&request).all(is_serializable_range) {
         server.linearizable().await?;
     }
-    // Only puts name leases. A long write may hold the lock of the real ones.
+    // An empty lease table is enough, because only puts name leases. A long write may hold the lock
+    // of the real table.
     let caller = credentials
         .authorize(&server, |auth, author| {
             auth.check_txn(author, &request, &Lessor::default())
@@ -162,14 +159,9 @@ async fn run_within_limits(
             return Ok((reply, reservation));
         }
     }
-    if let Some(reply) = run_long(
-        server
-            .response_budget
-            .large_bytes()
-            .min(limits::TXN_RESPONSE_BYTES_MAX),
-    )
-    .await?
-    {
+
+    let large_bytes = server.response_budget.large_bytes();
+    if let Some(reply) = run_long(large_bytes.min(limits::TXN_RESPONSE_BYTES_MAX)).await? {
         return Ok((reply, reservation));
     }
     // The size of a large response is known only afterwards. It is copied once when it is sent.
@@ -208,7 +200,8 @@ async fn check_kept_values(server: &ServerHandle, request: &TxnRequest) -> Resul
             }
             Ok(true)
         });
-        Ok(read?.0)
+        let (fits, _revision) = read?;
+        Ok(fits)
     };
     if run_blocking(fits).await? {
         Ok(())
@@ -219,7 +212,7 @@ async fn check_kept_values(server: &ServerHandle, request: &TxnRequest) -> Resul
 
 /// Collects the keys of puts with `ignore_value`, which write the current value again.
 fn collect_kept_keys(request: &TxnRequest, keys: &mut Vec<Bytes>) {
-    for op in request.success.iter().chain(&request.failure) {
+    for op in operations(request) {
         match &op.request {
             Some(OpRequest::RequestPut(put)) if put.ignore_value => keys.push(put.key.clone()),
             Some(OpRequest::RequestTxn(nested)) => collect_kept_keys(nested, keys),
@@ -228,25 +221,30 @@ fn collect_kept_keys(request: &TxnRequest, keys: &mut Vec<Bytes>) {
     }
 }
 
+/// Returns the operations of both branches, without those inside nested transactions.
+fn operations(request: &TxnRequest) -> impl Iterator<Item = &RequestOp> {
+    request.success.iter().chain(&request.failure)
+}
+
+fn is_serializable_range(op: &RequestOp) -> bool {
+    matches!(&op.request, Some(OpRequest::RequestRange(range)) if range.serializable)
+}
+
 fn reads_only(request: &TxnRequest) -> bool {
     let range = |op: &RequestOp| matches!(op.request, Some(OpRequest::RequestRange(_)));
-    request.success.iter().chain(&request.failure).all(range)
+    operations(request).all(range)
 }
 
 /// Whether the response may contain more than the values of a few keys.
 fn reads_ranges(request: &TxnRequest) -> bool {
-    request
-        .success
-        .iter()
-        .chain(&request.failure)
-        .any(|op| match &op.request {
-            Some(OpRequest::RequestRange(range)) => !range.range_end.is_empty(),
-            Some(OpRequest::RequestDeleteRange(delete)) => {
-                delete.prev_kv && !delete.range_end.is_empty()
-            }
-            Some(OpRequest::RequestTxn(nested)) => reads_ranges(nested),
-            _ => false,
-        })
+    operations(request).any(|op| match &op.request {
+        Some(OpRequest::RequestRange(range)) => !range.range_end.is_empty(),
+        Some(OpRequest::RequestDeleteRange(delete)) => {
+            delete.prev_kv && !delete.range_end.is_empty()
+        }
+        Some(OpRequest::RequestTxn(nested)) => reads_ranges(nested),
+        _ => false,
+    })
 }
 
 #[cfg(test)]

@@ -86,6 +86,7 @@ pub(crate) fn txn(request: &TxnRequest, ops_max: usize) -> Verdict {
     }
 }
 
+/// Checks the operations of a transaction, whose lists may have `budget` entries each.
 fn ops(request: &TxnRequest, budget: usize) -> Verdict {
     let longest = request
         .compare

@@ -32,7 +32,8 @@ use crate::{
 };
 
 /// Error text for responses above [`limits::TXN_RESPONSE_BYTES_MAX`].
-pub(super) const RESPONSE_TOO_LARGE: &str = "the response would exceed 64 MiB, or the ranges have too many keys; request fewer keys at a time";
+pub(super) const RESPONSE_TOO_LARGE: &str = "the response would exceed 64 MiB, or the ranges \
+    have too many keys; request fewer keys at a time";
 const _: () = assert!(
     limits::TXN_RESPONSE_BYTES_MAX == 64 * 1024 * 1024,
     "the text says so"
@@ -83,14 +84,12 @@ pub async fn delete_range(
     validate::delete_range(&request)?;
     let caller = credentials.caller(&server).await?;
     let returns_range = request.prev_kv && !request.range_end.is_empty();
-    if returns_range
-        && server
-            .state
-            .auth
-            .read()
-            .check_delete(&caller.author, &request)
-            .is_ok()
-    {
+    // The size of the range must not be revealed to a caller without permission.
+    let is_permitted = || {
+        let auth = server.state.auth.read();
+        auth.check_delete(&caller.author, &request).is_ok()
+    };
+    if returns_range && is_permitted() {
         check_deleted_size(
             &server,
             &credentials,
@@ -144,10 +143,11 @@ async fn check_deleted_size(
     admit_long_response(server).await?;
     let on_thread = server.clone();
     let fits = move |budget: RangeBudget| -> Result<bool, Status> {
-        Ok(read_at(&on_thread, 0, |view| {
-            fits_in_budget(view, &range, &mut { budget })
-        })?
-        .0)
+        let (fits, _revision) = read_at(&on_thread, 0, |view| {
+            let mut left = budget;
+            fits_in_budget(view, &range, &mut left)
+        })?;
+        Ok(fits)
     };
     if fits(INLINE_READ)? {
         return Ok(());

@@ -48,8 +48,10 @@ pub(crate) async fn downgrade(
             .downgrade()
             .map(|_| DowngradeInfoSetRequest::default())
     } else {
-        let target = parse_version(&request.version).ok_or(ApiError::DowngradeVersionFormat)?;
-        if target.0 != major || Some(target.1) != minor.checked_sub(1) {
+        let (target_major, target_minor) =
+            parse_version(&request.version).ok_or(ApiError::DowngradeVersionFormat)?;
+        let is_previous_minor = target_major == major && Some(target_minor) == minor.checked_sub(1);
+        if !is_previous_minor {
             return Err(ApiError::DowngradeTarget.into());
         }
         if members.downgrade().is_some() {
@@ -57,7 +59,7 @@ pub(crate) async fn downgrade(
         }
         (action == DowngradeAction::Enable).then(|| DowngradeInfoSetRequest {
             enabled: true,
-            ver: format!("{major}.{}.0", target.1),
+            ver: format!("{major}.{target_minor}.0"),
         })
     };
     if let Some(change) = change {

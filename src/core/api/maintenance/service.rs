@@ -13,7 +13,7 @@ use quorate_state::{
     auth::AuthStore,
     mvcc::{hash_kv, hash_state},
 };
-use tonic::{Request, Response, Status};
+use tonic::{Request, Response, Status, metadata::MetadataValue};
 
 use super::{downgrade::downgrade, snapshot};
 use crate::{
@@ -37,11 +37,15 @@ const TRANSFER_POLL: Duration = Duration::from_millis(10);
 #[derive(Clone)]
 pub(crate) struct MaintenanceService {
     server: ServerHandle,
+    snapshots: snapshot::SnapshotSlots,
 }
 
 impl MaintenanceService {
     pub(crate) fn new(server: ServerHandle) -> Self {
-        Self { server }
+        Self {
+            server,
+            snapshots: snapshot::SnapshotSlots::default(),
+        }
     }
 
     /// Checks the caller of a method that reads or rewrites all data.
@@ -130,13 +134,6 @@ impl maintenance_server::Maintenance for MaintenanceService {
         credentials.require_user(&self.server).await?;
         let node = self.server.node.status();
         let sizes = self.server.flush.disk_sizes();
-        let mut errors = Vec::new();
-        if node.leader == 0 {
-            errors.push(ApiError::NoLeader.code_and_text().1.to_owned());
-        }
-        for (kind, member) in self.server.state.alarms.read().public() {
-            errors.push(format!("memberID:{member} alarm:{}", kind.as_str_name()));
-        }
         let own = self.server.identity.member_id;
         let is_learner = self
             .server
@@ -160,7 +157,7 @@ impl maintenance_server::Maintenance for MaintenanceService {
             raft_index: node.committed,
             raft_term: node.term,
             raft_applied_index: self.server.progress.index(),
-            errors,
+            errors: status_errors(&self.server, node.leader),
             db_size_in_use: sizes.in_use.cast_signed(),
             is_learner,
             storage_version: limits::CLUSTER_VERSION.into(),
@@ -172,17 +169,15 @@ impl maintenance_server::Maintenance for MaintenanceService {
         });
         response.metadata_mut().insert(
             quorate_proto::metadata::QUORATE,
-            tonic::metadata::MetadataValue::from_static("1"),
+            MetadataValue::from_static("1"),
         );
         let members = self.server.state.members.read();
         if members.is_etcd_mode() {
-            members
-                .cluster_version()
-                .unwrap_or_default()
-                .clone_into(&mut response.get_mut().storage_version);
+            let version = members.cluster_version().unwrap_or_default();
+            response.get_mut().storage_version = version.into();
             response.metadata_mut().insert(
                 quorate_proto::metadata::ETCD_MODE,
-                tonic::metadata::MetadataValue::from_static("1"),
+                MetadataValue::from_static("1"),
             );
         }
         Ok(response)
@@ -266,7 +261,9 @@ impl maintenance_server::Maintenance for MaintenanceService {
     ) -> Result<Response<Self::SnapshotStream>, Status> {
         let (credentials, SnapshotRequest {}) = accept_request(&self.server, request)?;
         self.require_root(&credentials).await?;
-        Ok(Response::new(snapshot::send_snapshot(&self.server).await?))
+        Ok(Response::new(
+            snapshot::send_snapshot(&self.server, &self.snapshots).await?,
+        ))
     }
 
     async fn move_leader(
@@ -297,6 +294,18 @@ impl maintenance_server::Maintenance for MaintenanceService {
             downgrade(&self.server, &credentials, request).await?,
         ))
     }
+}
+
+/// Lists the problems that `Status` reports: a missing leader, and alarms.
+fn status_errors(server: &ServerHandle, leader: u64) -> Vec<String> {
+    let mut errors = Vec::new();
+    if leader == 0 {
+        errors.push(ApiError::NoLeader.code_and_text().1.to_owned());
+    }
+    for (kind, member) in server.state.alarms.read().public() {
+        errors.push(format!("memberID:{member} alarm:{}", kind.as_str_name()));
+    }
+    errors
 }
 
 /// Waits until the last compaction has deleted its records, and then defragments the state file.

@@ -10,11 +10,10 @@
 //! space quota.
 
 use std::{
-    io::{
-        Write, {self},
-    },
+    io,
+    io::Write,
     pin::Pin,
-    sync::{Arc, LazyLock},
+    sync::Arc,
     time::{Duration, Instant},
 };
 
@@ -31,7 +30,7 @@ use quorate_storage::{
 };
 use tokio::{
     runtime::{Builder, Runtime},
-    sync::{Semaphore, SemaphorePermit, mpsc, oneshot},
+    sync::{OwnedSemaphorePermit, Semaphore, mpsc, oneshot},
 };
 use tokio_stream::{Stream, StreamExt, wrappers::ReceiverStream};
 use tonic::Status;
@@ -39,6 +38,7 @@ use tonic::Status;
 use crate::{
     api::grpc::error::read_fault,
     config::limits,
+    listener::counter::Counter,
     peer::SnapshotSource,
     runtime::{background, clock::now},
     server::{BackendSnapshotSource, ServerHandle},
@@ -62,8 +62,33 @@ const QUOTA_CHECK_INTERVAL: Duration = Duration::from_secs(1);
 /// How often to check whether the flush is complete.
 const FLUSH_POLL: Duration = Duration::from_millis(10);
 
-/// Each waiting backup holds a clone.
-static WAITING: LazyLock<Arc<()>> = LazyLock::new(Arc::default);
+/// Limits the backups that a member sends at a time.
+#[derive(Clone)]
+pub(crate) struct SnapshotSlots {
+    free: Arc<Semaphore>,
+    waiting: Counter,
+}
+
+impl Default for SnapshotSlots {
+    fn default() -> Self {
+        Self {
+            free: Arc::new(Semaphore::new(SNAPSHOTS_MAX)),
+            waiting: Counter::default(),
+        }
+    }
+}
+
+impl SnapshotSlots {
+    async fn acquire(&self) -> Result<OwnedSemaphorePermit, Status> {
+        let _waiting = self.waiting.add();
+        match tokio::time::timeout(QUEUE_TIMEOUT, Arc::clone(&self.free).acquire_owned()).await {
+            Ok(Ok(slot)) => Ok(slot),
+            _ => Err(Status::resource_exhausted(format!(
+                "quorate: {SNAPSHOTS_MAX} snapshots are being sent already; try again later"
+            ))),
+        }
+    }
+}
 
 /// The messages of a backup.
 pub(crate) type Messages = Pin<Box<dyn Stream<Item = Result<SnapshotResponse, Status>> + Send>>;
@@ -73,27 +98,20 @@ pub(crate) type Messages = Pin<Box<dyn Stream<Item = Result<SnapshotResponse, St
 ///
 /// # Errors
 /// If it waits too long for other backups, or the state cannot be flushed in time.
-pub(crate) async fn send_snapshot(server: &ServerHandle) -> Result<Messages, Status> {
-    static SLOTS: Semaphore = Semaphore::const_new(SNAPSHOTS_MAX);
-    let waiting = Arc::clone(&WAITING);
-    let slot = tokio::time::timeout(QUEUE_TIMEOUT, SLOTS.acquire())
-        .await
-        .ok()
-        .and_then(Result::ok)
-        .ok_or_else(|| {
-            Status::resource_exhausted(format!(
-                "quorate: {SNAPSHOTS_MAX} snapshots are being sent already; try again later"
-            ))
-        })?;
-    drop(waiting);
+pub(crate) async fn send_snapshot(
+    server: &ServerHandle,
+    slots: &SnapshotSlots,
+) -> Result<Messages, Status> {
+    let slot = slots.acquire().await?;
     let disk = flushed_state(server).await?;
     let (messages, stream) = mpsc::channel(BLOBS_AHEAD);
     let (fail, failed) = oneshot::channel();
     let on_thread = server.clone();
+    let waiting = slots.waiting.clone();
     let sending = move || {
-        let _slot: SemaphorePermit<'_> = slot;
+        let _slot = slot;
         let _timer = on_thread.metrics.backend_snapshot_duration.start_timer();
-        let sent = Blobs::new(&on_thread, messages)
+        let sent = Blobs::new(&on_thread, messages, waiting)
             .map_err(EtcdFileError::from)
             .and_then(|blobs| send_file(disk.as_ref(), blobs));
         if let Err(error) = sent {
@@ -119,11 +137,8 @@ async fn flushed_state(server: &ServerHandle) -> Result<Box<dyn DurableRead>, St
     loop {
         let opened = server.state.store.backend().state().durable.read();
         let disk = opened.map_err(|error| read_fault(server, error))?;
-        if read_applied(disk.as_ref())
-            .map_err(|error| read_fault(server, error))?
-            .index
-            >= applied
-        {
+        let flushed = read_applied(disk.as_ref()).map_err(|error| read_fault(server, error))?;
+        if flushed.index >= applied {
             return Ok(disk);
         }
         drop(disk);
@@ -136,6 +151,7 @@ async fn flushed_state(server: &ServerHandle) -> Result<Box<dyn DurableRead>, St
     }
 }
 
+/// Sends the state as a file of etcd, and then its digest.
 fn send_file(disk: &dyn DurableRead, mut blobs: Blobs) -> Result<(), EtcdFileError> {
     let bytes = measure(|file| export(disk, file))?;
     blobs.remaining = bytes;
@@ -167,11 +183,17 @@ struct Blobs {
     /// clients.
     runtime: Runtime,
     source: Arc<dyn SnapshotSource>,
+    /// The backups that wait for a slot.
+    waiting: Counter,
     next_quota_check: Instant,
 }
 
 impl Blobs {
-    fn new(server: &ServerHandle, messages: mpsc::Sender<SnapshotResponse>) -> io::Result<Self> {
+    fn new(
+        server: &ServerHandle,
+        messages: mpsc::Sender<SnapshotResponse>,
+        waiting: Counter,
+    ) -> io::Result<Self> {
         let backend = Arc::clone(server.state.store.backend());
         let source = Arc::new(BackendSnapshotSource {
             backend,
@@ -183,10 +205,12 @@ impl Blobs {
             remaining: 0,
             runtime: Builder::new_current_thread().enable_time().build()?,
             source,
+            waiting,
             next_quota_check: now() + QUOTA_CHECK_INTERVAL,
         })
     }
 
+    /// Queues one message. Fails if the client is gone or stalls, or if the space quota is near.
     fn send(&mut self, blob: Bytes) -> io::Result<()> {
         let message = SnapshotResponse {
             header: None,
@@ -213,9 +237,9 @@ impl Blobs {
                         "the client has disconnected",
                     ));
                 }
-                Err(_) => {}
+                Err(_queue_is_still_full) => {}
             }
-            let timeout = if Arc::strong_count(&WAITING) > 1 {
+            let timeout = if self.waiting.get() > 0 {
                 STALL_TIMEOUT_WHILE_AWAITED
             } else {
                 STALL_TIMEOUT

@@ -17,7 +17,7 @@ use super::{
 };
 use crate::{
     api::grpc::{audited, error::ApiError},
-    listener::http::{JSON, complete},
+    listener::http::handler::{JSON, complete},
     security::audit::Change,
 };
 

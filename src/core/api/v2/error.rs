@@ -7,12 +7,10 @@ use serde::Serialize;
 use serde_json::json;
 use tonic::Status;
 
-use super::response::{
-    INDEX, {self},
-};
+use super::{response, response::INDEX};
 use crate::{
     api::grpc::error::{ApiError, PREFIX_QUOTA_EXCEEDED},
-    listener::http::Body,
+    listener::http::handler::Body,
 };
 
 /// The errors of the v3 API that mean wrong or missing credentials.

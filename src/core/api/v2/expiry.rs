@@ -32,24 +32,21 @@ pub(crate) async fn run(server: &ServerHandle, stats: &Stats) {
             Vec::new()
         };
         let mut applied = 0;
-        for outcome in join_all(
-            due.into_iter()
-                .map(|write| server.propose(Command::Tree(Box::new(write)))),
-        )
-        .await
-        {
+        let proposals = due
+            .into_iter()
+            .map(|write| server.propose(Command::Tree(Box::new(write))));
+        for outcome in join_all(proposals).await {
             // Without a reply, the next round proposes it again.
             let Ok(Ok(Reply::Tree(reply))) = outcome else {
                 continue;
             };
-            applied += usize::from(reply.result.is_ok());
-            stats.count(
-                &server.metrics,
-                Action::Expire,
-                reply
-                    .result
-                    .is_ok_and(|event| event.action == Action::Expire),
-            );
+            if reply.result.is_ok() {
+                applied += 1;
+            }
+            let has_expired = reply
+                .result
+                .is_ok_and(|event| event.action == Action::Expire);
+            stats.count(&server.metrics, Action::Expire, has_expired);
         }
         if applied < BATCH_MAX {
             server.clock.sleep(CHECK_INTERVAL).await;

@@ -34,8 +34,42 @@ pub(crate) struct Feed {
     table: Mutex<Table>,
 }
 
-/// The path of a wait, whether it is recursive, and a unique number.
-type Key = (Bytes, bool, u64);
+/// Identifies a wait. Waits are sorted by path, and the recursive ones of a path come last.
+#[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
+struct Key {
+    path: Bytes,
+    recursive: bool,
+    number: u64,
+}
+
+impl Key {
+    /// Returns the lower bound of the waits for a path.
+    fn first(path: Bytes) -> Self {
+        Self {
+            path,
+            recursive: false,
+            number: 0,
+        }
+    }
+
+    /// Returns the lower bound of the recursive waits for a path.
+    fn first_recursive(path: Bytes) -> Self {
+        Self {
+            path,
+            recursive: true,
+            number: 0,
+        }
+    }
+
+    /// Returns the upper bound of the waits for a path.
+    fn end(path: Bytes) -> Self {
+        Self {
+            path,
+            recursive: true,
+            number: u64::MAX,
+        }
+    }
+}
 
 #[derive(Default)]
 struct Table {
@@ -92,7 +126,11 @@ impl Feed {
         let mut table = self.table.lock();
         // Read under the lock, so the task finds the subscriber for each later revision.
         let began_at = self.server.state.store.current_revision();
-        let key = (path, recursive, table.next_number);
+        let key = Key {
+            path,
+            recursive,
+            number: table.next_number,
+        };
         table.next_number += 1;
         table.subscribers.insert(
             key.clone(),
@@ -101,7 +139,8 @@ impl Feed {
                 notified: began_at.max(from - 1),
             },
         );
-        if !std::mem::replace(&mut table.is_running, true) {
+        if !table.is_running {
+            table.is_running = true;
             spawn_task(Arc::clone(self).run(began_at + 1));
         }
         Subscription {
@@ -112,6 +151,7 @@ impl Feed {
         }
     }
 
+    /// Reads the revisions from `next` on, until there are no more waits.
     async fn run(self: Arc<Self>, mut next: i64) {
         let store = &self.server.state.store;
         let progress = &self.server.progress;
@@ -122,18 +162,14 @@ impl Feed {
                 continue;
             }
             let feed = Arc::clone(&self);
-            match run_blocking(move || {
-                read_result(
-                    &feed.server,
-                    feed.server
-                        .state
-                        .tree
-                        .read_at(0, Scope::ALL, |tree| feed.read(tree, next)),
-                )
-            })
-            .await
-            {
-                Ok((true, revision)) => next = revision + 1,
+            let reading = run_blocking(move || {
+                let tree = &feed.server.state.tree;
+                let read = tree.read_at(0, Scope::ALL, |tree| feed.read(tree, next));
+                read_result(&feed.server, read)
+            });
+            match reading.await {
+                Ok((is_complete, revision)) if is_complete => next = revision + 1,
+                // Revisions were missed, so all waits must end.
                 _ => {
                     let mut table = self.table.lock();
                     table.subscribers.clear();
@@ -144,6 +180,7 @@ impl Feed {
         }
     }
 
+    /// Returns whether there are waits. If not, it records that the task ends.
     fn continues(&self) -> bool {
         let mut table = self.table.lock();
         table.is_running = !table.subscribers.is_empty();
@@ -164,9 +201,9 @@ impl Feed {
         tree.view
             .records(Revision::new(next, 0), |revision, _, record| {
                 let key = key_in(record).unwrap_or_default();
-                if std::mem::replace(&mut last_main, revision.main) != revision.main
-                    && let Some(write) = tree.write_at(revision.main)
-                {
+                let begins_revision = revision.main != last_main;
+                last_main = revision.main;
+                if begins_revision && let Some(write) = tree.write_at(revision.main) {
                     self.table.lock().notify_of_write(&write, revision.main);
                 }
                 if path::is_valid(key) {
@@ -189,6 +226,7 @@ impl Feed {
 }
 
 impl Table {
+    /// Notifies the waits that the write of a directory concerns.
     fn notify_of_write(&mut self, write: &LastWrite, revision: i64) {
         // Files are found by their own keys.
         if !write.is_directory || !path::is_valid(&write.path) {
@@ -198,22 +236,20 @@ impl Table {
         self.notify_above(&write.path, revision);
         if write.action().deletes() {
             let (start, end) = path::range_below(&write.path);
-            self.notify((start, false, 0)..(end, false, 0), revision);
+            self.notify(Key::first(start)..Key::first(end), revision);
         }
     }
 
+    /// Notifies the waits for exactly this path.
     fn notify_at(&mut self, path: &Bytes, revision: i64) {
-        self.notify(
-            (path.clone(), false, 0)..(path.clone(), true, u64::MAX),
-            revision,
-        );
+        self.notify(Key::first(path.clone())..Key::end(path.clone()), revision);
     }
 
     /// Notifies the recursive waits for the parents of a path.
     fn notify_above(&mut self, path: &Bytes, revision: i64) {
         for parent in path::parents(path).chain([Bytes::new()]) {
             self.notify(
-                (parent.clone(), true, 0)..(parent, true, u64::MAX),
+                Key::first_recursive(parent.clone())..Key::end(parent),
                 revision,
             );
         }

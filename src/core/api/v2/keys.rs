@@ -39,7 +39,8 @@ const LISTING_BYTES_MAX: usize = 64 * 1024 * 1024;
 pub(crate) async fn serve(api: &KeysApi, call: &Call, credentials: &RequestCredentials) -> Answer {
     let parameters = Parameters::parse(call)?;
     let action = parameters.action(&call.head.method);
-    if api.server.is_learner() && (action != Action::Get || parameters.quorum || parameters.wait) {
+    let is_local_read = action == Action::Get && !parameters.quorum && !parameters.wait;
+    if api.server.is_learner() && !is_local_read {
         return Err(ApiError::NotForLearner.into());
     }
     let answer = match action {
@@ -83,15 +84,20 @@ async fn write(
         let cause = "the request was carried out, but there is no memory for its response";
         return Err(Error::new(StatusCode::INTERNAL_SERVER_ERROR, cause));
     }
+
+    // The previous node is shown only to a user who may read it now.
     let mut author = credentials.caller(server).await?.author;
     let readable = {
         let auth = server.state.auth.read();
         author.revision = auth.revision();
         Scope::for_reading(&auth, &author, &call.path)
     };
-    event
-        .previous
-        .take_if(|node| !readable.is_ok_and(|scope| scope.permits(&node.path, node.is_directory)));
+    if let Some(node) = &event.previous {
+        let may_read = readable.is_ok_and(|scope| scope.permits(&node.path, node.is_directory));
+        if !may_read {
+            event.previous = None;
+        }
+    }
     Ok(response::success(
         server,
         status,
@@ -123,6 +129,7 @@ async fn propose(
     }
 }
 
+/// Checks permission, space and memory for a write, and returns its caller.
 async fn check_write(
     server: &ServerHandle,
     credentials: &RequestCredentials,
@@ -148,6 +155,7 @@ fn cost(write: &TreeWrite) -> usize {
     }
 }
 
+/// Reads a file, or lists a directory.
 async fn get(
     server: &ServerHandle,
     call: &Call,
@@ -161,13 +169,9 @@ async fn get(
     let author = credentials.caller(server).await?.author;
     let users = users_version(server);
     let scope = Scope::for_reading(&server.state.auth.read(), &author, &call.path)?;
-    let (body, index) = match read_result(
-        server,
-        server
-            .state
-            .tree
-            .read_at(0, scope, |tree| tree.file(&call.path)),
-    )? {
+    let tree = &server.state.tree;
+    let file = tree.read_at(0, scope, |tree| tree.file(&call.path));
+    let (body, index) = match read_result(server, file)? {
         (Some(file), index) => (node_line(server, file), index),
         (None, _) => {
             let listing = Listing {
@@ -213,13 +217,16 @@ impl Listing {
         let (large, mut reservation) = self.read_within(LISTING_BYTES_MAX, reservation).await?;
         reservation.end_turn();
         let cause = format!(
-            "the listing is larger than {LISTING_BYTES_MAX} bytes; read subdirectories, or use the v3 API"
+            "the listing is larger than {LISTING_BYTES_MAX} bytes; read subdirectories, or \
+             use the v3 API"
         );
         let (body, index) = large.ok_or_else(|| Invalid::Field.because(cause))?;
         Ok((reservation.hold(body), index))
     }
 
     /// Reads on a blocking thread. The thread holds `permit`, even if the client disconnects.
+    ///
+    /// Returns the JSON with its index, unless it exceeds `bytes_max`, and gives the permit back.
     async fn read_within<P: Send + 'static>(
         &self,
         bytes_max: usize,
@@ -227,23 +234,14 @@ impl Listing {
     ) -> Result<(Option<(Bytes, i64)>, P), Error> {
         let this = self.clone();
         let read = move || {
-            Ok((
-                read_result(
-                    &this.server,
-                    this.server
-                        .state
-                        .tree
-                        .read_at(0, this.scope, |tree| this.json(tree, bytes_max)),
-                )?,
-                permit,
-            ))
+            let tree = &this.server.state.tree;
+            let read = tree.read_at(0, this.scope, |tree| this.json(tree, bytes_max));
+            let (json, index) = read_result(&this.server, read)?;
+            Ok((json, index, permit))
         };
-        let ((json, index), permit) = run_blocking(read).await?;
-        Ok((
-            json.map_err(|refusal| Error::refused(refusal, index))?
-                .map(|json| (json, index)),
-            permit,
-        ))
+        let (json, index, permit) = run_blocking(read).await?;
+        let json = json.map_err(|refusal| Error::refused(refusal, index))?;
+        Ok((json.map(|json| (json, index)), permit))
     }
 
     /// Returns the response, or `None` if it exceeds `bytes_left`.

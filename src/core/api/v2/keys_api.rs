@@ -5,7 +5,7 @@ use std::sync::Arc;
 use tokio_util::sync::CancellationToken;
 
 use super::{expiry, feed::Feed, stats::Stats};
-use crate::{listener::unfinished_requests::UnfinishedRequests, server::ServerHandle};
+use crate::{listener::limits::unfinished_requests::UnfinishedRequests, server::ServerHandle};
 
 /// Serves the paths below `/v2/`.
 pub(crate) struct KeysApi {

@@ -30,17 +30,12 @@ pub(crate) async fn log_in(
     let author = match basic_credentials(head)? {
         Some((name, password)) => {
             let change = Change::login(&name);
-            let verify = async {
-                Ok(verify_password(
-                    server,
-                    Login {
-                        name,
-                        password,
-                        source: credentials.source(),
-                    },
-                )
-                .await?)
+            let login = Login {
+                name,
+                password,
+                source: credentials.source(),
             };
+            let verify = async { Ok(verify_password(server, login).await?) };
             audited::check(server, &credentials, || change, verify).await?
         }
         None => credentials.caller(server).await?.author,
@@ -60,11 +55,21 @@ pub(crate) async fn log_in(
     }))
 }
 
-/// Returns a value that changes whenever permissions may have changed.
-pub(crate) fn users_version(server: &ServerHandle) -> (bool, u64) {
-    (server.state.auth.is_enabled(), server.state.auth.revision())
+/// Changes whenever permissions may have changed.
+#[derive(PartialEq, Eq)]
+pub(crate) struct UsersVersion {
+    is_enabled: bool,
+    revision: u64,
 }
 
+pub(crate) fn users_version(server: &ServerHandle) -> UsersVersion {
+    UsersVersion {
+        is_enabled: server.state.auth.is_enabled(),
+        revision: server.state.auth.revision(),
+    }
+}
+
+/// Returns the name and the password in `Authorization: Basic`, if the request has that header.
 fn basic_credentials(head: &Parts) -> Result<Option<(String, String)>, Error> {
     let header = head
         .headers

@@ -10,7 +10,7 @@ use super::{
     response,
 };
 use crate::{
-    listener::http::{Body, JSON, complete},
+    listener::http::handler::{Body, JSON, complete},
     server::ServerHandle,
 };
 

@@ -116,6 +116,7 @@ impl Parameters {
     }
 }
 
+/// Refuses a path that is too long or too deep, including the name that a POST adds.
 fn check_path(call: &Call) -> Result<(), Error> {
     let target = if call.head.method == Method::POST {
         path::in_order(&call.path, 0)
@@ -151,6 +152,7 @@ impl Form {
         Ok(form)
     }
 
+    /// Adds the fields in `text`. Errors name the `part` of the request that it comes from.
     fn add(&mut self, text: &[u8], part: &str) -> Result<(), Error> {
         if let Some(at) =
             malformed_escape(text).or_else(|| text.iter().position(|byte| *byte == b';'))
@@ -168,10 +170,9 @@ impl Form {
                 );
             }
             let mut halves = field.splitn(2, |byte| *byte == b'=').map(decode);
-            self.0.push((
-                halves.next().unwrap_or_default(),
-                halves.next().unwrap_or_default(),
-            ));
+            let name = halves.next().unwrap_or_default();
+            let value = halves.next().unwrap_or_default();
+            self.0.push((name, value));
         }
         Ok(())
     }
@@ -183,6 +184,7 @@ impl Form {
             .find_map(|(field, value)| (field == name).then_some(value))
     }
 
+    /// Parses a field as a number. A missing field is 0.
     fn number(&self, name: &str, invalid: Invalid) -> Result<u64, Error> {
         let Some(text) = self.get(name) else {
             return Ok(0);
@@ -212,6 +214,7 @@ impl Form {
     }
 }
 
+/// Decodes `+` and `%XX` in a name or a value.
 fn decode(text: &[u8]) -> Bytes {
     let with_spaces: Vec<u8> = text
         .iter()

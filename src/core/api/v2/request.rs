@@ -13,7 +13,7 @@ use http_body::Body;
 use percent_encoding::percent_decode;
 
 use super::error::{Error, Invalid};
-use crate::listener::{body::Incoming, unfinished_requests::UnfinishedRequests};
+use crate::listener::{body::Incoming, limits::unfinished_requests::UnfinishedRequests};
 
 /// A form takes up to 3 bytes for each byte of a value.
 const FORM_EXPANSION_MAX: usize = 3;

@@ -12,7 +12,7 @@ use quorate_state::tree::{Event, Node, path};
 use serde::{Serialize, Serializer, ser::SerializeMap};
 
 use crate::{
-    listener::http::{Body, JSON, complete, failure},
+    listener::http::handler::{Body, JSON, complete, failure},
     server::ServerHandle,
 };
 

@@ -75,13 +75,12 @@ pub(crate) fn describe(auth: &AuthStore, name: &str) -> Result<Value, Error> {
     let patterns = |kind| {
         grants
             .iter()
-            .filter(|grant| grant.1 == kind)
+            .filter(|(_, granted)| *granted == kind)
             .map(|(range, _)| pattern_of(range))
             .collect::<Vec<_>>()
     };
-    Ok(
-        json!({"role": shown_name(name), "permissions": {"kv": {"read": patterns(Type::Read), "write": patterns(Type::Write)}}}),
-    )
+    let access = json!({"read": patterns(Type::Read), "write": patterns(Type::Write)});
+    Ok(json!({"role": shown_name(name), "permissions": {"kv": access}}))
 }
 
 /// Creates or changes a role.
@@ -100,10 +99,12 @@ pub(crate) async fn put(admin: Admin<'_>, name: &str, change: RoleChange) -> Ans
         Some(_) if creates || !initial.is_empty() => {
             return Err(conflict(&format!("Role {name} already exists.")));
         }
-        Some(held) => (
-            StatusCode::OK,
-            replace(stored_name(name), &held, &(&(&held | &granted) - &revoked)),
-        ),
+        Some(held) => {
+            let mut wanted = held.clone();
+            wanted.extend(granted);
+            wanted.retain(|grant| !revoked.contains(grant));
+            (StatusCode::OK, replace(stored_name(name), &held, &wanted))
+        }
     };
     admin.change(commands).await?;
     Ok(response::json(
@@ -138,6 +139,7 @@ fn check_changeable(name: &str) -> Result<(), Error> {
     }
 }
 
+/// Returns the commands that create a role with these grants.
 fn add(role: &str, grants: &Grants) -> Vec<AuthCommand> {
     let add = AuthCommand::RoleAdd(AuthRoleAddRequest {
         name: role.to_owned(),
@@ -167,18 +169,21 @@ fn replace(role: &str, before: &Grants, after: &Grants) -> Vec<AuthCommand> {
             },
         ));
     }
-    for range in ranges(before ^ after) {
-        let kind =
-            match [Type::Read, Type::Write].map(|kind| after.contains(&(range.clone(), kind))) {
-                [true, true] => Type::Readwrite,
-                [true, false] => Type::Read,
-                [false, true] => Type::Write,
-                [false, false] => continue,
-            };
+    let changed = before.symmetric_difference(after).cloned().collect();
+    for range in ranges(changed) {
+        let may_read = after.contains(&(range.clone(), Type::Read));
+        let may_write = after.contains(&(range.clone(), Type::Write));
+        let kind = match (may_read, may_write) {
+            (true, true) => Type::Readwrite,
+            (true, false) => Type::Read,
+            (false, true) => Type::Write,
+            (false, false) => continue,
+        };
+        let (key, range_end) = range;
         let perm = Some(Permission {
             perm_type: kind.into(),
-            key: range.0,
-            range_end: range.1,
+            key,
+            range_end,
         });
         commands.push(AuthCommand::RoleGrantPermission(
             AuthRoleGrantPermissionRequest {
@@ -190,6 +195,7 @@ fn replace(role: &str, before: &Grants, after: &Grants) -> Vec<AuthCommand> {
     commands
 }
 
+/// Returns the grants of a role, or `None` if it does not exist.
 fn held_by(auth: &AuthStore, name: &str) -> Option<Grants> {
     if name == ROOT {
         return Some(all_paths());
@@ -223,6 +229,7 @@ fn parse(permissions: Option<Permissions>) -> Result<Grants, Error> {
     Ok(grants)
 }
 
+/// Converts `/KEY` or `/PREFIX*` to a range. Returns `None` for any other pattern.
 fn range_of(pattern: &str) -> Option<Range> {
     let pattern = if pattern == "*" { "/*" } else { pattern };
     let key = pattern.strip_suffix('*').unwrap_or(pattern);

@@ -1,7 +1,7 @@
 //! Passes each request below `/v2/` to its service, after the login.
 
 use bytes::Bytes;
-use http::{HeaderValue, Request, Response, StatusCode, header::ALLOW, request::Parts};
+use http::{HeaderValue, Request, Response, request::Parts};
 
 use super::{
     admin::Admin,
@@ -9,17 +9,15 @@ use super::{
     error::{Answer, Error},
     keys,
     keys_api::KeysApi,
-    login, members,
-    request::{
-        Call, {self},
-    },
+    login, members, request,
+    request::Call,
     response,
 };
 use crate::{
     api::grpc::credentials::RequestCredentials,
     listener::{
         body::Incoming,
-        http::{Body, failure},
+        http::handler::{Body, method_not_allowed},
     },
 };
 
@@ -63,25 +61,24 @@ impl KeysApi {
             return response::not_found();
         };
         if !methods.split(',').any(|method| head.method == method) {
-            let mut response = failure(StatusCode::METHOD_NOT_ALLOWED, "Method Not Allowed");
-            response
-                .headers_mut()
-                .insert(ALLOW, HeaderValue::from_static(methods));
-            return response;
+            return method_not_allowed(methods);
         }
         let answer = match service {
             Service::Machines => Ok(members::machines(&self.server)),
             _ => self.log_in_and_serve(service, head, path, body).await,
         };
         let is_denied = answer.as_ref().is_err_and(Error::is_denied);
-        let mut response = answer.unwrap_or_else(if service == Service::Keys {
-            Error::with_code
-        } else {
-            Error::with_message
-        });
-        if service == Service::Keys
-            || (matches!(service, Service::Members | Service::Auth) && !is_denied)
-        {
+        let mut response = match answer {
+            Ok(response) => response,
+            Err(error) if service == Service::Keys => error.with_code(),
+            Err(error) => error.with_message(),
+        };
+        let shows_cluster_id = match service {
+            Service::Keys => true,
+            Service::Members | Service::Auth => !is_denied,
+            Service::Machines | Service::Stats => false,
+        };
+        if shows_cluster_id {
             let id = HeaderValue::try_from(format!("{:x}", self.server.identity.cluster_id))
                 .expect("digits are valid");
             response.headers_mut().insert("x-etcd-cluster-id", id);
@@ -106,7 +103,10 @@ impl KeysApi {
             request::read_body(body, server.limits.request_bytes_max, &self.unfinished).await?;
         let call = Call { head, path, body };
         for _ in 0..ATTEMPTS_MAX {
-            let answer = async { self.serve(service, &call, &login?).await }.await;
+            let answer = match login {
+                Ok(credentials) => self.serve(service, &call, &credentials).await,
+                Err(error) => Err(error),
+            };
             if !answer.as_ref().is_err_and(Error::is_denied) {
                 return answer;
             }

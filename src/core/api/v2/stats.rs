@@ -29,8 +29,14 @@ const COUNTERS: [(Action, &str); 7] = [
 pub(crate) struct Stats {
     started_millis: u64,
     leader_since_millis: AtomicU64,
-    /// Failures and successes of each action.
-    counts: [[AtomicU64; 2]; Action::Advance as usize + 1],
+    /// The counts of each action, by its number.
+    counts: [Outcomes; Action::Advance as usize + 1],
+}
+
+#[derive(Default)]
+struct Outcomes {
+    successes: AtomicU64,
+    failures: AtomicU64,
 }
 
 impl Stats {
@@ -43,10 +49,20 @@ impl Stats {
 
     /// Counts a request or an expiry, also in the metrics.
     pub(crate) fn count(&self, metrics: &Metrics, action: Action, succeeded: bool) {
-        self.counter(action, succeeded)
-            .fetch_add(1, Ordering::Relaxed);
+        let counts = &self.counts[action as usize];
+        let counter = if succeeded {
+            &counts.successes
+        } else {
+            &counts.failures
+        };
+        counter.fetch_add(1, Ordering::Relaxed);
         let (all, failed) = match action {
-            Action::Expire => return metrics.v2_expires.inc_by(succeeded.into()),
+            Action::Expire => {
+                if succeeded {
+                    metrics.v2_expires.inc();
+                }
+                return;
+            }
             Action::Get => (&metrics.v2_reads, &metrics.v2_reads_failed),
             _ => (&metrics.v2_writes, &metrics.v2_writes_failed),
         };
@@ -105,17 +121,22 @@ impl Stats {
     }
 
     fn of_store(&self, waits: usize) -> Value {
-        let count = |action, succeeded| self.counter(action, succeeded).load(Ordering::Relaxed);
-        let mut body = json!({"expireCount": count(Action::Expire, true), "watchers": waits});
+        let successes = |action: Action| {
+            self.counts[action as usize]
+                .successes
+                .load(Ordering::Relaxed)
+        };
+        let failures = |action: Action| {
+            self.counts[action as usize]
+                .failures
+                .load(Ordering::Relaxed)
+        };
+        let mut body = json!({"expireCount": successes(Action::Expire), "watchers": waits});
         for (action, name) in COUNTERS {
-            body[format!("{name}Success")] = count(action, true).into();
-            body[format!("{name}Fail")] = count(action, false).into();
+            body[format!("{name}Success")] = successes(action).into();
+            body[format!("{name}Fail")] = failures(action).into();
         }
         body
-    }
-
-    fn counter(&self, action: Action, succeeded: bool) -> &AtomicU64 {
-        &self.counts[action as usize][usize::from(succeeded)]
     }
 }
 

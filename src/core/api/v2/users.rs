@@ -35,9 +35,12 @@ pub(crate) fn list(auth: &AuthStore) -> Value {
 
 pub(crate) fn describe(auth: &AuthStore, name: &str) -> Result<Value, Error> {
     let user = auth.user(name).ok_or_else(|| missing("User", name))?;
-    Ok(
-        json!({"user": name, "roles": user.roles().iter().flat_map(|role| roles::describe(auth, role)).collect::<Vec<_>>()}),
-    )
+    let roles: Vec<_> = user
+        .roles()
+        .iter()
+        .flat_map(|role| roles::describe(auth, role))
+        .collect();
+    Ok(json!({"user": name, "roles": roles}))
 }
 
 /// Creates or changes a user.
@@ -45,19 +48,24 @@ pub(crate) async fn put(admin: Admin<'_>, name: &str, change: UserChange) -> Ans
     if change.user != name {
         return Err(Invalid::Field.because("User JSON name does not match the name in the URL"));
     }
-    let [initial, granted, revoked] =
-        [change.roles, change.grant, change.revoke].map(Option::unwrap_or_default);
+    let initial = change.roles.unwrap_or_default();
+    let granted = change.grant.unwrap_or_default();
+    let revoked = change.revoke.unwrap_or_default();
+    let changes_roles = !granted.is_empty() || !revoked.is_empty();
     let is_new = admin.read(|auth| auth.user(name).is_none());
-    if is_new && !(granted.is_empty() && revoked.is_empty()) {
+    if is_new && changes_roles {
         return Err(missing("User", name));
     }
     if !is_new && !initial.is_empty() {
         return Err(conflict(&format!("User {name} already exists.")));
     }
-    let mut commands = Vec::from_iter(
-        set_password(admin, name, &change.password.unwrap_or_default(), is_new).await?,
-    );
-    commands.extend((name == ROOT).then(|| grant(ROOT, ROOT)));
+
+    let password = change.password.unwrap_or_default();
+    let mut commands = Vec::new();
+    commands.extend(set_password(admin, name, &password, is_new).await?);
+    if name == ROOT {
+        commands.push(grant(ROOT, ROOT));
+    }
     for role in initial.iter().chain(&granted) {
         admin.read(|auth| roles::describe(auth, role))?;
         commands.push(grant(name, roles::stored_name(role)));

@@ -30,7 +30,7 @@ use crate::{
         blocking::run_blocking, credentials::RequestCredentials, error::read_fault,
         reads::admit_long_read,
     },
-    listener::http::Body,
+    listener::http::handler::Body,
     server::ServerHandle,
 };
 
@@ -123,6 +123,7 @@ impl Wait {
         Body::Right(StreamBody::new(lines).boxed_unsync())
     }
 
+    /// Returns the next line of the body and the stage after it, or `None` at the end.
     async fn step(&mut self, stage: Stage) -> Option<(Bytes, Stage)> {
         match stage {
             Stage::PastEvent(line) => Some((line, Stage::Closing)),
@@ -131,14 +132,8 @@ impl Wait {
                 None
             }
             Stage::Waiting => Some(match self.next_event().await {
-                Ok(line) => (
-                    line,
-                    if self.is_stream {
-                        Stage::Waiting
-                    } else {
-                        Stage::Ended
-                    },
-                ),
+                Ok(line) if self.is_stream => (line, Stage::Waiting),
+                Ok(line) => (line, Stage::Ended),
                 Err(error) => (error.line(), Stage::Ended),
             }),
             Stage::Ended => None,
@@ -206,6 +201,7 @@ impl Wait {
     }
 }
 
+/// Returns the oldest revision at which a wait may begin.
 fn oldest_revision(server: &ServerHandle, current: i64) -> i64 {
     (current - HISTORY_REVISIONS + 1)
         .max(server.state.store.compact_revision())

@@ -10,7 +10,8 @@ use crate::{
     watch::{Delivery, Notice, fragments},
 };
 
-// Tags of `etcdserverpb.WatchResponse` and of its header.
+// Tags of `etcdserverpb.WatchResponse` and of its header. A tag has the number of its field above
+// three bits for the type: 0 for a number, and 2 for bytes with a length.
 const HEADER: u8 = 1 << 3 | 2;
 const WATCH_ID: u8 = 2 << 3;
 const CREATED: u8 = 3 << 3;
@@ -22,6 +23,8 @@ const CLUSTER_ID: u8 = 1 << 3;
 const MEMBER_ID: u8 = 2 << 3;
 const REVISION: u8 = 3 << 3;
 const RAFT_TERM: u8 = 4 << 3;
+/// The encoded field `fragment: true`.
+const FRAGMENT_FIELD: [u8; 2] = [FRAGMENT, 1];
 
 /// An encoded response of a watch stream.
 #[derive(Debug)]
@@ -87,16 +90,18 @@ impl WatchMessage {
 
     /// The numeric fields in the order of their tags. Zeros are not written.
     fn numbers(&self) -> [(u8, u64); 4] {
-        let (created, canceled, compact_revision) = match &self.delivery.notice {
-            Notice::Created => (1, 0, 0),
-            Notice::Rejected(_) => (1, 1, 0),
-            Notice::Canceled { compact_revision } => (0, 1, *compact_revision as u64),
-            Notice::Events(_) | Notice::Progress => (0, 0, 0),
+        let notice = &self.delivery.notice;
+        // etcd reports a rejected watcher as both created and canceled.
+        let created = matches!(notice, Notice::Created | Notice::Rejected(_));
+        let canceled = matches!(notice, Notice::Canceled { .. } | Notice::Rejected(_));
+        let compact_revision = match notice {
+            Notice::Canceled { compact_revision } => *compact_revision as u64,
+            _ => 0,
         };
         [
             (WATCH_ID, self.delivery.watch_id as u64),
-            (CREATED, created),
-            (CANCELED, canceled),
+            (CREATED, created.into()),
+            (CANCELED, canceled.into()),
             (COMPACT_REVISION, compact_revision),
         ]
     }
@@ -106,17 +111,15 @@ impl WatchMessage {
         let header = numbers_len(&self.header());
         let rest = match &self.delivery.notice {
             Notice::Events(events) => events.encoded_len(),
-            Notice::Rejected(rejection) => {
-                let reason = rejection.reason().len();
-                1 + encoded_len_varint(reason as u64) + reason
-            }
+            Notice::Rejected(rejection) => delimited_len(rejection.reason().len()),
             _ => 0,
         };
-        1 + encoded_len_varint(header as u64)
-            + header
-            + numbers_len(&self.numbers())
-            + 2 * usize::from(self.is_fragment)
-            + rest
+        let fragment = if self.is_fragment {
+            FRAGMENT_FIELD.len()
+        } else {
+            0
+        };
+        delimited_len(header) + numbers_len(&self.numbers()) + fragment + rest
     }
 
     /// Appends the encoded `WatchResponse` to `out`.
@@ -132,7 +135,7 @@ impl WatchMessage {
             out.put_slice(rejection.reason().as_bytes());
         }
         if self.is_fragment {
-            out.put_slice(&[FRAGMENT, 1]);
+            out.put_slice(&FRAGMENT_FIELD);
         }
         if let Notice::Events(events) = &self.delivery.notice {
             for part in events.parts() {
@@ -152,6 +155,12 @@ impl StreamMessage for WatchMessage {
     }
 }
 
+/// Returns the size of a field with its tag, its length and `bytes` of content.
+fn delimited_len(bytes: usize) -> usize {
+    1 + encoded_len_varint(bytes as u64) + bytes
+}
+
+/// Returns the encoded size of these tags and numbers.
 fn numbers_len(fields: &[(u8, u64)]) -> usize {
     fields
         .iter()

@@ -17,7 +17,7 @@ use tonic::Status;
 
 use super::message::WatchMessage;
 use crate::{
-    listener::connections::ConnectionUsage,
+    listener::limits::connections::ConnectionUsage,
     server::{ServerHandle, watch::watch_loop::WatchResponses},
 };
 
@@ -61,12 +61,10 @@ impl ResponseStream {
             .as_ref()
             .is_some_and(|usage| usage.is_congested())
         {
-            ready!(
-                self.pause
-                    .get_or_insert_with(|| Box::pin(sleep(CONGESTION_PAUSE)))
-                    .as_mut()
-                    .poll(cx)
-            );
+            let pause = self
+                .pause
+                .get_or_insert_with(|| Box::pin(sleep(CONGESTION_PAUSE)));
+            ready!(pause.as_mut().poll(cx));
             self.pause = None;
         }
         Poll::Ready(())

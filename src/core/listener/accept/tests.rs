@@ -1,7 +1,8 @@
 //! Tests with real sockets: gRPC, HTTP/1 and malformed data on one port.
 
-use std::{future::poll_fn, net::SocketAddr, path::PathBuf};
+use std::{future::poll_fn, net::SocketAddr, path::PathBuf, time::Duration};
 
+use http::{Request, Response};
 use http_body_util::BodyExt;
 use tokio::{
     io::{AsyncReadExt, AsyncWriteExt},
@@ -17,15 +18,18 @@ use tonic_health::{
         health_server::{Health, HealthServer},
     },
 };
+use tower_service::Service;
 
 use super::*;
 use crate::{
+    api::{
+        health::facts::{AlarmKind, FactFuture, HealthFacts, known},
+        http::pages::HttpService,
+    },
     config::{ListenAddress, ListenUrl, ServerConfig},
     listener::{
-        authority::PREFACE,
-        body::Incoming,
-        call_metrics,
-        http::{AlarmKind, Body as HttpBody, FactFuture, HealthFacts, HttpService, known},
+        bind::ListenError, body::Incoming, connection::authority::PREFACE, grpc::call_metrics,
+        http::handler::Body as HttpBody,
     },
     server::ResponseBudget,
 };
@@ -362,7 +366,8 @@ async fn port_in_use_error_names_the_flag() {
     assert_eq!(
         error.to_string(),
         format!(
-            "can't listen on http://127.0.0.1:{port} (--listen-peer-urls): the address is in use by another process; stop it or \
+            "can't listen on http://127.0.0.1:{port} (--listen-peer-urls): the address is in \
+             use by another process; stop it or \
              choose another port"
         )
     );

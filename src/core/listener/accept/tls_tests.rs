@@ -2,7 +2,7 @@
 
 use std::future::poll_fn;
 
-use ::http::StatusCode;
+use http::{Request, Response, StatusCode};
 use http_body_util::BodyExt;
 use quorate_net::tls::{
     ClientTls, ClientTlsSettings, IdentityFiles, PeerCertificate, ServerTls, TlsSettings,
@@ -10,11 +10,15 @@ use quorate_net::tls::{
 };
 use quorate_testing::certificates::{Authority, Files, Leaf};
 use tonic::transport::{Channel, Endpoint};
+use tower_service::Service;
 
 use super::*;
 use crate::{
     config::{ListenAddress, ListenUrl, ServerConfig},
-    listener::{body::Incoming, http},
+    listener::{
+        body::Incoming,
+        http::handler::{Body, complete},
+    },
     server::ResponseBudget,
 };
 
@@ -23,13 +27,13 @@ use crate::{
 struct WhoAmI;
 
 impl HttpHandler for WhoAmI {
-    async fn handle(self, request: Request<Incoming>) -> Response<http::Body> {
+    async fn handle(self, request: Request<Incoming>) -> Response<Body> {
         let certificate = request.extensions().get::<PeerCertificate>();
         let name = certificate.map_or_else(
             || "anonymous".to_owned(),
             |certificate| certificate.common_name.to_string(),
         );
-        http::complete(StatusCode::OK, "text/plain", name)
+        complete(StatusCode::OK, "text/plain", name)
     }
 }
 
@@ -71,7 +75,8 @@ async fn who_am_i(client_cert_auth: bool) -> String {
     };
     let mut bound = Listener::bind_all(
         std::slice::from_ref(&url),
-        ("listen-client-urls", ""),
+        "listen-client-urls",
+        "",
         Some(&tls),
         &config,
     )
@@ -128,7 +133,8 @@ async fn missing_certificate_error_names_the_flags() {
     };
     let error = Listener::bind_all(
         &[url],
-        ("listen-peer-urls", "peer-"),
+        "listen-peer-urls",
+        "peer-",
         None,
         &ServerConfig::default(),
     )
@@ -136,6 +142,7 @@ async fn missing_certificate_error_names_the_flags() {
     .unwrap();
     assert_eq!(
         error.to_string(),
-        "https://127.0.0.1:0 (--listen-peer-urls) needs a certificate and its key: set --peer-cert-file and --peer-key-file, or --peer-auto-tls"
+        "https://127.0.0.1:0 (--listen-peer-urls) needs a certificate and its key: set \
+         --peer-cert-file and --peer-key-file, or --peer-auto-tls"
     );
 }

@@ -1,5 +1,5 @@
 //! Reports calls when they end: slow ones to the log, and sampled ones as
-//! [`traces`](super::traces).
+//! [`traces`](crate::listener::traces).
 
 use std::{sync::Arc, time::Duration};
 
@@ -7,8 +7,8 @@ use http::HeaderMap;
 use quorate_net::log_limiter::LogLimiter;
 use tonic::Code;
 
-use super::traces::{CallSpan, Traces};
 use crate::{
+    listener::traces::{CallSpan, Traces},
     runtime::clock,
     server::{
         Stage, Stages,
@@ -88,14 +88,12 @@ impl CallReports {
         let end = clock::now();
         let took = end - stages.start();
         if let Some(span) = span.take() {
-            span.end(
-                code,
-                &if method.kind == CallKind::Unary {
-                    stages.durations(end)
-                } else {
-                    Vec::new()
-                },
-            );
+            let durations = if method.kind == CallKind::Unary {
+                stages.durations(end)
+            } else {
+                Vec::new()
+            };
+            span.end(code, &durations);
         }
         if self.is_slow(method, took) {
             self.log_slow(&method.name, client, code, took, &stages.durations(end));
@@ -125,7 +123,14 @@ impl CallReports {
             return;
         };
         let expected = self.slow_read_after;
-        tracing::warn!(?took, "expected-duration" = ?expected, prefix, "remote-addr" = client, left_out, "apply request took too long");
+        tracing::warn!(
+            ?took,
+            "expected-duration" = ?expected,
+            prefix,
+            "remote-addr" = client,
+            left_out,
+            "apply request took too long"
+        );
     }
 
     /// Logs a slow request with its slowest stage. Above a limit per second, it is only counted.

@@ -12,20 +12,12 @@ use std::{
 use bytes::Bytes;
 use http::{HeaderMap, Request};
 use http_body::{Body, Frame, SizeHint};
-use http_body_util::{BodyExt, Either};
 use prost::Message as _;
-use quorate_net::tls::PeerCertificate;
-use tonic::{Code, Status, codegen::StdError};
+use tonic::Code;
 
-use super::{
-    body::{CallBody, PREFIX_BYTES, header},
-    call_reports::CallReport,
-    connection_info::ConnectionInfo,
-    grpc_timeout::parse_timeout,
-    gzip::Decompressed,
-    unfinished_requests::UnfinishedRequest,
-};
+use super::{call_reports::CallReport, message_scanner::MessageScanner, timeout::parse_timeout};
 use crate::{
+    listener::{body::header, connection::info::ConnectionInfo},
     runtime::clock,
     server::{
         Stages,
@@ -78,7 +70,7 @@ const HEALTH: &str = "grpc.health.v1.Health";
 pub(crate) struct Call {
     connection: Arc<ConnectionInfo>,
     /// The number of its method in the metrics.
-    method: usize,
+    pub(super) method: usize,
     report: CallReport,
     has_ended: bool,
     /// How long the client waits.
@@ -100,6 +92,7 @@ impl Call {
         let version = header(request.headers(), "client-api-version")
             .and_then(|version| version.to_str().ok());
         metrics.client_request(method.kind == CallKind::Unary, version);
+        // As in etcd, only these two kinds of streams have counters for failures.
         method.failures.get_or_init(|| {
             let api = match method.name.as_str() {
                 "etcdserverpb.Watch/Watch" => "watch",
@@ -138,10 +131,12 @@ impl Call {
             .inc_by(self.sent.count(data));
     }
 
+    /// Counts and reports the end of the call with this gRPC code. Only the first end counts.
     fn end(&mut self, code: usize) {
-        if std::mem::replace(&mut self.has_ended, true) {
+        if self.has_ended {
             return;
         }
+        self.has_ended = true;
         let ConnectionInfo {
             metrics,
             limits,
@@ -155,210 +150,39 @@ impl Call {
         if let Some(histogram) = &method.handling_seconds {
             histogram.observe(took.as_secs_f64());
         }
-        match (method.failures.get().and_then(Option::as_ref), code) {
-            (None, _) | (_, Code::Ok | Code::Cancelled) => {}
-            (Some([send, _]), Code::Unavailable) => send.inc(),
-            (Some([_, receive]), _) => receive.inc(),
+        if let Some(Some([send, receive])) = method.failures.get() {
+            match code {
+                Code::Ok | Code::Cancelled => {}
+                Code::Unavailable => send.inc(),
+                _ => receive.inc(),
+            }
         }
+    }
+
+    /// Whether a call that its client has given up counts as timed out.
+    ///
+    /// That needs only 90 % of the timeout, because the client's timer began earlier. Alerts take a
+    /// timeout for a failure of the server, so the call must also be slow.
+    fn has_timed_out(&self) -> bool {
+        let Some(timeout) = self.timeout else {
+            return false;
+        };
+        let took = clock::now() - self.report.stages.start();
+        let method = &self.connection.metrics.grpc.methods[self.method];
+        took >= timeout / 10 * 9 && self.connection.limits.reports.is_slow(method, took)
     }
 }
 
 impl Drop for Call {
     fn drop(&mut self) {
-        // A call counts as timed out after 90 % of its timeout, because the client's timer began
-        // earlier. Alerts take that for a failure of the server, so the call must also be slow.
-        let is_late = !self.has_ended
-            && self.timeout.is_some_and(|timeout| {
-                let took = clock::now() - self.report.stages.start();
-                let method = &self.connection.metrics.grpc.methods[self.method];
-                took >= timeout / 10 * 9 && self.connection.limits.reports.is_slow(method, took)
-            });
-        self.end(if is_late {
+        if self.has_ended {
+            return;
+        }
+        self.end(if self.has_timed_out() {
             Code::DeadlineExceeded as usize
         } else {
             CANCELLED
         });
-    }
-}
-
-/// Finds message boundaries in a stream of bytes.
-#[derive(Default)]
-struct MessageScanner {
-    prefix: [u8; PREFIX_BYTES],
-    prefix_len: usize,
-    body_left: usize,
-    begun: u64,
-}
-
-impl MessageScanner {
-    /// Whether a message has begun and is incomplete.
-    fn is_inside(&self) -> bool {
-        self.prefix_len > 0 || self.body_left > 0
-    }
-
-    /// Whether there are bytes after the first message.
-    fn has_data_after_first(&self) -> bool {
-        self.begun > 1 || (self.begun == 1 && self.prefix_len > 0)
-    }
-
-    /// Counts the messages that begin in `bytes`, the continuation of the bytes before.
-    fn count(&mut self, mut bytes: &[u8]) -> u64 {
-        let mut begun = 0;
-        while !bytes.is_empty() {
-            let skipped = self.body_left.min(bytes.len());
-            self.body_left -= skipped;
-            bytes = &bytes[skipped..];
-            let taken = (PREFIX_BYTES - self.prefix_len).min(bytes.len());
-            self.prefix[self.prefix_len..self.prefix_len + taken].copy_from_slice(&bytes[..taken]);
-            self.prefix_len += taken;
-            bytes = &bytes[taken..];
-            if self.prefix_len == PREFIX_BYTES {
-                let [_, length @ ..] = self.prefix;
-                self.body_left = u32::from_be_bytes(length) as usize;
-                self.prefix_len = 0;
-                begun += 1;
-            }
-        }
-        self.begun += begun;
-        begun
-    }
-}
-
-/// The body of a request. Counts messages while they are read, and cancels requests that do not
-/// arrive completely (see [`unfinished_requests`](super::unfinished_requests)).
-///
-/// If the method takes a single message, the body must end with it. Any further byte ends the call
-/// with an error.
-pub(crate) struct RequestBody {
-    inner: CallBody,
-    pub connection: Arc<ConnectionInfo>,
-    /// Whether the request came from the client itself, and not through the JSON gateway.
-    is_direct: bool,
-    /// The number of the method in the metrics, and its messages so far. `None` if nothing is
-    /// counted.
-    tally: Option<(usize, MessageScanner)>,
-    /// The method takes a single message. It is complete at the end of the body.
-    is_single: bool,
-    /// Bytes of the headers, and of the message that is arriving.
-    header_bytes: usize,
-    message_bytes: usize,
-    /// Set while the request waits for the rest of a message.
-    waiting: Option<Box<UnfinishedRequest>>,
-}
-
-impl RequestBody {
-    /// Wraps the body of a request. Without a `call`, nothing is counted.
-    pub(crate) fn new(
-        inner: CallBody,
-        headers: &HeaderMap,
-        call: Option<&Call>,
-        connection: &Arc<ConnectionInfo>,
-    ) -> Self {
-        let kind = call.map(|call| connection.metrics.grpc.methods[call.method].kind);
-        Self {
-            is_direct: matches!(inner, Either::Left(_)),
-            inner,
-            connection: Arc::clone(connection),
-            tally: call.map(|call| (call.method, MessageScanner::default())),
-            is_single: kind
-                .is_none_or(|kind| matches!(kind, CallKind::Unary | CallKind::ServerStream)),
-            header_bytes: headers
-                .iter()
-                .map(|(name, value)| name.as_str().len() + value.len())
-                .sum(),
-            message_bytes: 0,
-            waiting: None,
-        }
-    }
-
-    /// Returns the certificate that may identify the user. Through the JSON gateway, none does.
-    pub(crate) fn certificate(&self) -> Option<&PeerCertificate> {
-        self.connection
-            .certificate
-            .as_ref()
-            .filter(|_| self.is_direct)
-    }
-
-    /// Decompresses the messages, each to at most `bytes_max`. They are counted as they arrive.
-    pub(crate) fn decompressed(self, bytes_max: usize) -> Self {
-        let connection = Arc::clone(&self.connection);
-        let is_direct = self.is_direct;
-        let inner = Either::Right(Either::Right(
-            Decompressed::new(self, bytes_max).boxed_unsync(),
-        ));
-        Self {
-            inner,
-            connection,
-            is_direct,
-            tally: None,
-            is_single: false,
-            header_bytes: 0,
-            message_bytes: 0,
-            waiting: None,
-        }
-    }
-
-    /// Whether the request waits for the rest of a message.
-    fn is_incomplete(&self) -> bool {
-        self.is_single
-            || self
-                .tally
-                .as_ref()
-                .is_some_and(|(_, messages)| messages.is_inside())
-    }
-}
-
-impl Body for RequestBody {
-    type Data = Bytes;
-    type Error = StdError;
-
-    fn poll_frame(
-        self: Pin<&mut Self>,
-        cx: &mut Context<'_>,
-    ) -> Poll<Option<Result<Frame<Bytes>, StdError>>> {
-        let this = self.get_mut();
-        let frame = match Pin::new(&mut this.inner).poll_frame(cx) {
-            Poll::Ready(frame) => frame,
-            Poll::Pending if this.is_incomplete() => {
-                let waiting = this
-                    .waiting
-                    .get_or_insert_with(|| Box::new(this.connection.limits.unfinished.add()));
-                let cancelled = waiting.poll_cancelled(this.header_bytes + this.message_bytes, cx);
-                return cancelled.map(|status| Some(Err(status.into())));
-            }
-            Poll::Pending => return Poll::Pending,
-        };
-        if let Some(data) = frame
-            .as_ref()
-            .and_then(|frame| frame.as_ref().ok()?.data_ref())
-        {
-            if let Some((method, messages)) = &mut this.tally {
-                let metrics = &this.connection.metrics;
-                metrics.client_received_bytes.inc_by(data.len() as u64);
-                metrics.grpc.methods[*method]
-                    .messages_received
-                    .inc_by(messages.count(data));
-                if this.is_single && messages.has_data_after_first() {
-                    let status = Status::internal(
-                        "quorate: the method takes one message, but the request has more data",
-                    );
-                    return Poll::Ready(Some(Err(status.into())));
-                }
-            }
-            this.message_bytes += data.len();
-        }
-        if frame.is_none()
-            || !this.is_incomplete()
-            || this.waiting.is_some() && this.inner.is_end_stream()
-        {
-            this.message_bytes = 0;
-            this.waiting = None;
-        }
-        Poll::Ready(frame)
-    }
-
-    fn is_end_stream(&self) -> bool {
-        self.inner.is_end_stream()
     }
 }
 
@@ -372,7 +196,9 @@ impl<B> ResponseBody<B> {
     /// Wraps the body of a response. `headers` contain the status code if the call failed at once
     /// and has no body.
     pub(crate) fn new(inner: B, headers: &HeaderMap, mut call: Option<Box<Call>>) -> Self {
-        if let Some((call, code)) = call.as_mut().zip(code_in(headers)) {
+        if let Some(call) = &mut call
+            && let Some(code) = code_in(headers)
+        {
             call.end(code);
         }
         Self { inner, call }
@@ -388,7 +214,9 @@ impl<B: Body<Data = Bytes> + Unpin> Body for ResponseBody<B> {
         cx: &mut Context<'_>,
     ) -> Poll<Option<Result<Frame<Bytes>, B::Error>>> {
         let frame = ready!(Pin::new(&mut self.inner).poll_frame(cx));
-        if let (Some(Ok(frame)), Some(call)) = (&frame, &mut self.call) {
+        if let Some(Ok(frame)) = &frame
+            && let Some(call) = &mut self.call
+        {
             if let Some(data) = frame.data_ref() {
                 call.count_sent(data);
             } else if let Some(code) = frame.trailers_ref().and_then(code_in) {
@@ -407,6 +235,7 @@ impl<B: Body<Data = Bytes> + Unpin> Body for ResponseBody<B> {
     }
 }
 
+/// Returns the gRPC code in headers or trailers.
 fn code_in(headers: &HeaderMap) -> Option<usize> {
     header(headers, "grpc-status")?.to_str().ok()?.parse().ok()
 }
@@ -415,10 +244,15 @@ fn code_in(headers: &HeaderMap) -> Option<usize> {
 mod tests {
     use std::task::Waker;
 
+    use tonic::Status;
+
     use super::*;
     use crate::{
         config::ServerConfig,
-        listener::limits::ConnectionLimits,
+        listener::{
+            body::message_stream, grpc::request_body::RequestBody,
+            limits::connection_limits::ConnectionLimits,
+        },
         server::{ResponseBudget, metrics::Metrics},
     };
 
@@ -475,9 +309,7 @@ mod tests {
                 .iter()
                 .map(|data| Ok::<_, Status>(Frame::data(Bytes::from_static(data))))
                 .collect();
-            let inner = Either::Right(Either::Right(
-                http_body_util::StreamBody::new(tokio_stream::iter(frames)).boxed_unsync(),
-            ));
+            let inner = message_stream(http_body_util::StreamBody::new(tokio_stream::iter(frames)));
             let mut body = RequestBody::new(inner, &HeaderMap::new(), call.as_deref(), &connection);
             let mut taken = 0;
             while let Poll::Ready(Some(frame)) =

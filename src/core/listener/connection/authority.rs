@@ -25,7 +25,7 @@ use quorate_net::http_limits::HEADER_BYTES_MAX;
 use tokio::io::{AsyncRead, AsyncReadExt, Join, ReadBuf, join};
 
 /// The first bytes of an HTTP/2 connection.
-pub(super) const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
+pub(crate) const PREFACE: &[u8] = b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n";
 /// Bytes that are read at a time while frames are examined.
 const READ_BYTES: usize = 8 * 1024;
 
@@ -56,13 +56,15 @@ impl AnyAuthority {
             let Some(rewriter) = &mut self.rewriter else {
                 return Pin::new(io).poll_read(cx, buffer);
             };
-            if !rewriter.run(&mut self.output)? {
+            let rest = rewriter.run(&mut self.output)?;
+            if rest == Rest::PassUnchanged {
                 self.output.extend_from_slice(&rewriter.block);
                 self.output.extend_from_slice(&rewriter.input);
                 self.rewriter = None;
             } else if self.output.is_empty() {
                 rewriter.input.reserve(READ_BYTES);
-                if ready!(pin!(io.read_buf(&mut rewriter.input)).poll(cx))? == 0 {
+                let read_bytes = ready!(pin!(io.read_buf(&mut rewriter.input)).poll(cx))?;
+                if read_bytes == 0 {
                     break;
                 }
             }
@@ -72,6 +74,14 @@ impl AnyAuthority {
     }
 }
 
+/// What happens to the rest of the connection's bytes.
+#[derive(Debug, PartialEq, Eq)]
+enum Rest {
+    Examine,
+    PassUnchanged,
+}
+
+/// Splits the input into frames, and encodes headers again if that is needed.
 #[derive(Default)]
 struct Rewriter {
     input: BytesMut,
@@ -84,14 +94,14 @@ struct Rewriter {
 }
 
 impl Rewriter {
-    /// Moves complete frames of the input to `output`. Returns false if the rest can pass
-    /// unchanged.
+    /// Moves complete frames of the input to `output`.
     ///
     /// It stops after [`READ_BYTES`], because decoded headers may be thousands of times larger.
-    fn run(&mut self, output: &mut BytesMut) -> io::Result<bool> {
+    fn run(&mut self, output: &mut BytesMut) -> io::Result<Rest> {
         while output.len() < READ_BYTES
             && let Some(&[high, middle, low, kind, ..]) = self.input.first_chunk::<HEADER_LEN>()
         {
+            // A frame begins with its length in three bytes, and its type.
             let length = u32::from_be_bytes([0, high, middle, low]);
             if length > DEFAULT_MAX_FRAME_SIZE {
                 return self.give_up();
@@ -102,16 +112,19 @@ impl Rewriter {
             let frame = self.input.split_to(HEADER_LEN + length as usize);
             if Kind::new(kind) != Kind::Headers && self.block.is_empty() {
                 output.extend_from_slice(&frame);
-            } else if !self.add_to_block(&frame, output)? {
-                return Ok(false);
+                continue;
+            }
+            let rest = self.add_to_block(&frame, output)?;
+            if rest == Rest::PassUnchanged {
+                return Ok(Rest::PassUnchanged);
             }
         }
-        Ok(true)
+        Ok(Rest::Examine)
     }
 
     /// Adds a frame of headers, and writes the headers when they are complete. The codec limits the
     /// number of these frames.
-    fn add_to_block(&mut self, frame: &[u8], output: &mut BytesMut) -> io::Result<bool> {
+    fn add_to_block(&mut self, frame: &[u8], output: &mut BytesMut) -> io::Result<Rest> {
         let codec = self.codec.get_or_insert_with(|| {
             let mut codec = Codec::new(join(Unread::default(), Vec::new()));
             codec.set_max_recv_header_list_size(HEADER_BYTES_MAX as usize);
@@ -122,10 +135,11 @@ impl Rewriter {
         // The codec works on memory, so nothing needs to wake it.
         let cx = &mut Context::from_waker(Waker::noop());
         let headers = match codec.poll_next_unpin(cx) {
-            Poll::Pending => return Ok(true),
+            Poll::Pending => return Ok(Rest::Examine),
             Poll::Ready(Some(Ok(Frame::Headers(headers)))) if !headers.is_over_size() => headers,
             Poll::Ready(_) => return self.give_up(),
         };
+
         let stream = headers.stream_id();
         let is_last = headers.is_end_stream();
         let (mut pseudo, fields) = headers.into_parts();
@@ -139,28 +153,30 @@ impl Rewriter {
             self.is_needed = true;
         }
         if !self.is_needed {
-            return Ok(false);
+            return Ok(Rest::PassUnchanged);
         }
+
         let mut headers = Headers::new(stream, pseudo, fields);
         if is_last {
             headers.set_end_stream();
         }
         codec.buffer(headers.into()).map_err(io::Error::other)?;
-        assert!(codec.flush(cx)?.is_ready(), "memory takes every write");
+        let flushed = codec.flush(cx)?;
+        assert!(flushed.is_ready(), "memory takes every write");
         output.extend_from_slice(codec.get_mut().writer_mut().drain(..).as_slice());
         self.block.clear();
-        Ok(true)
+        Ok(Rest::Examine)
     }
 
     /// Leaves an invalid frame to the server, if it can still decode the client's headers.
-    fn give_up(&self) -> io::Result<bool> {
+    fn give_up(&self) -> io::Result<Rest> {
         if self.is_needed {
             Err(io::Error::new(
                 io::ErrorKind::InvalidData,
                 "invalid or too large HTTP/2 frame",
             ))
         } else {
-            Ok(false)
+            Ok(Rest::PassUnchanged)
         }
     }
 }
@@ -198,7 +214,7 @@ mod tests {
     use futures_util::FutureExt;
 
     use super::*;
-    use crate::listener::socket::ClientStream;
+    use crate::listener::connection::socket::ClientStream;
 
     const END_STREAM: u8 = 1;
     const END_HEADERS: u8 = 4;
@@ -311,7 +327,7 @@ mod tests {
             ..Rewriter::default()
         };
         let mut output = BytesMut::new();
-        assert!(rewriter.run(&mut output).unwrap());
+        assert_eq!(rewriter.run(&mut output).unwrap(), Rest::Examine);
         assert!(
             (READ_BYTES..100_000).contains(&output.len()),
             "{}",

@@ -1,64 +1,48 @@
-//! Compression with gzip, where etcd has it: for `/metrics`, and in the requests of gRPC.
+//! Decompresses gRPC requests in gzip.
 //!
 //! gRPC responses are never compressed. The protocol leaves that choice to the server.
 
 use std::{
-    io::{Read, Write},
-    pin::{Pin, pin},
-    sync::{Arc, LazyLock},
+    io::Read,
+    pin::Pin,
+    sync::Arc,
     task::{Context, Poll, ready},
 };
 
 use bytes::{Buf, Bytes, BytesMut};
-use flate2::{Compression, bufread::MultiGzDecoder, write::GzEncoder};
-use http::{
-    HeaderMap, HeaderValue,
-    header::{ACCEPT_ENCODING, CONTENT_ENCODING},
-};
+use flate2::bufread::MultiGzDecoder;
+use http::HeaderMap;
 use http_body::{Body, Frame};
-use tokio::task::yield_now;
 use tonic::Status;
 
-use super::{
+use crate::listener::{
     body::{BoxError, PREFIX_BYTES, header},
-    unfinished_requests::{UnfinishedRequest, UnfinishedRequests},
+    limits::unfinished_requests::{UnfinishedRequest, UnfinishedRequests},
+    yielding::Yield,
 };
 
-/// Bytes by which the messages of all open calls may have grown. A call is charged for its largest
-/// message, because the decoder keeps a buffer of that size. Above the limit, the oldest calls are
-/// cancelled.
-static GROWTH: LazyLock<Arc<UnfinishedRequests>> =
-    LazyLock::new(|| Arc::new(UnfinishedRequests::of_open_calls(128 << 20)));
+/// The size of a [`DecompressionBudget`].
+const GROWTH_BYTES_MAX: usize = 128 << 20;
 /// Growth that is not charged. The decoder of each call has a buffer of this size anyway.
 const FREE_GROWTH_BYTES: usize = 8 * 1024;
-/// Other connections of the thread run after this many decompressed bytes. A message counts as at
-/// least a 32nd of them.
+/// Other connections of the thread run after this many decompressed bytes.
 const BYTES_PER_TURN: usize = 256 * 1024;
+/// They also run after this many messages, however small.
+const MESSAGES_PER_TURN: usize = 32;
 
-/// Compresses a page if the request prefers that, and notes it in the headers of the response.
-pub fn encode_page(page: String, request: &HeaderMap, response: &mut HeaderMap) -> Bytes {
-    let weight = |name: &str| {
-        let values = request
-            .get_all(ACCEPT_ENCODING)
-            .iter()
-            .filter_map(|value| value.to_str().ok());
-        values.flat_map(|value| value.split(',')).find_map(|entry| {
-            let (coding, weight) = entry.split_once(';').unwrap_or((entry, "q=1"));
-            (coding.trim() == name)
-                .then(|| weight.trim().strip_prefix("q=")?.parse::<f32>().ok())?
-        })
-    };
-    // With equal weights etcd does not compress.
-    if weight("gzip").unwrap_or(0.0) <= weight("identity").or_else(|| weight("*")).unwrap_or(0.0) {
-        return page.into();
+/// Lets the messages of all open calls grow by 128 MiB. Clones share that limit.
+///
+/// A call is charged for its largest message, because the decoder keeps a buffer of that size.
+/// Above the limit, the oldest calls are cancelled.
+#[derive(Clone)]
+pub struct DecompressionBudget(Arc<UnfinishedRequests>);
+
+impl Default for DecompressionBudget {
+    fn default() -> Self {
+        Self(Arc::new(UnfinishedRequests::of_open_calls(
+            GROWTH_BYTES_MAX,
+        )))
     }
-    response.insert(CONTENT_ENCODING, HeaderValue::from_static("gzip"));
-    let mut encoder = GzEncoder::new(Vec::new(), Compression::fast());
-    encoder
-        .write_all(page.as_bytes())
-        .and_then(|()| encoder.finish())
-        .expect("memory takes every write")
-        .into()
 }
 
 /// The body of a gRPC request, with its messages decompressed one at a time.
@@ -67,28 +51,45 @@ pub struct Decompressed<B> {
     buffer: BytesMut,
     /// Limit for a message, before and after it is decompressed.
     bytes_max: usize,
-    /// The largest growth of a message so far, and its entry in [`GROWTH`].
+    /// The largest growth of a message so far, and its entry in `budget`.
     growth: usize,
     charged: Option<UnfinishedRequest>,
+    budget: DecompressionBudget,
     bytes_in_turn: usize,
+    between_turns: Yield,
 }
 
 /// Removes the header that announces messages in gzip. Returns whether it was there.
 pub fn take_gzip_header(headers: &mut HeaderMap) -> bool {
-    header(headers, "grpc-encoding").is_some_and(|name| name == "gzip")
-        && headers.remove("grpc-encoding").is_some()
+    let is_gzip = header(headers, "grpc-encoding").is_some_and(|name| name == "gzip");
+    if is_gzip {
+        headers.remove("grpc-encoding");
+    }
+    is_gzip
 }
 
 impl<B> Decompressed<B> {
-    pub fn new(body: B, bytes_max: usize) -> Self {
+    /// Wraps `body`. A message of more than `bytes_max` ends the call with `ResourceExhausted`.
+    pub fn new(body: B, bytes_max: usize, budget: DecompressionBudget) -> Self {
         Self {
             body,
             buffer: BytesMut::new(),
             bytes_max,
             growth: 0,
             charged: None,
+            budget,
             bytes_in_turn: 0,
+            between_turns: Yield::new(),
         }
+    }
+
+    /// Charges the growth of the messages. Returns `Ready` if the call must end for that.
+    fn poll_over_budget(&mut self, cx: &mut Context<'_>) -> Poll<()> {
+        if self.growth == 0 {
+            return Poll::Pending;
+        }
+        let charged = self.charged.get_or_insert_with(|| self.budget.0.add());
+        charged.poll_cancelled(self.growth, cx).map(drop)
     }
 
     /// Takes the next message with its prefix, if it is complete. The errors are those of gRPC for
@@ -112,7 +113,8 @@ impl<B> Decompressed<B> {
             // An empty buffer would keep the memory of the message.
             self.buffer = BytesMut::new();
         }
-        if flag != 1 {
+        let is_compressed = flag == 1;
+        if !is_compressed {
             return Ok(Some(message));
         }
         message.advance(PREFIX_BYTES);
@@ -147,20 +149,15 @@ impl<B: Body<Data = Bytes, Error: Into<BoxError>> + Unpin> Body for Decompressed
         loop {
             if self.bytes_in_turn >= BYTES_PER_TURN && !self.buffer.is_empty() {
                 self.bytes_in_turn = 0;
-                ready!(pin!(yield_now()).poll(cx));
+                self.between_turns.begin();
             }
+            ready!(self.between_turns.poll(cx));
+
             if let Some(message) = self.take_message()? {
-                self.bytes_in_turn += message.len().max(BYTES_PER_TURN / 32);
+                self.bytes_in_turn += message.len().max(BYTES_PER_TURN / MESSAGES_PER_TURN);
                 return Poll::Ready(Some(Ok(Frame::data(message))));
             }
-            let growth = self.growth;
-            if growth > 0
-                && self
-                    .charged
-                    .get_or_insert_with(|| GROWTH.add())
-                    .poll_cancelled(growth, cx)
-                    .is_ready()
-            {
+            if self.poll_over_budget(cx).is_ready() {
                 return Poll::Ready(Some(Err(Status::resource_exhausted(
                     "quorate: open calls hold too many decompressed bytes",
                 ))));
@@ -181,6 +178,9 @@ impl<B: Body<Data = Bytes, Error: Into<BoxError>> + Unpin> Body for Decompressed
 
 #[cfg(test)]
 mod tests {
+    use std::io::Write;
+
+    use flate2::{Compression, write::GzEncoder};
     use futures_util::{FutureExt, StreamExt, stream};
     use http_body_util::{BodyExt, Full, StreamBody};
 
@@ -200,6 +200,7 @@ mod tests {
         let mut call = Decompressed::new(
             Full::<Bytes>::from(compressed_zeros(BYTES_PER_TURN).repeat(2)),
             BYTES_PER_TURN,
+            DecompressionBudget::default(),
         );
         assert_eq!(
             [(); 3].map(|()| call.frame().now_or_never().is_some()),
@@ -210,11 +211,12 @@ mod tests {
     #[tokio::test]
     async fn open_calls_share_a_limit_for_decompressed_bytes() {
         let message = compressed_zeros(16 << 20);
+        let budget = DecompressionBudget::default();
         let mut calls = Vec::new();
         for _ in 0..9 {
             let frames = stream::iter([Ok::<_, Status>(Frame::data(message.clone()))])
                 .chain(stream::pending());
-            let mut call = Decompressed::new(StreamBody::new(frames), 16 << 20);
+            let mut call = Decompressed::new(StreamBody::new(frames), 16 << 20, budget.clone());
             call.frame().await.unwrap().unwrap();
             assert!(call.frame().now_or_never().is_none());
             calls.push(call);

@@ -5,9 +5,8 @@
 //! receive its response.
 
 use std::{
-    io::{
-        IoSlice, {self},
-    },
+    io,
+    io::IoSlice,
     pin::Pin,
     sync::Arc,
     task::{Context, Poll, ready},
@@ -21,11 +20,8 @@ use tokio::{
     time::{Sleep, sleep},
 };
 
-use super::{
-    authority::{AnyAuthority, PREFACE},
-    counter::Counter,
-};
-use crate::runtime::clock;
+use super::authority::{AnyAuthority, PREFACE};
+use crate::{listener::counter::Counter, runtime::clock};
 
 /// Reads in a row before the calls have their turn. One read may contain more than 100 calls, and
 /// the HTTP/2 library reads all available data before it hands out the first call.
@@ -55,7 +51,7 @@ pub struct ClientStream<IO> {
     /// `None` in HTTP/1.
     output: Option<JoinedWrites>,
     /// When the client last sent something.
-    pub(super) last_read: Arc<Mutex<Instant>>,
+    pub last_read: Arc<Mutex<Instant>>,
 }
 
 /// Hides the end of the input until the responses are sent, because hyper drops its call at that
@@ -129,12 +125,12 @@ impl<IO> ClientStream<IO> {
         }
     }
 
-    pub(super) fn get_ref(&self) -> &IO {
+    pub(crate) fn get_ref(&self) -> &IO {
         &self.io
     }
 
     /// Returns a count for the calls that are answered even if the client stops sending.
-    pub(super) fn allow_half_close(&mut self) -> Counter {
+    pub(crate) fn allow_half_close(&mut self) -> Counter {
         self.half_close.insert(HalfClose::default()).calls.clone()
     }
 

@@ -20,7 +20,8 @@ use parking_lot::Mutex;
 use quorate_net::tls::Stream;
 use tokio::time::{sleep, sleep_until};
 
-use super::{body::Incoming, calls::CallQueue, connections::UnreadData, socket::ClientStream};
+use super::{calls::CallQueue, socket::ClientStream};
+use crate::listener::{body::Incoming, limits::connections::UnreadData};
 
 /// A connection as a future. It passes each request to `handle`, and adds the call to `calls`.
 pub(super) struct Http2Connection<H> {
@@ -99,16 +100,21 @@ struct Sending<B> {
 }
 
 impl<B: Body<Data = UnreadData> + Unpin> Sending<B> {
+    /// Queues the frames of the body, until it ends or the client resets the stream.
     fn poll_send(&mut self, cx: &mut Context<'_>) -> Poll<Result<(), h2::Error>> {
         loop {
-            if self.next.is_some() && !std::mem::take(&mut self.is_first) {
+            if self.next.is_some() && !self.is_first {
                 // A larger claim would take the connection's window from other calls.
                 self.stream.reserve_capacity(1);
                 while self.stream.capacity() == 0 {
-                    ready!(self.stream.poll_capacity(cx)).ok_or(Reason::CANCEL)??;
+                    let Some(capacity) = ready!(self.stream.poll_capacity(cx)) else {
+                        return Poll::Ready(Err(Reason::CANCEL.into()));
+                    };
+                    capacity?;
                 }
             }
             if let Some(data) = self.next.take() {
+                self.is_first = false;
                 let is_last = self.body.is_end_stream();
                 self.stream.send_data(data, is_last)?;
                 if is_last {
@@ -118,14 +124,15 @@ impl<B: Body<Data = UnreadData> + Unpin> Sending<B> {
             let Poll::Ready(frame) = Pin::new(&mut self.body).poll_frame(cx) else {
                 return self.stream.poll_reset(cx).map_ok(drop);
             };
-            match frame.map(|frame| frame.map(http_body::Frame::into_data)) {
-                Some(Ok(Ok(data))) => self.next = Some(data).filter(|data| data.has_remaining()),
-                Some(Ok(Err(trailers))) => {
-                    return Poll::Ready(
-                        self.stream
-                            .send_trailers(trailers.into_trailers().unwrap_or_default()),
-                    );
-                }
+            match frame {
+                Some(Ok(frame)) => match frame.into_data() {
+                    Ok(data) if data.has_remaining() => self.next = Some(data),
+                    Ok(_empty) => {}
+                    Err(frame) => {
+                        let trailers = frame.into_trailers().unwrap_or_default();
+                        return Poll::Ready(self.stream.send_trailers(trailers));
+                    }
+                },
                 Some(Err(_)) => {
                     self.stream.send_reset(Reason::INTERNAL_ERROR);
                     return Poll::Ready(Ok(()));
@@ -142,13 +149,12 @@ impl<B: Body<Data = UnreadData> + Unpin> Sending<B> {
 pub(super) async fn wait_until_silent(
     mut pings: PingPong,
     last_read: Arc<Mutex<Instant>>,
-    (interval, timeout): (Duration, Duration),
+    interval: Duration,
+    timeout: Duration,
 ) {
     let last_read = || *last_read.lock();
-    while let Some(due) = last_read()
-        .checked_add(interval)
-        .filter(|_| !interval.is_zero() && !timeout.is_zero())
-    {
+    let sends_pings = !interval.is_zero() && !timeout.is_zero();
+    while sends_pings && let Some(due) = last_read().checked_add(interval) {
         let before = last_read();
         sleep_until(due.into()).await;
         if last_read() == before {

@@ -6,8 +6,12 @@ use http::Extensions;
 use parking_lot::Mutex;
 use quorate_net::tls::PeerCertificate;
 
-use super::{calls::CallQueue, connections::ConnectionUsage, limits::ConnectionLimits};
-use crate::{security::users::Source, server::metrics::Metrics};
+use super::calls::CallQueue;
+use crate::{
+    listener::limits::{connection_limits::ConnectionLimits, connections::ConnectionUsage},
+    security::users::Source,
+    server::metrics::Metrics,
+};
 
 /// Information about a connection that does not depend on its requests.
 ///
@@ -62,7 +66,7 @@ impl AfterUpgrade {
         *self.0.lock() = Some(Box::pin(work));
     }
 
-    pub(super) fn take(&self) -> Option<UpgradedWork> {
+    pub(crate) fn take(&self) -> Option<UpgradedWork> {
         self.0.lock().take()
     }
 }

@@ -22,7 +22,10 @@ use bytes::{Buf, Bytes};
 use parking_lot::Mutex;
 use tokio::{sync::oneshot, time::sleep};
 
-use crate::server::{ReadShare, ResponseBudget, WriteQueue};
+use crate::{
+    listener::counter::{Counted, Counter},
+    server::{ReadShare, ResponseBudget, WriteQueue},
+};
 
 /// Period of the checks.
 const CHECK_PERIOD: Duration = Duration::from_millis(500);
@@ -69,8 +72,8 @@ pub(crate) struct Connections {
 
 /// What all connections share.
 struct Shared {
-    /// Each call in progress holds a clone.
-    calls: Arc<()>,
+    /// The calls in progress on all connections.
+    calls: Counter,
     calls_max: usize,
     budget: Arc<ResponseBudget>,
 }
@@ -91,8 +94,8 @@ impl OpenConnection {
         let before = self.read_bytes;
         self.read_bytes = self.usage.read_bytes.load(Ordering::Relaxed);
         let is_idle = self.usage.calls() == 0 && self.read_bytes == before;
-        let is_slow = is_memory_short
-            && (self.read_bytes - before) * READ_WITHIN_CHECKS < self.usage.unread_bytes() as u64;
+        let readable_in_time = (self.read_bytes - before) * READ_WITHIN_CHECKS;
+        let is_slow = is_memory_short && readable_in_time < self.usage.unread_bytes() as u64;
         self.idle_checks = if is_idle { self.idle_checks + 1 } else { 0 };
         self.slow_checks = if is_slow { self.slow_checks + 1 } else { 0 };
     }
@@ -115,7 +118,7 @@ impl Connections {
         Self {
             open: Mutex::default(),
             shared: Arc::new(Shared {
-                calls: Arc::default(),
+                calls: Counter::default(),
                 calls_max,
                 budget,
             }),
@@ -127,7 +130,7 @@ impl Connections {
     pub(crate) fn add(&self) -> (Arc<ConnectionUsage>, oneshot::Receiver<CloseReason>) {
         let usage = Arc::new(ConnectionUsage {
             shared: Arc::clone(&self.shared),
-            calls: Arc::default(),
+            calls: Counter::default(),
             unread_bytes: AtomicUsize::new(0),
             read_bytes: AtomicU64::new(0),
             reads: ReadShare::default(),
@@ -171,28 +174,29 @@ impl Connections {
         let mut open = self.open.lock();
         open.retain(|connection| !connection.close.is_closed());
         let mut excess = self.shared.budget.excess();
-        open.iter_mut()
-            .for_each(|connection| connection.check(excess > 0));
+        for connection in open.iter_mut() {
+            connection.check(excess > 0);
+        }
         if excess == 0 {
             return;
         }
         open.sort_by_cached_key(|connection| Reverse(connection.usage.unread_bytes()));
-        let slow = open.extract_if(.., |connection| {
-            let must_close = excess > 0 && connection.slow_checks >= SLOW_CHECKS_MIN;
-            if must_close {
+        for connection in std::mem::take(&mut *open) {
+            if excess > 0 && connection.slow_checks >= SLOW_CHECKS_MIN {
                 excess = excess.saturating_sub(connection.usage.unread_bytes());
+                connection.close(CloseReason::Unread);
+            } else {
+                open.push(connection);
             }
-            must_close
-        });
-        slow.for_each(|connection| connection.close(CloseReason::Unread));
+        }
     }
 }
 
 /// What a client uses over one connection.
 pub struct ConnectionUsage {
     shared: Arc<Shared>,
-    /// Each call in progress over this connection holds a clone.
-    calls: Arc<()>,
+    /// The calls in progress on this connection.
+    calls: Counter,
     /// Memory of the responses that the client has not read.
     unread_bytes: AtomicUsize,
     /// Bytes of responses that the client has read so far.
@@ -212,12 +216,13 @@ impl fmt::Debug for ConnectionUsage {
 
 /// A call in progress.
 pub(crate) struct ActiveCall {
-    _counted: [Arc<()>; 2],
+    _on_connection: Counted,
+    _on_member: Counted,
 }
 
 impl ConnectionUsage {
     fn calls(&self) -> usize {
-        Arc::strong_count(&self.calls) - 1
+        self.calls.get()
     }
 
     /// Whether streams must send nothing more, because this connection has much unread data and
@@ -242,12 +247,10 @@ impl ConnectionUsage {
     /// some left for others.
     pub(crate) fn begin_call(&self) -> Option<ActiveCall> {
         let all = &self.shared.calls;
-        let free = self
-            .shared
-            .calls_max
-            .saturating_sub(Arc::strong_count(all) - 1);
+        let free = self.shared.calls_max.saturating_sub(all.get());
         (self.calls() < free).then(|| ActiveCall {
-            _counted: [Arc::clone(&self.calls), Arc::clone(all)],
+            _on_connection: self.calls.add(),
+            _on_member: all.add(),
         })
     }
 

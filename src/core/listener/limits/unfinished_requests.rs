@@ -11,7 +11,6 @@
 
 use std::{
     collections::BTreeMap,
-    mem::replace,
     pin::Pin,
     sync::Arc,
     task::{Context, Poll},
@@ -39,12 +38,18 @@ pub(crate) struct UnfinishedRequests {
     complete_within: Duration,
 }
 
-/// The requests by age, each with its bytes. Dropping a sender cancels the request.
+/// The requests by age, and the sum of their bytes.
 #[derive(Default)]
 struct Table {
     next: u64,
-    open: BTreeMap<u64, (usize, oneshot::Sender<()>)>,
+    open: BTreeMap<u64, Entry>,
     bytes: usize,
+}
+
+struct Entry {
+    bytes: usize,
+    /// Dropping this sender cancels the request.
+    _keep: oneshot::Sender<()>,
 }
 
 /// A request that waits for the rest of a message.
@@ -66,7 +71,7 @@ impl UnfinishedRequests {
     }
 
     /// Creates a table without a time limit, for other memory that open calls hold.
-    pub(super) fn of_open_calls(bytes_max: usize) -> Self {
+    pub(crate) fn of_open_calls(bytes_max: usize) -> Self {
         Self {
             table: Mutex::default(),
             bytes_max,
@@ -80,7 +85,13 @@ impl UnfinishedRequests {
         let mut table = self.table.lock();
         let id = table.next;
         table.next += 1;
-        table.open.insert(id, (0, keep));
+        table.open.insert(
+            id,
+            Entry {
+                bytes: 0,
+                _keep: keep,
+            },
+        );
         UnfinishedRequest {
             all: Arc::clone(self),
             id,
@@ -104,15 +115,17 @@ impl UnfinishedRequest {
         ))
     }
 
+    /// Sets the size of this request, and cancels the oldest requests while the sum is too large.
     fn resize(&self, bytes: usize) {
         let table = &mut *self.all.table.lock();
-        if let Some((counted, _)) = table.open.get_mut(&self.id) {
-            table.bytes = table.bytes - replace(counted, bytes) + bytes;
+        if let Some(entry) = table.open.get_mut(&self.id) {
+            table.bytes = table.bytes - entry.bytes + bytes;
+            entry.bytes = bytes;
         }
         while table.bytes > self.all.bytes_max
-            && let Some((_, (oldest, _))) = table.open.pop_first()
+            && let Some((_, oldest)) = table.open.pop_first()
         {
-            table.bytes -= oldest;
+            table.bytes -= oldest.bytes;
         }
     }
 }
@@ -120,8 +133,8 @@ impl UnfinishedRequest {
 impl Drop for UnfinishedRequest {
     fn drop(&mut self) {
         let mut table = self.all.table.lock();
-        if let Some((bytes, _)) = table.open.remove(&self.id) {
-            table.bytes -= bytes;
+        if let Some(entry) = table.open.remove(&self.id) {
+            table.bytes -= entry.bytes;
         }
     }
 }

@@ -1,10 +1,4 @@
-//! Sends traces of calls to an OpenTelemetry collector, over OTLP/gRPC.
-//!
-//! A call is traced if its `traceparent` header says so. Without the header, the sampling rate
-//! decides. A trace has a span for the call and one for each of its stages, but no keys or values.
-//!
-//! A thread of the library sends the spans in batches. If the collector is slow or absent, spans
-//! are dropped. Requests never wait for it.
+//! Exports spans with the OpenTelemetry libraries. It registers nothing with their global state.
 
 use std::time::{Duration, SystemTime};
 
@@ -14,8 +8,7 @@ use opentelemetry::{
     propagation::{Extractor, TextMapPropagator},
     trace::{Span, SpanKind, Status, TraceContextExt, Tracer, TracerProvider},
 };
-pub(crate) use opentelemetry_otlp::ExporterBuildError as TracesError;
-use opentelemetry_otlp::{SpanExporter, WithExportConfig};
+use opentelemetry_otlp::{ExporterBuildError, SpanExporter, WithExportConfig};
 use opentelemetry_sdk::{
     Resource,
     propagation::TraceContextPropagator,
@@ -29,6 +22,11 @@ use crate::{config::TracingConfig, runtime::clock, server::Stage};
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_secs(1);
 /// Longer trace headers are ignored, because queued spans keep them in memory.
 const HEADER_BYTES_MAX: usize = 512;
+
+/// Why the exporter cannot start.
+#[derive(Debug, thiserror::Error)]
+#[error("--distributed-tracing-address must be HOST:PORT: {0}")]
+pub struct TracesError(#[from] ExporterBuildError);
 
 /// The exporter of traces.
 pub(crate) struct Traces {

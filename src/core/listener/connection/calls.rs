@@ -13,15 +13,15 @@ use std::{
         Arc,
         atomic::{AtomicBool, Ordering},
     },
-    task::{Context, Poll, Wake, Waker},
+    task::{Context, Poll, Wake, Waker, ready},
     time::Duration,
 };
 
 use futures_util::future::{BoxFuture, poll_fn};
 use parking_lot::Mutex;
-use tokio::task::{coop::unconstrained, yield_now};
+use tokio::task::coop::unconstrained;
 
-use crate::runtime::clock;
+use crate::{listener::yielding::Yield, runtime::clock};
 
 /// After this time, a busy connection lets the other tasks of its thread run.
 const TURN: Duration = Duration::from_micros(500);
@@ -58,12 +58,16 @@ impl CallQueue {
         let mut queue = self.0.lock();
         if queue.is_closed {
             // The lock is released first, because a call may wake others when it is dropped.
-            return drop(queue);
+            drop(queue);
+            drop(work);
+            return;
         }
         queue.work.push_back(work);
         let task = queue.task.take();
         drop(queue);
-        task.into_iter().for_each(Waker::wake);
+        if let Some(task) = task {
+            task.wake();
+        }
     }
 
     /// Returns the next work. If there is none, `task` is woken when there is.
@@ -82,6 +86,7 @@ struct Slot {
     waker: Waker,
 }
 
+/// The waker of a slot. It puts the slot into the queue, unless it is there already.
 struct SlotWake {
     number: usize,
     is_queued: AtomicBool,
@@ -101,30 +106,38 @@ impl Wake for SlotWake {
 }
 
 /// A connection together with its calls. Calls that are left when it is dropped are cancelled.
-pub(super) struct WithCalls<'a, C> {
+pub(crate) struct WithCalls<'a, C> {
     connection: Pin<&'a mut C>,
     queue: CallQueue,
     slots: Vec<Slot>,
     /// The numbers of the slots without a call.
     free: Vec<usize>,
+    between_turns: Yield,
+}
+
+/// Why a turn ended although there may be work left.
+enum TurnEnd<T> {
+    ConnectionEnded(T),
+    TimeIsUp,
 }
 
 impl<'a, C: Future> WithCalls<'a, C> {
     /// `connection` must add its calls to `queue`.
-    pub(super) fn new(connection: Pin<&'a mut C>, queue: CallQueue) -> Self {
+    pub(crate) fn new(connection: Pin<&'a mut C>, queue: CallQueue) -> Self {
         let mut new = Self {
             connection,
             queue,
             slots: Vec::new(),
             free: Vec::new(),
+            between_turns: Yield::new(),
         };
         new.add_slot();
-        new.connection();
+        new.slots[CONNECTION].waker.wake_by_ref();
         new
     }
 
     /// Returns the connection, which is polled again afterwards.
-    pub(super) fn connection(&mut self) -> Pin<&mut C> {
+    pub(crate) fn connection(&mut self) -> Pin<&mut C> {
         self.slots[CONNECTION].waker.wake_by_ref();
         self.connection.as_mut()
     }
@@ -144,8 +157,8 @@ impl<'a, C: Future> WithCalls<'a, C> {
         number
     }
 
-    /// Does the queued work for up to one [`TURN`].
-    fn run(&mut self, cx: &mut Context<'_>) -> Poll<C::Output> {
+    /// Does the queued work for up to one [`TURN`]. Returns `Pending` when the queue is empty.
+    fn run_turn(&mut self, cx: &Context<'_>) -> Poll<TurnEnd<C::Output>> {
         let end = clock::now() + TURN;
         while let Some(work) = self.queue.pop(cx.waker()) {
             let number = match work {
@@ -157,6 +170,7 @@ impl<'a, C: Future> WithCalls<'a, C> {
                 Work::Continue(number) => number,
             };
             let Some(Slot { call, wake, waker }) = self.slots.get_mut(number) else {
+                // The slot was woken after its call had ended, and has been freed.
                 continue;
             };
             // This reads the flag too, so that it sees all that happened before the last wake.
@@ -164,23 +178,23 @@ impl<'a, C: Future> WithCalls<'a, C> {
             let own = &mut Context::from_waker(waker);
             if number == CONNECTION {
                 if let Poll::Ready(ended) = self.connection.as_mut().poll(own) {
-                    return Poll::Ready(ended);
+                    return Poll::Ready(TurnEnd::ConnectionEnded(ended));
                 }
-            } else if call
-                .take_if(|call| call.as_mut().poll(own).is_ready())
-                .is_some()
+            } else if let Some(running) = call
+                && running.as_mut().poll(own).is_ready()
             {
+                *call = None;
                 self.free.push(number);
             }
             if clock::now() >= end {
-                // Unlike a wake, this lets the runtime check the other sockets first.
-                return pin!(yield_now())
-                    .poll(cx)
-                    .map(|()| unreachable!("it yields when it is first polled"));
+                return Poll::Ready(TurnEnd::TimeIsUp);
             }
         }
-        if self.free.len() > IDLE_SLOTS_MAX && self.free.len() + 1 == self.slots.len() {
-            self.slots.truncate(1);
+
+        let call_slots = self.slots.len() - 1;
+        let has_no_calls = self.free.len() == call_slots;
+        if has_no_calls && call_slots > IDLE_SLOTS_MAX {
+            self.slots.truncate(CONNECTION + 1);
             self.slots.shrink_to_fit();
             self.free = Vec::new();
         }
@@ -192,14 +206,22 @@ impl<C: Future> Future for WithCalls<'_, C> {
     type Output = C::Output;
 
     fn poll(mut self: Pin<&mut Self>, cx: &mut Context<'_>) -> Poll<C::Output> {
-        // The runtime's own limit would make all further calls of a turn fail to progress, one by
-        // one.
-        pin!(unconstrained(poll_fn(|cx| self.run(cx)))).poll(cx)
+        loop {
+            ready!(self.between_turns.poll(cx));
+            // A turn is limited by time. tokio's limit on the operations of a task would make each
+            // further call of the turn return `Pending` without progress.
+            let turn = unconstrained(poll_fn(|cx| self.run_turn(cx)));
+            let end = ready!(pin!(turn).poll(cx));
+            match end {
+                TurnEnd::ConnectionEnded(output) => return Poll::Ready(output),
+                TurnEnd::TimeIsUp => self.between_turns.begin(),
+            }
+        }
     }
 }
 
 impl<C> Drop for WithCalls<'_, C> {
-    /// Calls that have not begun refer to the queue that holds them.
+    /// Empties the queue. Its calls refer to it, so they would never be freed otherwise.
     fn drop(&mut self) {
         let queued = std::mem::replace(
             &mut *self.queue.0.lock(),

@@ -1,26 +1,10 @@
-//! The Lease service.
-//!
-//! Leases are granted and revoked by replicated commands. Only the leader knows when they expire,
-//! so other members forward renewals and questions about remaining times to it.
+//! The methods of the Lease service.
 
-use std::{
-    collections::VecDeque,
-    sync::Arc,
-    task::{Poll, ready},
-    time::Duration,
-};
+use std::{sync::Arc, time::Duration};
 
-use futures_util::{
-    FutureExt, Stream, StreamExt,
-    stream::{
-        BoxStream, {self},
-    },
-};
-use http::Request;
-use prost::Message;
 use quorate_proto::etcdserverpb::{
-    LeaseGrantRequest, LeaseGrantResponse, LeaseKeepAliveRequest, LeaseKeepAliveResponse,
-    LeaseLeasesRequest, LeaseLeasesResponse, LeaseRevokeRequest, LeaseRevokeResponse, LeaseStatus,
+    LeaseGrantRequest, LeaseGrantResponse, LeaseKeepAliveResponse, LeaseLeasesRequest,
+    LeaseLeasesResponse, LeaseRevokeRequest, LeaseRevokeResponse, LeaseStatus,
     LeaseTimeToLiveRequest, LeaseTimeToLiveResponse,
 };
 use quorate_state::{
@@ -29,23 +13,19 @@ use quorate_state::{
     lease::Lessor,
     refusal::AuthRefusal,
 };
-use tokio::sync::mpsc;
-use tokio_stream::wrappers::ReceiverStream;
 use tonic::Status;
 
-use super::grpc::{
-    audited,
-    blocking::run_blocking,
-    credentials::{RequestCredentials, check_metadata},
-    error::{ApiError, unexpected_reply},
-    reads::admit_long_read,
-    space_quota::{LEASE_COST_BYTES, check_space},
-    streaming::{Requests, StreamMessage},
-    unary::PlainResponse,
-};
 use crate::{
+    api::grpc::{
+        audited,
+        blocking::run_blocking,
+        credentials::RequestCredentials,
+        error::{ApiError, unexpected_reply},
+        reads::admit_long_read,
+        response_body::PlainResponse,
+        space_quota::{LEASE_COST_BYTES, check_space},
+    },
     config::limits,
-    listener::call_metrics::RequestBody,
     peer::{LeaderFuture, LeaderLink},
     security::{audit::Change, users::Caller},
     server::{
@@ -54,10 +34,6 @@ use crate::{
     },
 };
 
-/// Responses to renewals that are queued for a slow client.
-const ANSWERS_AHEAD: usize = 128;
-/// Requests of a stream that are renewed together, with one confirmation of leadership.
-const RENEWALS_AT_ONCE: usize = 1000;
 /// Leases that are listed while the lease table is locked.
 const LEASES_AT_A_TIME: usize = 10_000;
 /// Pause before the next attempt to find a leader that can respond.
@@ -66,7 +42,7 @@ const LEADER_POLL: Duration = Duration::from_millis(50);
 /// Serves `etcdserverpb.Lease`.
 #[derive(Clone)]
 pub struct LeaseService {
-    server: ServerHandle,
+    pub(super) server: ServerHandle,
     /// Link to the leader, if that is another member.
     link: Arc<dyn LeaderLink>,
 }
@@ -80,7 +56,7 @@ impl LeaseService {
     ///
     /// # Errors
     /// "No space", "too large lease TTL", "lease already exists", and [those of all
-    /// writes](super::kv#errors).
+    /// writes](crate::api::kv#errors).
     pub async fn grant(
         &self,
         credentials: &RequestCredentials,
@@ -136,7 +112,7 @@ impl LeaseService {
     /// Serves `LeaseRevoke`.
     ///
     /// # Errors
-    /// "Lease not found", and [those of all writes](super::kv#errors). The caller needs write
+    /// "Lease not found", and [those of all writes](crate::api::kv#errors). The caller needs write
     /// permission for all keys of the lease.
     pub async fn revoke(
         &self,
@@ -174,13 +150,14 @@ impl LeaseService {
         ids: &[i64],
     ) -> Result<Vec<LeaseKeepAliveResponse>, Status> {
         let caller = credentials.require_user(&self.server).await?;
-        let ids = &ids[..count_permitted(
+        let permitted = count_permitted(
             &self.server,
             &caller.author,
             ids,
             AuthStore::check_lease_write,
         )
-        .await?];
+        .await?;
+        let ids = &ids[..permitted];
         // As in etcd, the header shows the revision before the renewal.
         let header = self.server.header_at(0);
         let ttls = self.renew(ids).await?;
@@ -205,7 +182,7 @@ impl LeaseService {
         let LeaseTimeToLiveRequest { id, keys } = request;
         // The check below compares with this revision of users, not with that in the caller's
         // token. Source: etcd 3.7, `server/etcdserver/v3_server.go`.
-        let judged_at = self.server.state.auth.revision();
+        let auth_revision = self.server.state.auth.revision();
         let caller = credentials.require_user(&self.server).await?;
         if keys {
             count_permitted(
@@ -233,7 +210,7 @@ impl LeaseService {
             // The leader may return keys that were attached after the first check, or are not yet
             // applied here.
             let auth = self.server.state.auth.read();
-            auth.check_auth_revision(judged_at)
+            auth.check_auth_revision(auth_revision)
                 .map_err(ApiError::from)?;
             auth.check_attached_read(&caller.author, &reply.keys)
                 .map_err(ApiError::from)?;
@@ -262,33 +239,6 @@ impl LeaseService {
             header: self.server.header_at(0),
             leases,
         })
-    }
-
-    /// Serves `LeaseKeepAlive`, and returns its responses.
-    pub(crate) fn open_stream(
-        self,
-        request: Request<RequestBody>,
-    ) -> Result<impl Stream<Item = Renewed>, Status> {
-        let (head, body) = request.into_parts();
-        let credentials = RequestCredentials::of_stream_body(&head.headers, &body);
-        let requests = Requests::new(&head.headers, body, self.server.limits.message_bytes_max())?;
-        check_metadata(&self.server, &head.headers)?;
-        let (ids, responses) = Default::default();
-        let renewals = Box::new(Renewals {
-            service: self,
-            credentials: credentials.clone(),
-            requests,
-            ids,
-            responses,
-            end: None,
-        });
-        let next = |mut renewals: Box<Renewals>| async {
-            Ok(renewals.next().await?.map(|response| (response, renewals)))
-        };
-        Ok(renew_ahead(
-            stream::try_unfold(renewals, next).boxed(),
-            credentials,
-        ))
     }
 
     /// Renews leases at the leader. Returns the TTL of each in seconds, or 0 if there is no such
@@ -339,12 +289,12 @@ impl LeaseService {
             }
             if self.server.clock.now() >= deadline {
                 let leader = self.server.node.status().leader;
-                return Err(if leader == 0 {
+                let error = if leader == 0 {
                     ApiError::NoLeader
                 } else {
                     ApiError::Timeout
-                }
-                .into());
+                };
+                return Err(error.into());
             }
             self.server.clock.sleep(LEADER_POLL).await;
         }
@@ -376,85 +326,6 @@ async fn count_permitted(
             .count())
     };
     read_lessor(server, None, count).await?
-}
-
-type Renewed = Result<LeaseKeepAliveResponse, Status>;
-
-/// The state of a `LeaseKeepAlive` stream.
-struct Renewals {
-    service: LeaseService,
-    credentials: RequestCredentials,
-    requests: Requests<RequestBody>,
-    /// The leases that are still to be renewed.
-    ids: Vec<i64>,
-    responses: VecDeque<LeaseKeepAliveResponse>,
-    /// How the requests have ended.
-    end: Option<Result<(), Status>>,
-}
-
-impl Renewals {
-    /// Returns the next response. Requests that are available at the same time are renewed
-    /// together.
-    async fn next(&mut self) -> Result<Option<LeaseKeepAliveResponse>, Status> {
-        if self.responses.is_empty() {
-            self.requests.end_long_turn().await;
-            while self.end.is_none() && self.ids.len() < RENEWALS_AT_ONCE {
-                let next = self.requests.next();
-                match if self.ids.is_empty() {
-                    Some(next.await)
-                } else {
-                    next.now_or_never()
-                } {
-                    Some(Ok(Some(LeaseKeepAliveRequest { id }))) => self.ids.push(id),
-                    Some(end) => self.end = Some(end.map(drop)),
-                    None => break,
-                }
-            }
-            if self.ids.is_empty() {
-                return self.end.take().transpose().map(|_| None);
-            }
-            // In a box, so that an idle stream is small.
-            self.responses = Box::pin(self.service.keep_alive(&self.credentials, &self.ids))
-                .await?
-                .into();
-            self.ids.drain(..self.responses.len());
-        }
-        Ok(self.responses.pop_front())
-    }
-}
-
-/// Lets renewals continue while the client has no capacity for their responses.
-///
-/// The first response of a call never waits for that. So a stream with one renewal needs no queue.
-fn renew_ahead(
-    mut responses: BoxStream<'static, Renewed>,
-    credentials: RequestCredentials,
-) -> impl Stream<Item = Renewed> {
-    let mut count = 0;
-    stream::poll_fn(move |cx| {
-        let response = ready!(responses.poll_next_unpin(cx));
-        count += u64::from(response.is_some());
-        if count == 2 && response.is_some() {
-            let (queue, queued) = mpsc::channel(ANSWERS_AHEAD);
-            let mut rest = std::mem::replace(&mut responses, ReceiverStream::new(queued).boxed());
-            credentials.spawn(async move {
-                while let Some(response) = tokio::select! { () = queue.closed() => None, response = rest.next() => response }
-                    && queue.send(response).await.is_ok()
-                {}
-            });
-        }
-        Poll::Ready(response)
-    })
-}
-
-impl StreamMessage for LeaseKeepAliveResponse {
-    fn bytes(&self) -> usize {
-        self.encoded_len()
-    }
-
-    fn append_to(&self, out: &mut Vec<u8>) {
-        self.encode_raw(out);
-    }
 }
 
 impl PlainResponse for LeaseGrantResponse {}
@@ -506,6 +377,7 @@ fn random_lease_id() -> i64 {
 
 #[cfg(test)]
 mod tests {
+    use futures_util::FutureExt;
     use quorate_storage::{backend::Generation, revision::Revision};
 
     use super::*;

@@ -10,11 +10,16 @@ use quorate_net::{
 use tokio::runtime::Handle;
 
 use super::{
-    call_reports::CallReports, connections::Connections, counter::Counter,
-    host_whitelist::HostWhitelist, traces::Traces, unfinished_requests::UnfinishedRequests,
+    connections::Connections, conversions::ConversionSlots, unfinished_requests::UnfinishedRequests,
 };
 use crate::{
     config::ServerConfig,
+    listener::{
+        counter::Counter,
+        grpc::{call_reports::CallReports, gzip::DecompressionBudget},
+        http::host_whitelist::HostWhitelist,
+        traces::Traces,
+    },
     peer::AcceptLimits,
     server::{
         ResponseBudget,
@@ -47,19 +52,21 @@ const SLOT_INTERVAL: Duration = Duration::from_secs(1);
 /// Limits for client connections, and the state needed to enforce them.
 #[derive(Clone)]
 pub(crate) struct ConnectionLimits {
-    pub(super) slots: Arc<Slots>,
+    pub slots: Arc<Slots>,
     threads: Arc<[ClientThread]>,
-    pub(super) streams_max: u32,
-    /// The interval and the timeout of pings.
-    pub(super) pings: (Duration, Duration),
-    pub(super) rejections: Arc<RejectionLog>,
-    pub(super) handshakes: Arc<Handshakes>,
-    pub(super) hosts: Arc<HostWhitelist>,
-    pub(super) connections: Arc<Connections>,
+    pub streams_max: u32,
+    pub ping_interval: Duration,
+    pub ping_timeout: Duration,
+    pub conversions: Arc<ConversionSlots>,
+    pub decompression: DecompressionBudget,
+    pub rejections: Arc<RejectionLog>,
+    pub handshakes: Arc<Handshakes>,
+    pub hosts: Arc<HostWhitelist>,
+    pub connections: Arc<Connections>,
     pub unfinished: Arc<UnfinishedRequests>,
-    pub(super) reports: Arc<CallReports>,
+    pub reports: Arc<CallReports>,
     /// Whether requests carry the client's certificate.
-    pub(super) pass_certificate: bool,
+    pub pass_certificate: bool,
 }
 
 /// A thread that serves connections.
@@ -80,7 +87,7 @@ impl ConnectionLimits {
         Self::with_slots(config, budget, calls_bytes, connections)
     }
 
-    pub(super) fn with_slots(
+    pub(crate) fn with_slots(
         config: &ServerConfig,
         budget: Arc<ResponseBudget>,
         calls_bytes: usize,
@@ -96,10 +103,10 @@ impl ConnectionLimits {
             slots: Arc::new(Slots::new(slots).closing_idle(SLOT_INTERVAL, close_idlest)),
             threads: Arc::default(),
             streams_max: config.max_concurrent_streams.min(STREAMS_MAX),
-            pings: (
-                config.grpc_keepalive_interval,
-                config.grpc_keepalive_timeout,
-            ),
+            ping_interval: config.grpc_keepalive_interval,
+            ping_timeout: config.grpc_keepalive_timeout,
+            conversions: Arc::default(),
+            decompression: DecompressionBudget::default(),
             rejections: Arc::default(),
             reports: Arc::new(CallReports::new(
                 config.warning_unary_request_duration,
@@ -144,7 +151,7 @@ impl ConnectionLimits {
     }
 
     /// Assigns the work of a connection to the thread with the fewest connections.
-    pub(super) fn assign_thread(
+    pub(crate) fn assign_thread(
         &self,
         work: impl Future<Output = ()> + Send + 'static,
     ) -> ConnectionTask {

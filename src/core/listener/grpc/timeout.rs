@@ -2,10 +2,15 @@
 
 use std::time::Duration;
 
-/// Parses up to 8 digits and a unit.
+const DIGITS_MAX: usize = 8;
+
+/// Parses up to [`DIGITS_MAX`] digits and a unit.
 pub(crate) fn parse_timeout(text: &str) -> Option<Duration> {
     let (digits, unit) = text.split_at_checked(text.len().checked_sub(1)?)?;
-    let number: u32 = digits.parse().ok().filter(|_| digits.len() <= 8)?;
+    if digits.len() > DIGITS_MAX {
+        return None;
+    }
+    let number: u32 = digits.parse().ok()?;
     let unit = match unit {
         "H" => Duration::from_secs(3600),
         "M" => Duration::from_secs(60),

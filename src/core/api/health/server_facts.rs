@@ -11,9 +11,9 @@ use quorate_state::{
     refusal::Refusal,
 };
 
+use super::facts::{AlarmKind, FactFuture, HealthFacts};
 use crate::{
     api::grpc::error::read_fault,
-    listener::http::{AlarmKind, FactFuture, HealthFacts},
     server::{
         ServerHandle, disk::space::quota_used, metrics::Metrics, watch::watch_loop::WatchHandle,
     },
@@ -46,6 +46,7 @@ impl ServerHealth {
         }
     }
 
+    /// Reads one key, to show that the store works.
     fn read(&self) -> Result<(), String> {
         let options = RangeOptions::all(KeyRange::One(Bytes::from_static(b"health")));
         let read = self
@@ -131,12 +132,15 @@ impl HealthFacts for ServerHealth {
             metrics
                 .quota_used
                 .set((quota_used(&self.server).await * 100.0) as i64);
-            self.set_gauges(metrics);
+            self.set_consensus_gauges(metrics);
+            self.set_watch_gauges(metrics);
+            self.set_store_gauges(metrics);
         })
     }
 }
 
 impl ServerHealth {
+    /// Updates the number of keys in the metrics, unless a count is in progress.
     async fn count_keys(&self) {
         let Ok(counting) = Arc::clone(&self.counting).try_lock_owned() else {
             return;
@@ -159,7 +163,7 @@ impl ServerHealth {
         let _ = tokio::time::timeout(COUNT_KEYS_WITHIN, counted).await;
     }
 
-    fn set_gauges(&self, metrics: &Metrics) {
+    fn set_consensus_gauges(&self, metrics: &Metrics) {
         let server = &self.server;
         let peers = server.members().into_iter().map(|member| {
             (
@@ -184,15 +188,9 @@ impl ServerHealth {
         metrics
             .writes_waiting
             .set(server.write_admission.waiting() as i64);
-        metrics
-            .current_revision
-            .set(server.state.store.current_revision());
-        metrics
-            .auth_revision
-            .set(server.state.auth.revision().cast_signed());
-        metrics
-            .compact_revision
-            .set(server.state.store.compact_revision());
+    }
+
+    fn set_watch_gauges(&self, metrics: &Metrics) {
         let watching = self.watch.facts();
         metrics.watch_streams.set(watching.streams as i64);
         metrics
@@ -204,6 +202,20 @@ impl ServerHealth {
         metrics
             .events
             .inc_by(watching.events_total.saturating_sub(metrics.events.get()));
+    }
+
+    fn set_store_gauges(&self, metrics: &Metrics) {
+        let server = &self.server;
+        metrics
+            .current_revision
+            .set(server.state.store.current_revision());
+        metrics
+            .auth_revision
+            .set(server.state.auth.revision().cast_signed());
+        metrics
+            .compact_revision
+            .set(server.state.store.compact_revision());
+
         let sizes = server.flush.disk_sizes();
         metrics
             .db_size

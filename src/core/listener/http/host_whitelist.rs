@@ -7,7 +7,7 @@
 
 use http::{Request, Response, StatusCode, header::HOST};
 
-use super::http::{Body, failure};
+use super::handler::{Body, failure};
 
 /// The allowed names. If empty, all are allowed.
 pub(crate) struct HostWhitelist(Vec<String>);
@@ -27,7 +27,8 @@ impl HostWhitelist {
             return None;
         }
         let text = format!(
-            "This request was sent to the host name {name:?}, which is not among those allowed for plain HTTP.\n\
+            "This request was sent to the host name {name:?}, which is not among those \
+             allowed for plain HTTP.\n\
              Use HTTPS, or allow the name: --host-whitelist={name}\n\
              (Without this check web pages could reach the server by DNS rebinding, CVE-2018-5702.)"
         );

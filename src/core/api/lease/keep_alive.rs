@@ -1,0 +1,159 @@
+//! The stream of `LeaseKeepAlive`: renews leases in batches, also while the client reads slowly.
+
+use std::{
+    collections::VecDeque,
+    task::{Poll, ready},
+};
+
+use futures_util::{FutureExt, Stream, StreamExt, stream, stream::BoxStream};
+use http::Request;
+use prost::Message;
+use quorate_proto::etcdserverpb::{LeaseKeepAliveRequest, LeaseKeepAliveResponse};
+use tokio::sync::mpsc;
+use tokio_stream::wrappers::ReceiverStream;
+use tonic::Status;
+
+use super::service::LeaseService;
+use crate::{
+    api::grpc::{
+        credentials::{RequestCredentials, check_metadata},
+        streaming::{Requests, StreamMessage},
+    },
+    listener::grpc::request_body::RequestBody,
+};
+
+/// Responses to renewals that are queued for a slow client.
+const ANSWERS_AHEAD: usize = 128;
+/// Requests of a stream that are renewed together, with one confirmation of leadership.
+const RENEWALS_AT_ONCE: usize = 1000;
+
+impl LeaseService {
+    /// Serves `LeaseKeepAlive`, and returns its responses.
+    pub(crate) fn open_stream(
+        self,
+        request: Request<RequestBody>,
+    ) -> Result<impl Stream<Item = Renewed>, Status> {
+        let (head, body) = request.into_parts();
+        let credentials = RequestCredentials::of_stream_body(&head.headers, &body);
+        let requests = Requests::new(&head.headers, body, self.server.limits.message_bytes_max())?;
+        check_metadata(&self.server, &head.headers)?;
+
+        let renewals = Box::new(Renewals {
+            service: self,
+            credentials: credentials.clone(),
+            requests,
+            ids: Vec::new(),
+            responses: VecDeque::new(),
+            end: None,
+        });
+        let next = |mut renewals: Box<Renewals>| async {
+            Ok(renewals.next().await?.map(|response| (response, renewals)))
+        };
+        Ok(renew_ahead(
+            stream::try_unfold(renewals, next).boxed(),
+            credentials,
+        ))
+    }
+}
+
+type Renewed = Result<LeaseKeepAliveResponse, Status>;
+
+/// The state of a `LeaseKeepAlive` stream.
+struct Renewals {
+    service: LeaseService,
+    credentials: RequestCredentials,
+    requests: Requests<RequestBody>,
+    /// The leases that are still to be renewed.
+    ids: Vec<i64>,
+    responses: VecDeque<LeaseKeepAliveResponse>,
+    /// How the requests have ended.
+    end: Option<Result<(), Status>>,
+}
+
+impl Renewals {
+    /// Returns the next response. Requests that are available at the same time are renewed
+    /// together.
+    async fn next(&mut self) -> Result<Option<LeaseKeepAliveResponse>, Status> {
+        if self.responses.is_empty() {
+            self.requests.end_long_turn().await;
+            self.read_requests().await;
+            if self.ids.is_empty() {
+                return match self.end.take() {
+                    Some(Err(status)) => Err(status),
+                    _ => Ok(None),
+                };
+            }
+            // The future is boxed, so that an idle stream needs little memory.
+            self.responses = Box::pin(self.service.keep_alive(&self.credentials, &self.ids))
+                .await?
+                .into();
+            self.ids.drain(..self.responses.len());
+        }
+        Ok(self.responses.pop_front())
+    }
+
+    /// Waits until there is a lease to renew, and adds all further requests that have arrived.
+    async fn read_requests(&mut self) {
+        while self.end.is_none() && self.ids.len() < RENEWALS_AT_ONCE {
+            let next = self.requests.next();
+            let request = if self.ids.is_empty() {
+                next.await
+            } else if let Some(arrived) = next.now_or_never() {
+                arrived
+            } else {
+                break;
+            };
+            match request {
+                Ok(Some(LeaseKeepAliveRequest { id })) => self.ids.push(id),
+                Ok(None) => self.end = Some(Ok(())),
+                Err(status) => self.end = Some(Err(status)),
+            }
+        }
+    }
+}
+
+/// Lets renewals continue while the client has no capacity for their responses.
+///
+/// The first response of a call never waits for that. So a stream with one renewal needs no queue.
+fn renew_ahead(
+    mut responses: BoxStream<'static, Renewed>,
+    credentials: RequestCredentials,
+) -> impl Stream<Item = Renewed> {
+    let mut count: u64 = 0;
+    stream::poll_fn(move |cx| {
+        let Some(response) = ready!(responses.poll_next_unpin(cx)) else {
+            return Poll::Ready(None);
+        };
+        count += 1;
+        if count == 2 {
+            let (queue, queued) = mpsc::channel(ANSWERS_AHEAD);
+            let rest = std::mem::replace(&mut responses, ReceiverStream::new(queued).boxed());
+            credentials.spawn(fill_queue(rest, queue));
+        }
+        Poll::Ready(Some(response))
+    })
+}
+
+/// Moves responses to the queue, until they end or the client is gone.
+async fn fill_queue(mut responses: BoxStream<'static, Renewed>, queue: mpsc::Sender<Renewed>) {
+    loop {
+        let next = tokio::select! {
+            () = queue.closed() => return,
+            next = responses.next() => next,
+        };
+        let Some(response) = next else { return };
+        if queue.send(response).await.is_err() {
+            return;
+        }
+    }
+}
+
+impl StreamMessage for LeaseKeepAliveResponse {
+    fn bytes(&self) -> usize {
+        self.encoded_len()
+    }
+
+    fn append_to(&self, out: &mut Vec<u8>) {
+        self.encode_raw(out);
+    }
+}

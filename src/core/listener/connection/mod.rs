@@ -1,0 +1,18 @@
+//! One connection of a client, from its bytes to its requests.
+//!
+//! ```text
+//! socket      detect the protocol, pace the reads, join small writes
+//! authority   replace an `:authority` that the library would refuse
+//! serve       run HTTP/1 or HTTP/2 until the connection ends
+//! http2       begin the calls of an HTTP/2 connection, send their responses
+//! calls       run these calls in the task of the connection
+//! ```
+//!
+//! [`info`] is what a request knows about its connection.
+
+pub(crate) mod authority;
+pub(crate) mod calls;
+mod http2;
+pub(crate) mod info;
+pub(crate) mod serve;
+pub(crate) mod socket;

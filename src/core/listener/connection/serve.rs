@@ -1,0 +1,222 @@
+//! Runs HTTP/1 or HTTP/2 on an open connection, and reports how it ended.
+
+use std::{
+    convert::Infallible,
+    future::Future,
+    pin::{Pin, pin},
+    sync::Arc,
+    time::Duration,
+};
+
+use futures_util::FutureExt;
+use http::{Request, Response};
+use hyper::service::service_fn;
+use hyper_util::rt::TokioIo;
+use quorate_net::{
+    accept::protocol_violation,
+    http_limits::{h2_server, http1_server},
+    tls::Stream,
+};
+use tokio::{sync::oneshot, time::timeout};
+use tokio_util::sync::CancellationToken;
+use tower_service::Service;
+
+use super::{
+    calls::{CallQueue, WithCalls},
+    http2::{Http2Connection, wait_until_silent},
+    info::ConnectionInfo,
+    socket::ClientStream,
+};
+use crate::listener::{
+    body::{BoxError, ByteBody, Incoming},
+    grpc::request_body::RequestBody,
+    http::handler::HttpHandler,
+    limits::connections::CloseReason,
+    requests::RequestHandler,
+};
+
+/// Time for open requests to finish when the server stops.
+pub(crate) const STOP_GRACE: Duration = Duration::from_millis(500);
+
+/// A service for requests with bodies `Q` and responses with bodies `A`. It is cloned for each
+/// connection.
+pub(crate) trait ConnectionService<Q, A>:
+    Service<Request<Q>, Response = Response<A>, Error = Infallible, Future: Send + Unpin>
+    + Clone
+    + Send
+    + 'static
+{
+}
+
+impl<S, Q, A> ConnectionService<Q, A> for S where
+    S: Service<Request<Q>, Response = Response<A>, Error = Infallible, Future: Send + Unpin>
+        + Clone
+        + Send
+        + 'static
+{
+}
+
+/// Handles the requests of a connection until it is closed.
+pub(crate) async fn handle_requests<G, GB, H>(
+    io: ClientStream<Stream>,
+    handler: RequestHandler<G, H>,
+    stop: &CancellationToken,
+    mut close_requested: oneshot::Receiver<CloseReason>,
+) where
+    G: ConnectionService<RequestBody, GB>,
+    GB: ByteBody,
+    H: HttpHandler,
+{
+    let info = Arc::clone(&handler.connection);
+    let ConnectionInfo {
+        limits,
+        metrics,
+        address,
+        ..
+    } = &*info;
+    let close = &mut close_requested;
+    let ended = match info.calls.clone() {
+        None => serve_http1(io, handler, stop, close).await,
+        Some(calls) => serve_http2(io, handler, calls, stop, close).await,
+    };
+    let remote = &**address;
+    match ended {
+        Ended::Normally => {}
+        Ended::Failed(error) => match protocol_violation(&*error) {
+            Some(violation) => limits.report_violation(metrics, remote, &violation),
+            None => tracing::debug!("remote-addr" = remote, ?error, "a connection broke"),
+        },
+        Ended::ClosedByServer(reason) => {
+            metrics
+                .connections_closed
+                .with_label_values(&[reason.label()])
+                .inc();
+            limits.rejections.log_closed(remote, &reason.to_string());
+        }
+    }
+}
+
+/// Serves HTTP/1, and then the protocol that a request may have changed to.
+async fn serve_http1<G, GB, H>(
+    mut io: ClientStream<Stream>,
+    handler: RequestHandler<G, H>,
+    stop: &CancellationToken,
+    close: &mut oneshot::Receiver<CloseReason>,
+) -> Ended
+where
+    G: ConnectionService<RequestBody, GB>,
+    GB: ByteBody,
+    H: HttpHandler,
+{
+    let info = Arc::clone(&handler.connection);
+    let short_calls = io.allow_half_close();
+    let service = service_fn(move |request: Request<hyper::body::Incoming>| {
+        let short_call = (!H::may_wait(request.uri())).then(|| short_calls.add());
+        handler
+            .handle(request.map(Incoming::Http1), short_call)
+            .map(Ok::<_, Infallible>)
+    });
+    let connection = http1_server()
+        .serve_connection(TokioIo::new(io), service)
+        .with_upgrades();
+    let ended = run_until_closed(pin!(connection), stop, close, |connection| {
+        connection.graceful_shutdown()
+    })
+    .await;
+    match info.after_upgrade.take() {
+        Some(work) if matches!(ended, Ended::Normally) => {
+            run_until_closed(pin!(work.map(Ok::<_, Infallible>)), stop, close, |_| {}).await
+        }
+        _ => ended,
+    }
+}
+
+/// Serves HTTP/2 until the connection ends, or the client no longer answers pings.
+async fn serve_http2<G, GB, H>(
+    io: ClientStream<Stream>,
+    handler: RequestHandler<G, H>,
+    calls: CallQueue,
+    stop: &CancellationToken,
+    close: &mut oneshot::Receiver<CloseReason>,
+) -> Ended
+where
+    G: ConnectionService<RequestBody, GB>,
+    GB: ByteBody,
+    H: HttpHandler,
+{
+    let info = Arc::clone(&handler.connection);
+    let limits = &info.limits;
+    let last_read = Arc::clone(&io.last_read);
+    // This does not wait for the client, because its preface has been read.
+    let Ok(mut h2) = h2_server(limits.streams_max).handshake(io).await else {
+        return Ended::Normally;
+    };
+    let silent = wait_until_silent(
+        h2.ping_pong().expect("it is taken once"),
+        last_read,
+        limits.ping_interval,
+        limits.ping_timeout,
+    );
+    let connection = pin!(Http2Connection {
+        h2,
+        calls: calls.clone(),
+        handle: move |request| handler.handle(request, None)
+    });
+    let connection = pin!(WithCalls::new(connection, calls));
+    let serving = run_until_closed(connection, stop, close, |mut all| {
+        all.connection().h2.graceful_shutdown();
+    });
+    tokio::select! {
+        ended = serving => ended,
+        () = silent => Ended::Normally,
+    }
+}
+
+/// How a connection ended.
+enum Ended {
+    Normally,
+    Failed(BoxError),
+    ClosedByServer(CloseReason),
+}
+
+impl<E: Into<BoxError>> From<Result<(), E>> for Ended {
+    fn from(result: Result<(), E>) -> Self {
+        match result {
+            Ok(()) => Self::Normally,
+            Err(error) => Self::Failed(error.into()),
+        }
+    }
+}
+
+/// Runs a connection until it ends. `finish` makes it refuse new requests.
+///
+/// | cause | open requests |
+/// |---|---|
+/// | the server stops | may finish, new ones are refused |
+/// | [`CloseReason::Idle`] | may finish within [`STOP_GRACE`] |
+/// | [`CloseReason::Unread`] | are cut off |
+async fn run_until_closed<C, E>(
+    mut connection: Pin<&mut C>,
+    stop: &CancellationToken,
+    close_requested: &mut oneshot::Receiver<CloseReason>,
+    finish: impl FnOnce(Pin<&mut C>),
+) -> Ended
+where
+    C: Future<Output = Result<(), E>>,
+    E: Into<BoxError>,
+{
+    let reason = tokio::select! {
+        ended = connection.as_mut() => return ended.into(),
+        () = stop.cancelled() => {
+            finish(connection.as_mut());
+            return connection.await.into();
+        }
+        Ok(reason) = close_requested => reason,
+    };
+    if reason == CloseReason::Idle {
+        finish(connection.as_mut());
+        // The connection is closed in any case.
+        let _ = timeout(STOP_GRACE, connection).await;
+    }
+    Ended::ClosedByServer(reason)
+}

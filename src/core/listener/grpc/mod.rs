@@ -1,0 +1,13 @@
+//! What the client port does for every gRPC call, before and after its service.
+//!
+//! - [`request_body`] counts the messages that arrive, and [`gzip`] decompresses them.
+//! - [`call_metrics`] counts calls and their responses. Both counts use [`message_scanner`].
+//! - [`call_reports`] logs slow calls, and traces sampled ones.
+//! - [`timeout`] reads how long the client waits.
+
+pub(crate) mod call_metrics;
+pub(crate) mod call_reports;
+pub(crate) mod gzip;
+mod message_scanner;
+pub(crate) mod request_body;
+pub(crate) mod timeout;

@@ -1,0 +1,16 @@
+//! The limits of the client port. Each protects the other clients of this member.
+//!
+//! | client | what happens when a limit is reached | module |
+//! |---|---|---|
+//! | opens many connections | the longest idle one is closed | [`connections`] |
+//! | does not read responses | its connection is closed | [`connections`] |
+//! | has very many calls in progress | further ones are refused | [`connections`] |
+//! | does not finish requests | the oldest are cancelled | [`unfinished_requests`] |
+//! | sends or asks for large messages | they wait for a turn | [`conversions`] |
+//!
+//! [`connection_limits`] derives the numbers from the configuration, and holds the shared state.
+
+pub(crate) mod connection_limits;
+pub(crate) mod connections;
+pub(crate) mod conversions;
+pub(crate) mod unfinished_requests;
