@@ -60,6 +60,12 @@ pub enum Error {
     /// The cluster lacks a feature, because it is etcd or in etcd mode.
     #[error("{0}")]
     Unsupported(String),
+    /// A member shows its status only to a user with the role root.
+    #[error("{0}")]
+    NeedsRoot(String),
+    /// The operation needs the address of a member.
+    #[error("the endpoint is a gRPC proxy")]
+    NotAMember,
     /// Any other failure.
     #[error("{0}")]
     Other(String),

@@ -24,7 +24,8 @@
 //! | large ranges, directories, copies | [`keys`] |
 //! | following changes | [`Client::watch`] |
 //! | leases, locks, elections | [`Client::lease`], [`Client::lock`], [`Client::campaign`] |
-//! | the health of all members | [`cluster`] |
+//! | the health of all members | [`cluster`], [`doctor`] |
+//! | adding, removing and replacing members | [`membership`] |
 //! | any other method | [`call!`], with the messages in [`proto`] |
 //!
 //! # Failures
@@ -44,6 +45,7 @@ mod address;
 mod client;
 pub mod cluster;
 mod connection;
+pub mod doctor;
 mod error;
 pub mod gotext;
 mod http_page;
@@ -52,6 +54,7 @@ mod lease;
 pub mod lease_renewal;
 mod lock;
 mod login;
+pub mod membership;
 mod options;
 pub mod revision_watch;
 pub mod rpc_error;

@@ -105,7 +105,7 @@ impl Args {
                 Err(error) => note(format_args!("No member answers: {error}")),
             }
             tokio::time::sleep(interval).await;
-            latest = overview::view(&mut collector).await;
+            latest = overview::view(&mut collector).await.map_err(CliError::from);
         }
     }
 }

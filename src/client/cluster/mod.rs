@@ -2,5 +2,6 @@
 //!
 //! [`status::StatusCollector`] asks each member for its status. The result is a [`view::View`].
 
+pub mod overview;
 pub mod status;
 pub mod view;

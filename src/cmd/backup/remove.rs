@@ -1,8 +1,6 @@
 //! `backup remove`.
 
-use std::io::{
-    IsTerminal, {self},
-};
+use std::io::{self, IsTerminal};
 
 use quorate_backup::{Catalog, Error, History, Store, StretchKind, format_time, now};
 
@@ -80,7 +78,10 @@ impl Args {
                 Kind::Unmet,
                 "this history has no dead end, or other moments still need its snapshots",
             );
-            return Err(error.hint("Run the command again when the dead end is older than --keep and --snapshot-every together."));
+            return Err(error.hint(
+                "Run the command again when the dead end is older than --keep and \
+                 --snapshot-every together.",
+            ));
         }
         for end in &ends {
             note(format_args!(
@@ -94,7 +95,10 @@ impl Args {
     }
 
     fn ask(&self) -> Result<(), CliError> {
-        if self.yes || (io::stdin().is_terminal() && confirm("Delete that permanently?")?) {
+        if self.yes {
+            return Ok(());
+        }
+        if io::stdin().is_terminal() && confirm("Delete that permanently?")? {
             return Ok(());
         }
         Err(CliError::new(Kind::Unmet, "nothing was deleted").hint("Give --yes to delete that."))

@@ -43,11 +43,14 @@ impl Args {
                 format!("the backup is damaged:\n{}", verified.problems.join("\n")),
             );
             return Err(error.hint(
-                "Put the objects back. A restart of `quorate backup run` saves a new snapshot, for the moments from then on.",
+                "Put the objects back. A restart of `quorate backup run` saves a new snapshot, \
+                 for the moments from then on.",
             ));
         }
-        self.max_age
-            .map_or(Ok(()), |max_age| check_age(age_millis, max_age))
+        match self.max_age {
+            Some(max_age) => check_age(age_millis, max_age),
+            None => Ok(()),
+        }
     }
 }
 
@@ -78,7 +81,8 @@ fn print(output: &Output, verified: &Verified, age_millis: i64) -> Result<(), Cl
         _ => format!("{hashes} of the cluster's hashes agree, up to revision {hashed_revision}"),
     };
     let text = format!(
-        "Read {objects} objects of {}; {compared}\nThe newest moment is revision {revision} of {}, {} ago",
+        "Read {objects} objects of {}; {compared}\nThe newest moment is revision {revision} of \
+         {}, {} ago",
         human_bytes(*bytes),
         format_time(time),
         format_duration(age)
@@ -126,9 +130,10 @@ fn whole_seconds(millis: i64) -> Duration {
 /// An ended history may have another key than the present one.
 fn with_hint(error: Error) -> CliError {
     match error {
-        Error::WrongKey(_) | Error::NotEncrypted(_) => {
-            CliError::from(error).hint("--identity may be repeated. With --history, only one history of `backup list` is read.")
-        }
+        Error::WrongKey(_) | Error::NotEncrypted(_) => CliError::from(error).hint(
+            "--identity may be repeated. With --history, only one history of `backup list` is \
+             read.",
+        ),
         other => other.into(),
     }
 }

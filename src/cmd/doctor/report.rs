@@ -1,13 +1,11 @@
 //! Prints findings: as a report with the worst ones last, or as rows.
 
 use console::{Color, Term, style};
+use quorate_client::doctor::{Finding, Severity};
 
-use super::finding::{Finding, Severity};
 use crate::cmd::support::{
     error::CliError,
-    output::{
-        Cell, Output, row, {self},
-    },
+    output::{self, Cell, Output, Row, row},
 };
 
 /// Width of the columns for severity and check.
@@ -15,63 +13,60 @@ const INDENT: usize = 22;
 
 pub(crate) fn print(output: &Output, findings: &[Finding]) -> Result<(), CliError> {
     if output.has_layout() {
-        let rows = findings.iter().map(
-            |Finding {
-                 check,
-                 member,
-                 verdict,
-             }| {
-                let (name, colour) = appearance(verdict.severity);
-                row![
-                    "severity" => Cell::Coloured(colour, name.to_owned()),
-                    "check" => *check,
-                    "member" => member.clone(),
-                    "evidence" => verdict.evidence.clone(),
-                    "remedy" => verdict.remedy.clone(),
-                ]
-            },
-        );
-        return output.rows(&rows.collect::<Vec<_>>());
+        let rows: Vec<_> = findings.iter().map(finding_row).collect();
+        return output.rows(&rows);
     }
     let mut sorted: Vec<_> = findings.iter().collect();
     sorted.sort_by_key(|finding| finding.verdict.severity);
-    for Finding {
-        check,
-        member,
-        verdict,
-    } in sorted
-    {
-        let (name, colour) = appearance(verdict.severity);
-        let evidence = member.as_ref().map_or_else(
-            || verdict.evidence.clone(),
-            |member| format!("{member}: {}", verdict.evidence),
-        );
-        output::line(&format!(
-            "{:8} {check:12} {}",
-            style(name).fg(colour),
-            wrap(&evidence)
-        ))?;
-        if let Some(remedy) = &verdict.remedy {
-            output::line(&format!("{:INDENT$}{}", "", style(wrap(remedy)).bold()))?;
-        }
+    for finding in sorted {
+        print_finding(finding)?;
     }
-    let counts = [
+
+    let mut counts = Vec::new();
+    for severity in [
         Severity::Critical,
         Severity::Warning,
         Severity::Note,
         Severity::Ok,
-    ]
-    .map(|severity| {
-        format!(
-            "{} {}",
-            appearance(severity).0,
-            findings
-                .iter()
-                .filter(|finding| finding.verdict.severity == severity)
-                .count()
-        )
-    });
+    ] {
+        let (name, _) = appearance(severity);
+        let count = findings
+            .iter()
+            .filter(|finding| finding.verdict.severity == severity)
+            .count();
+        counts.push(format!("{name} {count}"));
+    }
     output::line(&format!("\nFindings: {}", counts.join(", ")))
+}
+
+fn finding_row(finding: &Finding) -> Row<'static> {
+    let (name, colour) = appearance(finding.verdict.severity);
+    row![
+        "severity" => Cell::Coloured(colour, name.to_owned()),
+        "check" => finding.check,
+        "member" => finding.member.clone(),
+        "evidence" => finding.verdict.evidence.clone(),
+        "remedy" => finding.verdict.remedy.clone(),
+    ]
+}
+
+fn print_finding(finding: &Finding) -> Result<(), CliError> {
+    let Finding {
+        check,
+        member,
+        verdict,
+    } = finding;
+    let (name, colour) = appearance(verdict.severity);
+    let severity = style(name).fg(colour);
+    let evidence = match member {
+        Some(member) => format!("{member}: {}", verdict.evidence),
+        None => verdict.evidence.clone(),
+    };
+    output::line(&format!("{severity:8} {check:12} {}", wrap(&evidence)))?;
+    if let Some(remedy) = &verdict.remedy {
+        output::line(&format!("{:INDENT$}{}", "", style(wrap(remedy)).bold()))?;
+    }
+    Ok(())
 }
 
 fn appearance(severity: Severity) -> (&'static str, Color) {

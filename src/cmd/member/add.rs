@@ -2,23 +2,29 @@
 
 use std::{ffi::OsString, time::Duration};
 
+use quorate_client::membership::{
+    Goal, NewMember,
+    describe::{self, PlanStep},
+};
 use quorate_proto::etcdserverpb::MemberAddRequest;
 
-use super::{
-    describe,
-    dry_run::PlanStep,
-    guided,
-    peer_urls::peer_urls,
-    plan::{Goal, NewMember},
-};
+use super::{guided, peer_urls::peer_urls};
 use crate::cmd::support::{
-    args::extensions, client::call, cluster::view::View, context::Context, error::CliError,
-    gotext::parse_duration, key, output::Reply,
+    args::extensions,
+    client::call,
+    cluster::view::View,
+    context::Context,
+    error::{CliError, Kind},
+    gotext::parse_duration,
+    key,
+    output::Reply,
 };
 
-const GUIDED: &str = "With --wait, the member is added as a learner, which has no vote. The command prints the settings for its start, \
-                      and promotes it when it has caught up with the leader. The command can be interrupted and run again at any \
-                      time: it continues from the current state of the cluster.";
+const GUIDED: &str = "With --wait, the member is added as a learner, which has no vote. \
+     The command prints the settings for its start, and promotes it \
+     when it has caught up with the leader. The command can be \
+     interrupted and run again at any time: it continues from the \
+     current state of the cluster.";
 
 /// Add a member to the cluster
 #[derive(Clone, Debug, clap::Args)]
@@ -46,7 +52,13 @@ pub(crate) struct Args {
     wait: bool,
 
     /// Time limit for the whole command
-    #[arg(long, help_heading = extensions::HEADING, value_name = "DURATION", default_value = "10m", value_parser = parse_duration)]
+    #[arg(
+        long,
+        help_heading = extensions::HEADING,
+        value_name = "DURATION",
+        default_value = "10m",
+        value_parser = parse_duration
+    )]
     timeout: Duration,
 
     /// Print the steps without running them
@@ -65,7 +77,7 @@ impl Args {
                 peer_urls: self.peer_urls,
                 possibly_removed: None,
             };
-            let new = new_member(name, urls, !self.learner);
+            let new = NewMember::new(name, urls, !self.learner);
             return guided::run(context, options, |_| Ok(Goal::Add(new))).await;
         }
         if self.dry_run {
@@ -92,10 +104,7 @@ impl Args {
             .find(|member| member.peer_urls.iter().any(|url| urls.contains(url)))
         {
             let text = format!("member {} has these peer URLs already", other.title());
-            return Err(CliError::new(
-                crate::cmd::support::error::Kind::General,
-                text,
-            ));
+            return Err(CliError::new(Kind::General, text));
         }
         let before = view.tally();
         let (step, kind, after) = if self.learner {
@@ -116,8 +125,8 @@ impl Args {
         Ok(PlanStep {
             step,
             text,
-            before: describe::votes(before),
-            after: describe::votes(after),
+            before,
+            after,
         })
     }
 }
@@ -128,25 +137,15 @@ fn name(args: &[OsString]) -> Result<String, CliError> {
         [] => Err(CliError::bad_args("member name not provided")),
         [name] => Ok(key::text(name)),
         args => {
-            let error = || CliError::bad_args("too many arguments");
+            let error = CliError::bad_args("too many arguments");
             let url = args
                 .iter()
                 .map(|arg| key::text(arg))
                 .find(|arg| arg.to_lowercase().starts_with("http"));
-            Err(url.map_or_else(error, |url| {
-                error().hint(format!("Did you mean --peer-urls={url}?"))
-            }))
+            Err(match url {
+                Some(url) => error.hint(format!("Did you mean --peer-urls={url}?")),
+                None => error,
+            })
         }
-    }
-}
-
-/// A member to add, with its peer URLs sorted for comparisons.
-pub(crate) fn new_member(name: String, mut peer_urls: Vec<String>, votes: bool) -> NewMember {
-    peer_urls.sort();
-    peer_urls.dedup();
-    NewMember {
-        name,
-        peer_urls,
-        votes,
     }
 }

@@ -10,29 +10,28 @@
 
 use std::{mem::discriminant, time::Duration};
 
-use quorate_proto::etcdserverpb::{
-    Member, MemberAddRequest, MemberAddResponse, MemberListResponse, MemberPromoteRequest,
-    MemberRemoveRequest, MoveLeaderRequest,
-};
-use tokio::time::{Instant, sleep};
-
-use super::{
-    describe,
-    dry_run::{PlanStep, print_plan},
-    failures::{
-        FailureKind, {self},
-    },
-    plan::{Goal, Obstacle, Step, after, plan},
-};
-use crate::cmd::support::{
-    client::{Client, RpcError, call},
+use quorate_client::{
+    Error as RpcError,
     cluster::{
         status::{ClusterStatus, StatusCollector},
         view::View,
     },
+    gotext::format_duration,
+    membership::{
+        Changed, Goal, Obstacle, Step,
+        describe::{self, PlanStep},
+        execute,
+        failure::{FailureKind, classify},
+        plan, view_after,
+    },
+};
+use quorate_proto::etcdserverpb::{Member, MemberAddResponse, MemberListResponse};
+use tokio::time::{Instant, sleep};
+
+use super::{dry_run::print_plan, failures};
+use crate::cmd::support::{
     context::Context,
     error::{CliError, Kind, note},
-    gotext::format_duration,
     output::{Format, Output, Reply, unsupported},
     signals::Signals,
 };
@@ -163,15 +162,27 @@ struct GuidedChange {
     goal: Goal,
     options: Options,
     deadline: Instant,
-    /// The last report: the step, its text, and the time.
-    last_report: Option<(Step, String, Instant)>,
+    last_report: Option<Report>,
     leader_moves: u32,
     /// Whether the settings for the first start of the new member have been printed.
     settings_printed: bool,
     /// Whether the last change has been printed.
     printed: bool,
-    /// The last transient refusal by a server: the time of the first such refusal, and its text.
-    refusal: Option<(Instant, String)>,
+    /// The last transient refusal by a server.
+    refusal: Option<Refusal>,
+}
+
+/// A line on stderr.
+struct Report {
+    step: Step,
+    text: String,
+    at: Instant,
+}
+
+struct Refusal {
+    text: String,
+    /// When the server first gave this text.
+    since: Instant,
 }
 
 impl GuidedChange {
@@ -179,42 +190,26 @@ impl GuidedChange {
         let mut cluster = first;
         let mut is_first = true;
         loop {
-            let step = match plan(
-                &cluster.view,
-                &self.goal,
-                self.leader_moves < LEADER_MOVES_MAX,
-            ) {
-                Ok(step) => Some(step),
-                // After the first step, the command waits for a voter that happens to restart.
-                Err(refusal @ Obstacle::QuorumLost { .. })
-                    if !is_first && Instant::now() < self.deadline =>
-                {
-                    self.report_once(Step::AwaitQuorum, refusal.to_string());
-                    None
-                }
-                Err(refusal) => return Err(failures::explain_obstacle(&cluster.view, &refusal)),
-            };
-            is_first = false;
-            if let Some(step) = step {
-                if step == Step::Done {
-                    return self.finish(&cluster);
-                }
-                self.report_step(&cluster.view, step);
-                self.print_start_settings(&cluster, step)?;
-                match self.execute(&cluster, step).await {
-                    Ok(true)
-                        if plan(&after(&cluster.view, &self.goal, step), &self.goal, false)
-                            == Ok(Step::Done) =>
-                    {
+            let may_move_leader = self.leader_moves < LEADER_MOVES_MAX;
+            // After the first step, the command waits for a voter that happens to restart.
+            let may_await_quorum = !is_first && Instant::now() < self.deadline;
+            match plan(&cluster.view, &self.goal, may_move_leader) {
+                Ok(Step::Done) => return self.finish(&cluster),
+                Ok(step) => {
+                    let is_goal_reached = self.take_step(&cluster, step).await?;
+                    if is_goal_reached {
                         return self.finish(&cluster);
                     }
-                    Ok(_) => {}
-                    Err(error) => self.handle_failure(&cluster.view, step, error)?,
+                    if Instant::now() >= self.deadline {
+                        return Err(self.timeout_error(&cluster.view, step));
+                    }
                 }
-                if Instant::now() >= self.deadline {
-                    return Err(self.timeout_error(&cluster.view, step));
+                Err(obstacle @ Obstacle::QuorumLost { .. }) if may_await_quorum => {
+                    self.report_once(Step::AwaitQuorum, obstacle.to_string());
                 }
+                Err(obstacle) => return Err(failures::explain_obstacle(&cluster.view, &obstacle)),
             }
+            is_first = false;
             sleep(POLL_INTERVAL.min(self.deadline.saturating_duration_since(Instant::now()))).await;
             cluster = self.next_status().await?;
         }
@@ -227,7 +222,7 @@ impl GuidedChange {
                 Ok(cluster) => return Ok(cluster),
                 Err(error)
                     if Instant::now() >= self.deadline
-                        || failures::classify(&error) == FailureKind::Final =>
+                        || classify(&error) == FailureKind::Final =>
                 {
                     return Err(CliError::from(error).hint(RUN_AGAIN));
                 }
@@ -242,99 +237,49 @@ impl GuidedChange {
         }
     }
 
-    /// Executes a step. Returns whether it changed the membership. Waits need no action here: the
-    /// next status shows whether they are over.
-    async fn execute(&mut self, cluster: &ClusterStatus, step: Step) -> Result<bool, StepError> {
-        let client = self.collector.client();
-        let failed = |error| call_failed(client, error);
-        match step {
-            Step::AddLearner => {
-                let new = self
-                    .goal
-                    .new_member()
-                    .expect("only a goal with a new member has this step");
-                let name = new.name.clone();
-                let urls = new.peer_urls.clone();
-                let request = MemberAddRequest {
-                    peer_ur_ls: urls,
-                    is_learner: true,
-                };
-                let reply = call!(client, AtMostOnce, cluster.member_add(request))
-                    .await
-                    .map_err(failed)?;
-                let peer_urls = &self.options.peer_urls;
-                self.output.print(Reply::MemberAdd {
-                    name: &name,
-                    peer_urls,
-                    reply: &reply,
-                })?;
-                self.settings_printed = true;
-            }
-            Step::Promote(id) => {
-                let reply = call!(
-                    client,
-                    AtMostOnce,
-                    cluster.member_promote(MemberPromoteRequest { id })
-                )
-                .await
-                .map_err(failed)?;
-                self.output
-                    .print(Reply::MemberPromote { id, reply: &reply })?;
-            }
-            Step::Remove(id) => {
-                let reply = call!(
-                    client,
-                    AtMostOnce,
-                    cluster.member_remove(MemberRemoveRequest { id })
-                )
-                .await
-                .map_err(failed)?;
-                self.output
-                    .print(Reply::MemberRemove { id, reply: &reply })?;
-            }
-            Step::MoveLeader { from, to } => {
-                self.leader_moves += 1;
-                // Only the leader can transfer leadership. It has answered, or there would be no
-                // such step.
-                let status = cluster.view.get(from).and_then(|leader| leader.status());
-                let Some(status) = status else {
-                    return Ok(false);
-                };
-                let leader = self
-                    .collector
-                    .client_of(&status.endpoint)
-                    .map_err(|error| StepError::Output(error.into()))?;
-                let request = MoveLeaderRequest { target_id: to };
-                call!(leader, AtMostOnce, maintenance.move_leader(request))
-                    .await
-                    .map_err(StepError::Rpc)?;
-                return Ok(false);
-            }
-            Step::ConfirmDown(_)
-            | Step::AwaitStart(_)
-            | Step::AwaitAnswer(_)
-            | Step::AwaitCatchUp { .. }
-            | Step::AwaitLeader
-            | Step::AwaitQuorum
-            | Step::Done => return Ok(false),
+    /// Reports and executes a step. Returns whether it has reached the goal.
+    async fn take_step(&mut self, cluster: &ClusterStatus, step: Step) -> Result<bool, CliError> {
+        let view = &cluster.view;
+        self.report_once(step, describe::step(view, &self.goal, step));
+        self.print_start_settings(cluster, step)?;
+        if matches!(step, Step::MoveLeader { .. }) {
+            self.leader_moves += 1;
         }
+        match execute(self.collector.client(), view, &self.goal, step).await {
+            Ok(Some(changed)) => {
+                self.print_change(changed)?;
+                self.refusal = None;
+                let predicted = view_after(view, &self.goal, step);
+                Ok(plan(&predicted, &self.goal, false) == Ok(Step::Done))
+            }
+            Ok(None) => Ok(false),
+            Err(error) => {
+                self.handle_failure(view, step, error)?;
+                Ok(false)
+            }
+        }
+    }
+
+    fn print_change(&mut self, changed: Changed) -> Result<(), CliError> {
         self.printed = true;
-        self.refusal = None;
-        Ok(true)
+        let reply = match &changed {
+            Changed::Added { name, reply } => {
+                self.settings_printed = true;
+                Reply::MemberAdd {
+                    name,
+                    peer_urls: &self.options.peer_urls,
+                    reply,
+                }
+            }
+            Changed::Promoted { id, reply } => Reply::MemberPromote { id: *id, reply },
+            Changed::Removed { id, reply } => Reply::MemberRemove { id: *id, reply },
+        };
+        self.output.print(reply)
     }
 
     /// Decides whether to continue after a failed step. The next status shows whether it took
     /// effect.
-    fn handle_failure(
-        &mut self,
-        view: &View,
-        step: Step,
-        error: StepError,
-    ) -> Result<(), CliError> {
-        let error = match error {
-            StepError::Output(error) => return Err(error),
-            StepError::Rpc(error) => error,
-        };
+    fn handle_failure(&mut self, view: &View, step: Step, error: RpcError) -> Result<(), CliError> {
         // A leader that does not transfer leadership is removed while it leads.
         if matches!(step, Step::MoveLeader { .. }) {
             note(format_args!("leadership was not moved: {error}"));
@@ -342,28 +287,29 @@ impl GuidedChange {
         }
         self.printed = false;
         let text = error.to_string();
-        let fresh = self.refusal.as_ref().is_none_or(|(_, last)| *last != text);
-        if fresh {
+        let earlier = self.refusal.take().filter(|earlier| earlier.text == text);
+        let is_new = earlier.is_none();
+        if is_new {
             note(format_args!("not yet: {text}"));
         }
-        let since = self
-            .refusal
-            .as_ref()
-            .filter(|_| !fresh)
-            .map_or_else(Instant::now, |(since, _)| *since);
-        self.refusal = Some((since, text));
+        let since = match earlier {
+            Some(earlier) => earlier.since,
+            None => Instant::now(),
+        };
+        self.refusal = Some(Refusal { text, since });
         let lasting = since.elapsed() >= Duration::from_secs(UNHEALTHY_FOR_SECS);
-        match failures::classify(&error) {
+        match classify(&error) {
             FailureKind::Transient => Ok(()),
             // The first time, a new status may show which member has these peer URLs. A second such
             // refusal is final.
-            FailureKind::StaleView if fresh => Ok(()),
+            FailureKind::StaleView if is_new => Ok(()),
             // A lasting refusal is caused by members that are down.
             FailureKind::Unhealthy if !lasting || describe::unhealthy(view).is_empty() => Ok(()),
             _ => Err(failures::explain_server_error(view, &self.goal, error)),
         }
     }
 
+    /// Prints the final state, unless the last printed change shows it.
     fn finish(&mut self, cluster: &ClusterStatus) -> Result<(), CliError> {
         match &self.goal {
             Goal::Add(new) | Goal::Replace { new, .. } => {
@@ -372,7 +318,8 @@ impl GuidedChange {
                     .members
                     .iter()
                     .find(|member| same_urls(member, &new.peer_urls));
-                if let Some(member) = member.filter(|_| !self.printed || !new.votes) {
+                let needs_summary = !self.printed || !new.votes;
+                if needs_summary && let Some(member) = member {
                     let text = if new.votes {
                         "is a voting member of"
                     } else {
@@ -430,24 +377,22 @@ impl GuidedChange {
         })
     }
 
-    /// Reports the current step on stderr. Waits in which only numbers change are reported less
-    /// often.
-    fn report_step(&mut self, view: &View, step: Step) {
-        self.report_once(step, describe::step(view, &self.goal, step));
-    }
-
+    /// Reports a step on stderr. A wait in which only numbers change is reported less often.
     fn report_once(&mut self, step: Step, text: String) {
-        let is_repeated = self
-            .last_report
-            .as_ref()
-            .is_some_and(|(last, last_text, at)| {
-                discriminant(last) == discriminant(&step)
-                    && (*last_text == text || at.elapsed() < REPORT_INTERVAL)
-            });
-        if !is_repeated {
-            note(&text);
-            self.last_report = Some((step, text, Instant::now()));
+        if let Some(last) = &self.last_report
+            && discriminant(&last.step) == discriminant(&step)
+        {
+            let is_recent = last.at.elapsed() < REPORT_INTERVAL;
+            if is_recent || last.text == text {
+                return;
+            }
         }
+        note(&text);
+        self.last_report = Some(Report {
+            step,
+            text,
+            at: Instant::now(),
+        });
     }
 
     fn timeout_error(&self, view: &View, step: Step) -> CliError {
@@ -456,35 +401,11 @@ impl GuidedChange {
             "not done within {limit}: {}",
             describe::step(view, &self.goal, step)
         );
-        if let Some((_, refusal)) = &self.refusal {
-            text.push_str(&format!("; the last refusal was: {refusal}"));
+        if let Some(refusal) = &self.refusal {
+            text.push_str(&format!("; the last refusal was: {}", refusal.text));
         }
         CliError::new(Kind::General, text).hint(RUN_AGAIN)
     }
-}
-
-/// Why a step failed.
-enum StepError {
-    Rpc(RpcError),
-    /// The result could not be printed, or no client could be created.
-    Output(CliError),
-}
-
-impl From<CliError> for StepError {
-    fn from(error: CliError) -> Self {
-        Self::Output(error)
-    }
-}
-
-/// Wraps the failure of a request. If the connection seems dead, the next request uses another
-/// endpoint.
-fn call_failed(client: &Client, error: RpcError) -> StepError {
-    if matches!(error, RpcError::Deadline { .. })
-        || failures::classify(&error) == FailureKind::Transient
-    {
-        client.fail_over(&error.to_string());
-    }
-    StepError::Rpc(error)
 }
 
 fn same_urls(member: &Member, sorted: &[String]) -> bool {

@@ -1,35 +1,26 @@
 //! `member`: lists the members of the cluster and changes the membership.
 //!
 //! etcdctl's plain commands send one request each. The guided changes are `add --wait`, `replace`,
-//! and `remove` when the binary is called as `quorate`. They need several steps:
-//!
-//! ```text
-//! guided ──► cluster::status  fetch the member list and the status of every member
-//!    ▲   ──► plan             decide the next step (pure)
-//!    └──────── execute it, then start over until nothing is left to do
-//! ```
-//!
-//! [`describe`] prints steps as text, [`failures`] explains refusals. Only etcd's public API is
-//! used, so guided changes work on clusters of etcd too.
+//! and `remove` when the binary is called as `quorate`. They need several steps, which
+//! [`quorate_client::membership`] plans and executes. [`guided`] reports them, and [`failures`]
+//! explains refusals. They work on clusters of etcd too.
 
 mod add;
-mod describe;
 mod dry_run;
 mod failures;
 mod guided;
 mod id;
 mod list;
 mod peer_urls;
-mod plan;
 mod promote;
 mod remove;
 mod repair;
 mod replace;
 mod update;
 
-use dry_run::PlanStep;
 pub(crate) use guided::print_step;
 use id::unknown_id;
+use quorate_client::membership::describe::PlanStep;
 
 use super::support::{
     cluster::view::View,
@@ -77,16 +68,16 @@ pub(crate) fn move_leader_plan(view: &View, to: u64) -> Result<PlanStep, CliErro
             format!("member {} is a learner, and cannot lead", member.title()),
         ));
     }
-    let from = view
-        .leader()
-        .and_then(|id| view.get(id))
-        .map_or_else(|| "no member".to_owned(), |leader| leader.title());
+    let from = match view.leader().and_then(|id| view.get(id)) {
+        Some(leader) => leader.title(),
+        None => "no member".to_owned(),
+    };
     let state = view
         .problem(member)
         .map(|problem| format!(", which is not healthy ({problem})"))
         .unwrap_or_default();
     let text = format!("move leadership from {from} to {}{state}", member.title());
-    let votes = describe::votes(view.tally());
+    let votes = view.tally();
     Ok(PlanStep {
         step: "move-leader",
         text,

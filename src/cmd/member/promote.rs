@@ -2,9 +2,10 @@
 
 use std::ffi::OsString;
 
+use quorate_client::membership::describe::{self, PlanStep};
 use quorate_proto::etcdserverpb::MemberPromoteRequest;
 
-use super::{describe, dry_run::PlanStep, guided, id::member_id};
+use super::{guided, id::member_id};
 use crate::cmd::support::{
     args::extensions,
     client::call,
@@ -71,7 +72,7 @@ fn describe(view: &View, id: u64) -> Result<PlanStep, CliError> {
     Ok(PlanStep {
         step: "promote",
         text,
-        before: describe::votes(before),
-        after: describe::votes(after),
+        before,
+        after,
     })
 }

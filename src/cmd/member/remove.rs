@@ -7,9 +7,10 @@
 
 use std::{ffi::OsString, time::Duration};
 
+use quorate_client::membership::Goal;
 use quorate_proto::etcdserverpb::MemberRemoveRequest;
 
-use super::{guided, id::member_id, plan::Goal};
+use super::{guided, id::member_id};
 use crate::cmd::support::{
     args::extensions,
     client::call,
@@ -27,9 +28,10 @@ use crate::cmd::support::{
 /// are omitted.
 const ID_DIGITS_MIN: usize = 12;
 
-const GUIDED: &str = "Shows the quorum before and after the removal. A removal that would lose the quorum is refused. Leadership is \
-                      moved away before the leader is removed. The command succeeds if the member was already removed. \
-                      The member can be given by name or by id.";
+const GUIDED: &str = "Shows the quorum before and after the removal. A removal that \
+     would lose the quorum is refused. Leadership is moved away before \
+     the leader is removed. The command succeeds if the member was \
+     already removed. The member can be given by name or by id.";
 
 /// Remove a member from the cluster
 #[derive(Clone, Debug, clap::Args)]
@@ -44,7 +46,13 @@ pub(crate) struct Args {
     even_if_quorum_is_lost: bool,
 
     /// Time limit for retries while the cluster is unhealthy
-    #[arg(long, help_heading = extensions::HEADING, value_name = "DURATION", default_value = "1m", value_parser = parse_duration)]
+    #[arg(
+        long,
+        help_heading = extensions::HEADING,
+        value_name = "DURATION",
+        default_value = "1m",
+        value_parser = parse_duration
+    )]
     timeout: Duration,
 
     /// Print the steps without running them

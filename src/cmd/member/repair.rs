@@ -10,7 +10,10 @@ use crate::cmd::{
     alarm::alarms,
     support::{
         client::{Client, call, own_call_error},
-        cluster::{status::StatusCollector, view::Found},
+        cluster::{
+            status::StatusCollector,
+            view::{Found, View},
+        },
         context::Context,
         error::{CliError, Kind, note},
         output::{Cell, row},
@@ -39,21 +42,7 @@ impl Args {
         output.check_rows()?;
         let mut collector = StatusCollector::new(context.global.client()?);
         let view = guided::first_status(&mut collector).await?.view;
-        let name = &self.member;
-        // `alarm list` prints ids in decimal.
-        let member = match (
-            view.find(name),
-            name.parse().ok().filter(|id| view.get(*id).is_some()),
-        ) {
-            (Found::One(id), _) | (Found::Missing, Some(id)) => id,
-            (Found::Several, _) => return Err(ambiguous_name(&view, name)),
-            (Found::Missing, None) => {
-                return Err(CliError::new(
-                    Kind::General,
-                    format!("no member has the name or id {name}"),
-                ));
-            }
-        };
+        let member = find_member(&view, &self.member)?;
         let client = context.session()?.client;
         call!(client, AtMostOnce, storage.repair(RepairRequest { member }))
             .await
@@ -83,6 +72,7 @@ impl Args {
     }
 }
 
+/// Waits until the alarm of the member is gone, and the member answers.
 async fn until_repaired(client: &Client, collector: &mut StatusCollector, member: u64) {
     loop {
         sleep(CHECK_INTERVAL).await;
@@ -91,11 +81,14 @@ async fn until_repaired(client: &Client, collector: &mut StatusCollector, member
         let Ok(reply) = alarms(client, client.deadline()).await else {
             continue;
         };
-        if !reply
+        let has_alarm = reply
             .alarms
             .iter()
-            .any(|alarm| (alarm.member_id, alarm.alarm()) == (member, AlarmType::Corrupt))
-            && let Ok(status) = guided::first_status(collector).await
+            .any(|alarm| alarm.member_id == member && alarm.alarm() == AlarmType::Corrupt);
+        if has_alarm {
+            continue;
+        }
+        if let Ok(status) = guided::first_status(collector).await
             && status
                 .view
                 .get(member)
@@ -103,5 +96,20 @@ async fn until_repaired(client: &Client, collector: &mut StatusCollector, member
         {
             return;
         }
+    }
+}
+
+fn find_member(view: &View, name: &str) -> Result<u64, CliError> {
+    match view.find(name) {
+        Found::One(id) => Ok(id),
+        Found::Several => Err(ambiguous_name(view, name)),
+        // `alarm list` prints ids in decimal.
+        Found::Missing => match name.parse() {
+            Ok(id) if view.get(id).is_some() => Ok(id),
+            _ => Err(CliError::new(
+                Kind::General,
+                format!("no member has the name or id {name}"),
+            )),
+        },
     }
 }

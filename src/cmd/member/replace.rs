@@ -2,12 +2,9 @@
 
 use std::{ffi::OsString, time::Duration};
 
-use super::{
-    add::new_member,
-    failures, guided,
-    peer_urls::peer_urls,
-    plan::{Goal, NewMember, resume_replacement},
-};
+use quorate_client::membership::{Goal, NewMember, resume_replacement};
+
+use super::{failures, guided, peer_urls::peer_urls};
 use crate::cmd::support::{
     args::extensions,
     cluster::view::{Found, View},
@@ -32,7 +29,8 @@ use crate::cmd::support::{
 /// continue.
 #[derive(Clone, Debug, clap::Args)]
 #[command(
-    override_usage = "quorate member replace <old member ID or name> <new name> --peer-urls=<list> [options]"
+    override_usage = "quorate member replace <old member ID or name> <new name> \
+         --peer-urls=<list> [options]"
 )]
 pub(crate) struct Args {
     /// Old member, by its id in hexadecimal or its name, and the name of the new one
@@ -49,7 +47,13 @@ pub(crate) struct Args {
     peer_urls: String,
 
     /// Time limit for the whole command
-    #[arg(long, help_heading = extensions::HEADING, value_name = "DURATION", default_value = "10m", value_parser = parse_duration)]
+    #[arg(
+        long,
+        help_heading = extensions::HEADING,
+        value_name = "DURATION",
+        default_value = "10m",
+        value_parser = parse_duration
+    )]
     timeout: Duration,
 
     /// Print the steps without running them
@@ -63,7 +67,7 @@ impl Args {
             &self.args,
             "replace needs the old member and the name of the new one",
         )?;
-        let new = new_member(name, peer_urls(&self.peer_urls)?, true);
+        let new = NewMember::new(name, peer_urls(&self.peer_urls)?, true);
         let options = guided::Options {
             dry_run: self.dry_run,
             timeout: self.timeout,
@@ -126,7 +130,7 @@ mod tests {
     }
 
     fn new(name: &str, url: &str) -> NewMember {
-        new_member(name.to_owned(), vec![url.to_owned()], true)
+        NewMember::new(name.to_owned(), vec![url.to_owned()], true)
     }
 
     #[test]
@@ -160,7 +164,8 @@ mod tests {
         assert_eq!(error.kind(), Kind::General);
         assert_eq!(
             error.to_string(),
-            "no member has the id or name m3, and none has the peer URLs http://b:1 of the new one; the members are m1 (abc)"
+            "no member has the id or name m3, and none has the peer URLs http://b:1 of the new \
+             one; the members are m1 (abc)"
         );
         let error = goal(&view(), "m3", new("m1", "http://b:1"), false).unwrap_err();
         assert_eq!(

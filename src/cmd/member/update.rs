@@ -2,9 +2,10 @@
 
 use std::ffi::OsString;
 
+use quorate_client::membership::describe::PlanStep;
 use quorate_proto::etcdserverpb::MemberUpdateRequest;
 
-use super::{describe, dry_run::PlanStep, guided, id::member_id, peer_urls::peer_urls};
+use super::{guided, id::member_id, peer_urls::peer_urls};
 use crate::cmd::support::{
     args::extensions,
     client::call,
@@ -82,7 +83,7 @@ fn describe(view: &View, id: u64, mut urls: Vec<String>) -> Result<PlanStep, Cli
             urls.join(",")
         )
     };
-    let votes = describe::votes(view.tally());
+    let votes = view.tally();
     Ok(PlanStep {
         step: "update",
         text,

@@ -64,16 +64,12 @@ impl Args {
         let scratch;
         let from = if self.args.is_empty() {
             if cluster.members.len() > 1 {
-                let text = "all members need the same data: save a snapshot, and give its path for each of them";
+                let text = "all members need the same data: save a snapshot, and give its \
+                     path for each of them";
                 return Err(CliError::bad_args(text));
             }
-            scratch = tempfile::tempdir_in(
-                data_dir
-                    .ancestors()
-                    .skip(1)
-                    .find(|path| path.is_dir())
-                    .unwrap_or(".".as_ref()),
-            )?;
+            let existing_parent = data_dir.ancestors().skip(1).find(|path| path.is_dir());
+            scratch = tempfile::tempdir_in(existing_parent.unwrap_or(".".as_ref()))?;
             let path = scratch.path().join("snapshot.db");
             save(context, &path).await?;
             Export::Backup(path)
@@ -88,9 +84,11 @@ impl Args {
                 Export::Backup(path)
             }
         };
-        if export(&from, &cluster, &data_dir).map_err(failure)? {
+        let has_ttls = export(&from, &cluster, &data_dir).map_err(failure)?;
+        if has_ttls {
             note(
-                "Warning: a key or directory has a TTL of the HTTP keys API. etcd ignores it, so these keys do not expire there",
+                "Warning: a key or directory has a TTL of the HTTP keys API. etcd ignores it, so \
+                 these keys do not expire there",
             );
         }
         let path = data_dir.display();
@@ -112,7 +110,8 @@ fn in_place(paths: &DataPaths) -> Result<(), CliError> {
         } => {
             let version = cluster_version.as_deref().unwrap_or("not decided");
             note(format_args!(
-                "{path} is a data directory of etcd again, for member {id:x}; the cluster version is {version}"
+                "{path} is a data directory of etcd again, for member {id:x}; the cluster \
+                 version is {version}"
             ));
         }
     }
@@ -123,7 +122,8 @@ fn in_place(paths: &DataPaths) -> Result<(), CliError> {
 fn note_size(data_dir: &Path) -> Result<(), CliError> {
     let bytes = data_dir.join("member/snap/db").metadata()?.len();
     note(format_args!(
-        "its database has {bytes} bytes; etcd accepts writes only if --quota-backend-bytes is above that"
+        "its database has {bytes} bytes; etcd accepts writes only if --quota-backend-bytes is \
+         above that"
     ));
     Ok(())
 }

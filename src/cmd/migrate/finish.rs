@@ -10,7 +10,7 @@ use crate::cmd::support::{
     cluster::{
         overview,
         status::StatusCollector,
-        view::{Answer, MemberView},
+        view::{Answer, MemberStatus, MemberView},
     },
     context::Context,
     error::{CliError, Kind, note},
@@ -37,21 +37,18 @@ pub(crate) struct Args {
 
 impl Args {
     pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
-        let context = Context {
-            global: context.global.clone().with_password("Password: ")?,
-            ..context.clone()
-        };
         let mut collector = StatusCollector::new(context.global.client()?);
         let began = Instant::now();
         let mut reported = String::new();
         loop {
             let members = match finish(&mut collector).await? {
-                Ok(true) => return output::line("The cluster has left etcd mode"),
-                Ok(false) => return output::line("The cluster is not in etcd mode"),
-                Err(members) => members,
+                Attempt::Ended => return output::line("The cluster has left etcd mode"),
+                Attempt::WasOff => return output::line("The cluster is not in etcd mode"),
+                Attempt::Blocked(members) => members,
             };
             if began.elapsed() >= self.timeout {
-                let hint = "Start Quorate on each member, or remove those that are lost. See `quorate migrate status`";
+                let hint = "Start Quorate on each member, or remove those that are lost. See \
+                     `quorate migrate status`";
                 return Err(CliError::new(
                     Kind::General,
                     format!("etcd mode continues, because {members}"),
@@ -67,8 +64,15 @@ impl Args {
     }
 }
 
-/// Returns whether the mode was on, or else describes the members that are in the way.
-async fn finish(collector: &mut StatusCollector) -> Result<Result<bool, String>, CliError> {
+/// The result of an attempt to end etcd mode.
+enum Attempt {
+    Ended,
+    WasOff,
+    /// The text describes the members that are in the way.
+    Blocked(String),
+}
+
+async fn finish(collector: &mut StatusCollector) -> Result<Attempt, CliError> {
     let view = overview::view(collector).await?;
     // The server checks this too, but needs seconds to notice a silent member. A learner accepts no
     // login.
@@ -83,10 +87,10 @@ async fn finish(collector: &mut StatusCollector) -> Result<Result<bool, String>,
         .voters()
         .filter_map(MemberView::status)
         .min_by_key(|status| status.read_error.is_some());
-    let Some(member) =
-        voter.filter(|voter| others.is_empty() || voter.is_quorate && voter.etcd_mode.is_none())
-    else {
-        return Ok(Err(others.join(", ")));
+    // If the mode is off already, the other members do not matter.
+    let has_left_mode = |voter: &MemberStatus| voter.is_quorate && voter.etcd_mode.is_none();
+    let Some(member) = voter.filter(|voter| others.is_empty() || has_left_mode(voter)) else {
+        return Ok(Attempt::Blocked(others.join(", ")));
     };
     let client = collector.client_of(&member.endpoint)?;
     match call!(
@@ -96,9 +100,10 @@ async fn finish(collector: &mut StatusCollector) -> Result<Result<bool, String>,
     )
     .await
     {
-        Ok(ended) => Ok(Ok(ended.was_on)),
+        Ok(ended) if ended.was_on => Ok(Attempt::Ended),
+        Ok(_) => Ok(Attempt::WasOff),
         Err(error) => match error.to_string().split_once(NOT_ALL_QUORATE) {
-            Some((_, members)) => Ok(Err(members.to_owned())),
+            Some((_, members)) => Ok(Attempt::Blocked(members.to_owned())),
             None => Err(own_call_error(error)),
         },
     }

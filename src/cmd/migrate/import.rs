@@ -39,19 +39,17 @@ pub(crate) struct Args {
 impl Args {
     pub(crate) fn run(self, output: &Output) -> Result<(), CliError> {
         let path = one_path("migrate import", &self.args)?;
-        self.target.fill(
-            output,
-            if path.is_dir() {
-                Source::Member(DataPaths {
-                    data_dir: path,
-                    wal_dir: self.from_wal_dir,
-                })
-            } else {
-                Source::Backup {
-                    path,
-                    skip_hash_check: false,
-                }
-            },
-        )
+        let source = if path.is_dir() {
+            Source::Member(DataPaths {
+                data_dir: path,
+                wal_dir: self.from_wal_dir,
+            })
+        } else {
+            Source::Backup {
+                path,
+                skip_hash_check: false,
+            }
+        };
+        self.target.fill(output, source)
     }
 }

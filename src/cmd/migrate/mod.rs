@@ -1,5 +1,6 @@
 //! `migrate`: moves a cluster or its data from etcd to quorate, and back.
 
+mod checks;
 mod export;
 mod finish;
 mod guide;

@@ -68,6 +68,8 @@ fn hint(error: &Error) -> Option<String> {
             "A compaction has overtaken this command. Run it again, and let it write to a file, \
              not to a slow reader."
         }
+        Error::NeedsRoot(_) => "Give a user with the role root: --user=root",
+        Error::NotAMember => "Give the address of a member",
         Error::ClusterChanged => "Check --endpoints.",
         Error::TreeForgotten => {
             "The directories and TTLs of that revision are no longer kept. Use a later revision."

@@ -5,6 +5,5 @@
 //! - [`overview`] derives the quorum and the alarms from a view.
 
 pub(crate) mod endpoints;
-pub(crate) mod overview;
 
-pub(crate) use quorate_client::cluster::{status, view};
+pub(crate) use quorate_client::cluster::{overview, status, view};

@@ -1,15 +1,27 @@
 //! The checks of a single member. Times are in seconds. `docs/doctor.md` lists the thresholds.
 
 use super::{
+    facts::{Certificate, Facts},
     finding::{Finding, Verdict, millis},
     links,
-    measure::Facts,
     metrics::Metrics,
 };
-use crate::cmd::support::gotext::human_bytes;
+use crate::gotext::human_bytes;
 
 const SYNC: &str = "etcd_disk_wal_fsync_duration_seconds";
 const DAY: f64 = 86_400.0;
+/// With fewer usable bytes on its disk, a member counts as refusing writes.
+const USABLE_BYTES_MIN: f64 = 10e6;
+/// A smaller file is not worth a defragmentation.
+const DEFRAG_BYTES_MIN: f64 = 100e6;
+const SYNC_WARNING: f64 = 0.025;
+const SYNC_CRITICAL: f64 = 0.5;
+/// A longer round trip to a peer causes a note.
+const ROUND_TRIP_NOTE: f64 = 0.05;
+/// A commit that takes this much longer than its round trips causes a warning.
+const COMMIT_DELAY_WARNING: f64 = 0.5;
+const DEFAULT_HEARTBEAT: f64 = 0.1;
+const DEFAULT_ELECTION: f64 = 1.0;
 
 /// A check of one member. It returns `None` if a measurement is missing.
 type Check = fn(&Facts) -> Option<Verdict>;
@@ -41,11 +53,11 @@ pub(crate) fn run(members: &[Facts]) -> Vec<Finding> {
     findings
 }
 
-fn space(
-    Facts {
+/// Rates the size of the data against the quota and the free disk space.
+fn space(member: &Facts) -> Option<Verdict> {
+    let Facts {
         status, metrics, ..
-    }: &Facts,
-) -> Option<Verdict> {
+    } = member;
     let bytes = |bytes: f64| human_bytes(bytes as u64);
     let size = status.db_size as f64;
     let in_use = status.db_size_in_use as f64;
@@ -65,12 +77,14 @@ fn space(
             .map_or(in_use, |percent| percent / 100.0 * quota);
         (
             charged,
-            "Delete keys (see `quorate du`) and run `quorate compaction REVISION`, or raise --quota-backend-bytes.",
+            "Delete keys (see `quorate du`) and run `quorate compaction REVISION`, or raise \
+             --quota-backend-bytes.",
         )
     } else {
         (
             size,
-            "Run `quorate compaction REVISION` and `quorate defrag`, or raise --quota-backend-bytes.",
+            "Run `quorate compaction REVISION` and `quorate defrag`, or raise \
+             --quota-backend-bytes.",
         )
     };
     let (share, limit) = if quota > 0.0 {
@@ -86,18 +100,30 @@ fn space(
     let disk = free
         .map(|free| format!(", {} free", bytes(free)))
         .unwrap_or_default();
-    let verdict = Verdict::ok(format!("{} of {limit}, {} in use{disk}", bytes(size), bytes(in_use)))
-        .critical_if(
-            usable.is_some_and(|usable| usable < 10e6),
-            "Free space or inodes on the disk now, and check that the data directory exists. The member refuses writes.",
-        )
-        .critical_if(share >= 0.95, shrink)
-        .warning_if(free.is_some_and(|free| free < in_use), "Free space on the disk: a snapshot from the leader would not fit.")
-        .warning_if(share >= 0.8, shrink)
-        .note_if(size > 100e6 && in_use < size / 2.0, "Run `quorate defrag` to give the unused space back.");
+    let verdict = Verdict::ok(format!(
+        "{} of {limit}, {} in use{disk}",
+        bytes(size),
+        bytes(in_use)
+    ))
+    .critical_if(
+        usable.is_some_and(|usable| usable < USABLE_BYTES_MIN),
+        "Free space or inodes on the disk now, and check that the data directory exists. The \
+         member refuses writes.",
+    )
+    .critical_if(share >= 0.95, shrink)
+    .warning_if(
+        free.is_some_and(|free| free < in_use),
+        "Free space on the disk: a snapshot from the leader would not fit.",
+    )
+    .warning_if(share >= 0.8, shrink)
+    .note_if(
+        size > DEFRAG_BYTES_MIN && in_use < size / 2.0,
+        "Run `quorate defrag` to give the unused space back.",
+    );
     Some(verdict)
 }
 
+/// Rates the time of a sync of the log.
 fn disk(member: &Facts) -> Option<Verdict> {
     let (sync, when) = sync_time(member)?;
     let count = member.metrics.value(&format!("{SYNC}_count"))?;
@@ -113,8 +139,8 @@ fn disk(member: &Facts) -> Option<Verdict> {
     ))
     // The count covers all the time since the start, so its cause may be long gone.
     .note_if(stalls >= 5.0 && stalls > count / 100.0, remedy)
-    .warning_if(sync > 0.025, remedy)
-    .critical_if(sync > 0.5, remedy);
+    .warning_if(sync > SYNC_WARNING, remedy)
+    .critical_if(sync > SYNC_CRITICAL, remedy);
     Some(verdict)
 }
 
@@ -130,16 +156,17 @@ fn network(member: &Facts) -> Option<Verdict> {
     let travel = from_here + 2.0 * time;
     let verdict = Verdict::ok(parts.join(", "))
         .note_if(
-            time > 0.05,
+            time > ROUND_TRIP_NOTE,
             &format!("Writes are faster if member {slowest:x} is closer, or has a better link."),
         )
         .warning_if(
-            commit.is_some_and(|time| time > travel + 0.5),
+            commit.is_some_and(|time| time > travel + COMMIT_DELAY_WARNING),
             "Writes are slow. Check the leader's load, disk and network.",
         );
     Some(verdict)
 }
 
+/// Rates the heartbeat and the election timeout against the latencies of network and disk.
 fn timeouts(member: &Facts) -> Option<Verdict> {
     let setting = |metric, flag| {
         member
@@ -155,14 +182,16 @@ fn timeouts(member: &Facts) -> Option<Verdict> {
     } else {
         " (defaults assumed)"
     };
-    let heartbeat = heartbeat.unwrap_or(0.1);
-    let election = election.unwrap_or(1.0);
-    let sync = sync_time(member)?.0;
-    let latency = links::slowest(member).unwrap_or_default().1.max(sync);
+    let heartbeat = heartbeat.unwrap_or(DEFAULT_HEARTBEAT);
+    let election = election.unwrap_or(DEFAULT_ELECTION);
+    let (sync, _) = sync_time(member)?;
+    let (_, round_trip) = links::slowest(member).unwrap_or_default();
+    let latency = round_trip.max(sync);
     // etcd's round trips are old, and up to twice as long as the real ones.
     let certain = if member.is_quorate() { latency } else { sync };
     // The advice is a heartbeat of one latency and an election timeout of ten.
     let tolerated = heartbeat.min(election / 10.0);
+    // This is 1.5 latencies in milliseconds, rounded up to a multiple of 100.
     let advised = (latency * 15.0).ceil() * 100.0;
     let remedy =
         format!("Set --heartbeat-interval={advised} --election-timeout={advised}0 on all members.");
@@ -181,17 +210,17 @@ fn timeouts(member: &Facts) -> Option<Verdict> {
 }
 
 fn certificates(member: &Facts) -> Option<Verdict> {
-    let Some((file, left)) = member
+    let Some(Certificate { file, time_left }) = member
         .certificates
         .iter()
-        .min_by(|a, b| a.1.total_cmp(&b.1))
+        .min_by(|a, b| a.time_left.total_cmp(&b.time_left))
     else {
         let is_plain = ["http:", "unix:"]
             .iter()
             .any(|scheme| member.status.endpoint.starts_with(scheme));
         return is_plain.then(|| Verdict::ok("the client port does not use TLS"));
     };
-    let days = left / DAY;
+    let days = time_left / DAY;
     let evidence = if days < 0.0 {
         format!("{file} has expired")
     } else {
@@ -220,16 +249,11 @@ fn files(member: &Facts) -> Option<Verdict> {
 
 /// Returns the mean time of a sync during the measurement, or since the start if there was none.
 fn sync_time(member: &Facts) -> Option<(f64, &'static str)> {
-    let recent = member
-        .metrics
-        .mean_since(&member.earlier_metrics, SYNC, "")
-        .map(|time| (time, "now"));
-    recent.or_else(|| {
-        Some((
-            member.metrics.mean_since(&Metrics::default(), SYNC, "")?,
-            "since the start",
-        ))
-    })
+    if let Some(time) = member.metrics.mean_since(&member.earlier_metrics, SYNC, "") {
+        return Some((time, "now"));
+    }
+    let time = member.metrics.mean_since(&Metrics::default(), SYNC, "")?;
+    Some((time, "since the start"))
 }
 
 /// Returns the last value of `--name=value` or `--name value`.

@@ -4,6 +4,11 @@
 pub(crate) struct Metrics(pub String);
 
 impl Metrics {
+    /// Whether the page could not be read.
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
+    }
+
     /// Returns the labels, with their braces, and the value of each series of a metric.
     pub(crate) fn series<'m>(&'m self, name: &'m str) -> impl Iterator<Item = (&'m str, f64)> {
         let rests = self
@@ -12,8 +17,8 @@ impl Metrics {
             .filter_map(move |line| line.strip_prefix(name))
             .filter(|rest| rest.starts_with([' ', '{']));
         rests.filter_map(|rest| {
-            rest.rsplit_once(' ')
-                .and_then(|(labels, value)| Some((labels, value.parse().ok()?)))
+            let (labels, value) = rest.rsplit_once(' ')?;
+            Some((labels, value.parse().ok()?))
         })
     }
 
@@ -27,7 +32,8 @@ impl Metrics {
             let name = format!("{name}_{part}{labels}");
             Some(self.value(&name)? - earlier.value(&name).unwrap_or(0.0))
         };
-        Some(growth("sum")? / growth("count").filter(|count| *count > 0.0)?)
+        let count = growth("count").filter(|count| *count > 0.0)?;
+        Some(growth("sum")? / count)
     }
 }
 

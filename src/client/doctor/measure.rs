@@ -3,7 +3,6 @@
 use std::time::Duration;
 
 use futures_util::future::join_all;
-use quorate_core::runtime::clock;
 use quorate_net::tls::connect::Connector;
 use quorate_proto::etcdserverpb::{
     HashKvRequest, HashKvResponse, LeaseRevokeRequest, RangeRequest, StatusRequest,
@@ -12,13 +11,15 @@ use tokio::time::{Instant, sleep, timeout};
 use tonic::{Code, Status};
 
 use super::{
+    facts::{Certificate, ClockOffset, Facts},
     links,
     metrics::{Metrics, label},
 };
-use crate::cmd::support::{
-    args::global::Global,
-    client::{Client, call, fetch_page},
+use crate::{
+    call,
+    client::Client,
     cluster::view::{MemberStatus, MemberView, View},
+    http_page::fetch_page,
 };
 
 /// Measurements are repeated at this interval, for this long. The `Date` header has whole seconds,
@@ -35,49 +36,21 @@ const HASH_TIME: Duration = Duration::from_secs(60);
 /// The beginning of the errors that a server returns when a write takes too long.
 const TIMED_OUT: &str = "etcdserver: request timed out";
 
-#[derive(Clone, Debug, Default)]
-pub(crate) struct Facts {
-    pub id: u64,
-    pub name: String,
-    /// The status before the measurements, but with the applied index after them.
-    pub status: MemberStatus,
-    /// The voters whose links to this member matter for the quorum. Empty for a learner.
-    pub other_voters: Vec<u64>,
-    /// The metrics before and after the measurements. Empty if they are not available.
-    pub earlier_metrics: Metrics,
-    pub metrics: Metrics,
-    /// The arguments of the server, if it shows them.
-    pub command_line: Vec<String>,
-    /// Times of requests that the member answers alone, and of those that pass through the log.
-    pub round_trips: Vec<f64>,
-    pub commits: Vec<f64>,
-    /// Whether a request that passes through the log has timed out.
-    pub is_stalled: bool,
-    /// Lower and upper bound of the time by which the member's clock is ahead of ours.
-    pub clock_offset: Option<(f64, f64)>,
-    /// TLS files with the time until they expire.
-    pub certificates: Vec<(String, f64)>,
-    /// `None` if it was not requested.
-    pub hash: Option<Result<HashKvResponse, String>>,
-    /// Whether the hash was not requested because it would stop the writes of this etcd.
-    pub is_hash_too_long: bool,
-    /// Why measurements have failed.
-    pub failures: Vec<String>,
-}
-
+/// Takes all measurements of a member except for its hash. Failures become part of the facts.
 pub(crate) async fn member(
     client: &Client,
-    global: &Global,
+
     view: &View,
     member: &MemberView,
     status: &MemberStatus,
 ) -> Facts {
     let may_write = view.is_healthy(member) && !member.is_learner;
-    let other_voters = view
-        .voters()
-        .map(|voter| voter.id)
-        .filter(|id| *id != member.id && !member.is_learner)
-        .collect();
+    let other_voters = if member.is_learner {
+        Vec::new()
+    } else {
+        let voters = view.voters().map(|voter| voter.id);
+        voters.filter(|id| *id != member.id).collect()
+    };
     let mut facts = Facts {
         id: member.id,
         name: member.name.clone(),
@@ -85,53 +58,38 @@ pub(crate) async fn member(
         other_voters,
         ..Facts::default()
     };
-    let Some(connector) = facts.keep(
-        "connection",
-        client
-            .connector(&status.endpoint)
-            .map_err(anyhow::Error::msg),
-    ) else {
+    let connector = client
+        .connector(&status.endpoint)
+        .map_err(anyhow::Error::msg);
+    let Some(connector) = facts.or_record_failure("connection", connector) else {
         return facts;
     };
-    let within = global.command_timeout;
-    let page = async |path| {
-        fetch_page(&connector, path, within)
-            .await
-            .map(http::Response::into_body)
-    };
-    facts.earlier_metrics = Metrics(
-        facts
-            .keep("metrics", page("/metrics").await)
-            .unwrap_or_default(),
-    );
+    let within = client.options().request_timeout;
+
+    facts.earlier_metrics = read_metrics(&connector, within, &mut facts).await;
     let end = Instant::now() + ROUND_TRIP_TIME + within;
     let (latencies, offset) = tokio::join!(
         Box::pin(latencies(client, may_write, &mut facts)),
         clock_offset(&connector, within)
     );
-    facts.keep("latency", latencies);
-    facts.clock_offset = facts.keep("clock", offset);
-    while !facts.earlier_metrics.0.is_empty() {
-        facts.metrics = Metrics(
-            facts
-                .keep("metrics", page("/metrics").await)
-                .unwrap_or_default(),
-        );
+    facts.or_record_failure("latency", latencies);
+    facts.clock_offset = facts.or_record_failure("clock", offset);
+
+    // The metrics are read again until they show a new round trip to each connected voter.
+    while !facts.earlier_metrics.is_empty() {
+        facts.metrics = read_metrics(&connector, within, &mut facts).await;
         if !links::awaits_round_trip(&facts) || Instant::now() >= end {
             break;
         }
         sleep(METRICS_INTERVAL).await;
     }
-    facts.command_line = facts
-        .keep(
-            "flags",
-            page("/debug/vars")
-                .await
-                .and_then(|page| command_line(&page)),
-        )
-        .unwrap_or_default();
+
+    let flags = command_line(&connector, within).await;
+    facts.command_line = facts.or_record_failure("flags", flags).unwrap_or_default();
     let certificates = certificates(&connector, &facts.metrics, within).await;
-    facts.certificates = facts.keep("certificate", certificates).unwrap_or_default();
+    facts.certificates = facts
+        .or_record_failure("certificate", certificates)
+        .unwrap_or_default();
     facts
 }
 
@@ -155,27 +113,12 @@ pub(crate) async fn hashes(members: Vec<(&Client, &mut Facts)>) {
         revisions.min()
     }
     .unwrap_or(0);
-    let ask = async |revision| {
-        let hashing = members.iter().map(async |(client, _)| {
-            let deadline = Some(client.deadline() + HASH_TIME);
-            let hash = call!(
-                client,
-                AtMostOnce,
-                maintenance.hash_kv(HashKvRequest { revision }),
-                until = deadline
-            );
-            let hash = hash.await.map_err(|error| error.to_string())?;
-            let hash_revision = if revision == 0 {
-                hash.header.unwrap_or_default().revision
-            } else {
-                revision
-            };
-            Ok::<_, String>(HashKvResponse {
-                hash_revision,
-                ..hash
-            })
-        });
-        join_all(hashing).await
+    let ask = |revision| {
+        join_all(
+            members
+                .iter()
+                .map(move |(client, _)| hash_at(client, revision)),
+        )
     };
     let mut hashes = ask(revision).await;
     // At the revision of a compaction, etcd answers with the hash from before it, unless it has
@@ -193,27 +136,33 @@ pub(crate) async fn hashes(members: Vec<(&Client, &mut Facts)>) {
             hashes = newest;
         }
     }
-    members
-        .into_iter()
-        .zip(hashes)
-        .for_each(|((_, facts), hash)| facts.hash = Some(hash));
-}
-
-impl Facts {
-    pub(crate) fn is_quorate(&self) -> bool {
-        self.metrics
-            .value("quorate_election_timeout_seconds")
-            .is_some()
-    }
-
-    /// Returns the result of a measurement, or records its failure.
-    fn keep<T>(&mut self, what: &str, result: anyhow::Result<T>) -> Option<T> {
-        result
-            .map_err(|error| self.failures.push(format!("{what}: {error:#}")))
-            .ok()
+    for ((_, facts), hash) in members.into_iter().zip(hashes) {
+        facts.hash = Some(hash);
     }
 }
 
+/// Asks for the hash at a revision, or at the newest for 0.
+async fn hash_at(client: &Client, revision: i64) -> Result<HashKvResponse, String> {
+    let deadline = Some(client.deadline() + HASH_TIME);
+    let request = HashKvRequest { revision };
+    let mut hash = call!(
+        client,
+        AtMostOnce,
+        maintenance.hash_kv(request),
+        until = deadline
+    )
+    .await
+    .map_err(|error| error.to_string())?;
+    // etcd 3.5 does not name the hashed revision.
+    hash.hash_revision = if revision == 0 {
+        hash.header.unwrap_or_default().revision
+    } else {
+        revision
+    };
+    Ok(hash)
+}
+
+/// Samples the times of status requests and, with `may_write`, of commits.
 async fn latencies(client: &Client, may_write: bool, facts: &mut Facts) -> anyhow::Result<()> {
     let connection = client
         .connection(client.deadline())
@@ -255,7 +204,8 @@ async fn latencies(client: &Client, may_write: bool, facts: &mut Facts) -> anyho
     }
 }
 
-async fn clock_offset(connector: &Connector, within: Duration) -> anyhow::Result<(f64, f64)> {
+/// Narrows down the member's clock from the `Date` headers of repeated requests.
+async fn clock_offset(connector: &Connector, within: Duration) -> anyhow::Result<ClockOffset> {
     let mut least = f64::MIN;
     let mut most = f64::MAX;
     let end = Instant::now() + SAMPLING_TIME;
@@ -273,14 +223,27 @@ async fn clock_offset(connector: &Connector, within: Duration) -> anyhow::Result
         most = most.min(second + 1.0 - sent);
         if Instant::now() >= end {
             // The bounds are in the wrong order if the server has sent a cached date.
-            return Ok((least.min(most), most.max(least)));
+            return Ok(ClockOffset {
+                least: least.min(most),
+                most: most.max(least),
+            });
         }
         sleep(SAMPLE_INTERVAL).await;
     }
 }
 
-fn command_line(page: &str) -> anyhow::Result<Vec<String>> {
-    let variables: serde_json::Value = serde_json::from_str(page)?;
+/// Reads the page of metrics. After a failure it is empty.
+async fn read_metrics(connector: &Connector, within: Duration, facts: &mut Facts) -> Metrics {
+    let page = fetch_page(connector, "/metrics", within).await;
+    match facts.or_record_failure("metrics", page) {
+        Some(page) => Metrics(page.into_body()),
+        None => Metrics::default(),
+    }
+}
+
+async fn command_line(connector: &Connector, within: Duration) -> anyhow::Result<Vec<String>> {
+    let page = fetch_page(connector, "/debug/vars", within).await?;
+    let variables: serde_json::Value = serde_json::from_str(page.body())?;
     Ok(serde_json::from_value(variables["cmdline"].clone())?)
 }
 
@@ -290,27 +253,25 @@ async fn certificates(
     connector: &Connector,
     metrics: &Metrics,
     within: Duration,
-) -> anyhow::Result<Vec<(String, f64)>> {
+) -> anyhow::Result<Vec<Certificate>> {
     let reported = metrics.series("quorate_tls_expiry_timestamp_seconds");
     let mut files: Vec<_> = reported
-        .map(|(labels, until)| {
-            (
-                label(labels, "file").unwrap_or(labels).to_owned(),
-                until - now(),
-            )
+        .map(|(labels, until)| Certificate {
+            file: label(labels, "file").unwrap_or(labels).to_owned(),
+            time_left: until - now(),
         })
         .collect();
     if files.is_empty()
         && let Some(until) = timeout(within, connector.connect()).await??.peer_expiry()
     {
-        files.push((
-            "the certificate of the client port".to_owned(),
-            until as f64 - now(),
-        ));
+        files.push(Certificate {
+            file: "the certificate of the client port".to_owned(),
+            time_left: until as f64 - now(),
+        });
     }
     Ok(files)
 }
 
 fn now() -> f64 {
-    clock::unix_millis() as f64 / 1000.0
+    jiff::Timestamp::now().as_millisecond() as f64 / 1000.0
 }

@@ -3,14 +3,15 @@
 use quorate_proto::etcdserverpb::HashKvResponse;
 
 use super::{
-    Facts, Finding,
-    Severity::{
-        Critical, Note, Warning, {self},
+    examination::{add_new_failures, diagnose},
+    facts::{Certificate, ClockOffset, Facts},
+    finding::{
+        Finding,
+        Severity::{self, Critical, Note, Warning},
     },
-    diagnose,
     metrics::Metrics,
 };
-use crate::cmd::support::cluster::view::{Answer, MemberStatus, MemberView, View};
+use crate::cluster::view::{Answer, MemberStatus, MemberView, View};
 
 const METRICS: &str = "etcd_disk_wal_fsync_duration_seconds_sum 1
 etcd_disk_wal_fsync_duration_seconds_count 1000
@@ -37,7 +38,10 @@ fn etcd(size: u64) -> Vec<Facts> {
             page + "\n" + &link(peer, 0.002) + &active(peer, 1)
         })),
         round_trips: vec![0.001],
-        clock_offset: Some((-0.1, 0.1)),
+        clock_offset: Some(ClockOffset {
+            least: -0.1,
+            most: 0.1,
+        }),
         hash: Some(Ok(HashKvResponse::default())),
         ..Facts::default()
     };
@@ -276,11 +280,17 @@ fn differences_between_members_are_found() {
         [("lag", Warning)]
     );
     assert_eq!(
-        problems(|member| member.clock_offset = Some((-3.0, -2.9))),
+        problems(|member| member.clock_offset = Some(ClockOffset {
+            least: -3.0,
+            most: -2.9
+        })),
         [("clocks", Warning)]
     );
     assert_eq!(
-        problems(|member| member.clock_offset = Some((-0.1, 5.0))),
+        problems(|member| member.clock_offset = Some(ClockOffset {
+            least: -0.1,
+            most: 5.0
+        })),
         [],
         "a slow response is no skew"
     );
@@ -318,7 +328,16 @@ fn scarce_resources_are_found() {
     assert_eq!(with_metric("process_open_fds 9900"), [("files", Critical)]);
     assert_eq!(with_metric("process_max_fds 1024"), [("files", Note)]);
     assert_eq!(
-        problems(|member| member.certificates = vec![("a".into(), 1e9), ("b".into(), 1e6)]),
+        problems(|member| member.certificates = vec![
+            Certificate {
+                file: "a".into(),
+                time_left: 1e9
+            },
+            Certificate {
+                file: "b".into(),
+                time_left: 1e6
+            }
+        ]),
         [("certificates", Warning)]
     );
 }
@@ -403,7 +422,7 @@ fn damaged_data_and_a_member_that_fails_during_the_run_are_reported() {
         unreachable!()
     };
     status.read_error = Some("stopped".into());
-    super::add_new_failures(&mut first, &Ok(later));
+    add_new_failures(&mut first, &Ok(later));
     assert_eq!(
         not_ok(&diagnose(&mut first, &members)),
         [("quorum", Warning), ("member", Warning)]

@@ -2,42 +2,43 @@
 //! runs.
 
 use super::{
-    dry_run::{PlanStep, Votes},
-    plan::{Goal, Obstacle, Step, UNASSIGNED_ID, after, plan},
+    goal::{Goal, Obstacle, Step, UNASSIGNED_ID},
+    plan::plan,
+    predict::view_after,
 };
-use crate::cmd::support::cluster::view::{MemberView, View, VoteCount};
+use crate::cluster::view::{View, VoteCount};
 
 /// Limit of the steps in a printed plan. Only a plan that never ends, which is a bug, could exceed
 /// it.
 const STEPS_MAX: usize = 32;
 
-/// Name and id of a member.
-pub(crate) fn who(view: &View, goal: &Goal, id: u64) -> String {
-    match (view.get(id), goal.new_member()) {
-        (Some(member), Some(new))
-            if member.peer_urls == new.peer_urls && member.id == UNASSIGNED_ID =>
-        {
-            new.name.clone()
-        }
-        (Some(member), Some(new)) if !member.is_started() && member.peer_urls == new.peer_urls => {
-            format!("{} ({id:x})", new.name)
-        }
-        (Some(member), _) => member.title(),
-        (None, _) => format!("{id:x}"),
-    }
+/// A step in the plan of a dry run.
+#[derive(Clone, Debug, PartialEq, Eq)]
+pub struct PlanStep {
+    /// The kind of step, as a constant for programs.
+    pub step: &'static str,
+    pub text: String,
+    pub before: VoteCount,
+    pub after: VoteCount,
 }
 
-/// The votes in the form for output.
-pub(crate) fn votes(tally: VoteCount) -> Votes {
-    Votes {
-        voters: tally.voters,
-        quorum: tally.quorum(),
-        healthy: tally.healthy,
+/// The name and id of a member. A new member has the name in the goal until its first start.
+fn title(view: &View, goal: &Goal, id: u64) -> String {
+    let Some(member) = view.get(id) else {
+        return format!("{id:x}");
+    };
+    match goal
+        .new_member()
+        .filter(|new| new.peer_urls == member.peer_urls)
+    {
+        Some(new) if id == UNASSIGNED_ID => new.name.clone(),
+        Some(new) if !member.is_started() => format!("{} ({id:x})", new.name),
+        _ => member.title(),
     }
 }
 
 /// `voters 3 → 4, quorum 2 → 3, healthy 3 → 4`.
-pub(crate) fn change(before: VoteCount, after: VoteCount) -> String {
+pub fn change(before: VoteCount, after: VoteCount) -> String {
     format!(
         "voters {} → {}, quorum {} → {}, healthy {} → {}",
         before.voters,
@@ -50,8 +51,8 @@ pub(crate) fn change(before: VoteCount, after: VoteCount) -> String {
 }
 
 /// Describes a step in the imperative. For waits, it says what is waited for.
-pub(crate) fn step(view: &View, goal: &Goal, step: Step) -> String {
-    let who = |id| who(view, goal, id);
+pub fn step(view: &View, goal: &Goal, step: Step) -> String {
+    let title = |id| title(view, goal, id);
     let because = |id| {
         view.get(id)
             .and_then(|member| view.problem(member))
@@ -69,33 +70,33 @@ pub(crate) fn step(view: &View, goal: &Goal, step: Step) -> String {
                 view.tally()
             )
         }
-        Step::AwaitStart(id) => format!("wait until {} has been started", who(id)),
-        Step::AwaitAnswer(id) => format!("wait until {} serves{}", who(id), because(id)),
+        Step::AwaitStart(id) => format!("wait until {} has been started", title(id)),
+        Step::AwaitAnswer(id) => format!("wait until {} serves{}", title(id), because(id)),
         Step::AwaitCatchUp { id, lag } => format!(
             "wait until {} has caught up with the leader ({lag} entries behind)",
-            who(id)
+            title(id)
         ),
         Step::Promote(id) => {
             let after = view
                 .get(id)
                 .map_or(view.tally(), |member| view.tally_with(member));
-            format!("promote {}: {}", who(id), change(view.tally(), after))
+            format!("promote {}: {}", title(id), change(view.tally(), after))
         }
         Step::AwaitLeader => "wait until the voters agree on a leader".to_owned(),
         Step::AwaitQuorum => format!("wait until more voters are healthy: {}", view.tally()),
-        Step::ConfirmDown(id) => format!("make sure that {} is down{}", who(id), because(id)),
+        Step::ConfirmDown(id) => format!("make sure that {} is down{}", title(id), because(id)),
         Step::MoveLeader { from, to } => {
-            format!("move leadership from {} to {}", who(from), who(to))
+            format!("move leadership from {} to {}", title(from), title(to))
         }
         Step::Remove(id) => match view.get(id) {
             Some(member) if !member.is_learner => {
                 format!(
                     "remove {}: {}",
-                    who(id),
+                    title(id),
                     change(view.tally(), view.tally_without(member))
                 )
             }
-            Some(_) => format!("remove the learner {}", who(id)),
+            Some(_) => format!("remove the learner {}", title(id)),
             None => format!("remove {id:x}"),
         },
         Step::Done => "nothing is left to do".to_owned(),
@@ -104,7 +105,7 @@ pub(crate) fn step(view: &View, goal: &Goal, step: Step) -> String {
 
 /// All steps to the goal, assuming that each succeeds. If they lead to a refusal, it is returned
 /// too.
-pub(crate) fn all_steps(view: &View, goal: &Goal) -> (Vec<PlanStep>, Option<Obstacle>) {
+pub fn all_steps(view: &View, goal: &Goal) -> (Vec<PlanStep>, Option<Obstacle>) {
     let mut steps = Vec::new();
     let mut view = view.clone();
     for _ in 0..STEPS_MAX {
@@ -118,18 +119,18 @@ pub(crate) fn all_steps(view: &View, goal: &Goal) -> (Vec<PlanStep>, Option<Obst
             Step::AwaitStart(id) => {
                 format!(
                     "wait until {} has been started and has caught up with the leader",
-                    who(&view, goal, id)
+                    title(&view, goal, id)
                 )
             }
             next => step(&view, goal, next),
         };
-        let then = after(&view, goal, next);
+        let then = view_after(&view, goal, next);
         let changed = matches!(next, Step::Promote(_) | Step::Remove(_) | Step::AddLearner);
         steps.push(PlanStep {
             step: name(next),
             text,
-            before: votes(view.tally()),
-            after: votes(if changed { then.tally() } else { view.tally() }),
+            before: view.tally(),
+            after: if changed { then.tally() } else { view.tally() },
         });
         if matches!(next, Step::AwaitLeader | Step::AwaitQuorum) {
             // The next steps depend on which member leads.
@@ -157,9 +158,9 @@ fn name(step: Step) -> &'static str {
 }
 
 /// The unhealthy voters, each with the reason.
-pub(crate) fn unhealthy(view: &View) -> Vec<String> {
-    let voters = view.voters().filter_map(|voter: &MemberView| {
-        Some(format!("{} ({})", voter.title(), view.problem(voter)?))
-    });
+pub fn unhealthy(view: &View) -> Vec<String> {
+    let voters = view
+        .voters()
+        .filter_map(|voter| Some(format!("{} ({})", voter.title(), view.problem(voter)?)));
     voters.collect()
 }

@@ -6,7 +6,7 @@
 //! | etcd | `etcd_network_active_peers` | only a mean since the start, which includes handshakes |
 
 use super::{
-    measure::Facts,
+    facts::Facts,
     metrics::{Metrics, label},
 };
 
@@ -46,13 +46,17 @@ pub(crate) fn slowest(member: &Facts) -> Option<(u64, f64)> {
         .max_by(|a, b| a.1.total_cmp(&b.1))
 }
 
+/// Whether a member's own link to a peer works, or `None` without metrics.
 fn reaches(member: &Facts, peer: u64) -> Option<bool> {
+    if member.metrics.is_empty() {
+        return None;
+    }
     // A vote that takes longer than the election timeout comes too late. Only Quorate has this
     // metric.
     let election = member.metrics.value("quorate_election_timeout_seconds");
     let is_in_time = election
         .is_none_or(|election| round_trip(member, peer).is_some_and(|time| time < election));
-    (!member.metrics.0.is_empty()).then(|| is_connected(member, peer) && is_in_time)
+    Some(is_connected(member, peer) && is_in_time)
 }
 
 fn is_connected(member: &Facts, peer: u64) -> bool {

@@ -9,6 +9,10 @@
 //! changes. The run must always reach the goal, and never leave fewer healthy voters than a quorum.
 
 use super::*;
+use crate::{
+    cluster::view::{Answer, MemberStatus, VoteCount},
+    membership::view_after,
+};
 
 /// Limit of the rounds of a walk. A longer one is taken to be endless.
 const ROUNDS_MAX: usize = 64;
@@ -437,7 +441,8 @@ fn removal_that_loses_quorum_needs_the_flag() {
     .unwrap_err();
     assert_eq!(
         refused.to_string(),
-        "removing m1 (1) would lose the quorum: now voters 3, quorum 2, healthy 2; then voters 2, quorum 2, healthy 1"
+        "removing m1 (1) would lose the quorum: now voters 3, quorum 2, healthy 2; then voters \
+         2, quorum 2, healthy 1"
     );
     assert_eq!(model.members.len(), 3);
     walk(
@@ -498,8 +503,8 @@ fn replacing_unknown_member_is_refused() {
     let refused = resume_replacement(&view, "m9", new_member(NEW_URL), false).unwrap_err();
     assert_eq!(
         refused.to_string(),
-        "no member has the id or name m9, and none has the peer URLs http://new:1 of the new one; the members are m1 (1), m2 (2), \
-         m3 (3)"
+        "no member has the id or name m9, and none has the peer URLs http://new:1 of the new \
+         one; the members are m1 (1), m2 (2), m3 (3)"
     );
 }
 
@@ -674,7 +679,7 @@ fn foreseen_steps_match_executed_steps() {
             if step == Step::Done {
                 break;
             }
-            view = after(&view, &goal, step);
+            view = view_after(&view, &goal, step);
             foreseen.push(std::mem::discriminant(&step));
         }
         let walked = walk(&mut model, &goal, &[]).unwrap();

@@ -6,13 +6,13 @@ use super::{
     status::StatusCollector,
     view::{Answer, MemberView, View},
 };
-use crate::cmd::support::error::{CliError, Kind};
+use crate::error::Error;
 
 /// Asks all members for their status. It works without a quorum.
 ///
 /// # Errors
 /// No endpoint has a member list, or the user may not ask. Members must not seem down then.
-pub(crate) async fn view(collector: &mut StatusCollector) -> Result<View, CliError> {
+pub async fn view(collector: &mut StatusCollector) -> Result<View, Error> {
     let status = collector.fetch(false).await?;
     let mut view = Box::pin(collector.with_given_endpoints(status)).await?;
     let is_refusal = |problem: &String| {
@@ -25,12 +25,10 @@ pub(crate) async fn view(collector: &mut StatusCollector) -> Result<View, CliErr
         .filter_map(|member| view.problem(member))
         .find(is_refusal)
     {
-        return Err(CliError::new(Kind::General, problem)
-            .hint("Give a user with the role root: --user=root"));
+        return Err(Error::NeedsRoot(problem));
     }
     if view.members.iter().all(|member| member.id == 0) {
-        return Err(CliError::new(Kind::General, "the endpoint is a gRPC proxy")
-            .hint("Give the address of a member"));
+        return Err(Error::NotAMember);
     }
     // Earlier builds look like etcd. But outside etcd mode, no member runs that.
     if view
@@ -50,7 +48,7 @@ pub(crate) async fn view(collector: &mut StatusCollector) -> Result<View, CliErr
 
 /// Whether a voter has served a linearizable read. That proves a quorum, even if the other members
 /// cannot be reached from here.
-pub(crate) fn has_quorum(view: &View) -> bool {
+pub fn has_quorum(view: &View) -> bool {
     let mut voters = view
         .members
         .iter()
@@ -61,7 +59,7 @@ pub(crate) fn has_quorum(view: &View) -> bool {
 
 /// Returns the active alarms as `(kind, member)`. They come from the members' status, because
 /// listing them needs a quorum.
-pub(crate) fn alarms(view: &View) -> BTreeSet<(String, String)> {
+pub fn alarms(view: &View) -> BTreeSet<(String, String)> {
     let errors = view
         .members
         .iter()
@@ -86,7 +84,7 @@ pub(crate) fn alarms(view: &View) -> BTreeSet<(String, String)> {
 }
 
 /// Describes etcd mode, if a member is in it.
-pub(crate) fn etcd_mode(view: &View) -> Option<String> {
+pub fn etcd_mode(view: &View) -> Option<String> {
     let version = view
         .members
         .iter()

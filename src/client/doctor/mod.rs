@@ -1,0 +1,24 @@
+//! Examines a cluster of Quorate or etcd, and returns findings with remedies.
+//!
+//! ```text
+//! overview ─► measure ─► Facts of each member ─► cluster_checks, hashes ─┬─► findings
+//!                                                member_checks ──────────┘
+//! ```
+//!
+//! [`examine`] runs these steps. The checks use no network. [`links`] reads the state of the
+//! transport from the metrics. A check whose facts are missing reports that, never success.
+
+mod cluster_checks;
+mod examination;
+mod facts;
+mod finding;
+mod hashes;
+mod links;
+mod measure;
+mod member_checks;
+mod metrics;
+#[cfg(test)]
+mod tests;
+
+pub use examination::{Hashing, examine};
+pub use finding::{Finding, Severity, Verdict};
