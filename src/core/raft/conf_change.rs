@@ -46,6 +46,7 @@ impl MembershipChange {
     }
 }
 
+/// The stored form of a change. The tags are those of the `raft` crate's `ConfChange`.
 #[derive(Clone, PartialEq, prost::Message)]
 struct Record {
     #[prost(int32, tag = "2")]

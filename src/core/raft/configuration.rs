@@ -9,6 +9,8 @@ use super::{LogPoint, MembershipChange};
 pub struct Configuration {
     pub voters: Vec<u64>,
     pub learners: Vec<u64>,
+    /// This and the following fields describe a joint configuration. Quorate changes one member at
+    /// a time, so it leaves them empty.
     pub voters_outgoing: Vec<u64>,
     pub learners_next: Vec<u64>,
     pub auto_leave: bool,
@@ -19,16 +21,14 @@ impl Configuration {
     /// [`super::Node::conf_change_applied`] arrives at the same one.
     pub fn after(&self, change: MembershipChange) -> Self {
         let mut next = self.clone();
-        let (voter, learner) = match change {
-            MembershipChange::AddVoter(id) => (Some(id), None),
-            MembershipChange::AddLearner(id) => (None, Some(id)),
-            MembershipChange::Remove(_) => (None, None),
-        };
         let id = change.member();
         next.voters.retain(|&member| member != id);
         next.learners.retain(|&member| member != id);
-        next.voters.extend(voter);
-        next.learners.extend(learner);
+        match change {
+            MembershipChange::AddVoter(_) => next.voters.push(id),
+            MembershipChange::AddLearner(_) => next.learners.push(id),
+            MembershipChange::Remove(_) => {}
+        }
         next.voters.sort_unstable();
         next.learners.sort_unstable();
         next

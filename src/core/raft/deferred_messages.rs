@@ -70,15 +70,16 @@ impl DeferredMessages {
         let mut released = Vec::new();
         if !deferral.reads {
             let reads = std::mem::take(&mut self.reads);
-            released.extend(reads.into_iter().filter(|_| leads));
+            if leads {
+                released.extend(reads);
+            }
         }
-        // A leader releases one change at a time, because the next must wait until it is applied.
-        let changes = if leads {
-            usize::from(!deferral.changes).min(self.changes.len())
-        } else {
-            self.changes.len()
-        };
-        released.extend(self.changes.drain(..changes));
+        if !leads {
+            released.extend(self.changes.drain(..));
+        } else if !deferral.changes {
+            // A leader releases one change, because the next must wait until that is applied.
+            released.extend(self.changes.pop_front());
+        }
         released
     }
 }

@@ -31,35 +31,25 @@ mod configuration;
 mod convert;
 mod deferred_messages;
 mod effects;
+mod election_timeouts;
 mod last_contact;
 mod log_growth;
-#[cfg(test)]
-mod log_retention_tests;
 mod log_store;
 mod logging;
 #[cfg(any(test, feature = "testing"))]
 pub mod memory_log;
 mod message_checks;
+mod messages;
 mod node;
-#[cfg(test)]
-mod node_tests;
 mod raft_storage;
-mod random;
 mod read_context;
-#[cfg(test)]
-mod received_snapshot_tests;
 mod recover;
-#[cfg(test)]
-mod removed_leader_tests;
 mod removed_member;
 #[cfg(test)]
-mod script_tests;
-#[cfg(test)]
-mod test_options;
+mod tests;
 
 pub use conf_change::MembershipChange;
 pub use configuration::{AppliedState, Configuration};
-pub use convert::APPEND_BYTES_MAX;
 pub use effects::{
     Committed, Effects, EntryKind, Followers, Leadership, ProposeError, ReadReady, Role, Status,
 };
@@ -67,5 +57,6 @@ pub use log_store::{
     HardState, LogEntry, LogFault, LogKind, LogPoint, LogState, LogStore, LogWrite,
 };
 pub use message_checks::term_max;
+pub use messages::APPEND_BYTES_MAX;
 pub use node::{Node, NodeOptions};
 pub use recover::{bootstrap, change_entry, recover, start_after_repair};

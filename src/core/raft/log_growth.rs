@@ -10,8 +10,14 @@ const MARK_EVERY: u64 = 1024 * 1024;
 #[derive(Default)]
 pub(super) struct LogGrowth {
     total: u64,
-    /// Pairs of an index and the value of `total` at that index, ascending.
-    marks: VecDeque<(u64, u64)>,
+    /// In ascending order.
+    marks: VecDeque<Mark>,
+}
+
+/// The bytes that had been appended in total when the log ended at `index`.
+struct Mark {
+    index: u64,
+    total: u64,
 }
 
 impl LogGrowth {
@@ -19,18 +25,22 @@ impl LogGrowth {
     /// replace others count again.
     pub(crate) fn appended(&mut self, last: u64, bytes: u64) {
         self.total += bytes;
-        while self.marks.back().is_some_and(|(index, _)| *index >= last) {
+        while self.marks.back().is_some_and(|mark| mark.index >= last) {
             self.marks.pop_back();
         }
-        if self.total - self.marks.back().map_or(0, |(_, total)| *total) >= MARK_EVERY {
-            self.marks.push_back((last, self.total));
+        let marked = self.marks.back().map_or(0, |mark| mark.total);
+        if self.total - marked >= MARK_EVERY {
+            self.marks.push_back(Mark {
+                index: last,
+                total: self.total,
+            });
         }
     }
 
     /// Records that entries up to `index` were removed.
     pub(crate) fn cut(&mut self, index: u64) {
         // The newest mark at or below `index` stays, so that what follows it is still measured.
-        while self.marks.get(1).is_some_and(|(next, _)| *next <= index) {
+        while self.marks.get(1).is_some_and(|next| next.index <= index) {
             self.marks.pop_front();
         }
     }
@@ -43,8 +53,8 @@ impl LogGrowth {
         };
         self.marks
             .iter()
-            .find(|(_, total)| *total >= limit)
-            .map_or(0, |(index, _)| *index)
+            .find(|mark| mark.total >= limit)
+            .map_or(0, |mark| mark.index)
     }
 }
 

@@ -39,6 +39,7 @@ impl HardState {
     }
 }
 
+/// The kind of a log entry. The numbers are used on the wire and on disk.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum LogKind {
     Proposal = 0,
@@ -57,6 +58,7 @@ impl LogKind {
     }
 }
 
+/// One entry of the Raft log.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct LogEntry {
     pub index: u64,
@@ -150,7 +152,8 @@ pub enum LogFault {
     },
     /// The log starts after the state in the backend.
     #[error(
-        "raft log {place} begins at index {first}, but the state in the data directory ends at {applied}; {}",
+        "raft log {place} begins at index {first}, but the state in the data directory ends at \
+         {applied}; {}",
         REMEDY
     )]
     Gap {
@@ -167,8 +170,8 @@ pub enum LogFault {
 }
 
 /// What an operator can do about an unusable log.
-const REMEDY: &str = "remove this member and add it again (`quorate member replace`); if no other member has the data, \
-                      restore a backup, or save the data with `quorate recover salvage`";
+const REMEDY: &str = "remove this member and add it again (`quorate member replace`); if no \
+    other member has the data, restore a backup, or save the data with `quorate recover salvage`";
 
 /// Stores the Raft log. Reads and writes may come from different threads; writes come from one
 /// thread at a time.

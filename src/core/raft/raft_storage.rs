@@ -13,11 +13,11 @@ use std::{cell::Cell, collections::VecDeque, sync::Arc};
 
 use raft::{
     GetEntriesContext, RaftState, Storage, StorageError,
-    eraftpb::{ConfState, Entry, HardState as RaftHardState, Snapshot},
+    eraftpb::{Entry, HardState as RaftHardState, Snapshot},
     util::entry_approximate_size,
 };
 
-use super::{
+use crate::{
     AppliedState, convert,
     log_store::{LogFault, LogPoint, LogState, LogStore},
 };
@@ -27,8 +27,7 @@ use super::{
 /// messages must not wait for them.
 const SENT_PER_TURN: u64 = 2 * 1024 * 1024;
 
-/// Entries that no member seems to need may take this part of the window, for a new leader or a
-/// retry.
+/// Entries that no member seems to need may take 1/128 of the window, for a new leader or a retry.
 const UNNEEDED_PART: usize = 128;
 
 /// Implements [`Storage`] over a [`LogStore`].
@@ -39,15 +38,21 @@ pub(super) struct RaftStorage {
     window: VecDeque<Entry>,
     window_bytes: usize,
     window_bytes_max: usize,
-    /// Writes that are not durable yet: their number, and the first index that they change.
-    unwritten: VecDeque<(u64, u64)>,
+    unwritten: VecDeque<UnsyncedWrite>,
     /// The state when the log was opened. The `raft` crate reads it once.
-    initial: (RaftHardState, ConfState),
+    initial: RaftState,
     durable_state: AppliedState,
     /// Bytes that may still be read for followers in this turn.
     sendable: Cell<u64>,
     /// Whether a follower needs entries that may only be read in the next turn.
     is_sending_postponed: Cell<bool>,
+}
+
+/// A write that is not durable yet.
+struct UnsyncedWrite {
+    number: u64,
+    /// The first index of the log that it changes.
+    first_index: u64,
 }
 
 impl RaftStorage {
@@ -70,14 +75,14 @@ impl RaftStorage {
             window_bytes: 0,
             window_bytes_max,
             unwritten: VecDeque::new(),
-            initial: (hard_state, configuration),
+            initial: RaftState::new(hard_state, configuration),
             durable_state: applied,
             sendable: Cell::new(SENT_PER_TURN),
             is_sending_postponed: Cell::default(),
         }
     }
 
-    /// Begins a new turn, in which more entries may be read for followers.
+    /// Ends a turn. In the next one, more entries may be read for followers.
     pub(crate) fn end_turn(&self) {
         self.sendable.set(SENT_PER_TURN);
     }
@@ -86,9 +91,12 @@ impl RaftStorage {
         self.is_sending_postponed.get()
     }
 
-    /// Returns whether entries for followers were postponed to this turn.
+    /// Returns whether postponed entries for followers can be read now, and clears that mark.
     pub(crate) fn take_postponed_sending(&self) -> bool {
-        self.sendable.get() > 0 && self.is_sending_postponed.take()
+        if self.sendable.get() == 0 {
+            return false;
+        }
+        self.is_sending_postponed.take()
     }
 
     /// Adds entries that write `number` makes durable. They replace all from the first one's index
@@ -113,7 +121,10 @@ impl RaftStorage {
             };
             self.window.push_back(entry);
         }
-        self.unwritten.push_back((number, first));
+        self.unwritten.push_back(UnsyncedWrite {
+            number,
+            first_index: first,
+        });
     }
 
     /// Removes all entries; the log starts again after `point`. Durable with write `number`.
@@ -122,7 +133,10 @@ impl RaftStorage {
         self.window_bytes = 0;
         self.start = point;
         self.last = point;
-        self.unwritten.push_back((number, point.index + 1));
+        self.unwritten.push_back(UnsyncedWrite {
+            number,
+            first_index: point.index + 1,
+        });
     }
 
     /// Records that writes up to `number` are durable.
@@ -130,7 +144,7 @@ impl RaftStorage {
         while self
             .unwritten
             .front()
-            .is_some_and(|&(waiting, _)| waiting <= number)
+            .is_some_and(|write| write.number <= number)
         {
             self.unwritten.pop_front();
         }
@@ -139,20 +153,21 @@ impl RaftStorage {
     /// Drops durable entries from memory. Those below `needed` are applied, and all active
     /// followers have them.
     pub(crate) fn shrink_window(&mut self, needed: u64) {
-        let evictable = self
+        let first_unsynced = self
             .unwritten
             .iter()
-            .map(|&(_, first)| first)
+            .map(|write| write.first_index)
             .min()
             .unwrap_or(u64::MAX);
-        while let Some(index) = self
-            .window
-            .front()
-            .map(|entry| entry.index)
-            .filter(|index| *index < evictable)
-            && self.window_bytes
-                > self.window_bytes_max / if index < needed { UNNEEDED_PART } else { 1 }
-        {
+        while let Some(oldest) = self.window.front() {
+            let bytes_max = if oldest.index < needed {
+                self.window_bytes_max / UNNEEDED_PART
+            } else {
+                self.window_bytes_max
+            };
+            if oldest.index >= first_unsynced || self.window_bytes <= bytes_max {
+                break;
+            }
             self.pop_front();
         }
     }
@@ -180,10 +195,12 @@ impl RaftStorage {
         }
     }
 
+    /// The position before the first entry of the log.
     pub(crate) fn start(&self) -> LogPoint {
         self.start
     }
 
+    /// The index of the first entry in memory, or of the next entry if there is none.
     fn window_first(&self) -> u64 {
         self.window
             .front()
@@ -205,10 +222,7 @@ impl RaftStorage {
 
 impl Storage for RaftStorage {
     fn initial_state(&self) -> raft::Result<RaftState> {
-        Ok(RaftState::new(
-            self.initial.0.clone(),
-            self.initial.1.clone(),
-        ))
+        Ok(self.initial.clone())
     }
 
     fn entries(
@@ -228,6 +242,8 @@ impl Storage for RaftStorage {
         let window_first = self.window_first();
         let mut entries = Vec::new();
         let mut bytes = 0;
+
+        // The older part of the range comes from the log store.
         if low < window_first {
             // A read for a follower can be postponed. Entries to be applied are read at once.
             let is_for_follower = context.can_async();
@@ -240,7 +256,7 @@ impl Storage for RaftStorage {
                 .log
                 .entries(low, stored_high, bytes_max)
                 .map_err(fault)?;
-            let whole = stored.len() as u64 == stored_high - low;
+            let is_complete = stored.len() as u64 == stored_high - low;
             entries.extend(stored.into_iter().map(convert::to_raft_entry));
             bytes = entries
                 .iter()
@@ -249,10 +265,12 @@ impl Storage for RaftStorage {
             if is_for_follower {
                 self.sendable.set(self.sendable.get().saturating_sub(bytes));
             }
-            if !whole {
+            if !is_complete {
                 return Ok(entries);
             }
         }
+
+        // The rest is in memory.
         let from = low.max(window_first);
         if from < high {
             let range = (from - window_first) as usize..(high - window_first) as usize;
@@ -305,7 +323,8 @@ impl Storage for RaftStorage {
     fn snapshot(&self, request_index: u64, to: u64) -> raft::Result<Snapshot> {
         let state = &self.durable_state;
         // A member refuses a snapshot from before it was added, so none is sent.
-        if state.index == 0 || state.index < request_index || !state.configuration.has(to) {
+        let is_recent_enough = state.index > 0 && state.index >= request_index;
+        if !is_recent_enough || !state.configuration.has(to) {
             return Err(StorageError::SnapshotTemporarilyUnavailable.into());
         }
         Ok(convert::snapshot(state))

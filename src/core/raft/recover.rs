@@ -23,9 +23,15 @@ pub fn bootstrap(log: &dyn LogStore, mut members: Vec<(u64, Bytes)>) -> Result<(
     );
     assert!(!members.is_empty(), "a cluster has members");
     members.sort_by_key(|(id, _)| *id);
-    let entry =
-        |(index, (id, context))| change_entry(index, 1, MembershipChange::AddVoter(id), context);
-    let entries: Vec<_> = (1..).zip(members).map(entry).collect();
+    let mut entries = Vec::new();
+    for (index, (id, context)) in (1..).zip(members) {
+        entries.push(change_entry(
+            index,
+            1,
+            MembershipChange::AddVoter(id),
+            context,
+        ));
+    }
     let commit = entries.len() as u64;
     let hard_state = Some(HardState {
         term: 1,

@@ -29,7 +29,9 @@ impl RemovalNotice {
     /// Advances the time by one tick without leadership. Returns whether a notice is due: every
     /// `election_ticks` ticks.
     pub(crate) fn tick(&mut self, election_ticks: usize) -> bool {
-        self.waited += usize::from(self.was_removed);
+        if self.was_removed {
+            self.waited += 1;
+        }
         let is_due = self.waited >= election_ticks;
         if is_due {
             self.waited = 0;
@@ -41,12 +43,13 @@ impl RemovalNotice {
 /// Returns the notice that a removed member sends to each other member, without a recipient.
 /// `commit` is the commit index and its term.
 pub(super) fn notice(id: u64, term: u64, commit: (u64, u64)) -> wire::Message {
+    let (commit, commit_term) = commit;
     wire::Message {
         r#type: MessageType::MsgRequestPreVote as i32,
         from: id,
         term,
-        commit: commit.0,
-        commit_term: commit.1,
+        commit,
+        commit_term,
         // A request with an empty log gets no vote.
         index: 0,
         log_term: 0,

@@ -8,7 +8,8 @@ use raft::{
     eraftpb::{Message, MessageType},
 };
 
-use super::{super::Followers, Node};
+use super::Node;
+use crate::Followers;
 
 /// Bytes of entries in a probe, which is an append to a follower whose matching log position is
 /// unknown. One entry may be larger.
@@ -28,13 +29,7 @@ impl Node {
             if !is_probed || !carries_log_entries(message) {
                 return true;
             }
-            let mut bytes = 0;
-            let fits = message.entries.iter().take_while(|entry| {
-                bytes += entry.data.len() + entry.context.len();
-                bytes <= PROBE_BYTES_MAX
-            });
-            let count = fits.count().max(1);
-            message.mut_entries().truncate(count);
+            shorten_probe(message);
             self.probes
                 .may_send(message.to, (message.term, message.index), election_ticks)
         });
@@ -60,11 +55,11 @@ impl Node {
     /// Sends entries to followers that need some, up to the limit of one turn.
     pub(super) fn send_more(&mut self) {
         let raft = &mut self.raw.raft;
+        if raft.state != StateRole::Leader {
+            return;
+        }
         let last = raft.raft_log.last_index();
         for _ in 0..APPENDS_PER_TURN {
-            if raft.state != StateRole::Leader {
-                return;
-            }
             let needs_entries =
                 |progress: &Progress| progress.next_idx <= last && !progress.is_paused();
             let others = raft.prs().iter().filter(|(id, _)| **id != self.options.id);
@@ -72,7 +67,9 @@ impl Node {
                 .filter(|(_, progress)| needs_entries(progress))
                 .map(|(id, _)| *id)
                 .collect();
-            behind.into_iter().for_each(|id| raft.send_append(id));
+            for id in behind {
+                raft.send_append(id);
+            }
         }
     }
 
@@ -118,6 +115,20 @@ impl Node {
     }
 }
 
+/// Keeps the entries that fit into [`PROBE_BYTES_MAX`], and at least one.
+fn shorten_probe(probe: &mut Message) {
+    let mut bytes = 0;
+    let mut count = 0;
+    for entry in &probe.entries {
+        bytes += entry.data.len() + entry.context.len();
+        if bytes > PROBE_BYTES_MAX {
+            break;
+        }
+        count += 1;
+    }
+    probe.mut_entries().truncate(count.max(1));
+}
+
 fn carries_log_entries(message: &Message) -> bool {
     message.get_msg_type() == MessageType::MsgAppend && !message.entries.is_empty()
 }
@@ -131,8 +142,7 @@ mod tests {
 
     use super::*;
     use crate::{
-        AppliedState, NodeOptions, bootstrap, memory_log::MemoryLog, recover,
-        removed_leader_tests::settle,
+        AppliedState, NodeOptions, bootstrap, memory_log::MemoryLog, recover, tests::settle,
     };
 
     /// Regression: a follower that ran etcd acknowledged entries that it lacked, and the leader

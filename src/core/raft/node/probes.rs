@@ -34,7 +34,8 @@ impl Probes {
         self.sent.remove(&member);
     }
 
-    /// Whether a probe that starts after this position may be sent now.
+    /// Whether a probe with this term and preceding index may be sent now. If so, it is recorded
+    /// as sent.
     pub(super) fn may_send(
         &mut self,
         member: u64,

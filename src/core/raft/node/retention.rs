@@ -1,8 +1,7 @@
 //! Decides how much of the log is kept after its entries were flushed to the backend.
 
-use raft::StateRole;
-
-use super::{AppliedState, LogPoint, Node};
+use super::Node;
+use crate::{AppliedState, LogPoint};
 
 /// The log is kept for a follower until it has been silent for this many election timeouts.
 const LOG_KEPT_FOR_ELECTIONS: usize = 3;
@@ -19,49 +18,68 @@ impl Node {
         }
         let index = state.index;
         self.raw.mut_store().set_durable_state(state);
+        let Some(cut_index) = self.cut_index(index, keep) else {
+            return;
+        };
+        let term = self
+            .raw
+            .raft
+            .raft_log
+            .term(cut_index)
+            .expect("an entry between the start of the log and the applied index is there");
+        let point = LogPoint {
+            index: cut_index,
+            term,
+        };
+        self.raw.mut_store().cut(point);
+        self.log_growth.cut(point.index);
+        self.cut = Some(point);
+    }
+
+    /// Returns the last index to remove from the log, or `None` if a cut is not worthwhile yet.
+    fn cut_index(&self, flushed: u64, keep: u64) -> Option<u64> {
         let raft = &self.raw.raft;
-        let others = raft.prs().iter().any(|(&id, _)| id != self.options.id);
-        let too_large = self
+        let has_others = raft.prs().iter().any(|(&id, _)| id != self.options.id);
+        // A cut at this index brings the log down to its size limit.
+        let cut_for_size = self
             .log_growth
             .index_within(self.options.kept_bytes_max)
-            .min(index);
-        let mut to = if others {
-            index.saturating_sub(keep).max(too_large)
+            .min(flushed);
+        let mut cut = if has_others {
+            flushed.saturating_sub(keep).max(cut_for_size)
         } else {
-            index
+            flushed
         };
-        if raft.state == StateRole::Leader {
-            let lately = |id| {
-                self.last_contact
-                    .is_within(id, LOG_KEPT_FOR_ELECTIONS * self.options.election_ticks)
-            };
-            let needed = raft
-                .prs()
-                .iter()
-                .filter(|(id, _)| **id != self.options.id && lately(**id));
-            let lowest = needed
-                .map(|(_, progress)| progress.matched.max(progress.pending_snapshot))
-                .min()
-                .unwrap_or(to);
-            to = to.min(lowest.max(self.log_growth.index_within(LOG_KEPT_BYTES_MAX)));
+        if let Some(slowest) = self.slowest_follower_index() {
+            let oldest_kept = self.log_growth.index_within(LOG_KEPT_BYTES_MAX);
+            cut = cut.min(slowest.max(oldest_kept));
         }
-        to = to.min(raft.raft_log.applied);
+        cut = cut.min(raft.raft_log.applied);
+
         let start = self.raw.store().start().index;
-        let entries_min = if too_large > start {
+        let is_too_large = cut_for_size > start;
+        let entries_min = if is_too_large {
             1
         } else {
             self.options.cut_entries_min
         };
-        if to < start + entries_min {
-            return;
+        (cut >= start + entries_min).then_some(cut)
+    }
+
+    /// Returns the lowest index that a recently active follower has, or will have with the snapshot
+    /// that it is receiving. `None` if this member does not lead or has no such follower.
+    fn slowest_follower_index(&self) -> Option<u64> {
+        if !self.is_leader() {
+            return None;
         }
-        let term = raft
-            .raft_log
-            .term(to)
-            .expect("an entry between the start of the log and the applied index is there");
-        let point = LogPoint { index: to, term };
-        self.raw.mut_store().cut(point);
-        self.log_growth.cut(point.index);
-        self.cut = Some(point);
+        let ticks = LOG_KEPT_FOR_ELECTIONS * self.options.election_ticks;
+        let is_active = |id| id != self.options.id && self.last_contact.is_within(id, ticks);
+        self.raw
+            .raft
+            .prs()
+            .iter()
+            .filter(|(id, _)| is_active(**id))
+            .map(|(_, progress)| progress.matched.max(progress.pending_snapshot))
+            .min()
     }
 }

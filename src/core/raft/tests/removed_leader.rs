@@ -5,8 +5,8 @@ use std::sync::Arc;
 use bytes::Bytes;
 use quorate_proto::peer as wire;
 
-use super::*;
-use crate::memory_log::MemoryLog;
+use super::settle;
+use crate::{memory_log::MemoryLog, *};
 
 const APPEND_KIND: i32 = 3;
 const APPEND_RESPONSE_KIND: i32 = 4;
@@ -14,26 +14,6 @@ const VOTE_KIND: i32 = 5;
 const VOTE_RESPONSE_KIND: i32 = 6;
 const PRE_VOTE_KIND: i32 = 17;
 const HEARTBEAT_KIND: i32 = 8;
-
-/// Carries out the node's effects. Returns the messages that it sent.
-pub(super) fn settle(node: &mut Node, log: &MemoryLog) -> Vec<wire::Message> {
-    let mut sent = Vec::new();
-    while let Some(effects) = node.poll() {
-        sent.extend(effects.send);
-        if let Some(write) = effects.write {
-            log.write(std::slice::from_ref(&write)).unwrap();
-            node.persisted(write.number);
-        }
-        for entry in effects.committed {
-            if let Some(change) = node.change_at(entry.index) {
-                let expected = node.configuration().after(change);
-                node.conf_change_applied(entry.index, true, &expected);
-            }
-            node.applied(entry.index);
-        }
-    }
-    sent
-}
 
 /// Member 2 of a cluster of `voters`, with its log.
 fn node_of(voters: std::ops::RangeInclusive<u64>) -> (Node, Arc<MemoryLog>) {

@@ -5,8 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use quorate_proto::peer as wire;
 
-use super::{removed_leader_tests::settle, *};
-use crate::memory_log::MemoryLog;
+use crate::{memory_log::MemoryLog, tests::settle, *};
 
 const APPEND_KIND: i32 = 3;
 const APPEND_RESPONSE_KIND: i32 = 4;

@@ -40,8 +40,7 @@ use bytes::Bytes;
 use quorate_proto::peer as wire;
 use raft::eraftpb::MessageType;
 
-use super::*;
-use crate::memory_log::MemoryLog;
+use crate::{memory_log::MemoryLog, *};
 
 const KINDS: [MessageType; 13] = [
     MessageType::MsgAppend,
@@ -256,7 +255,8 @@ impl Cluster {
                 voters, learners, ..
             } = member.node.configuration();
             format!(
-                "{id}: {role:?} term {term} leader {leader} commit {committed} last {last_index} voters {voters:?} learners {learners:?}"
+                "{id}: {role:?} term {term} leader {leader} commit {committed} last {last_index} \
+                 voters {voters:?} learners {learners:?}"
             )
         };
         let lines: Vec<String> = self.members.iter().map(describe).collect();

@@ -5,8 +5,7 @@ use std::sync::Arc;
 use bytes::Bytes;
 use quorate_proto::peer as wire;
 
-use super::*;
-use crate::memory_log::MemoryLog;
+use crate::{memory_log::MemoryLog, *};
 
 const SNAPSHOT_KIND: i32 = 7;
 const TIMEOUT_NOW_KIND: i32 = 14;

@@ -1,0 +1,63 @@
+//! Snapshots as Raft sees them: the installation of a received one, and the result of a sent one.
+
+use raft::SnapshotStatus;
+
+use super::{Node, PendingInstall};
+use crate::{AppliedState, LogPoint, LogWrite};
+
+impl Node {
+    /// Whether the snapshot of this index was accepted and is being, or will be, installed.
+    pub fn installs_snapshot(&self, index: u64) -> bool {
+        let waiting = self
+            .raw
+            .snap()
+            .map(|snapshot| snapshot.get_metadata().index);
+        let installing = self.install.as_ref().map(|install| install.point.index);
+        waiting == Some(index) || installing == Some(index)
+    }
+
+    /// Asks the caller to install the snapshot at `point`. `write` waits until that is done.
+    pub(super) fn begin_install(&mut self, point: LogPoint, mut write: LogWrite) {
+        write.cut = None;
+        self.changes.clear();
+        // The snapshot contains the entries that still wait for a write; they must not
+        // follow it.
+        for held in &mut self.held {
+            held.committed.clear();
+        }
+        self.received = point;
+        self.install = Some(PendingInstall { point, write });
+        self.out.install_snapshot = Some(point);
+    }
+
+    /// Reports that the received snapshot is installed in the backend. The log is reset to it. The
+    /// leader gets an acknowledgement when that is durable.
+    ///
+    /// # Panics
+    /// If no snapshot, or another one, was being installed.
+    pub fn snapshot_installed(&mut self, state: AppliedState) {
+        let install = self.install.take().expect("a state was being installed");
+        assert_eq!(
+            install.point,
+            state.point(),
+            "the installed state is the one that was received"
+        );
+        self.applied = self.applied.max(state.index);
+        self.raw.mut_store().set_durable_state(state);
+        let mut write = install.write;
+        write.reset = Some(install.point);
+        let hard_state = write.hard_state.get_or_insert(self.hard_state);
+        hard_state.commit = hard_state.commit.max(install.point.index);
+        self.out.write = Some(write);
+    }
+
+    /// Reports how a snapshot transfer to this member ended.
+    pub fn report_snapshot(&mut self, member: u64, ok: bool) {
+        let status = if ok {
+            SnapshotStatus::Finish
+        } else {
+            SnapshotStatus::Failure
+        };
+        self.raw.report_snapshot(member, status);
+    }
+}
