@@ -8,6 +8,9 @@ use prost::encoding::{decode_varint, encoded_len_varint};
 /// Field number and wire type of `WatchResponse.events`.
 pub(super) const EVENT_TAG: u8 = 11 << 3 | 2;
 
+/// The watch id of a response that belongs to no single watcher.
+pub(super) const NO_WATCH_ID: i64 = -1;
+
 /// One response to a client, without the header fields of this member. Cheap to copy: watchers
 /// share the bytes of events.
 #[derive(Clone, Debug)]

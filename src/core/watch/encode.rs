@@ -7,12 +7,14 @@ use quorate_state::mvcc::{Change, ChangeKind, RevisionChanges};
 
 use super::{Events, History, HistoryError, WatchFault, delivery::EVENT_TAG, watcher::EventFormat};
 
-// Tags of mvccpb.Event and mvccpb.KeyValue.
+// Tags of mvccpb.Event and mvccpb.KeyValue: the field number, then three bits for the wire type.
 const EVENT_TYPE: u8 = 1 << 3;
 const EVENT_KV: u8 = 2 << 3 | 2;
 const EVENT_PREV_KV: u8 = 3 << 3 | 2;
 const KV_KEY: u8 = 1 << 3 | 2;
 const KV_MOD_REVISION: u8 = 3 << 3;
+/// The value of the field `type` in the event of a delete. That of a put is 0, which is omitted.
+const TYPE_DELETE: u8 = 1;
 
 /// The events of one revision. Each is encoded at most once without and once with its previous
 /// value.
@@ -51,6 +53,7 @@ impl<'a> RevisionEvents<'a> {
         Ok((count > 0).then(|| (parts.into(), count)))
     }
 
+    /// Returns the event of the change at position `at`, from the cache if it was encoded before.
     fn event(&mut self, at: usize, prev_kv: bool) -> Result<Bytes, WatchFault> {
         let change = &self.revision.changes[at];
         let cache = if prev_kv && !change.creates {
@@ -108,17 +111,19 @@ fn previous(
     }
 }
 
+/// Appends one event as protobuf. Its length comes first, so that is computed in advance.
 fn write_event(out: &mut BytesMut, change: &Change, revision: i64, previous: Option<&Bytes>) {
     // The event of a delete has only the key and the revision, whatever the store keeps.
-    let tombstone_len =
-        1 + length_delimited(change.key.len()) + 1 + encoded_len_varint(revision as u64);
-    let (type_len, kv_len) = match change.kind {
-        ChangeKind::Put => (0, change.record.len()),
-        ChangeKind::Delete => (2, tombstone_len),
+    let revision_len = 1 + encoded_len_varint(revision as u64);
+    let tombstone_len = field_len(change.key.len()) + revision_len;
+    let delete_field = [EVENT_TYPE, TYPE_DELETE];
+    let change_len = match change.kind {
+        ChangeKind::Put => field_len(change.record.len()),
+        ChangeKind::Delete => delete_field.len() + field_len(tombstone_len),
     };
-    let previous_len = previous.map_or(0, |record| 1 + length_delimited(record.len()));
-    let event_len = type_len + 1 + length_delimited(kv_len) + previous_len;
-    out.reserve(1 + length_delimited(event_len));
+    let event_len = change_len + previous.map_or(0, |record| field_len(record.len()));
+
+    out.reserve(field_len(event_len));
     out.put_u8(EVENT_TAG);
     encode_varint(event_len as u64, out);
     match change.kind {
@@ -126,7 +131,8 @@ fn write_event(out: &mut BytesMut, change: &Change, revision: i64, previous: Opt
             write_bytes(out, EVENT_KV, &change.record);
         }
         ChangeKind::Delete => {
-            out.put_slice(&[EVENT_TYPE, 1, EVENT_KV]);
+            out.put_slice(&delete_field);
+            out.put_u8(EVENT_KV);
             encode_varint(tombstone_len as u64, out);
             write_bytes(out, KV_KEY, &change.key);
             out.put_u8(KV_MOD_REVISION);
@@ -144,6 +150,7 @@ fn write_bytes(out: &mut BytesMut, tag: u8, bytes: &[u8]) {
     out.put_slice(bytes);
 }
 
-fn length_delimited(len: usize) -> usize {
-    encoded_len_varint(len as u64) + len
+/// Returns the size of a field with `len` bytes of content: its tag, its length and the content.
+fn field_len(len: usize) -> usize {
+    1 + encoded_len_varint(len as u64) + len
 }

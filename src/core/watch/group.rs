@@ -62,6 +62,7 @@ impl Groups {
         match &self.groups.remove(id).keys {
             Keys::One(key) => {
                 self.by_key.remove(key);
+                // The map returns memory when less than a quarter of it is in use.
                 self.by_key.shrink_to(4 * self.by_key.len());
             }
             Keys::Range { start, end } => self.by_range.remove(start, end),
@@ -132,11 +133,10 @@ impl Groups {
             .collect();
         by_key.sort_unstable();
         let mut deferred = Vec::new();
-        for (id, group) in self
-            .groups
-            .iter_mut()
-            .filter(|(_, group)| !group.synced.is_empty())
-        {
+        for (id, group) in &mut self.groups {
+            if group.synced.is_empty() {
+                continue;
+            }
             let first = by_key.partition_point(|(key, _)| *key < group.keys.start());
             let matching = by_key[first..]
                 .iter()
@@ -162,7 +162,9 @@ impl Groups {
             members: 0,
         }));
         match keys {
-            Keys::One(key) => _ = self.by_key.insert(key, id),
+            Keys::One(key) => {
+                self.by_key.insert(key, id);
+            }
             Keys::Range { start, end } => self.by_range.insert(start, end, id),
         }
         id

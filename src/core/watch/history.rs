@@ -48,7 +48,7 @@ pub struct WatchFault(pub String);
 pub(crate) struct Interest(AtomicBool);
 
 impl Interest {
-    /// Must be called *after* a revision was made readable.
+    /// Whether the hub needs new revisions. Must be called *after* a revision was made readable.
     pub(crate) fn any(&self) -> bool {
         self.0.load(Ordering::SeqCst)
     }

@@ -32,7 +32,6 @@
 //!
 //! `api/watch` checks permissions before it creates a watcher, and assembles the responses.
 
-mod catch_up;
 mod delivery;
 mod encode;
 mod group;
@@ -43,13 +42,9 @@ mod read_order;
 mod watcher;
 
 #[cfg(test)]
-mod hub_tests;
+pub(crate) mod testing;
 #[cfg(test)]
-mod many_watchers_tests;
-#[cfg(test)]
-pub(crate) mod memory;
-#[cfg(test)]
-mod model_tests;
+mod tests;
 
 pub(crate) use quorate_state::mvcc::RevisionChanges;
 

@@ -19,6 +19,7 @@ pub enum End {
 }
 
 impl End {
+    /// Whether the range ends after `key`.
     fn is_beyond(&self, key: &[u8]) -> bool {
         match self {
             Self::Before(end) => key < end.as_ref(),
@@ -239,6 +240,7 @@ impl<T: Copy> RangeIndex<T> {
         at
     }
 
+    /// Makes the right child the root of this subtree, and returns it.
     fn rotated_left(&mut self, at: usize) -> usize {
         let up = self.nodes[at].right.expect("the right side is higher");
         self.nodes[at].right = self.nodes[up].left.replace(at);
@@ -247,6 +249,7 @@ impl<T: Copy> RangeIndex<T> {
         up
     }
 
+    /// Makes the left child the root of this subtree, and returns it.
     fn rotated_right(&mut self, at: usize) -> usize {
         let up = self.nodes[at].left.expect("the left side is higher");
         self.nodes[at].left = self.nodes[up].right.replace(at);
@@ -263,17 +266,13 @@ impl<T: Copy> RangeIndex<T> {
     fn update(&mut self, at: usize) {
         let node = &self.nodes[at];
         let height = 1 + self.height(node.left).max(self.height(node.right));
-        let below = [node.left, node.right]
-            .into_iter()
-            .flatten()
-            .map(|side| self.nodes[side].last);
-        let last = below.fold(at, |last, other| {
-            if self.nodes[other].end > self.nodes[last].end {
-                other
-            } else {
-                last
+        let mut last = at;
+        for child in [node.left, node.right].into_iter().flatten() {
+            let last_of_child = self.nodes[child].last;
+            if self.nodes[last_of_child].end > self.nodes[last].end {
+                last = last_of_child;
             }
-        });
+        }
         self.nodes[at].height = height;
         self.nodes[at].last = last;
     }

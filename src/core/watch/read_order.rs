@@ -19,19 +19,23 @@ impl ReadOrder {
     /// Returns where the next slice starts, and the watcher whose next revision that is.
     pub(super) fn next(&self, behind: &BTreeSet<(i64, usize)>) -> Option<(i64, usize)> {
         let after = |revision: i64| behind.range((revision.saturating_add(1), 0)..).next();
-        let in_turn = || after(self.others.max(self.furthest)).or_else(|| after(self.furthest));
-        let next = if self.is_for_others { in_turn() } else { None };
-        next.or_else(|| behind.first()).copied()
+        if !self.is_for_others {
+            return behind.first().copied();
+        }
+        // The turns continue after the last slice. At the end they begin again.
+        after(self.others.max(self.furthest))
+            .or_else(|| after(self.furthest))
+            .or_else(|| behind.first())
+            .copied()
     }
 
     /// Records a slice that ended before `to`.
     pub(super) fn served(&mut self, to: i64) {
-        let turn = if self.is_for_others {
-            &mut self.others
+        if self.is_for_others {
+            self.others = to;
         } else {
-            &mut self.furthest
-        };
-        *turn = to;
+            self.furthest = to;
+        }
         self.is_for_others = !self.is_for_others;
     }
 }

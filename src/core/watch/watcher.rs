@@ -47,7 +47,7 @@ impl EventFormat {
     /// Number of different formats.
     pub(crate) const COUNT: usize = 8;
 
-    /// Returns a different number in `[0, COUNT)` for each format.
+    /// Returns a different number in `[0, COUNT)` for each format: one bit for each option.
     pub(crate) fn index(self) -> usize {
         usize::from(self.prev_kv)
             | usize::from(self.filters.no_put) << 1
@@ -120,6 +120,11 @@ impl Watcher {
         *slot = to;
     }
 
+    /// Whether the watcher is synced, and starts no later than `revision`.
+    pub(crate) fn is_synced_for(&self, revision: i64) -> bool {
+        matches!(self.state, State::Synced { from, .. } if from <= revision)
+    }
+
     /// The next revision to read. The watcher must be behind.
     pub(crate) fn reads_from(&self) -> i64 {
         let State::Behind { from } = self.state else {
@@ -134,7 +139,7 @@ impl Watcher {
         let State::Synced { from, .. } = self.state else {
             return None;
         };
-        let level = hub_revision.max(from - 1);
-        (self.start_revision <= level).then_some(level)
+        let reached = hub_revision.max(from - 1);
+        (self.start_revision <= reached).then_some(reached)
     }
 }

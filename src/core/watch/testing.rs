@@ -171,19 +171,20 @@ impl History for MemoryHistory {
             return Err(HistoryError::Compacted { compact_revision });
         }
         let mut bytes = 0;
-        let taken = inner
-            .revisions
-            .range(from..=to)
-            .take_while(|(_, revision)| {
-                let first = bytes == 0;
-                bytes += revision
-                    .changes
-                    .iter()
-                    .map(|change| change.record.len())
-                    .sum::<usize>();
-                first || bytes <= bytes_max
-            });
-        Ok(taken.map(|(_, revision)| Arc::clone(revision)).collect())
+        let mut read = Vec::new();
+        for (_, revision) in inner.revisions.range(from..=to) {
+            let is_first = bytes == 0;
+            bytes += revision
+                .changes
+                .iter()
+                .map(|change| change.record.len())
+                .sum::<usize>();
+            if !is_first && bytes > bytes_max {
+                break;
+            }
+            read.push(Arc::clone(revision));
+        }
+        Ok(read)
     }
 
     /// Gives up for every third start revision.
@@ -210,12 +211,11 @@ impl History for MemoryHistory {
                 })
             })
         };
-        Ok((from % 3 != 0).then(|| {
-            (
-                all.iter().filter_map(of_keys).collect(),
-                all.last().map_or(to, |last| last.revision),
-            )
-        }))
+        if from % 3 == 0 {
+            return Ok(None);
+        }
+        let covered = all.last().map_or(to, |last| last.revision);
+        Ok(Some((all.iter().filter_map(of_keys).collect(), covered)))
     }
 
     fn previous(&self, key: &[u8], before: i64) -> Result<Option<Bytes>, HistoryError> {

@@ -12,9 +12,9 @@ use quorate_proto::{
 use quorate_state::mvcc::ChangeKind;
 use quorate_verify::{history::LedgerRevision, model::Past, watcher::Watcher};
 
-use super::{
+use crate::watch::{
     Delivery, Filters, Interest, Notice, RevisionChanges, WatchHub, WatchLimits, WatchSpec,
-    memory::{MemoryHistory, MemoryOutlet, Op, decode, delete, put},
+    testing::{MemoryHistory, MemoryOutlet, Op, decode, delete, put},
 };
 
 const SEEDS: u64 = 300;
@@ -109,7 +109,7 @@ impl World {
             86..87 if self.current() > 3 => {
                 let at =
                     self.current() - self.random.below(4).min(self.current() as u64 - 2) as i64;
-                if at > super::History::compact_revision(self.history.as_ref()) {
+                if at > crate::watch::History::compact_revision(self.history.as_ref()) {
                     self.history.compact(at);
                 }
             }

@@ -14,12 +14,10 @@ use std::{ops::Range, sync::Arc};
 use bytes::BytesMut;
 use quorate_state::mvcc::{Change, RevisionChanges, Revisions};
 
-use super::{
-    Events, HistoryError, Notice, WatchFault, WatchHub,
-    encode::append_event,
-    group::GroupId,
-    ranges::Keys,
-    watcher::{EventFormat, State},
+use super::WatchHub;
+use crate::watch::{
+    Events, Full, HistoryError, WatchFault, encode::append_event, group::GroupId, ranges::Keys,
+    watcher::EventFormat,
 };
 
 /// A slice ends after about this many bytes of records. A larger revision is still read whole.
@@ -36,9 +34,9 @@ const SLICE_ENCODED_BYTES: usize = 8 * 1024 * 1024;
 /// A search for the keys of one watcher costs as much as reading this many revisions.
 const REVISIONS_PER_SEARCH: i64 = 8;
 /// A watcher that gets more than one in this many changes reads all of them.
-const DENSE: i64 = 4;
-/// After a search has given up, the watcher reads this part of the remaining history before the
-/// next one.
+const DENSE_ONE_IN: i64 = 4;
+/// After a search has given up, the watcher reads an eighth of the remaining history before the
+/// next search.
 const PART_WITHOUT_SEARCH: i64 = 8;
 
 impl WatchHub {
@@ -59,49 +57,58 @@ impl WatchHub {
         };
         let compacted = self.history.compact_revision();
         if from < compacted {
-            self.end_compacted(compacted);
+            self.cancel_compacted(compacted);
             return Ok(());
         }
         // This is not below the hub's revision, because the hub gets only readable revisions.
         let current = self.history.current_revision();
-        let (revisions, covered, group) = match self.read_slice(first, from, current) {
-            Ok(slice) => slice,
+        let read = match self.read_slice(first, from, current) {
+            Ok(read) => read,
             Err(HistoryError::Compacted { compact_revision }) => {
-                self.end_compacted(compact_revision.max(from + 1));
+                self.cancel_compacted(compact_revision.max(from + 1));
                 return Ok(());
             }
             Err(HistoryError::Fault(what)) => return Err(WatchFault(what)),
         };
-        self.read_order.served(covered + 1);
-        self.serve(&Slice::new(&revisions, group), from, covered)
+        self.read_order.served(read.covered + 1);
+        self.serve(&Slice::new(&read.revisions, read.group), from, read.covered)
     }
 
-    /// Reads history for a watcher whose next revision is `from`. Also returns the last revision
-    /// that the slice covers, and the watcher's group if the slice has only its keys.
+    /// Reads history for the watcher at `index`, whose next revision is `from`.
     fn read_slice(
         &mut self,
         index: usize,
         from: i64,
         current: i64,
-    ) -> Result<(Revisions, i64, Option<GroupId>), HistoryError> {
+    ) -> Result<ReadHistory, HistoryError> {
         let watcher = &mut self.watchers[index];
-        if from > watcher.reads_all_until
-            && (current - from) / REVISIONS_PER_SEARCH >= self.behind.len() as i64
-        {
+        let remaining = current - from;
+        // One read of everything serves all watchers, but each needs a separate search.
+        let are_searches_cheaper = remaining / REVISIONS_PER_SEARCH >= self.behind.len() as i64;
+        if from > watcher.reads_all_until && are_searches_cheaper {
             let keys = self.groups.get(watcher.group).keys.range();
             if let Some((revisions, covered)) =
                 self.history.search(&keys, from, current, SLICE_BYTES)?
             {
-                return Ok((revisions, covered, Some(watcher.group)));
+                return Ok(ReadHistory {
+                    revisions,
+                    covered,
+                    group: Some(watcher.group),
+                });
             }
-            watcher.reads_all_until = from + (current - from) / PART_WITHOUT_SEARCH;
+            watcher.reads_all_until = from + remaining / PART_WITHOUT_SEARCH;
         }
+
         let mut revisions = self.history.read(from, current, SLICE_BYTES)?;
         revisions.truncate(SLICE_REVISIONS);
         // An empty result means that nothing is left. Otherwise there may be more after the last
         // revision.
         let covered = revisions.last().map_or(current, |last| last.revision);
-        Ok((revisions, covered, None))
+        Ok(ReadHistory {
+            revisions,
+            covered,
+            group: None,
+        })
     }
 
     /// Sends the events of the slice to each of its watchers whose next revision is in
@@ -113,54 +120,70 @@ impl WatchHub {
         let mut full_stream = None;
         for index in self.next_to_serve(from, covered, slice.group) {
             let watcher = &self.watchers[index];
-            let from = watcher.reads_from();
-            let of = (watcher.group, watcher.format, from);
-            if share.as_ref().is_none_or(|share| share.of != of) {
-                if events_made >= SLICE_EVENTS || bytes_made >= SLICE_ENCODED_BYTES {
-                    if full_stream != Some(watcher.stream) {
-                        return Ok(());
-                    }
+            let stream = watcher.stream;
+            let audience = Audience {
+                group: watcher.group,
+                format: watcher.format,
+                from: watcher.reads_from(),
+            };
+            if share
+                .as_ref()
+                .is_none_or(|share| share.audience != audience)
+            {
+                let is_exhausted = events_made >= SLICE_EVENTS || bytes_made >= SLICE_ENCODED_BYTES;
+                if is_exhausted && full_stream == Some(stream) {
                     // The stream's outlet is full, so the watcher is blocked without an attempt.
                     // Otherwise each of its watchers would need a slice to find that out.
-                    self.behind.remove(&(from, index));
-                    self.block(index, from);
+                    self.behind.remove(&(audience.from, index));
+                    self.block(index, audience.from);
                     continue;
                 }
-                let made = self.share(slice, of)?;
+                if is_exhausted {
+                    return Ok(());
+                }
+                let made = self.encode_share(slice, audience)?;
                 events_made += made.count;
                 bytes_made += made.events.as_ref().map_or(0, Events::encoded_len);
                 share = Some(made);
             }
-            let Share {
-                events,
-                count,
-                changes,
-                ..
-            } = share.as_ref().expect("made above");
-            self.behind.remove(&(from, index));
-            let sent = match events {
-                // A client may resume at the header's revision, so it must not be above what this
-                // slice covers.
-                Some(events) => self.watchers[index].send_events(covered, events.clone()),
-                None => Ok(()),
-            };
-            if sent.is_ok() {
-                self.events_total += *count as u64;
-                if *changes as i64 * DENSE
-                    > (covered - from).max(if slice.group.is_some() {
-                        0
-                    } else {
-                        slice.changes.len() as i64
-                    })
-                {
-                    self.watchers[index].reads_all_until =
-                        self.watchers[index].reads_all_until.max(covered + 1);
+
+            let share = share.as_ref().expect("made above");
+            self.behind.remove(&(audience.from, index));
+            match self.send_share(index, share, slice, covered) {
+                Ok(()) => self.enlist(index, covered + 1),
+                Err(Full) => {
+                    full_stream = Some(stream);
+                    self.block(index, audience.from);
                 }
-                self.enlist(index, covered + 1);
-            } else {
-                full_stream = Some(self.watchers[index].stream);
-                self.block(index, from);
             }
+        }
+        Ok(())
+    }
+
+    /// Sends its events to one watcher. If it gets a large part of all changes, its next slice is
+    /// read without a search.
+    fn send_share(
+        &mut self,
+        index: usize,
+        share: &Share,
+        slice: &Slice<'_>,
+        covered: i64,
+    ) -> Result<(), Full> {
+        let watcher = &mut self.watchers[index];
+        if let Some(events) = &share.events {
+            // A client may resume at the header's revision, so it must not be above what this
+            // slice covers.
+            watcher.send_events(covered, events.clone())?;
+        }
+        self.events_total += share.count as u64;
+
+        // Each revision has at least one change. Only a slice with all keys shows their number.
+        let mut all_changes = covered - share.audience.from;
+        if slice.group.is_none() {
+            all_changes = all_changes.max(slice.changes.len() as i64);
+        }
+        if share.changes as i64 * DENSE_ONE_IN > all_changes {
+            watcher.reads_all_until = watcher.reads_all_until.max(covered + 1);
         }
         Ok(())
     }
@@ -174,7 +197,9 @@ impl WatchHub {
             .take(SLICE_WATCHERS)
             .map(|&(_, index)| index)
             .collect();
-        next.retain(|&index| group.is_none_or(|group| self.watchers[index].group == group));
+        if let Some(group) = group {
+            next.retain(|&index| self.watchers[index].group == group);
+        }
         next.sort_by_cached_key(|&index| {
             let watcher = &self.watchers[index];
             (
@@ -187,12 +212,13 @@ impl WatchHub {
         next
     }
 
-    fn share(
-        &self,
-        slice: &Slice<'_>,
-        of: (GroupId, EventFormat, i64),
-    ) -> Result<Share, WatchFault> {
-        let (group, format, from) = of;
+    /// Encodes the events of the slice that `audience` gets.
+    fn encode_share(&self, slice: &Slice<'_>, audience: Audience) -> Result<Share, WatchFault> {
+        let Audience {
+            group,
+            format,
+            from,
+        } = audience;
         let mut encoded = BytesMut::new();
         let mut count = 0;
         let mut changes = 0;
@@ -211,49 +237,43 @@ impl WatchHub {
         }
         let events = (count > 0).then(|| Events::One(encoded.freeze()));
         Ok(Share {
-            of,
+            audience,
             events,
             count,
             changes,
         })
     }
-
-    /// Ends every watcher that needs history below `compacted`. It stays registered but gets
-    /// nothing more.
-    fn end_compacted(&mut self, compacted: i64) {
-        let lost: Vec<(i64, usize)> = self
-            .behind
-            .range(..(compacted, 0))
-            .take(SLICE_WATCHERS)
-            .copied()
-            .collect();
-        for (from, index) in lost {
-            self.behind.remove(&(from, index));
-            let watcher = &mut self.watchers[index];
-            let notified = watcher.outlet.try_send(watcher.delivery(
-                0,
-                Notice::Canceled {
-                    compact_revision: compacted,
-                },
-            ));
-            if notified.is_ok() {
-                watcher.state = State::Compacted;
-            } else {
-                self.block(index, from);
-            }
-        }
-    }
 }
 
-/// The events of a slice for all watchers of one group, format and next revision.
+/// The revisions that were read for one slice.
+struct ReadHistory {
+    revisions: Revisions,
+    /// The revision up to which they are complete.
+    covered: i64,
+    /// The group whose keys were searched. `None` if all keys were read.
+    group: Option<GroupId>,
+}
+
+/// What watchers must have in common to get the same bytes from a slice.
+#[derive(Clone, Copy, PartialEq, Eq)]
+struct Audience {
+    group: GroupId,
+    format: EventFormat,
+    /// The next revision that they need.
+    from: i64,
+}
+
+/// The encoded events of a slice for one audience.
 struct Share {
-    of: (GroupId, EventFormat, i64),
+    audience: Audience,
     events: Option<Events>,
+    /// The number of events.
     count: usize,
     /// The changes of its keys, including those that are not sent.
     changes: usize,
 }
 
+/// A part of the history, indexed by key.
 struct Slice<'a> {
     /// The group whose keys it has. `None` if it has all keys.
     group: Option<GroupId>,
@@ -283,12 +303,12 @@ impl<'a> Slice<'a> {
         let first = self
             .by_key
             .partition_point(|&at| self.changes[at].1.key < keys.start());
-        let held = self.by_key[first..]
+        let matching = self.by_key[first..]
             .iter()
             .copied()
             .take_while(|&at| keys.contains(&self.changes[at].1.key));
-        let mut places: Vec<usize> = held.collect();
-        places.sort_unstable();
-        places.into_iter().map(|at| self.changes[at])
+        let mut positions: Vec<usize> = matching.collect();
+        positions.sort_unstable();
+        positions.into_iter().map(|at| self.changes[at])
     }
 }

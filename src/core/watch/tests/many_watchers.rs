@@ -1,9 +1,9 @@
 //! Tests of how much work the hub does for many watchers, counted in steps.
 
-use super::{
+use crate::watch::{
     WatchSpec,
-    hub_tests::{Rig, on, range, since},
-    memory::put,
+    testing::put,
+    tests::{Rig, on, range, since},
 };
 
 /// Closing a stream with many watchers delayed the events of all others until the last one was

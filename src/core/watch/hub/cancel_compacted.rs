@@ -1,0 +1,36 @@
+//! Cancels watchers whose next revision was compacted.
+//!
+//! The client gets one response with the compact revision. As in etcd, the watcher stays registered
+//! until the client cancels it, but gets nothing more.
+
+use super::WatchHub;
+use crate::watch::{Notice, watcher::State};
+
+/// One step cancels at most this many watchers. The others follow in later steps.
+const CANCELED_AT_ONCE: usize = 4096;
+
+impl WatchHub {
+    /// Cancels up to [`CANCELED_AT_ONCE`] watchers that need history below `compacted`. A watcher
+    /// whose outlet is full is blocked, and is canceled when it tries to read again.
+    pub(super) fn cancel_compacted(&mut self, compacted: i64) {
+        let lost: Vec<(i64, usize)> = self
+            .behind
+            .range(..(compacted, 0))
+            .take(CANCELED_AT_ONCE)
+            .copied()
+            .collect();
+        for (from, index) in lost {
+            self.behind.remove(&(from, index));
+            let watcher = &mut self.watchers[index];
+            let notice = Notice::Canceled {
+                compact_revision: compacted,
+            };
+            let notified = watcher.outlet.try_send(watcher.delivery(0, notice));
+            if notified.is_ok() {
+                watcher.state = State::Compacted;
+            } else {
+                self.block(index, from);
+            }
+        }
+    }
+}

@@ -1,0 +1,144 @@
+//! Sends each new revision to the synced watchers whose keys it changes.
+
+use std::sync::Arc;
+
+use quorate_state::mvcc::RevisionChanges;
+
+use super::WatchHub;
+use crate::watch::{
+    WatchFault,
+    encode::RevisionEvents,
+    group::GroupId,
+    watcher::{EventFormat, State},
+};
+
+impl WatchHub {
+    /// Distributes new revisions, in order. Revisions that the hub already has are skipped.
+    ///
+    /// # Errors
+    /// [`WatchFault`] if a previous value could not be read.
+    pub(crate) fn on_changes(
+        &mut self,
+        revisions: &[Arc<RevisionChanges>],
+    ) -> Result<(), WatchFault> {
+        if self.watchers.is_empty() {
+            return Ok(());
+        }
+        for changes in revisions {
+            if changes.revision > self.revision + 1 {
+                self.fall_behind();
+            }
+            if changes.revision == self.revision + 1 {
+                self.deliver(changes)?;
+            }
+        }
+        self.answer_waiting_progress();
+        Ok(())
+    }
+
+    /// Reports that revisions were lost, or that a snapshot has replaced the store. The synced
+    /// watchers then read what they missed from history.
+    pub(crate) fn fall_behind(&mut self) {
+        if self.watchers.is_empty() {
+            return;
+        }
+        let lost_from = self.revision + 1;
+        self.revision = self.history.current_revision().max(self.revision);
+        let synced: Vec<(usize, i64)> = self
+            .watchers
+            .iter()
+            .filter_map(|(index, watcher)| match watcher.state {
+                State::Synced { from, .. } if from <= self.revision => {
+                    Some((index, from.max(lost_from)))
+                }
+                _ => None,
+            })
+            .collect();
+        for (index, from) in synced {
+            self.unlist(index);
+            self.enlist(index, from);
+        }
+        self.answer_waiting_progress();
+    }
+
+    /// Sends one revision to the synced watchers.
+    fn deliver(&mut self, changes: &RevisionChanges) -> Result<(), WatchFault> {
+        let mut touched = std::mem::take(&mut self.touched);
+        let deferred = self.groups.match_changes(changes, &mut touched);
+        let history = Arc::clone(&self.history);
+        let mut events = RevisionEvents::new(history.as_ref(), changes);
+        for id in touched.drain(..) {
+            self.deliver_to_group(id, changes.revision, &mut events)?;
+        }
+        self.touched = touched;
+        self.block_refused(changes.revision);
+        self.revision = changes.revision;
+
+        // The revision was too much work for these groups. Their watchers read it from history.
+        let watchers: Vec<usize> = deferred
+            .iter()
+            .flat_map(|&id| &self.groups.get(id).synced)
+            .copied()
+            .collect();
+        for index in watchers {
+            if self.watchers[index].is_synced_for(changes.revision) {
+                self.unlist(index);
+                self.enlist(index, changes.revision);
+            }
+        }
+        Ok(())
+    }
+
+    /// Sends the matched events to the synced watchers of one group. A watcher whose outlet is full
+    /// leaves the synced list, and is noted in `self.refused`.
+    fn deliver_to_group(
+        &mut self,
+        id: GroupId,
+        revision: i64,
+        events: &mut RevisionEvents<'_>,
+    ) -> Result<(), WatchFault> {
+        let group = self.groups.get_mut(id);
+        let mut matched = std::mem::take(&mut group.matched);
+        let mut synced = std::mem::take(&mut group.synced);
+        let mut by_format: [Option<_>; EventFormat::COUNT] = Default::default();
+        let mut slot = 0;
+        while slot < synced.len() {
+            let index = synced[slot];
+            let watcher = &mut self.watchers[index];
+            let format = watcher.format;
+            let wanted = match &mut by_format[format.index()] {
+                Some(known) => known,
+                unknown => unknown.insert(events.select(&matched, format)?),
+            };
+            let (wanted, count) = match wanted {
+                Some(selected) if watcher.is_synced_for(revision) => selected,
+                // The watcher filters all these events out, or starts at a later revision.
+                _ => {
+                    slot += 1;
+                    continue;
+                }
+            };
+
+            // Once a stream's outlet was full, its other watchers are blocked without an attempt.
+            let was_refused = self.refused.contains_key(&watcher.stream);
+            if !was_refused && watcher.send_events(revision, wanted.clone()).is_ok() {
+                self.events_total += *count;
+                slot += 1;
+                continue;
+            }
+
+            // The last watcher of the list takes this slot, and is served next.
+            watcher.state = State::Blocked { from: revision };
+            self.refused.entry(watcher.stream).or_default().push(index);
+            synced.swap_remove(slot);
+            if let Some(&moved) = synced.get(slot) {
+                self.watchers[moved].set_slot(slot);
+            }
+        }
+        matched.clear();
+        let group = self.groups.get_mut(id);
+        group.matched = matched;
+        group.synced = synced;
+        Ok(())
+    }
+}

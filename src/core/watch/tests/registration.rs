@@ -1,0 +1,202 @@
+//! Tests of creating and canceling watchers, and of their limits.
+
+use super::{Rig, on, range, since};
+use crate::watch::{WatchLimits, WatchSpec, hub::WATCHER_BYTES, testing::put};
+
+/// Bytes that this many watchers of a one-letter key count for.
+fn bytes_of(watchers: usize) -> usize {
+    watchers * (WATCHER_BYTES + 1)
+}
+
+#[test]
+fn the_watchers_of_a_stream_are_limited() {
+    let bounds = WatchLimits {
+        stream_bytes: bytes_of(2),
+        all_bytes: bytes_of(100),
+        guaranteed_bytes: bytes_of(1),
+    };
+    let mut rig = Rig::within(bounds);
+    let full = rig.open(1000);
+    let other = rig.open(1000);
+    (0..3).for_each(|_| rig.hub.create(full, on("a")));
+    assert_eq!(
+        rig.sent(full),
+        [
+            "0@1 created",
+            "1@1 created",
+            "-1@1 rejected: quorate: too many watchers"
+        ]
+    );
+    rig.hub.create(other, on("a"));
+    assert_eq!(rig.sent(other), ["0@1 created"]);
+    rig.hub.cancel(full, 0);
+    rig.hub.create(full, range("a", "b"));
+    rig.hub.create(full, on("b"));
+    assert_eq!(
+        rig.sent(full),
+        [
+            "0@1 canceled",
+            "-1@1 rejected: quorate: too many watchers",
+            "2@1 created",
+        ]
+    );
+}
+
+#[test]
+fn above_the_total_limit_each_stream_may_have_a_few_watchers() {
+    let bounds = WatchLimits {
+        stream_bytes: bytes_of(50),
+        all_bytes: bytes_of(10),
+        guaranteed_bytes: bytes_of(2),
+    };
+    let mut rig = Rig::within(bounds);
+    let many = rig.open(1000);
+    let few = rig.open(1000);
+    (0..11).for_each(|_| rig.hub.create(many, on("a")));
+    assert_eq!(
+        rig.sent(many).pop().unwrap(),
+        "-1@1 rejected: quorate: too many watchers"
+    );
+    (0..3).for_each(|_| rig.hub.create(few, on("a")));
+    assert_eq!(
+        rig.sent(few),
+        [
+            "0@1 created",
+            "1@1 created",
+            "-1@1 rejected: quorate: too many watchers"
+        ]
+    );
+    rig.close(many);
+    (0..8).for_each(|_| rig.hub.create(few, on("a")));
+    assert!(
+        rig.sent(few).iter().all(|line| line.ends_with("created")),
+        "a stream that is closed makes room"
+    );
+}
+
+#[test]
+fn ids_are_chosen_from_zero_and_not_reused() {
+    let mut rig = Rig::with_stream();
+    rig.hub.create(
+        0,
+        WatchSpec {
+            watch_id: 1,
+            ..on("a")
+        },
+    );
+    rig.hub.create(0, on("a"));
+    rig.hub.create(0, on("a"));
+    rig.hub.cancel(0, 0);
+    rig.hub.create(0, on("a"));
+    rig.hub.cancel(0, 1);
+    rig.hub.create(
+        0,
+        WatchSpec {
+            watch_id: 1,
+            ..on("a")
+        },
+    );
+    let sent = rig.sent(0);
+    assert_eq!(
+        sent,
+        [
+            "1@1 created",
+            "0@1 created",
+            "2@1 created",
+            "0@1 canceled",
+            "3@1 created",
+            "1@1 canceled",
+            "1@1 created"
+        ]
+    );
+}
+
+#[test]
+fn a_rejection_is_one_message_and_the_stream_stays_open() {
+    let mut rig = Rig::with_stream();
+    rig.hub.create(
+        0,
+        WatchSpec {
+            watch_id: 3,
+            ..on("a")
+        },
+    );
+    rig.hub.create(
+        0,
+        WatchSpec {
+            watch_id: 3,
+            ..on("b")
+        },
+    );
+    rig.hub.create(0, range("b", "a"));
+    rig.hub.create(0, range("b", "b"));
+    rig.hub.create(0, since(-1, range("b", "b")));
+    rig.hub.create(0, on("c"));
+    assert_eq!(
+        rig.sent(0)[1..],
+        [
+            "-1@1 rejected: mvcc: duplicate watch ID provided on the WatchStream",
+            "-1@1 rejected: mvcc: watcher range is empty",
+            "-1@1 rejected: mvcc: watcher range is empty",
+            "-1@1 rejected: etcdserver: mvcc: required revision has been compacted",
+            "0@1 created",
+        ]
+    );
+}
+
+#[test]
+fn a_cancel_is_confirmed_once_and_an_unknown_id_is_ignored() {
+    let mut rig = Rig::with_stream();
+    rig.hub.create(0, on("a"));
+    rig.commit(&[put("a", "1")]);
+    rig.hub.cancel(0, 0);
+    rig.hub.cancel(0, 0);
+    rig.hub.cancel(0, 77);
+    rig.commit(&[put("a", "2")]);
+    assert_eq!(rig.sent(0), ["0@1 created", "0@2 a=1@2", "0@2 canceled"]);
+}
+
+#[test]
+fn interest_is_raised_by_the_first_watcher_and_dropped_with_the_last() {
+    let mut rig = Rig::with_stream();
+    assert!(!rig.interest.any());
+    rig.hub.create(0, on("a"));
+    rig.hub.create(0, on("b"));
+    rig.hub.cancel(0, 0);
+    assert!(rig.interest.any());
+    rig.close(0);
+    assert!(!rig.interest.any());
+    assert_eq!(rig.hub.facts().watchers, 0);
+}
+
+#[test]
+fn a_new_watcher_after_a_time_without_any_starts_synced() {
+    let mut rig = Rig::with_stream();
+    rig.hub.create(0, on("a"));
+    rig.hub.cancel(0, 0);
+    let stale = rig.history.commit(&[put("a", "unwatched")]);
+    rig.hub.create(0, on("a"));
+    rig.feed(&[stale]);
+    assert!(!rig.hub.is_catching_up());
+    rig.commit(&[put("a", "watched")]);
+    assert_eq!(rig.sent(0)[2..], ["1@2 created", "1@3 a=watched@3"]);
+}
+
+#[test]
+fn closing_a_stream_removes_its_watchers_in_every_state() {
+    let mut rig = Rig::with_stream();
+    let other = rig.open(2);
+    for value in ["2", "3", "4"] {
+        rig.history.commit(&[put("a", value)]);
+    }
+    rig.hub.create(other, on("a"));
+    rig.hub.create(other, since(2, on("a")));
+    rig.hub.create(0, on("a"));
+    rig.commit(&[put("a", "5")]);
+    rig.hub.progress_request(other);
+    assert_eq!(rig.hub.facts().slow_watchers, 2, "one blocked, one behind");
+    rig.close(other);
+    assert_eq!(rig.hub.facts().slow_watchers, 0);
+    rig.commit(&[put("a", "6")]);
+    assert_eq!(rig.sent(0), ["0@4 created", "0@5 a=5@5", "0@6 a=6@6"]);
+}
