@@ -440,5 +440,4 @@ fn attached_leases(call: &Call, answer: Option<&Answer>) -> Vec<i64> {
 }
 
 #[cfg(test)]
-#[path = "lease_tests.rs"]
 mod tests;

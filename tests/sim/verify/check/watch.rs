@@ -400,5 +400,4 @@ impl StreamChecker<'_> {
 }
 
 #[cfg(test)]
-#[path = "watch_tests.rs"]
 mod tests;
