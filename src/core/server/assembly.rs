@@ -24,15 +24,16 @@ use super::{
     admission::{response_budget::ResponseBudget, write_admission::WriteAdmission},
     apply::{apply_loop::ApplyLoop, apply_progress::ApplyProgress},
     consensus::{
-        node_loop::{LoopOptions, NodeLoop, StartWriter, Wiring},
-        peer_handler::PeerHandler,
+        group_writer::StartWriter,
+        node_loop::{LoopOptions, NodeLoop, Wiring},
         pending_requests::{PendingRequests, first_proposal_id},
         shared_reads::SharedReads,
         tasks::ApplyTask,
     },
     corruption::compact_hashes::{CompactHashes, HashJobs},
     disk::{
-        flusher::{FlushSignal, Flusher},
+        flush_signal::FlushSignal,
+        flusher::Flusher,
         snapshots::{BackendFiles, ReceivedSnapshots},
         sweep_progress::SweepProgress,
     },
@@ -43,10 +44,8 @@ use super::{
         removal::{OnRemoved, RemovalConfirmations},
     },
     metrics::Metrics,
-    watch::{
-        history::StoreHistory,
-        watch_loop::{WatchHandle, WatchLoop},
-    },
+    peer_handler::PeerHandler,
+    watch::{handle::WatchHandle, history::StoreHistory, watch_loop::WatchLoop},
 };
 use crate::{peer::SharedTransport, runtime::clock::Clock, security::users::Authenticator};
 
@@ -112,9 +111,7 @@ impl Assembly {
             state,
             applier,
             log,
-            ..
-        } = parts;
-        let Parts {
+            compresses,
             start_writer,
             files,
             transport,
@@ -124,11 +121,12 @@ impl Assembly {
             seeds,
             on_fault,
             on_removed,
-            ..
         } = parts;
         let backend: Arc<Backend> = Arc::clone(state.store.backend());
         let applied = applier.applied().clone();
         let received = Arc::new(ReceivedSnapshots::new(Arc::clone(&files)));
+
+        // Consensus.
         let pending_requests = Arc::new(PendingRequests::new(
             first_proposal_id(identity.member_id, clock.unix_millis()),
             limits.request_timeout,
@@ -147,6 +145,8 @@ impl Assembly {
         if state.members.read().is_removed(identity.member_id) {
             raft.was_removed();
         }
+
+        // What the threads share with requests.
         let progress = Arc::new(ApplyProgress::default());
         progress.advance(applied.index, applied.term);
         let leases = Arc::new(LeaseClock::new(
@@ -163,6 +163,8 @@ impl Assembly {
         let (compact_hashes, hash_jobs) = CompactHashes::new(Arc::clone(&sweep), flush.clone());
         let compact_hashes = Arc::new(compact_hashes);
         let response_budget = ResponseBudget::new(limits.unread_bytes_max);
+
+        // The entry points for clients and for other members.
         let removed = Arc::<AtomicBool>::default();
         let server = ServerHandle::new(ServerParts {
             removed: Arc::clone(&removed),
@@ -194,6 +196,8 @@ impl Assembly {
             ),
             directory_conflicts: DirectoryConflicts::default(),
         });
+
+        // The apply and flush threads.
         let applier = Arc::new(Mutex::new(applier));
         let apply = ApplyLoop {
             tasks: task_queue,
@@ -222,8 +226,6 @@ impl Assembly {
             known_leader: 0,
             leader: 0,
         };
-        let compressor = parts.compresses.then(Mutex::default);
-        let defragmenting = Mutex::default();
         let flusher = Flusher {
             applier,
             backend,
@@ -234,8 +236,8 @@ impl Assembly {
             files,
             metrics,
             clock,
-            compressor,
-            defragmenting,
+            compressor: compresses.then(Mutex::default),
+            defragmenting: Mutex::default(),
             log_syncs: Mutex::default(),
         };
         Ok(Self {
@@ -261,12 +263,14 @@ fn wiring(
     clock: &Clock,
     metrics: &Arc<Metrics>,
 ) -> Wiring {
-    let of_tasks = clock.clone();
+    let task_clock = clock.clone();
     let pending_requests = Arc::clone(pending_requests);
     let received = Arc::clone(received);
     Wiring {
-        // Fails only after the apply thread has ended with a fault, which is reported already.
-        apply: Box::new(move |task| drop(tasks.send((of_tasks.now(), task)))),
+        apply: Box::new(move |task| {
+            // This fails only after the apply thread has ended with a fault, which it has reported.
+            let _ = tasks.send((task_clock.now(), task));
+        }),
         transport: Arc::clone(transport),
         dropped: Box::new(move |id, why| pending_requests.answer(std::iter::once((id, Err(why))))),
         snapshot_refused: Box::new(move |index| received.discard(index)),

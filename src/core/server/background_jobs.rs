@@ -15,11 +15,9 @@
 use std::time::Duration;
 
 use bytes::Bytes;
-use quorate_proto::membershippb::ClusterVersionSetRequest;
 use quorate_state::{
     apply::Command,
     auth::{AuthCommand, TokenRenewal},
-    membership::{compare_versions, next_cluster_version},
 };
 
 use super::{
@@ -28,16 +26,16 @@ use super::{
         checkpoints::{clear_outdated_checkpoints, run_lease_checkpoints},
         expiry::run_lease_expiry,
     },
-    members::format::raise_format,
+    members::{cluster_version::decide_cluster_version, format::raise_format},
     unavailable::Unavailable,
 };
-use crate::config::limits;
 
 /// How often requests and tokens are checked.
 const CHECK_INTERVAL: Duration = Duration::from_millis(250);
+
 /// Runs all background jobs. It never returns.
 pub async fn run_background_jobs(server: ServerHandle) {
-    // Separate tasks, so that a job that waits for its own proposal does not block the others.
+    // The jobs run concurrently, so one that waits for its proposal does not block the others.
     tokio::join!(
         run_request_timeouts(&server),
         run_cluster_version(&server),
@@ -85,6 +83,7 @@ async fn run_token_expiry(server: &ServerHandle) {
     }
 }
 
+/// Ends the requests whose deadline has passed. The error shows whether there is a leader.
 fn expire_requests(server: &ServerHandle) {
     let status = server.node.status();
     let error = if status.leader == 0 {
@@ -93,80 +92,6 @@ fn expire_requests(server: &ServerHandle) {
         Unavailable::Timeout
     };
     server.pending_requests.expire(server.clock.now(), || error);
-}
-
-/// Sets the cluster version to the lowest version of all members. Only a leader that has applied an
-/// entry of its own term does this.
-async fn decide_cluster_version(server: &ServerHandle) {
-    let status = server.node.status();
-    if !server.is_leader() || server.progress.term() != status.term {
-        return;
-    }
-    if let Some(command) = next_step_of_downgrade(server)
-        && let Err(error) = server.propose(command).await
-    {
-        tracing::warn!(%error, "the downgrade has not advanced yet");
-    }
-    let next = {
-        let members = server.state.members.read();
-        if members.downgrade().is_some() {
-            return;
-        }
-        let version_of = |id| {
-            if id == server.identity.member_id {
-                Some(limits::SERVER_VERSION.to_owned())
-            } else {
-                server.transport.version_of(id)
-            }
-        };
-        let versions: Vec<_> = members.iter().map(|member| version_of(member.id)).collect();
-        if members.is_etcd_mode() {
-            // The cluster keeps its version. Without one, it gets a version at which every etcd can
-            // take over.
-            members
-                .is_before("3.1")
-                .then(|| limits::OLDEST_ETCD_VERSION.to_owned())
-        } else {
-            next_cluster_version(
-                members.cluster_version(),
-                versions.iter().map(Option::as_deref),
-            )
-        }
-    };
-    if let Some(ver) = next {
-        let command = Command::ClusterVersion(ClusterVersionSetRequest { ver });
-        if let Err(error) = server.propose(command).await {
-            tracing::warn!(%error, "cluster version not set yet");
-        }
-    }
-}
-
-/// Members of etcd wait until the leader sets the version of a downgrade, and ends it when all have
-/// that version. Source: etcd 3.7, `server/etcdserver/version/monitor.go`.
-fn next_step_of_downgrade(server: &ServerHandle) -> Option<Command> {
-    let ver = server.state.members.read().downgrade()?.to_owned();
-    let is_target =
-        |version: &str| compare_versions(version, &ver).is_some_and(std::cmp::Ordering::is_eq);
-    let others = server.possible_etcd_members();
-    others
-        .iter()
-        .find(|member| server.transport.runs_etcd(member.id))?;
-    if !server
-        .state
-        .members
-        .read()
-        .decided_version()
-        .is_some_and(is_target)
-    {
-        return Some(Command::ClusterVersion(ClusterVersionSetRequest { ver }));
-    }
-    let is_done = others.iter().all(|member| {
-        server
-            .transport
-            .version_of(member.id)
-            .is_some_and(|version| is_target(&version))
-    });
-    is_done.then(|| Command::Downgrade(Default::default()))
 }
 
 /// Renews the tokens that were used at this member. They are valid on all members then.
@@ -184,10 +109,8 @@ async fn renew_tokens(server: &ServerHandle) {
             .map(|digest| Bytes::copy_from_slice(digest))
             .collect(),
     };
-    if let Err(error) = server
-        .propose(Command::Auth(AuthCommand::TokenRenew(renewal)))
-        .await
-    {
+    let command = Command::Auth(AuthCommand::TokenRenew(renewal));
+    if let Err(error) = server.propose(command).await {
         // Their next use tries again.
         tracing::warn!(%error, "tokens in use not renewed yet");
     }

@@ -22,7 +22,8 @@ use scopeguard::ScopeGuard;
 use super::{
     admission::{
         response_budget::ResponseBudget,
-        write_admission::{WriteAdmission, WriteCost, WritePermit, WriteQueue, cost_of},
+        write_admission::{WriteAdmission, WritePermit, WriteQueue},
+        write_cost::{WriteCost, cost_of},
     },
     apply::apply_progress::ApplyProgress,
     consensus::{
@@ -31,17 +32,15 @@ use super::{
         shared_reads::{Confirmation, SharedReads},
     },
     corruption::compact_hashes::CompactHashes,
-    disk::{flusher::FlushSignal, sweep_progress::SweepProgress},
+    disk::{flush_signal::FlushSignal, sweep_progress::SweepProgress},
     leases::clock::LeaseClock,
-    metrics::{Metrics, requests::Stage},
+    metrics::{Metrics, stages::Stage},
     unavailable::Unavailable,
 };
 use crate::{
     config::limits,
     peer::SharedTransport,
-    runtime::clock::{
-        Clock, {self},
-    },
+    runtime::clock::{self, Clock},
     security::users::Authenticator,
 };
 
@@ -63,7 +62,8 @@ pub struct RequestLimits {
     pub quota_bytes: i64,
     /// Shortest TTL in seconds. Shorter ones are raised to it.
     pub lease_ttl_secs_min: i64,
-    /// Whether the remaining time of long leases is replicated every 5 minutes.
+    /// Whether the remaining time of long leases is replicated every 5 minutes. Without a setting
+    /// it is, except in etcd mode.
     pub lease_checkpoints: Option<bool>,
     /// How long a request may wait for its verdict.
     pub request_timeout: Duration,
@@ -131,6 +131,7 @@ impl Deref for ServerHandle {
 }
 
 impl ServerHandle {
+    /// Wraps the parts, and records whether this member is a learner.
     pub fn new(parts: ServerParts) -> Self {
         parts
             .progress
@@ -165,9 +166,11 @@ impl ServerHandle {
             return Ok(Err(refusal));
         }
         let cost = cost_of(&command, &self.state.store);
+
         let mut author = author.clone();
         let mut nested = None;
         if self.state.is_etcd_mode() {
+            // In etcd, new peer URLs are a change of membership.
             if let Command::MemberUpdate(update) = command {
                 let member = Member {
                     id: update.id,
@@ -182,6 +185,7 @@ impl ServerHandle {
                 Err(refusal) => return Ok(Err(refusal)),
             }
         }
+
         // A write waits in its encoded form. A decoded transaction may take many times as much
         // memory.
         let encode = Proposal::prepare(author, &command);
@@ -190,17 +194,18 @@ impl ServerHandle {
             .admit_write(cost, queue)
             .await
             .inspect_err(|_| self.metrics.writes_refused.inc())?;
-        let queue = |id| {
+        let enqueue = |id| {
             let data = encode(id);
             self.check_size(&data)?;
             self.node.queue_proposal(id, data)
         };
-        let mut outcome = self
-            .outcome_of(permit, queue)
-            .await?
-            .inspect(|_| timer.succeeded(clock::now()));
-        if let (Some(nested), Ok(reply)) = (nested, &mut outcome) {
-            nested.unnest(reply);
+        let mut outcome = self.outcome_of(permit, enqueue).await?;
+        if let Ok(reply) = &mut outcome {
+            timer.succeeded(clock::now());
+            // The reply must have the shape of the request before it was adapted to etcd.
+            if let Some(nested) = nested {
+                nested.unnest(reply);
+            }
         }
         Ok(outcome)
     }
@@ -211,10 +216,10 @@ impl ServerHandle {
         mut change: MemberChange,
     ) -> Result<Result<Reply, Refusal>, Unavailable> {
         let is_etcd_mode = self.state.is_etcd_mode();
-        // etcd checks the quorum only before it proposes a change.
         change.learners_max = self.limits.learners_max;
+        // etcd checks the quorum only before it proposes a change.
         change.strict = self.limits.strict_reconfig && !is_etcd_mode;
-        let queue = |id| {
+        let enqueue = |id| {
             change.proposal = id;
             if is_etcd_mode {
                 change.etcd_data = change.to_etcd();
@@ -223,7 +228,7 @@ impl ServerHandle {
             self.check_size(&context)?;
             self.node.queue_change(id, change.step(), context)
         };
-        self.outcome_of(None, queue).await
+        self.outcome_of(None, enqueue).await
     }
 
     /// Waits until there is capacity for a command. Commands with priority have no cost, and need
@@ -233,13 +238,9 @@ impl ServerHandle {
         cost: Option<WriteCost>,
         queue: Option<&WriteQueue>,
     ) -> Result<Option<WritePermit>, Unavailable> {
-        if self
-            .node
-            .status()
-            .committed
-            .saturating_sub(self.progress.index())
-            > limits::APPLY_BACKLOG_MAX
-        {
+        let committed = self.node.status().committed;
+        let unapplied = committed.saturating_sub(self.progress.index());
+        if unapplied > limits::APPLY_BACKLOG_MAX {
             return Err(Unavailable::TooManyRequests);
         }
         let Some(cost) = cost else { return Ok(None) };
@@ -249,23 +250,23 @@ impl ServerHandle {
             .map(Some)
     }
 
-    /// Registers a request, queues its proposal with `queue`, and waits for the outcome.
+    /// Registers a request, queues its proposal with `enqueue`, and waits for the outcome.
     async fn outcome_of(
         &self,
         permit: Option<WritePermit>,
-        queue: impl FnOnce(u64) -> Result<(), Unavailable>,
+        enqueue: impl FnOnce(u64) -> Result<(), Unavailable>,
     ) -> Result<Result<Reply, Refusal>, Unavailable> {
         Stage::Replicate.begin();
         let Some((id, delivery)) = self.pending_requests.add(self.clock.now(), permit) else {
             return Err(Unavailable::Stopped);
         };
-        if let Err(refused) = queue(id) {
+        if let Err(refused) = enqueue(id) {
             self.pending_requests
                 .answer(std::iter::once((id, Err(refused))));
             return Err(refused);
         }
         // The guard also counts a failure if the client disconnects and this future is dropped.
-        let failed = scopeguard::guard((), |()| self.metrics.proposals_failed.inc());
+        let count_failure = scopeguard::guard((), |()| self.metrics.proposals_failed.inc());
         let Delivery {
             outcome,
             charge: _charge,
@@ -273,13 +274,16 @@ impl ServerHandle {
         } = delivery
             .await
             .unwrap_or_else(|_| Err(Unavailable::StoppedInProgress).into());
-        for (stage, time) in [Stage::ApplyQueue, Stage::Apply, Stage::Respond]
-            .into_iter()
-            .zip(times.into_iter().flatten())
-        {
-            stage.began_at(time);
+        if let Some(times) = times {
+            Stage::ApplyQueue.began_at(times.committed);
+            Stage::Apply.began_at(times.began);
+            Stage::Respond.began_at(times.finished);
         }
-        outcome.inspect(|_| ScopeGuard::into_inner(failed))
+        if outcome.is_ok() {
+            // This disarms the guard.
+            ScopeGuard::into_inner(count_failure);
+        }
+        outcome
     }
 
     /// Checks the size of an encoded proposal.
@@ -305,7 +309,9 @@ impl ServerHandle {
         let Some(refusal) = self.state.refusal_without_user(author, command) else {
             return Ok(None);
         };
-        self.check_size(&Proposal::prepare(Author::default(), command)(u64::MAX))?;
+        // The size is checked with the longest possible id.
+        let encode = Proposal::prepare(Author::default(), command);
+        self.check_size(&encode(u64::MAX))?;
         self.linearizable().await?;
         Ok(self.state.auth.is_enabled().then_some(refusal))
     }
@@ -326,10 +332,15 @@ impl ServerHandle {
         Stage::ReadIndex.begin();
         let confirm = |is_closed| self.clone().confirm_reads(is_closed);
         let (index_known, confirmed) = self.shared_reads.join(self.clock.now(), confirm).await;
-        index_known.inspect(|time| Stage::ApplyQueue.began_at(*time));
+        if let Some(time) = index_known {
+            Stage::ApplyQueue.began_at(time);
+        }
+        if confirmed.is_ok() {
+            Stage::Check.begin();
+        } else {
+            self.metrics.read_indexes_failed.inc();
+        }
         confirmed
-            .inspect(|()| _ = Stage::Check.begin())
-            .inspect_err(|_| self.metrics.read_indexes_failed.inc())
     }
 
     /// Gets a read index for a group of reads, and waits until it is applied.
@@ -348,6 +359,7 @@ impl ServerHandle {
         (index_known, confirmed.unwrap_or(Err(Unavailable::Timeout)))
     }
 
+    /// Whether this is the only member, leads, and has applied an entry of its term.
     fn decides_alone(&self) -> bool {
         let status = self.node.status();
         status.is_alone
@@ -363,14 +375,12 @@ impl ServerHandle {
     /// Returns the other members that may run etcd: in etcd mode, all that are not connected as
     /// Quorate.
     pub(crate) fn possible_etcd_members(&self) -> Vec<Member> {
+        if !self.state.is_etcd_mode() {
+            return Vec::new();
+        }
         let may_run_etcd =
             |id| self.transport.runs_etcd(id) || self.transport.active_since(id).is_none();
-        let members = if self.state.is_etcd_mode() {
-            self.members()
-        } else {
-            Vec::new()
-        };
-        members
+        self.members()
             .into_iter()
             .filter(|member| member.id != self.identity.member_id && may_run_etcd(member.id))
             .collect()

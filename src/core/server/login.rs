@@ -105,14 +105,13 @@ pub(crate) async fn identify(
     let Some(token) = credentials.token else {
         // An empty common name still gives an author, but it matches no user, so access to keys is
         // refused. Source: etcd 3.7, `server/auth/store.go`.
-        let name = credentials
-            .certificate_name
-            .filter(|_| auth.certificates_name_users);
-        let author = |name: &str| Author {
-            user: name.to_owned(),
-            revision: server.state.auth.revision(),
-        };
-        return Ok(name.map(author).unwrap_or_default());
+        return Ok(match credentials.certificate_name {
+            Some(name) if auth.certificates_name_users => Author {
+                user: name.to_owned(),
+                revision: server.state.auth.revision(),
+            },
+            _ => Author::default(),
+        });
     };
     match &auth.tokens {
         Provider::None => Err(LoginError::InvalidToken),
@@ -123,12 +122,16 @@ pub(crate) async fn identify(
     }
 }
 
+/// Returns the user of a simple token, and records the use, which extends its lifetime.
 async fn author_of(server: &ServerHandle, token: &str) -> Result<Author, LoginError> {
     let (letters, index) = parse_simple_token(token).ok_or(LoginError::InvalidToken)?;
     // A token of etcd mode names the entry before its own. Older tokens need not take the lock of
     // the mode.
-    let issued = index
-        .saturating_add((server.progress.index() <= index && server.state.is_etcd_mode()).into());
+    let issued = if server.progress.index() <= index && server.state.is_etcd_mode() {
+        index.saturating_add(1)
+    } else {
+        index
+    };
     if server.progress.index() < issued {
         // Another member issued the token, and its entry is not applied here yet. An
         // uncommitted token is not valid.
@@ -151,10 +154,10 @@ async fn author_of(server: &ServerHandle, token: &str) -> Result<Author, LoginEr
         .get(&key)
         .filter(|found| found.index == index)
         .ok_or(LoginError::InvalidToken)?;
-    if !auth
+    let is_valid = auth
         .token_expiry
-        .use_token(key, found.renewed, server.clock.now())
-    {
+        .use_token(key, found.renewed, server.clock.now());
+    if !is_valid {
         return Err(LoginError::InvalidToken);
     }
     Ok(Author {
@@ -187,10 +190,12 @@ pub(crate) async fn authenticate(
     for _ in 0..ATTEMPTS_MAX {
         let checking = passwords.is_right(&server.clock, &login_key, &password, claimed.clone());
         let is_right = with_hash_timeout(server, checking).await?;
-        let Some(StoredUser { name, .. }) = claimed.filter(|_| is_right) else {
-            return Err(AuthRefusal::AuthFailed.into());
+        let name = match claimed {
+            Some(user) if is_right => user.name,
+            _ => return Err(AuthRefusal::AuthFailed.into()),
         };
         match token_for(server, &name, revision).await {
+            // The users have changed since the password was read, so it is checked again.
             Err(LoginError::Refused(AuthRefusal::OldRevision)) => {
                 (claimed, revision) = stored_password(server, &name)?
             }
@@ -217,14 +222,9 @@ pub(crate) async fn verify_password(
     let login_key = LoginKey::new(&name, source);
     let password = LoginPassword::new(password);
     let (claimed, revision) = stored_password(server, &name)?;
-    let is_right = with_hash_timeout(
-        server,
-        server
-            .auth
-            .passwords
-            .is_right(&server.clock, &login_key, &password, claimed),
-    )
-    .await?;
+    let passwords = &server.auth.passwords;
+    let checking = passwords.is_right(&server.clock, &login_key, &password, claimed);
+    let is_right = with_hash_timeout(server, checking).await?;
     if is_right {
         Ok(Author {
             user: name,
@@ -257,6 +257,8 @@ fn stored_password(
     }
 }
 
+/// Issues a token for a user whose password was checked at the auth revision `revision`. Refused
+/// with [`AuthRefusal::OldRevision`] if the users have changed since.
 async fn token_for(
     server: &ServerHandle,
     name: &str,
@@ -279,48 +281,54 @@ async fn token_for(
                 revision: server.state.store.current_revision(),
             })
         }
-        Provider::Simple => {
-            let letters = server.auth.random_letters();
-            let login = if server.state.is_etcd_mode() {
-                let name = name.to_owned();
-                let simple_token = letters.clone();
-                AuthCommand::Login(InternalAuthenticateRequest {
-                    name,
-                    simple_token,
-                    ..Default::default()
-                })
-            } else {
-                let digest = Bytes::copy_from_slice(&token_digest(&letters));
-                let expired_index = server.auth.token_expiry.expired_index(server.clock.now());
-                let expired = server
-                    .state
-                    .auth
-                    .read()
-                    .tokens()
-                    .renewed_until(expired_index);
-                AuthCommand::TokenIssue(TokenIssue {
-                    user: name.to_owned(),
-                    digest,
-                    revision,
-                    expired,
-                })
-            };
-            let checks_revision = matches!(login, AuthCommand::TokenIssue(_));
-            match server.propose(Command::Auth(login)).await? {
-                // The password may have changed since it was checked. The client never learns this
-                // token.
-                Ok(_) if !checks_revision && server.state.auth.revision() != revision => {
-                    Err(AuthRefusal::OldRevision.into())
-                }
-                Ok(Reply::TokenIssued { revision, index }) => Ok(IssuedToken {
-                    token: format!("{letters}.{index}"),
-                    revision,
-                }),
-                Ok(reply) => Err(LoginError::Internal(format!("unexpected reply {reply:?}"))),
-                Err(Refusal::Auth(refusal)) => Err(refusal.into()),
-                Err(refusal) => Err(LoginError::Internal(refusal.to_string())),
-            }
+        Provider::Simple => issue_simple_token(server, name, revision).await,
+    }
+}
+
+/// Replicates a new random token. In etcd mode the entry has the token itself, otherwise only its
+/// digest.
+async fn issue_simple_token(
+    server: &ServerHandle,
+    name: &str,
+    revision: u64,
+) -> Result<IssuedToken, LoginError> {
+    let letters = server.auth.random_letters();
+    let login = if server.state.is_etcd_mode() {
+        AuthCommand::Login(InternalAuthenticateRequest {
+            name: name.to_owned(),
+            simple_token: letters.clone(),
+            ..Default::default()
+        })
+    } else {
+        let digest = Bytes::copy_from_slice(&token_digest(&letters));
+        let expired_index = server.auth.token_expiry.expired_index(server.clock.now());
+        let expired = server
+            .state
+            .auth
+            .read()
+            .tokens()
+            .renewed_until(expired_index);
+        AuthCommand::TokenIssue(TokenIssue {
+            user: name.to_owned(),
+            digest,
+            revision,
+            expired,
+        })
+    };
+    let checks_revision = matches!(login, AuthCommand::TokenIssue(_));
+    match server.propose(Command::Auth(login)).await? {
+        // The password may have changed since it was checked. The client never learns this
+        // token.
+        Ok(_) if !checks_revision && server.state.auth.revision() != revision => {
+            Err(AuthRefusal::OldRevision.into())
         }
+        Ok(Reply::TokenIssued { revision, index }) => Ok(IssuedToken {
+            token: format!("{letters}.{index}"),
+            revision,
+        }),
+        Ok(reply) => Err(LoginError::Internal(format!("unexpected reply {reply:?}"))),
+        Err(Refusal::Auth(refusal)) => Err(refusal.into()),
+        Err(refusal) => Err(LoginError::Internal(refusal.to_string())),
     }
 }
 

@@ -22,7 +22,8 @@
 //! | [`metrics`] | | what `/metrics` reports |
 //!
 //! Requests of clients run on tokio's workers. They start at [`ServerHandle`], and [`login`]
-//! identifies their users. [`Assembly`] connects all parts, for the server and for the simulator.
+//! identifies their users. [`PeerHandler`] takes what other members send. [`Assembly`] connects all
+//! parts, for the server and for the simulator.
 //!
 //! Every queue has a limit:
 //! - Before `raft`, writes of clients wait for capacity ([`admission::write_admission`]).
@@ -43,6 +44,7 @@ pub(crate) mod leases;
 pub(crate) mod login;
 pub(crate) mod members;
 pub(crate) mod metrics;
+mod peer_handler;
 #[cfg(test)]
 mod state_tests;
 #[cfg(test)]
@@ -57,15 +59,16 @@ pub(crate) use self::{
         write_admission::WriteQueue,
     },
     assembly::AssemblyError,
-    consensus::{measured_log::MeasuredLog, peer_handler::PeerHandler},
+    consensus::measured_log::MeasuredLog,
     disk::{
         auto_compaction::run_auto_compaction,
         defragmentation::{DEFRAGMENT_STEP_BYTES, DefragmentError},
-        flusher::FlushSignal,
+        flush_signal::FlushSignal,
         space::{run_nospace_recovery, run_space_warnings},
     },
     members::{changes::ChangeError, publishing::agree_on_origin, removal::OnRemoved},
-    metrics::requests::{Stage, Stages},
+    metrics::stages::{Stage, Stages},
+    peer_handler::PeerHandler,
     unavailable::Unavailable,
 };
 pub use self::{
@@ -77,7 +80,8 @@ pub use self::{
     },
     disk::{
         defragmentation::{Defragmentation, NewStateFile},
-        flusher::{Flushing, OnDisk, Wake},
+        flush_signal::Wake,
+        flusher::{Flushing, OnDisk},
         snapshots::{BackendFiles, BackendSnapshotSource},
         sweep_progress::SweepProgress,
     },

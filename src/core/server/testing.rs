@@ -17,7 +17,7 @@ use super::{
     apply::apply_progress::ApplyProgress,
     consensus::{node_handle::NodeHandle, pending_requests::PendingRequests},
     corruption::compact_hashes::CompactHashes,
-    disk::{flusher::FlushSignal, sweep_progress::SweepProgress},
+    disk::{flush_signal::FlushSignal, sweep_progress::SweepProgress},
     handle::{Identity, RequestLimits, ServerHandle, ServerParts},
     leases::clock::LeaseClock,
     metrics::Metrics,

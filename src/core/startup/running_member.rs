@@ -35,12 +35,12 @@ use crate::{
         Assembly, AssemblyError, BackendSnapshotSource, FlushSignal, Identity, MeasuredLog,
         OnRemoved, Parts, PeerHandler, RequestLimits, ServerHandle,
         apply::apply_loop::SharedApplyLoop,
-        consensus::node_loop::{LoopOptions, group_writer},
+        consensus::{group_writer::group_writer, node_loop::LoopOptions},
         corruption::spawn_scrubber,
         first_proposal_id,
         metrics::Metrics,
         peers_of,
-        watch::watch_loop::WatchHandle,
+        watch::handle::WatchHandle,
     },
 };
 

@@ -32,7 +32,10 @@ use crate::{
     security::audit::Change,
     server::{
         ServerHandle,
-        watch::watch_loop::{WatchHandle, WatchRequests, WatchResponses},
+        watch::{
+            handle::WatchHandle,
+            stream::{WatchRequests, WatchResponses},
+        },
     },
     watch::{Events, Filters, Notice, WatchSpec},
 };

@@ -14,9 +14,7 @@ use quorate_state::{
 use super::facts::{AlarmKind, FactFuture, HealthFacts};
 use crate::{
     api::grpc::error::read_fault,
-    server::{
-        ServerHandle, disk::space::quota_used, metrics::Metrics, watch::watch_loop::WatchHandle,
-    },
+    server::{ServerHandle, disk::space::quota_used, metrics::Metrics, watch::handle::WatchHandle},
 };
 
 /// How long a scrape waits for the keys to be counted. A later scrape has the result otherwise.

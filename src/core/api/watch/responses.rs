@@ -18,7 +18,7 @@ use tonic::Status;
 use super::message::WatchMessage;
 use crate::{
     listener::limits::connections::ConnectionUsage,
-    server::{ServerHandle, watch::watch_loop::WatchResponses},
+    server::{ServerHandle, watch::stream::WatchResponses},
 };
 
 /// How often a stream checks whether its connection is still congested.

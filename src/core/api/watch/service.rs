@@ -21,7 +21,7 @@ use crate::{
     runtime::{background::spawn_task, clock},
     server::{
         ServerHandle,
-        watch::watch_loop::{WatchHandle, WatchRequests},
+        watch::{handle::WatchHandle, stream::WatchRequests},
     },
     watch::{Filters, Rejection, WatchSpec},
 };

@@ -23,8 +23,8 @@ use super::WatchService;
 use crate::{
     config::limits,
     runtime::clock::Clock,
-    server::{Identity, ServerHandle, testing::isolated_parts, watch::watch_loop::WatchHandle},
-    watch::memory::{MemoryHistory, Op, delete, put},
+    server::{Identity, ServerHandle, testing::isolated_parts, watch::handle::WatchHandle},
+    watch::testing::{MemoryHistory, Op, delete, put},
 };
 
 const DEADLINE: Duration = Duration::from_secs(120);

@@ -1,6 +1,6 @@
 //! Admission control: requests wait here, so that an overloaded member keeps its speed and memory.
 //!
-//! - [`write_admission`] limits the writes in progress, by an estimate of their cost.
+//! - [`write_admission`] limits the writes in progress, by an estimate of their [`write_cost`].
 //! - [`response_budget`] limits the memory of responses that clients have not read yet.
 //! - [`pinned_records`] lets a large range be read in parts, so that it needs little of that
 //!   memory.
@@ -8,3 +8,4 @@
 pub(crate) mod pinned_records;
 pub(crate) mod response_budget;
 pub(crate) mod write_admission;
+pub(crate) mod write_cost;

@@ -31,11 +31,12 @@ impl PinnedRecords {
     ) -> Self {
         // The revision is pinned before the compact revision is checked. So a compaction either
         // shows in the check, or its sweep respects the pin.
-        let pin = Some(sweep.pin(main)).filter(|_| main >= store.compact_revision());
+        let pin = sweep.pin(main);
+        let is_readable = main >= store.compact_revision();
         Self {
             store: Arc::clone(store),
             main,
-            pin,
+            pin: is_readable.then_some(pin),
             revisions: revisions.into_iter(),
         }
     }
@@ -86,7 +87,9 @@ impl PinnedRecords {
             }
             part => part?,
         };
-        self.revisions.by_ref().take(part.len()).for_each(drop);
+        for _ in 0..part.len() {
+            self.revisions.next();
+        }
         Ok(Some(part))
     }
 }

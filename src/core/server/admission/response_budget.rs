@@ -94,6 +94,21 @@ impl ResponseBudget {
         self.bytes_max / LARGE_PART
     }
 
+    /// Long responses wait while this many bytes are unread.
+    fn long_limit(&self) -> usize {
+        self.bytes_max / 4
+    }
+
+    /// Short responses wait while this many bytes are unread.
+    fn short_limit(&self) -> usize {
+        self.bytes_max / 2
+    }
+
+    /// The reserve is used up when this many bytes are unread.
+    fn reserve_limit(&self) -> usize {
+        self.bytes_max / 4 * 3
+    }
+
     /// Unread bytes of all but large responses.
     fn unread(&self) -> usize {
         // Saturating, because the two are not read at the same moment.
@@ -110,27 +125,28 @@ impl ResponseBudget {
         } else {
             0
         };
-        large + (self.unread() + 1).saturating_sub(self.bytes_max / 4)
+        // A read starts only below the limit, so one more byte must be read.
+        large + (self.unread() + 1).saturating_sub(self.long_limit())
     }
 
     /// Whether a short read may start at once, which is the normal case.
     pub fn has_capacity(&self) -> bool {
-        self.unread() < self.bytes_max / 2
+        self.unread() < self.short_limit()
     }
 
     /// Whether a short read may use the reserve. It is for connections that read their responses.
     pub(crate) fn has_reserve_for(&self, unread_bytes: usize) -> bool {
-        unread_bytes < UNREAD_BYTES_FOR_RESERVE && self.unread() < self.bytes_max / 4 * 3
+        unread_bytes < UNREAD_BYTES_FOR_RESERVE && self.unread() < self.reserve_limit()
     }
 
     /// Waits until a short read may start.
     pub(crate) async fn wait_for_short_read(&self) {
-        self.wait_below(self.bytes_max / 2).await;
+        self.wait_below(self.short_limit()).await;
     }
 
     /// Waits until a long response may be built.
     pub(crate) async fn wait_for_long_response(&self) {
-        self.wait_below(self.bytes_max / 4).await;
+        self.wait_below(self.long_limit()).await;
     }
 
     /// Waits until a long read of this connection may start. It holds the turn until it has ended.
@@ -149,13 +165,14 @@ impl ResponseBudget {
         };
         let of_all = turn_of(&self.long_reads).await;
         ReadTurn {
-            _permits: (of_connection, of_all),
+            _of_connection: of_connection,
+            _of_all: of_all,
         }
     }
 
     /// Returns the largest size for a part of a response, depending on the free memory.
     pub(crate) fn part_bytes(&self) -> usize {
-        (self.bytes_max / 4).saturating_sub(self.unread()) / PARTS_MIN
+        self.long_limit().saturating_sub(self.unread()) / PARTS_MIN
     }
 
     async fn wait_below(&self, bytes: usize) {
@@ -173,7 +190,8 @@ impl ResponseBudget {
     /// Limits what one write may read for its response. Writes are applied in order and cannot
     /// wait, so they get what is left of the budget, and always a minimum.
     pub(crate) fn effort_for_write(&self) -> RangeBudget {
-        let left = (self.bytes_max / 2)
+        let left = self
+            .short_limit()
             .saturating_sub(self.unread())
             .max(limits::WRITE_RESPONSE_BYTES_GUARANTEED);
         RangeBudget {
@@ -197,8 +215,9 @@ impl ResponseBudget {
     }
 
     pub(crate) fn remove_unread(&self, bytes: usize) {
-        // Below a quarter of the budget, no read waits.
-        if self.unread.fetch_sub(bytes, Ordering::Relaxed) >= self.bytes_max / 4 {
+        let unread_before = self.unread.fetch_sub(bytes, Ordering::Relaxed);
+        // Below the lowest limit, no read waits.
+        if unread_before >= self.long_limit() {
             self.freed.notify_waiters();
         }
     }
@@ -235,7 +254,8 @@ impl Default for ReadShare {
 
 /// Permission for a long read to run, until this is dropped.
 pub(crate) struct ReadTurn {
-    _permits: (Option<OwnedSemaphorePermit>, OwnedSemaphorePermit),
+    _of_connection: Option<OwnedSemaphorePermit>,
+    _of_all: OwnedSemaphorePermit,
 }
 
 async fn turn_of(turns: &Arc<Semaphore>) -> OwnedSemaphorePermit {
@@ -340,7 +360,7 @@ impl Reservation {
     /// more, in case the response has grown. Only one read of a connection waits at a time.
     pub(crate) async fn wait(&mut self, share: Option<&ReadShare>) {
         self.end_turn();
-        let _place = match share {
+        let _only_waiter = match share {
             Some(share) => Some(
                 share
                     .large_wait
@@ -355,7 +375,9 @@ impl Reservation {
                 .permits
                 .saturating_add(self.permits / 8)
                 .min(self.budget.large_permits);
-            let _waiting = Waiting::new(&self.budget.large_waiting);
+            let waiting = &self.budget.large_waiting;
+            waiting.fetch_add(1, Ordering::Relaxed);
+            scopeguard::defer! { waiting.fetch_sub(1, Ordering::Relaxed); }
             let reserved = Arc::clone(&self.budget.large)
                 .acquire_many_owned(permits)
                 .await;
@@ -370,13 +392,9 @@ impl Reservation {
             return data;
         };
         // What the response did not need is free for others.
-        drop(
-            reserved.split(
-                reserved
-                    .num_permits()
-                    .saturating_sub(data.len().div_ceil(BYTES_PER_PERMIT)),
-            ),
-        );
+        let needed = data.len().div_ceil(BYTES_PER_PERMIT);
+        let surplus = reserved.num_permits().saturating_sub(needed);
+        drop(reserved.split(surplus));
         self.budget
             .unread_large
             .fetch_add(data.len(), Ordering::Relaxed);
@@ -408,166 +426,5 @@ impl Drop for ReservedData {
     }
 }
 
-/// Counts a waiting response until it is dropped.
-struct Waiting<'a>(&'a AtomicUsize);
-
-impl<'a> Waiting<'a> {
-    fn new(count: &'a AtomicUsize) -> Self {
-        count.fetch_add(1, Ordering::Relaxed);
-        Self(count)
-    }
-}
-
-impl Drop for Waiting<'_> {
-    fn drop(&mut self) {
-        self.0.fetch_sub(1, Ordering::Relaxed);
-    }
-}
-
 #[cfg(test)]
-mod tests {
-    use std::{
-        pin::pin,
-        task::{Context, Poll, Waker},
-    };
-
-    use super::*;
-
-    fn poll<F: Future>(future: std::pin::Pin<&mut F>) -> Poll<F::Output> {
-        future.poll(&mut Context::from_waker(Waker::noop()))
-    }
-
-    #[test]
-    fn long_reads_wait_at_a_quarter_of_the_budget_and_short_reads_at_half() {
-        let budget = ResponseBudget::new(200);
-        assert_eq!(budget.excess(), 0);
-        let half = budget.charge(50);
-        let mut long = pin!(budget.wait_for_long_read(None));
-        assert!(poll(long.as_mut()).is_pending());
-        assert_eq!(budget.excess(), 1);
-        assert!(poll(pin!(budget.wait_for_short_read())).is_ready());
-        let rest = budget.charge(50);
-        let mut short = pin!(budget.wait_for_short_read());
-        assert!(poll(short.as_mut()).is_pending());
-        drop(half);
-        assert!(poll(short.as_mut()).is_ready());
-        assert!(
-            poll(long.as_mut()).is_pending(),
-            "a quarter of the budget is still used"
-        );
-        drop(rest);
-        assert!(poll(long.as_mut()).is_ready());
-    }
-
-    #[test]
-    fn responses_to_writes_are_limited_by_the_rest_of_the_budget() {
-        let budget = ResponseBudget::new(20 * limits::WRITE_RESPONSE_BYTES_GUARANTEED);
-        assert_eq!(budget.effort_for_write().bytes_max, budget.bytes_max() / 2);
-        let large = budget.charge(7 * limits::WRITE_RESPONSE_BYTES_GUARANTEED);
-        assert_eq!(
-            budget.effort_for_write().bytes_max,
-            3 * limits::WRITE_RESPONSE_BYTES_GUARANTEED
-        );
-        let rest = budget.charge(budget.bytes_max());
-        assert_eq!(
-            budget.effort_for_write().bytes_max,
-            limits::WRITE_RESPONSE_BYTES_GUARANTEED
-        );
-        drop((large, rest));
-        assert_eq!(budget.unread(), 0);
-        assert_eq!(
-            ResponseBudget::new(usize::MAX).effort_for_write().bytes_max,
-            limits::TXN_RESPONSE_BYTES_MAX
-        );
-    }
-
-    #[test]
-    fn large_responses_wait_for_memory_and_nothing_waits_for_them() {
-        const MIB: usize = 1 << 20;
-        let budget = ResponseBudget::new(512 * MIB);
-        let mut first = budget.reservation();
-        let mut second = budget.reservation();
-        let mut small = budget.reservation();
-        assert!(
-            first.try_reserve(300 * MIB),
-            "one response may exceed the part for large ones"
-        );
-        let charge = budget.charge(300 * MIB);
-        let unread = first.hold(Bytes::from(vec![0; 300 * MIB]));
-        assert!(!second.try_reserve(17 * MIB));
-        assert!(small.try_reserve(16 * MIB));
-        assert!(budget.has_capacity() && poll(pin!(budget.wait_for_long_read(None))).is_ready());
-        assert_eq!(
-            budget.excess(),
-            0,
-            "slow readers are closed only if another response waits"
-        );
-        {
-            let mut waiting = pin!(second.wait(None));
-            assert!(poll(waiting.as_mut()).is_pending());
-            assert_eq!(budget.excess(), 300 * MIB);
-            drop((unread, charge));
-            assert!(poll(waiting.as_mut()).is_ready());
-        }
-        assert!(!second.needs_turn(), "it continues as a large read");
-        assert!(
-            second.try_reserve(18 * MIB),
-            "a response may have grown a little"
-        );
-        assert_eq!(budget.excess(), 0);
-    }
-
-    #[test]
-    fn large_reads_leave_their_turn_to_others() {
-        let budget = ResponseBudget::new(1 << 20);
-        let mut reads: Vec<_> = (0..LONG_READS_MAX)
-            .map(|_| {
-                let mut read = budget.reservation();
-                let Poll::Ready(turn) = poll(pin!(budget.wait_for_long_read(None))) else {
-                    panic!("there are turns")
-                };
-                read.begin(turn);
-                read
-            })
-            .collect();
-        let mut other = pin!(budget.wait_for_long_read(None));
-        assert!(poll(other.as_mut()).is_pending());
-        assert!(reads[0].admit(ResultSize::AtLeast(budget.large_bytes())));
-        assert!(poll(other.as_mut()).is_pending());
-        assert!(reads[0].admit(ResultSize::ManyKeys));
-        assert!(poll(other.as_mut()).is_ready());
-        let is_large =
-            |read: &mut Reservation| read.admit(ResultSize::AtLeast(budget.large_bytes() + 1));
-        assert!(reads[1..LARGE_READS_MAX].iter_mut().all(is_large));
-        assert!(!reads[LARGE_READS_MAX].admit(ResultSize::ManyKeys));
-        let mut refused = reads.swap_remove(LARGE_READS_MAX);
-        let mut waiting = pin!(refused.wait(None));
-        assert!(poll(waiting.as_mut()).is_pending());
-        reads[0].end_turn();
-        assert!(poll(waiting.as_mut()).is_ready());
-    }
-
-    #[test]
-    fn concurrent_long_reads_are_limited() {
-        let budget = ResponseBudget::new(100);
-        let greedy = ReadShare::default();
-        let other = ReadShare::default();
-        let run_all = |share, count: usize| -> Vec<_> {
-            let turns = (0..count).map(|_| poll(pin!(budget.wait_for_long_read(share))));
-            turns.filter(Poll::is_ready).collect()
-        };
-        let of_greedy = run_all(Some(&greedy), LONG_READS_MAX);
-        assert_eq!(of_greedy.len(), LONG_READS_PER_CONNECTION);
-        assert_eq!(
-            run_all(Some(&other), 1).len(),
-            1,
-            "one connection leaves turns for others"
-        );
-        let mut inside = run_all(None, LONG_READS_MAX);
-        assert_eq!(of_greedy.len() + inside.len(), LONG_READS_MAX);
-        let mut next = pin!(budget.wait_for_long_read(Some(&other)));
-        assert!(poll(next.as_mut()).is_pending());
-        inside.pop();
-        assert!(poll(next.as_mut()).is_ready());
-    }
-}
+mod tests;

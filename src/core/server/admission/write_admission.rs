@@ -16,9 +16,7 @@
 //!   admitted in half that time. Further puts and transactions are refused without being decoded,
 //!   after a wait of 1 to 4 s.
 //!
-//! The part that a write takes is an estimate of the work that it causes on every member
-//! ([`cost_of`]). A small request can cause much work: it may compare a million keys, or write a
-//! stored value again. So the estimate reads the store for such operations, up to a small limit.
+//! [`write_cost`](super::write_cost) estimates the part that a write takes.
 
 use std::{
     pin::pin,
@@ -29,20 +27,11 @@ use std::{
     time::Duration,
 };
 
-use bytes::Bytes;
-use quorate_proto::etcdserverpb::{PutRequest, TxnRequest, request_op::Request};
-use quorate_state::{
-    apply::Command,
-    key_range::KeyRange,
-    mvcc::{MvccStore, RangeBudget, fits_in_budget},
-    tree::{Action, path},
-};
 use tokio::sync::{Mutex, OwnedSemaphorePermit, Semaphore};
 
+use super::write_cost::{CAPACITY, WriteCost};
 use crate::{runtime::clock::Clock, server::unavailable::Unavailable};
 
-/// The sum of the costs of all writes in progress: 4,096 small puts, or 32 MiB.
-const CAPACITY: usize = 8192;
 /// Memory for waiting writes, in KiB. Further ones are refused at once, unless they are below 1
 /// KiB.
 const WAITING_KIB_MAX: usize = 256 * 1024;
@@ -59,23 +48,12 @@ const REFUSAL_STEP_MILLIS: u64 = 100;
 const SHORT_QUEUE: usize = 256;
 /// This many writes of one connection may always wait.
 const USEFUL_LENGTH_MIN: usize = 4;
-/// An operation costs one unit. So do these numbers of bytes and of scanned keys.
-const BYTES_PER_UNIT: usize = 4096;
-const KEYS_PER_UNIT: usize = 16;
-/// What the estimate reads at most.
-const ESTIMATE_BUDGET: RangeBudget = RangeBudget {
-    keys_max: 1024,
-    bytes_max: 2 << 20,
-};
-/// The highest cost of a write, which is also that of writes above [`ESTIMATE_BUDGET`]. Two such
-/// writes still leave a fifth of the capacity for others.
-const UNITS_MAX: usize = CAPACITY * 2 / 5;
 
 /// The capacity for writes, and the writes that wait for it.
 pub struct WriteAdmission {
     capacity: Arc<Semaphore>,
-    /// Each waiting write has a clone.
-    waiting: Arc<()>,
+    /// The number of waiting writes of all connections.
+    waiting: AtomicUsize,
     waiting_kib: Semaphore,
     /// The queue for writes from inside this process, which have no connection.
     local: WriteQueue,
@@ -99,7 +77,9 @@ pub struct WriteQueue {
 impl WriteQueue {
     /// Whether another write would time out in this queue. Such a write need not be decoded then.
     pub fn is_full(&self) -> bool {
-        (1..=self.waiting.load(Relaxed)).contains(&self.useful_length.load(Relaxed))
+        let limit = self.useful_length.load(Relaxed);
+        let has_limit = limit > 0;
+        has_limit && self.waiting.load(Relaxed) >= limit
     }
 
     /// Waits before a write is refused without being decoded. The more of them wait, the longer. A
@@ -124,7 +104,7 @@ impl Default for WriteAdmission {
     fn default() -> Self {
         Self {
             capacity: Arc::new(Semaphore::new(CAPACITY)),
-            waiting: Arc::default(),
+            waiting: AtomicUsize::new(0),
             waiting_kib: Semaphore::new(WAITING_KIB_MAX),
             local: WriteQueue::default(),
         }
@@ -138,29 +118,31 @@ impl WriteAdmission {
     /// [`Unavailable::TooManyRequests`] after [`WAIT_MAX`] in a long queue, or after `timeout`.
     pub async fn admit(
         &self,
-        WriteCost { units: cost, bytes }: WriteCost,
+        cost: WriteCost,
         queue: Option<&WriteQueue>,
         clock: &Clock,
         timeout: Duration,
     ) -> Result<WritePermit, Unavailable> {
         if self.waiting() == 0
-            && let Ok(permit) = Arc::clone(&self.capacity).try_acquire_many_owned(cost)
+            && let Ok(permit) = Arc::clone(&self.capacity).try_acquire_many_owned(cost.units)
         {
             return Ok(permit);
         }
         let _memory = self
             .waiting_kib
-            .try_acquire_many((bytes / 1024) as u32)
+            .try_acquire_many((cost.bytes / 1024) as u32)
             .map_err(|_| Unavailable::TooManyRequests)?;
         // The future of the wait is boxed, so that it does not enlarge the future of every write.
-        Box::pin(self.wait(cost, queue.unwrap_or(&self.local), clock, timeout)).await
+        Box::pin(self.wait(cost.units, queue.unwrap_or(&self.local), clock, timeout)).await
     }
 
     /// The number of writes that wait.
     pub fn waiting(&self) -> usize {
-        Arc::strong_count(&self.waiting) - 1
+        self.waiting.load(Relaxed)
     }
 
+    /// Waits for the turn of this write in `queue`, and then for capacity. Adapts the limit of the
+    /// queue to the time that this took.
     async fn wait(
         &self,
         cost: u32,
@@ -168,11 +150,17 @@ impl WriteAdmission {
         clock: &Clock,
         timeout: Duration,
     ) -> Result<WritePermit, Unavailable> {
-        let _counted = Arc::clone(&self.waiting);
-        if queue.waiting.fetch_add(1, Relaxed) == 0 && queue.refused.load(Relaxed) == 0 {
+        self.waiting.fetch_add(1, Relaxed);
+        let waiting_before = queue.waiting.fetch_add(1, Relaxed);
+        scopeguard::defer! {
+            queue.waiting.fetch_sub(1, Relaxed);
+            self.waiting.fetch_sub(1, Relaxed);
+        }
+        let was_idle = waiting_before == 0 && queue.refused.load(Relaxed) == 0;
+        if was_idle {
             queue.useful_length.store(0, Relaxed);
         }
-        scopeguard::defer! { queue.waiting.fetch_sub(1, Relaxed); }
+
         let admitted_before = queue.admitted.load(Relaxed);
         let began = clock.now();
         let mut acquire = pin!(async {
@@ -185,12 +173,16 @@ impl WriteAdmission {
         loop {
             if let Ok(permit) = clock.timeout(WAIT_MAX, &mut acquire).await {
                 queue.admitted.fetch_add(1, Relaxed);
-                if queue.useful_length.load(Relaxed) > 0 && clock.now() < began + WAIT_MAX / 4 {
+                // A short wait shows that the queue may be longer.
+                let has_limit = queue.useful_length.load(Relaxed) > 0;
+                if has_limit && clock.now() < began + WAIT_MAX / 4 {
                     queue.useful_length.fetch_add(1, Relaxed);
                 }
                 return Ok(permit);
             }
-            if self.waiting() > SHORT_QUEUE || clock.now() >= began + timeout {
+            let is_overloaded = self.waiting() > SHORT_QUEUE;
+            if is_overloaded || clock.now() >= began + timeout {
+                // In a queue of half the writes that were served meanwhile, none would time out.
                 let served = queue.admitted.load(Relaxed).wrapping_sub(admitted_before);
                 queue
                     .useful_length
@@ -201,107 +193,12 @@ impl WriteAdmission {
     }
 }
 
-/// The cost of a write.
-#[derive(Clone, Copy, Debug)]
-pub struct WriteCost {
-    /// Its part of [`CAPACITY`].
-    pub units: u32,
-    /// The size of the request.
-    pub bytes: usize,
-}
-
-/// Returns the cost of a command. `None` if it has priority and never waits.
-pub(crate) fn cost_of(command: &Command, store: &MvccStore) -> Option<WriteCost> {
-    let mut reads = StoreReads::default();
-    let operations = match command {
-        Command::Put(put) => reads.add_put(put),
-        Command::Txn(txn) => reads.add_txn(txn),
-        Command::TreeTxn(write) => {
-            write.entries.len() + write.txn.as_ref().map_or(0, |txn| reads.add_txn(txn))
-        }
-        // Each key can be deleted only once, so repeated deletes are cheap.
-        Command::DeleteRange(_) | Command::LeaseGrant(_) => 1,
-        Command::Tree(write) if write.action() != Action::Expire => {
-            reads
-                .0
-                .extend(write.refresh.then(|| KeyRange::One(write.path.clone())));
-            1 + path::parents(&write.path).count()
-        }
-        _ => return None,
-    };
-    let bytes = command.body_len();
-    let units = 1 + operations + bytes / BYTES_PER_UNIT + reads.units(store).unwrap_or(UNITS_MAX);
-    Some(WriteCost {
-        units: units.min(UNITS_MAX) as u32,
-        bytes,
-    })
-}
-
-/// The ranges that a write scans, and the keys whose values it writes again.
-#[derive(Default)]
-struct StoreReads(Vec<KeyRange>);
-
-impl StoreReads {
-    /// Adds the reads of both branches. Returns the number of operations with the larger one.
-    fn add_txn(&mut self, txn: &TxnRequest) -> usize {
-        let compares: usize = txn
-            .compare
-            .iter()
-            .map(|compare| self.add_range(&compare.key, &compare.range_end))
-            .sum();
-        let [success, failure]: [usize; 2] = [&txn.success, &txn.failure].map(|ops| {
-            let operations = ops.iter().map(|op| match &op.request {
-                Some(Request::RequestPut(put)) => self.add_put(put),
-                Some(Request::RequestRange(range)) => self.add_range(&range.key, &range.range_end),
-                Some(Request::RequestTxn(nested)) => self.add_txn(nested),
-                Some(Request::RequestDeleteRange(_)) | None => 1,
-            });
-            operations.sum()
-        });
-        compares + success.max(failure)
-    }
-
-    fn add_put(&mut self, put: &PutRequest) -> usize {
-        self.0
-            .extend(put.ignore_value.then(|| KeyRange::One(put.key.clone())));
-        1
-    }
-
-    fn add_range(&mut self, key: &Bytes, end: &Bytes) -> usize {
-        self.0
-            .extend((!end.is_empty()).then(|| KeyRange::new(key, end)));
-        1
-    }
-
-    /// Returns the cost of these reads, or `None` if they exceed [`ESTIMATE_BUDGET`].
-    fn units(&self, store: &MvccStore) -> Option<usize> {
-        if self.0.is_empty() {
-            return Some(0);
-        }
-        let (view, _) = store
-            .view_at(0)
-            .ok()
-            .filter(|_| self.0.len() < ESTIMATE_BUDGET.keys_max)?;
-        let mut left = ESTIMATE_BUDGET;
-        // An error may come from a compaction. If it is damage, the apply thread reports it.
-        let fits = self
-            .0
-            .iter()
-            .all(|range| fits_in_budget(&view, range, &mut left).unwrap_or(false));
-        let keys = ESTIMATE_BUDGET.keys_max - left.keys_max;
-        let bytes = ESTIMATE_BUDGET.bytes_max - left.bytes_max;
-        fits.then_some(keys / KEYS_PER_UNIT + bytes / BYTES_PER_UNIT)
-    }
-}
-
 #[cfg(test)]
 mod tests {
+    use bytes::Bytes;
     use futures_util::FutureExt;
-    use quorate_proto::etcdserverpb::{Compare, LeaseRevokeRequest};
-    use quorate_state::{
-        mvcc::{WriteTxn, WriterDisk},
-        tree::TreeWrite,
-    };
+    use quorate_proto::etcdserverpb::PutRequest;
+    use quorate_state::apply::Command;
     use quorate_testing::SimulatedClock;
 
     use super::*;
@@ -470,53 +367,6 @@ mod tests {
         assert_eq!(
             (server.write_admission.waiting(), key.is_unique()),
             (1, true)
-        );
-    }
-
-    #[test]
-    fn small_requests_cost_what_they_read() {
-        let server = isolated_server();
-        let mut disk = WriterDisk::default();
-        let mut txn = WriteTxn::begin(&server.state.store, &mut disk);
-        for number in 0..2000 {
-            txn.put(&format!("k{number:04}").into(), b"", 0, None);
-        }
-        txn.put(&"/large".into(), &vec![0; 1 << 20], 0, None);
-        txn.end();
-        let units =
-            |command| cost_of(&command, &server.state.store).map(|cost| cost.units as usize);
-        let put = |ignore_value| {
-            Command::Put(PutRequest {
-                key: "/large".into(),
-                ignore_value,
-                ..Default::default()
-            })
-        };
-        assert_eq!([false, true].map(put).map(units), [Some(2), Some(258)]);
-        let refresh = TreeWrite {
-            path: "/large".into(),
-            refresh: true,
-            ..Default::default()
-        };
-        assert_eq!(units(Command::Tree(Box::new(refresh))), Some(258));
-        let compare = |end: &'static str| {
-            let compare = vec![Compare {
-                key: "k".into(),
-                range_end: end.into(),
-                ..Default::default()
-            }];
-            Command::Txn(TxnRequest {
-                compare,
-                ..Default::default()
-            })
-        };
-        assert_eq!(
-            ["k0003", "l"].map(compare).map(units),
-            [Some(4), Some(UNITS_MAX)]
-        );
-        assert_eq!(
-            units(Command::LeaseRevoke(LeaseRevokeRequest { id: 1 })),
-            None
         );
     }
 }

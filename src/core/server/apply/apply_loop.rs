@@ -12,7 +12,7 @@ use quorate_raft::{Committed, EntryKind};
 use quorate_state::{
     apply::{Applied, Applier, Effect, Fault, Reads},
     membership::Membership,
-    mvcc::StoredRevisions,
+    mvcc::{RevisionChanges, StoredRevisions},
 };
 use quorate_storage::backend::{Backend, Durable};
 use tokio::sync::mpsc::{UnboundedReceiver, unbounded_channel};
@@ -24,14 +24,14 @@ use crate::{
         admission::response_budget::ResponseBudget,
         consensus::{
             node_handle::NodeHandle,
-            pending_requests::{Delivery, PendingRequests},
+            pending_requests::{ApplyTimes, Delivery, PendingRequests},
             tasks::{ApplyTask, Progress},
         },
         corruption::compact_hashes::CompactHashes,
-        disk::{flusher::FlushSignal, sweep_progress::SweepProgress},
+        disk::{flush_signal::FlushSignal, sweep_progress::SweepProgress},
         leases::clock::LeaseClock,
         metrics::{AppliedCounts, Metrics},
-        watch::watch_loop::WatchHandle,
+        watch::handle::WatchHandle,
     },
 };
 
@@ -87,48 +87,58 @@ impl SharedApplyLoop {
         mut apply: ApplyLoop,
         on_fault: impl Fn(Fault) + Send + Sync + 'static,
     ) -> (Arc<Self>, impl FnOnce()) {
+        // The thread waits for tasks without the lock, so it takes the queue out of the loop.
         let mut tasks = std::mem::replace(&mut apply.tasks, unbounded_channel().1);
         let shared = Arc::new(Self {
             apply: Mutex::new(Some(apply)),
             on_fault: Box::new(on_fault),
         });
-        (Arc::clone(&shared), move || {
-            while let Some(task) = tasks.blocking_recv() {
-                shared.run(&mut shared.apply.lock(), |apply| apply.take(task));
+        let of_thread = Arc::clone(&shared);
+        let work = move || {
+            while let Some((queued, task)) = tasks.blocking_recv() {
+                let mut slot = of_thread.apply.lock();
+                of_thread.run(&mut slot, |apply| apply.do_task(task, queued));
             }
-        })
+        };
+        (shared, work)
     }
 
     /// Applies a proposal on the calling thread if no task comes before it. Returns whether it did.
     ///
     /// For a single client, waking the apply thread would be a fifth of the CPU time of a put.
     pub(crate) fn try_apply(&self, entry: &Committed) -> bool {
-        // Within one term, the only member has no other tasks than entries.
-        let is_next = |apply: &ApplyLoop| {
-            (apply.progress.index() + 1, apply.progress.term()) == (entry.index, entry.term)
+        let Some(mut slot) = self.apply.try_lock() else {
+            return false;
         };
-        let idle = self.apply.try_lock().filter(|apply| {
-            entry.kind == EntryKind::Proposal && apply.as_ref().is_some_and(is_next)
+        let Some(apply) = slot.as_ref() else {
+            return false;
+        };
+        // Within one term, the only member has no other tasks than entries.
+        let is_next =
+            entry.index == apply.progress.index() + 1 && entry.term == apply.progress.term();
+        if entry.kind != EntryKind::Proposal || !is_next {
+            return false;
+        }
+        self.run(&mut slot, |apply| {
+            apply.apply_entries(std::slice::from_ref(entry), apply.clock.now())
         });
-        idle.map(|mut apply| {
-            self.run(&mut apply, |apply| {
-                apply.entries(std::slice::from_ref(entry), apply.clock.now())
-            })
-        })
-        .is_some()
+        true
     }
 
+    /// Runs `work` on the loop in `slot`. After a fault or a panic, the slot stays empty.
     fn run(
         &self,
         slot: &mut Option<ApplyLoop>,
         work: impl FnOnce(&mut ApplyLoop) -> Result<(), Fault>,
     ) {
-        *slot = slot.take().and_then(|mut apply| {
-            work(&mut apply)
-                .map(|()| apply)
-                .map_err(&self.on_fault)
-                .ok()
-        });
+        let Some(mut apply) = slot.take() else { return };
+        match work(&mut apply) {
+            Ok(()) => *slot = Some(apply),
+            Err(fault) => {
+                drop(apply);
+                (self.on_fault)(fault);
+            }
+        }
     }
 }
 
@@ -139,11 +149,11 @@ impl ApplyLoop {
     /// The [`Fault`] for which the member must stop.
     pub fn step(&mut self) -> Result<bool, Fault> {
         // A closed queue has no more tasks.
-        let Ok(task) = self.tasks.try_recv() else {
+        let Ok((queued, task)) = self.tasks.try_recv() else {
             return Ok(false);
         };
-        let installs = matches!(task.1, ApplyTask::InstallSnapshot { .. });
-        self.take(task)?;
+        let installs = matches!(task, ApplyTask::InstallSnapshot { .. });
+        self.do_task(task, queued)?;
         Ok(installs)
     }
 
@@ -152,27 +162,15 @@ impl ApplyLoop {
         !self.tasks.is_empty()
     }
 
-    fn take(&mut self, (queued, task): (Instant, ApplyTask)) -> Result<(), Fault> {
+    fn do_task(&mut self, task: ApplyTask, queued: Instant) -> Result<(), Fault> {
         match task {
-            ApplyTask::Entries(entries) => self.entries(&entries, queued),
+            ApplyTask::Entries(entries) => self.apply_entries(&entries, queued),
             ApplyTask::Leadership {
                 term,
                 leader,
                 is_self,
             } => {
-                // A leader that returns after it was lost counts too. Source: etcd 3.7,
-                // `server/etcdserver/raft.go`.
-                if std::mem::replace(&mut self.leader, leader) != leader && leader != 0 {
-                    self.metrics.leader_changes_seen.inc();
-                }
-                if leader != 0 && leader != self.known_leader {
-                    self.pending_requests.leader_changed();
-                    if std::mem::replace(&mut self.known_leader, leader) != 0
-                        && self.members.read().is_etcd_mode()
-                    {
-                        self.pending_requests.expire_early(self.clock.now());
-                    }
-                }
+                self.note_leader(leader);
                 self.leases.leadership(term, is_self);
                 Ok(())
             }
@@ -180,66 +178,98 @@ impl ApplyLoop {
         }
     }
 
-    fn entries(&self, mut entries: &[Committed], committed: Instant) -> Result<(), Fault> {
+    /// Records the present leader, or 0 for none. The proposals of waiting requests may be lost
+    /// with the previous one.
+    fn note_leader(&mut self, leader: u64) {
+        let leader_before = std::mem::replace(&mut self.leader, leader);
+        if leader == 0 {
+            return;
+        }
+        // A leader that returns after it was lost counts too. Source: etcd 3.7,
+        // `server/etcdserver/raft.go`.
+        if leader != leader_before {
+            self.metrics.leader_changes_seen.inc();
+        }
+        if leader == self.known_leader {
+            return;
+        }
+        let had_leader = self.known_leader != 0;
+        self.known_leader = leader;
+        self.pending_requests.leader_changed();
+        if had_leader && self.members.read().is_etcd_mode() {
+            self.pending_requests.expire_early(self.clock.now());
+        }
+    }
+
+    /// Applies all entries, in as many batches as needed. `committed` is when they were queued.
+    fn apply_entries(&self, mut entries: &[Committed], committed: Instant) -> Result<(), Fault> {
         while !entries.is_empty() {
-            entries = &entries[self.batch(entries, committed)?..];
+            let batch = self.apply_batch(entries, committed)?;
+            let last = &entries[batch.entries - 1];
+            entries = &entries[batch.entries..];
+            let unflushed_bytes = batch.unflushed_bytes;
+            self.publish(batch, last);
+            self.wait_for_flusher(unflushed_bytes);
         }
         Ok(())
     }
 
-    /// Applies entries until the time limit, at least one. Returns how many.
-    fn batch(&self, entries: &[Committed], committed: Instant) -> Result<usize, Fault> {
+    /// Applies entries until [`BATCH_TIME_MAX`] has passed, and at least one.
+    fn apply_batch(
+        &self,
+        entries: &[Committed],
+        committed: Instant,
+    ) -> Result<AppliedBatch, Fault> {
         let started = self.clock.now();
-        let mut outcomes = Vec::with_capacity(entries.len());
-        let mut changes = Vec::new();
-        let mut effects = Vec::new();
-        let mut counts = AppliedCounts::default();
-        let mut applied = 0;
+        let mut batch = AppliedBatch::default();
+        batch.outcomes.reserve_exact(entries.len());
         let mut applier = self.applier.lock();
-        let mut now = self.clock.now();
-        while applied < entries.len() && (applied == 0 || now - started < BATCH_TIME_MAX) {
-            let entry = &entries[applied];
-            applied += 1;
-            let reads = |id| {
-                if self.pending_requests.has(id) {
-                    Reads::within(self.response_budget.effort_for_write())
-                } else {
-                    Reads::NONE
-                }
+        let mut began = self.clock.now();
+        for entry in entries {
+            let applied = applier.apply(entry, |id| self.reads_for(id))?;
+            let finished = self.clock.now();
+            if let Some(operation) = applied.operation {
+                self.record_duration(entry, operation, applied.outcome.is_ok(), finished - began);
+            }
+            let times = ApplyTimes {
+                committed,
+                began,
+                finished,
             };
-            let Applied {
-                id,
-                operation,
-                outcome,
-                read_bytes,
-                changes: changed,
-                effects: caused,
-            } = applier.apply(entry, reads)?;
-            let began = std::mem::replace(&mut now, self.clock.now());
-            if let Some(operation) = operation {
-                self.record_duration(entry, operation, outcome.is_ok(), now - began);
+            batch.add(applied, times, &self.response_budget);
+            if finished - started >= BATCH_TIME_MAX {
+                break;
             }
-            counts.outcome(&outcome);
-            if id != 0 {
-                let charge = (read_bytes > 0).then(|| self.response_budget.charge(read_bytes));
-                outcomes.push((
-                    id,
-                    Delivery {
-                        outcome: Ok(outcome),
-                        charge,
-                        times: Some([committed, began, now]),
-                    },
-                ));
-            }
-            changes.extend(changed);
-            effects.extend(caused);
+            began = finished;
         }
         applier.end_batch();
-        let bytes = self.backend.state().active.bytes();
+
+        batch.unflushed_bytes = self.backend.state().active.bytes();
+        let unflushed_changes = self.backend.state().active.len();
         self.flush
-            .request_if_full(bytes, self.backend.state().active.len());
-        drop(applier);
-        let last = &entries[applied - 1];
+            .request_if_full(batch.unflushed_bytes, unflushed_changes);
+        Ok(batch)
+    }
+
+    /// Returns what the proposal `id` may read for its response: nothing, unless its client waits
+    /// at this member.
+    fn reads_for(&self, id: u64) -> Reads {
+        if self.pending_requests.has(id) {
+            Reads::within(self.response_budget.effort_for_write())
+        } else {
+            Reads::NONE
+        }
+    }
+
+    /// Reports a batch that ends with `last` to readers, watchers, waiting requests and Raft.
+    fn publish(&self, batch: AppliedBatch, last: &Committed) {
+        let AppliedBatch {
+            outcomes,
+            changes,
+            effects,
+            counts,
+            ..
+        } = batch;
         self.progress.set_role(&self.members.read(), self.member_id);
         self.progress.advance(last.index, last.term);
         counts.add_to(&self.metrics, &changes, &effects);
@@ -248,11 +278,9 @@ impl ApplyLoop {
                 .publish(changes.into_iter().map(Arc::new).collect());
         }
         self.leases.applied(last.term, &effects, self.clock.now());
-        self.effects(&effects);
+        self.handle_effects(&effects);
         self.pending_requests.deliver(outcomes.into_iter());
         self.node.progress(Progress::Applied(last.index));
-        self.wait_for_flusher(bytes);
-        Ok(applied)
     }
 
     /// Counts the time that an entry took to apply, and logs it if it was too long.
@@ -269,11 +297,19 @@ impl ApplyLoop {
             self.metrics.slow_apply.inc();
             let index = entry.index;
             let bytes = entry.data.len();
-            tracing::warn!(?took, "expected-duration" = ?expected, operation, index, bytes, "apply request took too long");
+            tracing::warn!(
+                ?took,
+                "expected-duration" = ?expected,
+                operation,
+                index,
+                bytes,
+                "apply request took too long"
+            );
         }
     }
 
-    fn effects(&self, effects: &[Effect]) {
+    /// Passes on and logs what entries have changed besides keys and leases.
+    fn handle_effects(&self, effects: &[Effect]) {
         for effect in effects {
             match effect {
                 Effect::ConfChange {
@@ -281,13 +317,10 @@ impl ApplyLoop {
                     accepted,
                     configuration,
                 } => {
-                    let index = *index;
-                    let accepted = *accepted;
-                    let configuration = configuration.clone();
                     self.node.progress(Progress::ConfChange {
-                        index,
-                        accepted,
-                        configuration,
+                        index: *index,
+                        accepted: *accepted,
+                        configuration: configuration.clone(),
                     });
                     // A snapshot for a new member is read from the disk, and must list that member.
                     self.flush.now();
@@ -297,7 +330,8 @@ impl ApplyLoop {
                     (self.on_members_changed)();
                     if *member == self.member_id {
                         tracing::warn!(
-                            "this member was removed from the cluster; it stops when most other members have confirmed that"
+                            "this member was removed from the cluster; it stops when most other \
+                             members have confirmed that"
                         );
                     }
                 }
@@ -311,7 +345,6 @@ impl ApplyLoop {
                         self.members.read().is_etcd_mode(),
                     );
                 }
-                // Watchers read the new revisions from history.
                 Effect::MembersChanged => (self.on_members_changed)(),
                 Effect::ClusterVersion { version } => {
                     tracing::info!(cluster_version = %version, "set cluster version")
@@ -320,7 +353,11 @@ impl ApplyLoop {
                     tracing::info!(format, "raised the format of the cluster");
                 }
                 Effect::AlarmRaised { kind, member } => {
-                    tracing::warn!(alarm = ?kind, member_id = %format!("{member:x}"), "alarm raised");
+                    tracing::warn!(
+                        alarm = ?kind,
+                        member_id = %format!("{member:x}"),
+                        "alarm raised"
+                    );
                 }
                 Effect::LeaseGranted { .. }
                 | Effect::LeaseRevoked { .. }
@@ -338,6 +375,7 @@ impl ApplyLoop {
         }
     }
 
+    /// Replaces the whole state by the received snapshot of this index.
     fn install(&self, index: u64) -> Result<(), Fault> {
         // After a fault this stays at 1, because the member stops during the installation.
         self.metrics.snapshot_apply_in_progress.set(1);
@@ -348,6 +386,7 @@ impl ApplyLoop {
             .observe_closure_duration(|| (self.install_received)(index));
         let durable = installed.map_err(|error| Fault::Received { index, error })?;
         let revisions = StoredRevisions::read(durable.read()?.as_ref())?;
+
         let had_authentication = applier.has_authentication();
         self.sweep.end_pins();
         applier.install(durable)?;
@@ -361,6 +400,7 @@ impl ApplyLoop {
             applied.index >= index,
             "a received state is at least as new as its message"
         );
+
         self.progress.set_role(&self.members.read(), self.member_id);
         self.progress.advance(applied.index, applied.term);
         self.leases.reload();
@@ -369,5 +409,37 @@ impl ApplyLoop {
         self.node.progress(Progress::SnapshotInstalled(applied));
         self.metrics.snapshot_apply_in_progress.set(0);
         Ok(())
+    }
+}
+
+/// The results of the entries that were applied under one lock.
+#[derive(Default)]
+struct AppliedBatch {
+    entries: usize,
+    /// The outcome of each proposal, with its id.
+    outcomes: Vec<(u64, Delivery)>,
+    changes: Vec<RevisionChanges>,
+    effects: Vec<Effect>,
+    counts: AppliedCounts,
+    /// The size of the active generation afterwards.
+    unflushed_bytes: usize,
+}
+
+impl AppliedBatch {
+    /// Adds the result of one entry, and charges what it has read to `budget`.
+    fn add(&mut self, applied: Applied, times: ApplyTimes, budget: &Arc<ResponseBudget>) {
+        self.entries += 1;
+        self.counts.outcome(&applied.outcome);
+        // No request waits for an entry without an id.
+        if applied.id != 0 {
+            let delivery = Delivery {
+                outcome: Ok(applied.outcome),
+                charge: (applied.read_bytes > 0).then(|| budget.charge(applied.read_bytes)),
+                times: Some(times),
+            };
+            self.outcomes.push((applied.id, delivery));
+        }
+        self.changes.extend(applied.changes);
+        self.effects.extend(applied.effects);
     }
 }

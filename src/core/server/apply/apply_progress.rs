@@ -12,6 +12,7 @@ pub struct ApplyProgress {
     term: AtomicU64,
     /// A copy of what the list of members says. Each request reads it, and must not need a lock.
     is_learner: AtomicBool,
+    /// The number of waiting requests. Without any, an update need not lock `moved`.
     waiting: AtomicU64,
     moved: Notify,
 }
@@ -38,6 +39,7 @@ impl ApplyProgress {
         self.is_learner.load(Ordering::SeqCst)
     }
 
+    /// Index of the last applied entry.
     pub fn index(&self) -> u64 {
         self.index.load(Ordering::SeqCst)
     }
@@ -53,7 +55,7 @@ impl ApplyProgress {
             return;
         }
         self.waiting.fetch_add(1, Ordering::SeqCst);
-        let _guard = WaitingGuard(&self.waiting);
+        scopeguard::defer! { self.waiting.fetch_sub(1, Ordering::SeqCst); }
         loop {
             let mut moved = std::pin::pin!(self.moved.notified());
             moved.as_mut().enable();
@@ -62,13 +64,5 @@ impl ApplyProgress {
             }
             moved.await;
         }
-    }
-}
-
-struct WaitingGuard<'a>(&'a AtomicU64);
-
-impl Drop for WaitingGuard<'_> {
-    fn drop(&mut self) {
-        self.0.fetch_sub(1, Ordering::SeqCst);
     }
 }

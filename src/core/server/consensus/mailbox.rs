@@ -63,8 +63,14 @@ pub(crate) struct Inbox {
     pub applied: u64,
     /// The latest report.
     pub flushed: Option<AppliedState>,
-    /// Set to stop the loop. `true`: transfer leadership first.
-    pub stop: Option<bool>,
+    pub stop: Option<StopRequest>,
+}
+
+/// Asks the loop to stop.
+#[derive(Clone, Copy)]
+pub(crate) struct StopRequest {
+    /// Whether a leader first tries to transfer its leadership.
+    pub transfer: bool,
 }
 
 /// Number and size of messages with entries.
@@ -75,7 +81,7 @@ struct Load {
 }
 
 impl Load {
-    /// Counts a message if it fits.
+    /// Counts a message if it fits within `max`. Returns whether it does.
     fn add(&mut self, message: &wire::Message, max: Self) -> bool {
         let bytes: usize = message
             .entries
@@ -129,14 +135,20 @@ impl Inbox {
         self.stop = None;
     }
 
+    /// Whether an item waits for which the loop must make a turn.
     fn wants_attention(&self, wake_on: WakeOn) -> bool {
-        !(self.proposals.is_empty()
-            && self.changes.is_empty()
-            && self.messages.is_empty()
-            && (self.reads.is_empty() || !wake_on.reads)
-            && (self.applied == 0 || !wake_on.applied)
-            && self.controls.is_empty()
-            && self.stop.is_none())
+        let has_proposals = !self.proposals.is_empty() || !self.changes.is_empty();
+        let has_controls = !self.controls.is_empty() || self.stop.is_some();
+        let has_reads = wake_on.reads && !self.reads.is_empty();
+        let has_progress = wake_on.applied && self.applied > 0;
+        has_proposals || has_controls || has_reads || has_progress || !self.messages.is_empty()
+    }
+
+    /// Whether a report that `member` is unreachable is queued.
+    fn has_unreachable(&self, member: u64) -> bool {
+        self.controls
+            .iter()
+            .any(|control| matches!(control, Control::Unreachable(id) if *id == member))
     }
 }
 
@@ -256,12 +268,15 @@ impl Mailbox {
         put.is_ok()
     }
 
+    /// Adds a control item. Several reports of the same unreachable member count as one.
     pub(crate) fn control(&self, control: Control) {
         // A closed mailbox needs no control items.
         let _ = self.put(|inbox| {
-            let again = matches!(control, Control::Unreachable(member)
-                if inbox.controls.iter().any(|waiting| matches!(waiting, Control::Unreachable(same) if *same == member)));
-            if !again {
+            let is_repeated = match control {
+                Control::Unreachable(member) => inbox.has_unreachable(member),
+                _ => false,
+            };
+            if !is_repeated {
                 inbox.controls.push(control);
             }
             Ok(())
@@ -269,13 +284,15 @@ impl Mailbox {
     }
 
     pub(crate) fn stop(&self, transfer: bool) {
+        // A closed mailbox means that the loop has stopped already.
         let _ = self.put(|inbox| {
-            inbox.stop = Some(transfer);
+            inbox.stop = Some(StopRequest { transfer });
             Ok(())
         });
     }
 
     pub(crate) fn applied(&self, index: u64) {
+        // A loop that has stopped needs no reports.
         let _ = self.put(|inbox| {
             inbox.applied = inbox.applied.max(index);
             Ok(())
@@ -286,6 +303,7 @@ impl Mailbox {
         self.shared.lock().inbox.flushed = Some(state);
     }
 
+    /// Changes the inbox with `put`, and wakes the loop if that has work now.
     fn put(
         &self,
         put: impl FnOnce(&mut Inbox) -> Result<(), MailboxError>,
@@ -301,7 +319,9 @@ impl Mailbox {
             None
         };
         drop(shared);
-        waker.into_iter().for_each(Waker::wake);
+        if let Some(waker) = waker {
+            waker.wake();
+        }
         Ok(())
     }
 

@@ -141,10 +141,13 @@ impl NodeHandle {
     /// Waits for a leader and retries every half second. The caller gives up by dropping the
     /// future.
     pub async fn read_index(&self, is_closed: Arc<AtomicBool>) -> Result<u64, Unavailable> {
-        let lone = || self.published.lone_read_index.load(Ordering::SeqCst);
-        if lone() != 0 {
+        let lone_read_index = || self.published.lone_read_index.load(Ordering::SeqCst);
+        if lone_read_index() != 0 {
+            // The only voter needs no round. It reads its index again after the group is closed,
+            // so that the index is recent enough for the last read that has joined.
             is_closed.store(true, Ordering::SeqCst);
-            if let index @ 1.. = lone() {
+            let index = lone_read_index();
+            if index != 0 {
                 return Ok(index);
             }
         }

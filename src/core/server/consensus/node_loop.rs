@@ -4,22 +4,28 @@
 //!
 //! One turn ([`NodeLoop::turn`]):
 //! 1. Take everything from the mailbox.
-//! 2. Pass it to the node: reports, messages, ticks, proposals, reads, in this order.
-//! 3. Carry out the node's effects until there are none. Messages to other members and committed
-//!    entries are sent before the log is written.
+//! 2. Pass it to the node ([`inputs`]): reports, messages, [`ticks`], proposals, reads, in this
+//!    order.
+//! 3. Carry out the node's [`effects`] until there are none. Messages to other members and
+//!    committed entries are sent before the log is written.
 //!
 //! With other members, the thread "wal" writes the log while the loop continues. The only member
 //! writes the log in the turn itself. Requests that arrive during the sync form the next batch.
 
-mod changes;
+mod apply_backlog;
 mod commit_notices;
+mod effects;
 mod forwarded;
+mod inputs;
+mod queued_changes;
 mod queued_proposals;
 mod reads;
 mod stalled_disk;
+#[cfg(test)]
+mod tests;
+mod ticks;
 
 use std::{
-    collections::VecDeque,
     future::poll_fn,
     panic::AssertUnwindSafe,
     sync::Arc,
@@ -28,11 +34,9 @@ use std::{
 
 use futures_util::FutureExt;
 use quorate_raft::{
-    AppliedState, Committed, Configuration, Effects, Leadership, LogFault, LogStore, LogWrite,
-    Node, NodeOptions, Role, recover,
+    AppliedState, Committed, Leadership, LogFault, LogStore, Node, NodeOptions, Role, recover,
 };
-use quorate_state::apply::Proposal;
-use quorate_storage::wal::{LogWriter, panic_text};
+use quorate_storage::wal::panic_text;
 use tokio::{
     sync::watch,
     task::{spawn_blocking, yield_now},
@@ -40,25 +44,22 @@ use tokio::{
 };
 
 use self::{
-    changes::QueuedChanges, commit_notices::CommitNotices, forwarded::ForwardedProposals,
-    queued_proposals::QueuedProposals, reads::PendingReads, stalled_disk::StalledDisk,
+    apply_backlog::Backlog, commit_notices::CommitNotices, forwarded::ForwardedProposals,
+    queued_changes::QueuedChanges, queued_proposals::QueuedProposals, reads::PendingReads,
+    stalled_disk::StalledDisk,
 };
 use super::{
-    mailbox::{Control, Inbox, Mailbox, WakeOn},
+    group_writer::{GroupWriter, StartWriter},
+    mailbox::{Inbox, Mailbox, WakeOn},
     node_handle::{NodeHandle, PublishedStatus},
     tasks::ApplyTask,
 };
 use crate::{
-    peer::{SharedTransport, message_type},
+    peer::SharedTransport,
     runtime::clock::Clock,
     server::{metrics::Metrics, unavailable::Unavailable},
 };
 
-/// Missed ticks that are made up for after a pause. More would only cause needless elections.
-const MISSED_TICKS_MAX: u32 = 2;
-/// Bytes of committed entries that may wait for the apply thread. Beyond that, committed entries
-/// stay in the log, and a follower accepts no further entries.
-const APPLY_BACKLOG_BYTES_MAX: usize = 32 * 1024 * 1024;
 /// How long a stopping leader tries to transfer leadership.
 const TRANSFER_TIMEOUT: Duration = Duration::from_millis(500);
 
@@ -74,31 +75,6 @@ pub struct LoopOptions {
     pub catch_up_entries: u64,
     /// Skips most of the first election timeout.
     pub initial_election_tick_advance: bool,
-}
-
-/// Makes log writes durable in groups, in the background. Dropping it finishes the writes it has
-/// accepted.
-pub trait GroupWriter: Send {
-    /// Queues a write. After a fault, writes are discarded.
-    fn write(&mut self, write: LogWrite);
-}
-
-impl GroupWriter for LogWriter {
-    fn write(&mut self, write: LogWrite) {
-        LogWriter::write(self, write);
-    }
-}
-
-/// Called with the number of the last durable write, or with the fault after which nothing more is
-/// written.
-pub type Persisted = Box<dyn Fn(Result<u64, LogFault>) + Send>;
-
-/// Starts a group writer.
-pub type StartWriter = Box<dyn Fn(Persisted) -> std::io::Result<Box<dyn GroupWriter>> + Send>;
-
-/// A group writer with its own thread.
-pub(crate) fn group_writer(log: Arc<dyn LogStore>) -> StartWriter {
-    Box::new(move |persisted| Ok(Box::new(LogWriter::start(Arc::clone(&log), persisted)?)))
 }
 
 /// Where the loop sends its results. All of these are called in the loop's turns and must not
@@ -281,6 +257,8 @@ impl NodeLoop {
             .map_or(self.next_tick, |due| due.min(self.next_tick))
     }
 
+    /// Returns which reports must wake the loop. Applied entries matter at once only if they let a
+    /// sole voter campaign, or shorten a full backlog. New reads wait for a round in progress.
     fn wakes_on(&self) -> WakeOn {
         let must_elect = self.is_sole_voter && self.node.status().role != Role::Leader;
         WakeOn {
@@ -313,11 +291,19 @@ impl NodeLoop {
         inbox.clear();
         // Keeps the allocated memory for the next turn.
         self.inbox = inbox;
-        if let Some(transfer) = stop
-            && !self.begin_transfer(transfer, now)
-        {
-            return Ok(Turn::Stopped);
+
+        if let Some(stop) = stop {
+            if !stop.transfer {
+                return Ok(Turn::Stopped);
+            }
+            let Some(successor) = self.node.transfer_target() else {
+                return Ok(Turn::Stopped);
+            };
+            // The loop continues until the successor leads, or until the deadline.
+            self.node.transfer_leader(successor);
+            self.transfer_deadline.get_or_insert(now + TRANSFER_TIMEOUT);
         }
+
         self.handle_effects()?;
         while self.submit_waiting(now) {
             self.handle_effects()?;
@@ -330,412 +316,19 @@ impl NodeLoop {
         Ok(Turn::Continue)
     }
 
-    fn take_reports(&mut self, inbox: &mut Inbox) -> Result<(), LogFault> {
-        for control in inbox.controls.drain(..) {
-            match control {
-                Control::Persisted(result) => {
-                    let number = result?;
-                    self.node.persisted(number);
-                    self.stalled_disk.persisted(number, self.wiring.clock.now());
-                    if number == self.writing {
-                        self.writing = 0;
-                    }
-                }
-                Control::ConfChange {
-                    index,
-                    accepted,
-                    configuration,
-                } => {
-                    let configuration =
-                        self.node
-                            .conf_change_applied(index, accepted, &configuration);
-                    self.configuration_changed(&configuration);
-                }
-                Control::SnapshotInstalled(state) => {
-                    self.configuration_changed(&state.configuration);
-                    self.backlog.applied(state.index);
-                    self.node.snapshot_installed(state);
-                }
-                Control::Unreachable(member) => {
-                    if member == self.node.status().leader {
-                        self.forwarded.clear();
-                    }
-                    self.node.report_unreachable(member);
-                }
-                Control::SnapshotSent { member, ok } => self.node.report_snapshot(member, ok),
-                Control::TransferLeader(member) => self.node.transfer_leader(member),
-                Control::HandOver => {
-                    if let Some(target) = self.node.transfer_target() {
-                        self.node.transfer_leader(target);
-                    }
-                }
-                // The caller may be gone.
-                Control::Followers(reply) => drop(reply.send(self.node.followers())),
-            }
-        }
-        if inbox.applied > 0 {
-            self.backlog.applied(inbox.applied);
-            self.node.applied(inbox.applied);
-        }
-        if let Some(state) = inbox.flushed.take() {
-            self.node.flushed(state, self.options.catch_up_entries);
-        }
-        Ok(())
-    }
-
-    fn configuration_changed(&mut self, configuration: &Configuration) {
-        let id = self.options.node.id;
-        self.is_sole_voter = configuration.is_sole_voter(id);
-        self.is_alone = configuration.is_alone(id);
-        self.alone_since_index = self.node.status().committed;
-    }
-
-    fn publish_status(&self) {
-        let status = self.node.status();
-        self.published.update(
-            &status,
-            self.is_alone && status.applied >= self.alone_since_index,
-        );
-    }
-
-    fn take_messages(&mut self, inbox: &mut Inbox) {
-        self.node.unix_millis = self.wiring.clock.unix_millis();
-        for message in inbox.messages.drain(..) {
-            // The leader sends dropped entries again. By then the state machine may have caught up.
-            if message.r#type == message_type::APPEND
-                && !message.entries.is_empty()
-                && self.backlog.is_full()
-            {
-                continue;
-            }
-            let state = message
-                .snapshot
-                .as_ref()
-                .filter(|_| message.r#type == message_type::SNAPSHOT)
-                .map(|state| state.index);
-            let proposals = self.node.step(message);
-            inbox
-                .proposal_ids
-                .extend(std::iter::repeat_n(0, proposals.len()));
-            inbox.proposals.extend(proposals);
-            if let Some(index) = state.filter(|&index| !self.node.installs_snapshot(index)) {
-                (self.wiring.snapshot_refused)(index);
-            }
-        }
-    }
-
-    /// Ticks once for each interval that has passed, up to a limit. Returns when the next tick is
-    /// due.
-    fn tick(&mut self, now: Instant, due: Instant) -> Instant {
-        let (missed, next) = ticks_due(now, due, self.options.tick);
-        for _ in 0..missed {
-            self.node.tick();
-        }
-        if missed > 1 && !self.is_alone && self.node.status().role == Role::Leader {
-            self.wiring.metrics.heartbeat_send_failures.inc();
-        }
-        if let Some(request) = self.reads.retry(now) {
-            self.wiring.metrics.slow_read_indexes.inc();
-            self.node.read_index(request);
-        }
-        for id in self
-            .queued_proposals
-            .expire(now)
-            .into_iter()
-            .chain(self.queued_changes.expire(now))
-        {
-            (self.wiring.dropped)(id, Unavailable::Timeout);
-        }
-        self.forwarded.expire(now);
-        self.transfer_if_disk_stalled(now);
-        next
-    }
-
-    /// Starts elections early. A sole voter needs no election timeout. Members of a larger cluster
-    /// skip most of the first one.
-    fn campaign_early(&mut self) {
-        if self.is_sole_voter {
-            if self.node.status().role != Role::Leader {
-                self.node.campaign();
-            }
-        } else if !self.first_wait_skipped && self.node.configuration().voters.len() > 1 {
-            self.first_wait_skipped = true;
-            if self.node.status().leader == 0 {
-                self.node.skip_first_wait();
-            }
-        }
-    }
-
-    /// Submits what had to wait: proposals, membership changes, and a round for pending reads.
-    /// Returns whether there was anything to submit.
-    fn submit_waiting(&mut self, now: Instant) -> bool {
-        let mut offered = self.offer_proposals();
-        let node = &mut self.node;
-        offered |= self
-            .queued_changes
-            .offer(|change, context| node.propose_change(change, context));
-        if self.reads.is_idle() {
-            return offered;
-        }
-        let round = self.reads.begin(node.status().leader, now);
-        if let Some(request) = round {
-            node.read_index(request);
-        }
-        round.is_some() || offered
-    }
-
-    fn take_proposals(&mut self, inbox: &mut Inbox, now: Instant) {
-        let deadline = now + self.options.request_timeout;
-        for (id, data) in inbox.proposal_ids.drain(..).zip(inbox.proposals.drain(..)) {
-            if !self.queued_proposals.push(deadline, id, data) {
-                (self.wiring.dropped)(id, Unavailable::TooManyRequests);
-            }
-        }
-        self.offer_proposals();
-        for change in inbox.changes.drain(..) {
-            let id = change.id;
-            if !self.queued_changes.push(deadline, change) {
-                (self.wiring.dropped)(id, Unavailable::TooManyRequests);
-            }
-        }
-        let node = &mut self.node;
-        self.queued_changes
-            .offer(|change, context| node.propose_change(change, context));
-    }
-
-    /// Offers queued proposals to the node. Returns whether it accepted any.
-    fn offer_proposals(&mut self) -> bool {
-        let node = &mut self.node;
-        let forwarded = &mut self.forwarded;
-        let leads = node.status().role == Role::Leader;
-        self.queued_proposals.offer(|owners, proposals| {
-            if !leads && !forwarded.has_capacity_for(proposals) || node.propose(proposals).is_err()
-            {
-                return false;
-            }
-            if !leads {
-                let own = owners.iter().zip(proposals).filter(|((_, id), _)| *id != 0);
-                own.for_each(|((deadline, id), data)| forwarded.add(*id, data.len(), *deadline));
-            }
-            true
-        })
-    }
-
-    /// Transfers leadership to a member with a working disk if this member's disk is stalled.
-    fn transfer_if_disk_stalled(&mut self, now: Instant) {
-        let Some(stalled) = self.stalled_disk.find_stall(now) else {
-            return;
-        };
-        if let Some(target) = self.node.successor_of_stalled_leader(stalled.last_index) {
-            tracing::warn!(stalled_for = ?stalled.duration, target = %format!("{target:x}"), "the disk of the raft log is stalled; transferring leadership");
-            self.node.transfer_leader(target);
-        }
-    }
-
-    /// Starts the transfer of leadership of a stopping leader. Returns whether the loop must
-    /// continue for it.
-    fn begin_transfer(&mut self, transfer: bool, now: Instant) -> bool {
-        let target = if transfer {
-            self.node.transfer_target()
-        } else {
-            None
-        };
-        let Some(target) = target else { return false };
-        self.node.transfer_leader(target);
-        self.transfer_deadline.get_or_insert(now + TRANSFER_TIMEOUT);
-        true
-    }
-
-    fn handle_effects(&mut self) -> Result<(), LogFault> {
-        loop {
-            self.node.hold_committed(self.backlog.is_full());
-            let Some(effects) = self.node.poll() else {
-                break;
-            };
-            self.publish_status();
-            let Effects {
-                mut send,
-                write,
-                committed,
-                install_snapshot,
-                reads,
-                leadership,
-            } = effects;
-            if let Some(leadership) = leadership {
-                self.leadership_changed(leadership);
-            }
-            if !send.is_empty() {
-                // A member must learn of its removal before the link to it is closed.
-                if !self.node.has_pending_change() {
-                    self.commit_notices
-                        .delay(&mut send, self.wiring.clock.now());
-                }
-                self.wiring.transport.send(send);
-            }
-            self.send_to_apply(committed);
-            if let Some(point) = install_snapshot {
-                (self.wiring.apply)(ApplyTask::InstallSnapshot {
-                    index: point.index,
-                    term: point.term,
-                });
-            }
-            for read in reads {
-                self.reads.answer(read);
-            }
-            if let Some(write) = write {
-                self.write(write)?;
-            }
-        }
-        self.publish_status();
-        Ok(())
-    }
-
-    fn send_to_apply(&mut self, committed: Vec<Committed>) {
-        let Some(last) = committed.last() else { return };
-        if !self.forwarded.is_empty() {
-            committed
-                .iter()
-                .filter_map(|entry| Proposal::id_of(&entry.data))
-                .for_each(|id| self.forwarded.committed(id));
-        }
-        self.backlog.push(
-            last.index,
-            committed.iter().map(|entry| entry.data.len()).sum(),
-        );
-        if !(self.is_alone && committed.len() == 1 && (self.try_apply)(last)) {
-            (self.wiring.apply)(ApplyTask::Entries(committed));
-        }
-    }
-
-    fn write(&mut self, write: LogWrite) -> Result<(), LogFault> {
-        let number = write.number;
-        if self.is_alone && self.writing == 0 {
-            self.log.write(std::slice::from_ref(&write))?;
-            self.node.persisted(number);
-            return Ok(());
-        }
-        if self.writer.is_none() {
-            let mailbox = Arc::clone(&self.mailbox);
-            let done = move |result| mailbox.control(Control::Persisted(result));
-            let started = (self.wiring.start_writer)(Box::new(done));
-            self.writer = Some(started.map_err(|error| LogFault::Io {
-                place: self.log.place(),
-                detail: error.to_string(),
-            })?);
-        }
-        let writer = self.writer.as_mut().expect("just started");
-        self.writing = number;
-        let bytes = write.entries.iter().map(|entry| entry.data.len()).sum();
-        self.stalled_disk.writing(
-            number,
-            self.node.status().last_index,
-            bytes,
-            self.wiring.clock.now(),
-        );
-        writer.write(write);
-        Ok(())
-    }
-
-    fn leadership_changed(&mut self, leadership: Leadership) {
-        let Leadership {
-            term,
-            leader,
-            is_self,
-        } = leadership;
-        tracing::info!(term, leader = %format!("{leader:x}"), is_self, "leadership changed");
-        self.reads.leader_changed(leader);
-        self.forwarded.clear();
-        self.leadership.send_replace(leadership);
-        (self.wiring.apply)(ApplyTask::Leadership {
-            term,
-            leader,
-            is_self,
-        });
-    }
-
     /// Ends all waiting requests with an error.
     pub fn end(&mut self) {
         let left = self.mailbox.close();
         self.reads.fail(Unavailable::Stopped);
-        let changes = left.changes.into_iter().map(|change| change.id);
-        for id in self
+        let queued = self
             .queued_proposals
             .drain()
-            .chain(self.queued_changes.drain())
-            .chain(left.proposal_ids)
-            .chain(changes)
-        {
+            .chain(self.queued_changes.drain());
+        let left_changes = left.changes.into_iter().map(|change| change.id);
+        for id in queued.chain(left.proposal_ids).chain(left_changes) {
             (self.wiring.dropped)(id, Unavailable::Stopped);
         }
         // Dropping the writer finishes its queued writes.
         self.writer = None;
-    }
-}
-
-/// Committed entries that wait for the apply thread: the last index and size of each batch.
-#[derive(Default)]
-struct Backlog {
-    batches: VecDeque<(u64, usize)>,
-    bytes: usize,
-}
-
-impl Backlog {
-    fn push(&mut self, last: u64, bytes: usize) {
-        self.batches.push_back((last, bytes));
-        self.bytes += bytes;
-    }
-
-    fn applied(&mut self, index: u64) {
-        while let Some(&(last, bytes)) = self.batches.front()
-            && last <= index
-        {
-            self.batches.pop_front();
-            self.bytes -= bytes;
-        }
-    }
-
-    fn is_full(&self) -> bool {
-        self.bytes > APPLY_BACKLOG_BYTES_MAX
-    }
-}
-
-/// Returns how many ticks to make up for at `now` when one was due at `due`, and when the next one
-/// is due.
-fn ticks_due(now: Instant, due: Instant, tick: Duration) -> (u32, Instant) {
-    let missed = now.saturating_duration_since(due).as_nanos() / tick.as_nanos().max(1) + 1;
-    if missed > u128::from(MISSED_TICKS_MAX) {
-        return (MISSED_TICKS_MAX, now + tick);
-    }
-    (missed as u32, due + tick * missed as u32)
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn missed_ticks_are_limited_after_a_pause() {
-        let due = Instant::now();
-        let tick = Duration::from_millis(100);
-        assert_eq!(ticks_due(due, due, tick), (1, due + tick));
-        assert_eq!(
-            ticks_due(due + tick / 2, due, tick),
-            (1, due + tick),
-            "being late once doesn't shift the later ones"
-        );
-        assert_eq!(ticks_due(due + tick, due, tick), (2, due + tick * 2));
-        let late = due + tick * 1000;
-        assert_eq!(ticks_due(late, due, tick), (MISSED_TICKS_MAX, late + tick));
-    }
-
-    #[test]
-    fn backlog_holds_what_is_not_applied() {
-        let mut backlog = Backlog::default();
-        backlog.push(10, APPLY_BACKLOG_BYTES_MAX);
-        backlog.push(12, 1);
-        assert!(backlog.is_full());
-        backlog.applied(11);
-        assert!(!backlog.is_full());
-        assert_eq!(backlog.bytes, 1);
     }
 }

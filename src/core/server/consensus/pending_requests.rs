@@ -25,8 +25,16 @@ pub struct Delivery {
     pub outcome: Outcome,
     /// Counts the reply in the response budget until the request has received it.
     pub charge: Option<BudgetCharge>,
-    /// When the entry was committed, and when the apply thread began and finished it.
-    pub times: Option<[Instant; 3]>,
+    /// `None` if the request ended without being applied.
+    pub times: Option<ApplyTimes>,
+}
+
+/// When an entry was committed, and when the apply thread began and finished it.
+#[derive(Clone, Copy)]
+pub struct ApplyTimes {
+    pub committed: Instant,
+    pub began: Instant,
+    pub finished: Instant,
 }
 
 impl From<Outcome> for Delivery {
@@ -55,6 +63,7 @@ pub struct PendingRequests {
 struct Queue {
     /// Id of the first slot.
     base: u64,
+    /// A finished request leaves an empty slot. The first slot is never empty.
     slots: VecDeque<Option<PendingRequest>>,
     waiting: usize,
     closed: bool,
@@ -100,11 +109,9 @@ impl PendingRequests {
     /// Whether a request waits for this proposal and its client is still connected.
     pub fn has(&self, id: u64) -> bool {
         let queue = self.queue.lock();
-        let at = id
-            .checked_sub(queue.base)
-            .and_then(|at| usize::try_from(at).ok());
-        let waiter = at.and_then(|at| queue.slots.get(at)?.as_ref());
-        waiter.is_some_and(|waiter| !waiter.reply.is_closed())
+        queue
+            .get(id)
+            .is_some_and(|request| !request.reply.is_closed())
     }
 
     /// Delivers outcomes. Ids without a waiting request are ignored.
@@ -131,12 +138,9 @@ impl PendingRequests {
     /// Frees the capacity of all waiting writes. Their proposals may be lost with the old leader,
     /// and must not block new writes until they time out.
     pub(crate) fn leader_changed(&self) {
-        self.queue
-            .lock()
-            .slots
-            .iter_mut()
-            .flatten()
-            .for_each(|request| request.permit = None);
+        for request in self.queue.lock().slots.iter_mut().flatten() {
+            request.permit = None;
+        }
     }
 
     /// Leaves the waiting requests a quarter of the timeout. A leader that runs etcd drops
@@ -144,22 +148,17 @@ impl PendingRequests {
     /// their way.
     pub(crate) fn expire_early(&self, now: Instant) {
         let deadline = now + self.timeout / 4;
-        self.queue
-            .lock()
-            .slots
-            .iter_mut()
-            .flatten()
-            .for_each(|request| request.deadline = request.deadline.min(deadline));
+        for request in self.queue.lock().slots.iter_mut().flatten() {
+            request.deadline = request.deadline.min(deadline);
+        }
     }
 
     /// Ends requests whose deadline has passed.
     pub(crate) fn expire(&self, now: Instant, error: impl Fn() -> Unavailable) {
         let mut late = Vec::new();
         let mut queue = self.queue.lock();
-        while queue
-            .slots
-            .front()
-            .is_some_and(|slot| slot.as_ref().is_none_or(|waiter| waiter.deadline <= now))
+        while let Some(oldest) = queue.get(queue.base)
+            && oldest.deadline <= now
         {
             let id = queue.base;
             late.extend(queue.take(id));
@@ -196,15 +195,24 @@ impl PendingRequests {
 }
 
 impl Queue {
+    fn slot_of(&self, id: u64) -> Option<usize> {
+        usize::try_from(id.checked_sub(self.base)?).ok()
+    }
+
+    fn get(&self, id: u64) -> Option<&PendingRequest> {
+        self.slots.get(self.slot_of(id)?)?.as_ref()
+    }
+
+    /// Removes a request, and then the empty slots at the front.
     fn take(&mut self, id: u64) -> Option<PendingRequest> {
-        let at = usize::try_from(id.checked_sub(self.base)?).ok()?;
-        let waiter = self.slots.get_mut(at)?.take();
-        self.waiting -= usize::from(waiter.is_some());
+        let at = self.slot_of(id)?;
+        let request = self.slots.get_mut(at)?.take()?;
+        self.waiting -= 1;
         while matches!(self.slots.front(), Some(None)) {
             self.slots.pop_front();
             self.base += 1;
         }
-        waiter
+        Some(request)
     }
 }
 

@@ -36,6 +36,13 @@ struct Group {
     confirmation: WeakShared<BoxFuture<'static, Confirmation>>,
 }
 
+impl Group {
+    /// Whether further reads may join.
+    fn is_open(&self, now: Instant) -> bool {
+        now < self.began + JOIN_WITHIN && !self.is_closed.load(Ordering::SeqCst)
+    }
+}
+
 impl SharedReads {
     /// Joins this thread's group, or begins one with `confirm`. That must set its flag before the
     /// read index is determined. It is cancelled when all reads of the group are.
@@ -45,20 +52,21 @@ impl SharedReads {
         confirm: impl FnOnce(Arc<AtomicBool>) -> F,
     ) -> Shared<BoxFuture<'static, Confirmation>> {
         let mut newest = self.0.get_or_default().borrow_mut();
-        let open = newest.as_ref().filter(|group| {
-            now < group.began + JOIN_WITHIN && !group.is_closed.load(Ordering::SeqCst)
+        if let Some(group) = &*newest
+            && group.is_open(now)
+            && let Some(confirmation) = group.confirmation.upgrade()
+        {
+            return confirmation;
+        }
+
+        let is_closed = Arc::default();
+        let shared = confirm(Arc::clone(&is_closed)).boxed().shared();
+        *newest = shared.downgrade().map(|confirmation| Group {
+            began: now,
+            is_closed,
+            confirmation,
         });
-        open.and_then(|group| group.confirmation.upgrade())
-            .unwrap_or_else(|| {
-                let is_closed = Arc::default();
-                let shared = confirm(Arc::clone(&is_closed)).boxed().shared();
-                *newest = shared.downgrade().map(|confirmation| Group {
-                    began: now,
-                    is_closed,
-                    confirmation,
-                });
-                shared
-            })
+        shared
     }
 }
 

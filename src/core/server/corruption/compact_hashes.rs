@@ -18,7 +18,7 @@ use quorate_state::mvcc::{View, hash_changes_in, hash_compaction_as_etcd, hash_v
 use quorate_storage::backend::{Backend, BackendError};
 use tokio::sync::watch;
 
-use crate::server::disk::{flusher::FlushSignal, sweep_progress::SweepProgress};
+use crate::server::disk::{flush_signal::FlushSignal, sweep_progress::SweepProgress};
 
 /// Number of hashes kept. Source: etcd 3.7, `server/storage/mvcc/hash.go`.
 const HASHES_MAX: usize = 10;

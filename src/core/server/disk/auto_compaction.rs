@@ -13,6 +13,10 @@ const REVISION_INTERVAL: Duration = Duration::from_secs(300);
 /// Samples between two compactions. Source: etcd 3.7,
 /// `server/etcdserver/api/v3compactor/periodic.go`.
 const SAMPLES_PER_INTERVAL: u32 = 10;
+/// Compactions by time are at most this far apart.
+const INTERVAL_MAX: Duration = Duration::from_secs(3600);
+/// Limits the memory of the samples. It is reached with a period of about 11 years.
+const SAMPLES_MAX: u128 = 1_000_000;
 
 /// Compacts as configured. It never returns. Other members sample revisions too, but only the
 /// leader compacts.
@@ -27,42 +31,50 @@ pub(crate) async fn run_auto_compaction(server: ServerHandle, mode: AutoCompacti
     }
 }
 
+/// Keeps the history of the last `period`.
 async fn by_time(server: ServerHandle, period: Duration) {
-    let interval = period.min(Duration::from_secs(3600));
-    let sample = (interval / SAMPLES_PER_INTERVAL).max(Duration::from_millis(1));
-    let samples_kept = (period.as_nanos() / sample.as_nanos()).clamp(1, 1_000_000) as usize;
-    let mut ticks = ticker(&server, sample).await;
-    let mut seen = VecDeque::new();
-    let mut last = 0;
+    let interval = period.min(INTERVAL_MAX);
+    let sample_interval = (interval / SAMPLES_PER_INTERVAL).max(Duration::from_millis(1));
+    let samples_kept =
+        (period.as_nanos() / sample_interval.as_nanos()).clamp(1, SAMPLES_MAX) as usize;
+    let mut ticks = ticker(&server, sample_interval).await;
+    let mut samples = VecDeque::new();
+    let mut compacted = 0;
     let mut samples_until_next = samples_kept;
     loop {
         ticks.tick().await;
-        seen.push_back(server.state.store.current_revision());
-        if seen.len() > samples_kept {
-            seen.pop_front();
+        samples.push_back(server.state.store.current_revision());
+        if samples.len() > samples_kept {
+            samples.pop_front();
         }
         samples_until_next = samples_until_next.saturating_sub(1);
         if samples_until_next > 0 || !server.is_leader() {
             continue;
         }
-        let Some(&target) = seen.front() else {
+        let Some(&target) = samples.front() else {
             continue;
         };
-        if target == last || compact(&server, target).await {
-            last = target;
+        let is_compacted = target == compacted || compact(&server, target).await;
+        if is_compacted {
+            compacted = target;
             samples_until_next = SAMPLES_PER_INTERVAL as usize;
         }
     }
 }
 
+/// Keeps the last `keep` revisions.
 async fn by_revision(server: ServerHandle, keep: i64) {
     let mut ticks = ticker(&server, REVISION_INTERVAL).await;
-    let mut last = 0;
+    let mut compacted = 0;
     loop {
         ticks.tick().await;
         let target = server.state.store.current_revision() - keep;
-        if server.is_leader() && target > 0 && target != last && compact(&server, target).await {
-            last = target;
+        let is_due = server.is_leader() && target > 0 && target != compacted;
+        if !is_due {
+            continue;
+        }
+        if compact(&server, target).await {
+            compacted = target;
         }
     }
 }
@@ -77,13 +89,11 @@ async fn ticker(server: &ServerHandle, period: Duration) -> Ticker {
 /// Returns whether history below `revision` is compacted. A failed compaction is retried at the
 /// next sample.
 async fn compact(server: &ServerHandle, revision: i64) -> bool {
-    match server
-        .propose(Command::Compact(CompactionRequest {
-            revision,
-            physical: false,
-        }))
-        .await
-    {
+    let request = CompactionRequest {
+        revision,
+        physical: false,
+    };
+    match server.propose(Command::Compact(request)).await {
         Ok(Ok(_)) => {
             tracing::info!(revision, "completed auto compaction");
             true
@@ -113,9 +123,7 @@ mod tests {
 
     use super::*;
     use crate::{
-        runtime::clock::{
-            Clock, {self},
-        },
+        runtime::clock::{self, Clock},
         server::{consensus::mailbox::Inbox, testing::isolated_server_with},
     };
 

@@ -17,7 +17,8 @@ pub(crate) const DEFRAGMENT_STEP_BYTES: usize = 2 << 20;
 #[derive(Debug, thiserror::Error)]
 pub enum DefragmentError {
     #[error(
-        "not enough disk space to defragment: the copy needs up to {needed} bytes, and {usable} are available"
+        "not enough disk space to defragment: the copy needs up to {needed} bytes, and {usable} \
+         are available"
     )]
     NoSpace { needed: u64, usable: u64 },
     #[error(transparent)]
@@ -86,6 +87,7 @@ impl Defragmentation {
         })
     }
 
+    /// The state that is being copied.
     pub fn source(&self) -> &Arc<dyn Durable> {
         &self.source
     }

@@ -14,9 +14,7 @@
 use std::{
     collections::BTreeMap,
     fs::File,
-    io::{
-        Read, {self},
-    },
+    io::{self, Read},
     path::{Path, PathBuf},
     sync::Arc,
 };
@@ -121,14 +119,16 @@ impl SpaceQuota {
         }
         if allocated > quota.saturating_mul(ABOVE_QUOTA_MAX) {
             return Err(format!(
-                "the state file has {allocated} bytes, far above its quota of {quota} bytes; defragment this member"
+                "the state file has {allocated} bytes, far above its quota of {quota} bytes; \
+                 defragment this member"
             ));
         }
         if grown <= quota / GROWTH_PART {
             return Ok(());
         }
         Err(format!(
-            "it takes too long: the state file has grown by {grown} bytes meanwhile and is above its quota of {quota} bytes"
+            "it takes too long: the state file has grown by {grown} bytes meanwhile and is above \
+             its quota of {quota} bytes"
         ))
     }
 }

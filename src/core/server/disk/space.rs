@@ -31,12 +31,9 @@ pub(crate) async fn quota_used(server: &ServerHandle) -> f64 {
         (server.on_fault)(error.to_string());
         0
     });
-    server
-        .flush
-        .disk_sizes()
-        .charged
-        .saturating_sub(uncounted as u64) as f64
-        / server.limits.space_quota() as f64
+    let charged = server.flush.disk_sizes().charged;
+    let counted = charged.saturating_sub(uncounted as u64);
+    counted as f64 / server.limits.space_quota() as f64
 }
 
 /// Returns the bytes in use that do not count for the space quota.
@@ -54,7 +51,8 @@ pub(crate) async fn uncounted_bytes(server: &ServerHandle) -> Result<usize, Back
         .await
         .unwrap_or(Ok(KeptDeletes::default()))?;
     let sizes = server.flush.disk_sizes();
-    let estimate = if sizes.charged == sizes.in_use {
+    let quota_counts_pages = sizes.charged == sizes.in_use;
+    let estimate = if quota_counts_pages {
         kept.in_pages
     } else {
         kept.in_etcd
@@ -70,20 +68,22 @@ pub(crate) async fn run_space_warnings(server: ServerHandle) {
             in_use, charged, ..
         } = server.flush.disk_sizes();
         let usable = server.flush.usable_bytes();
-        // The first condition needs no read.
-        if charged as f64 >= WARN_ABOVE * server.limits.space_quota() as f64
-            && quota_used(&server).await >= WARN_ABOVE
-        {
+        // This upper bound needs no read of the store, so it is checked first.
+        let may_be_near_quota = charged as f64 >= WARN_ABOVE * server.limits.space_quota() as f64;
+        let is_disk_nearly_full = usable <= in_use / 4;
+        if may_be_near_quota && quota_used(&server).await >= WARN_ABOVE {
             tracing::warn!(
                 in_use,
                 quota = server.limits.space_quota(),
-                "the database uses more than 80 % of its quota; see `quorate du`, then delete keys and compact, or raise --quota-backend-bytes"
+                "the database uses more than 80 % of its quota; see `quorate du`, then delete \
+                 keys and compact, or raise --quota-backend-bytes"
             );
-        } else if usable <= in_use / 4 {
+        } else if is_disk_nearly_full {
             tracing::warn!(
                 in_use,
                 usable,
-                "the disk is nearly full; this member refuses new data when no usable bytes are left"
+                "the disk is nearly full; this member refuses new data when no usable bytes are \
+                 left"
             );
         } else {
             continue;
@@ -95,7 +95,8 @@ pub(crate) async fn run_space_warnings(server: ServerHandle) {
 /// Disarms this member's NOSPACE alarm when there is space again. It never returns.
 pub(crate) async fn run_nospace_recovery(server: ServerHandle) {
     let mut raised_for = Duration::ZERO;
-    let mut defragmented = None;
+    // The compact revision at the last defragmentation. There is at most one for each compaction.
+    let mut defragmented_at = None;
     loop {
         server.clock.sleep(CHECK_INTERVAL).await;
         let members = alarms_to_check(&server);
@@ -117,7 +118,8 @@ pub(crate) async fn run_nospace_recovery(server: ServerHandle) {
                     .await;
             }
             raised_for = Duration::ZERO;
-        } else if compact > 0 && defragmented.replace(compact) != Some(compact) {
+        } else if compact > 0 && defragmented_at != Some(compact) {
+            defragmented_at = Some(compact);
             // Deletes of scattered keys leave pages half empty, but in use.
             if let Err(error) = server.flush.defragment().await {
                 tracing::warn!(error, "no space was gained by a defragmentation");
@@ -143,8 +145,8 @@ fn alarms_to_check(server: &ServerHandle) -> Vec<u64> {
     let members = server.state.members.read();
     let is_absent = |id| {
         members.is_removed(id)
-            || members.get(id).is_some() && server.transport.active_since(id).is_none()
+            || (members.get(id).is_some() && server.transport.active_since(id).is_none())
     };
-    ids.retain(|id| *id == server.identity.member_id || server.is_leader() && is_absent(*id));
+    ids.retain(|id| *id == server.identity.member_id || (server.is_leader() && is_absent(*id)));
     ids
 }

@@ -21,8 +21,9 @@ pub struct SweepProgress {
 /// A wait for a compaction has ended, and its records are still on the disk.
 #[derive(Debug, thiserror::Error)]
 #[error(
-    "revision {revision} is compacted, but its history is still on the disk, and none of it was deleted for {limit:?}; \
-     check the disk, let running snapshots and large reads end, and repeat the request"
+    "revision {revision} is compacted, but its history is still on the disk, and none of it was \
+     deleted for {limit:?}; check the disk, let running snapshots and large reads end, and \
+     repeat the request"
 )]
 pub(crate) struct SweepStalled {
     revision: i64,
@@ -168,14 +169,10 @@ impl SweepProgress {
         pages_max: usize,
     ) -> Result<SweepSlice> {
         let disk = state.durable.read()?;
-        let left = self
-            .plan
-            .lock()
-            .take()
-            .filter(|(of, _)| *of == slice.replaced);
-        let mut plan = match left {
-            Some((_, plan)) => plan,
-            None => SweepPlan::new(&*disk, slice.to, records_max)?,
+        let unfinished = self.plan.lock().take();
+        let mut plan = match unfinished {
+            Some((replaced, plan)) if replaced == slice.replaced => plan,
+            _ => SweepPlan::new(&*disk, slice.to, records_max)?,
         };
         let rows = plan.next_slice(&*disk, pages_max)?;
         if rows.end.is_none() {
@@ -184,12 +181,15 @@ impl SweepProgress {
         Ok(rows)
     }
 
-    /// Records that rows were deleted from the disk. Ignored if the state was replaced meanwhile.
+    /// Records that rows were deleted from the disk. `end` is the revision up to which the sweep is
+    /// complete, if it has finished a plan. It is ignored if the state was replaced meanwhile.
     pub fn advance(&self, slice: Slice, end: Option<i64>) {
         let mut sweep = self.sweep.lock();
-        sweep.swept = end
-            .filter(|_| sweep.replaced == slice.replaced)
-            .unwrap_or(sweep.swept);
+        if let Some(end) = end
+            && sweep.replaced == slice.replaced
+        {
+            sweep.swept = end;
+        }
         drop(sweep);
         self.moved.notify_waiters();
     }
@@ -215,13 +215,16 @@ impl SweepProgress {
         clock: &Clock,
         limit: Duration,
     ) -> std::result::Result<(), SweepStalled> {
-        let stalled = |_| SweepStalled { revision, limit };
-        while !clock
-            .timeout(limit, self.is_complete_or_moves(revision))
-            .await
-            .map_err(stalled)?
-        {}
-        Ok(())
+        loop {
+            match clock
+                .timeout(limit, self.is_complete_or_moves(revision))
+                .await
+            {
+                Ok(true) => return Ok(()),
+                Ok(false) => {}
+                Err(_) => return Err(SweepStalled { revision, limit }),
+            }
+        }
     }
 
     /// Returns `true` if the compaction at `revision` is complete. Otherwise it waits for the next

@@ -33,11 +33,11 @@ pub(crate) async fn run_lease_checkpoints(server: &ServerHandle) {
 
 /// Writes the remaining times in slices, since there may be a million leases.
 async fn write_checkpoints(server: &ServerHandle) {
-    if !server
-        .limits
-        .lease_checkpoints
-        .unwrap_or_else(|| !server.state.is_etcd_mode())
-    {
+    let is_enabled = match server.limits.lease_checkpoints {
+        Some(setting) => setting,
+        None => !server.state.is_etcd_mode(),
+    };
+    if !is_enabled {
         return;
     }
     let mut last = None;
@@ -46,11 +46,12 @@ async fn write_checkpoints(server: &ServerHandle) {
             all.after(last)
                 .take(CHECKPOINTS_PER_ENTRY)
                 .map(|(id, _)| id)
-                .collect()
+                .collect::<Vec<_>>()
         });
-        let Some(ids) = ids.await.ok().filter(|ids: &Vec<i64>| !ids.is_empty()) else {
+        let Ok(ids) = ids.await else { return };
+        if ids.is_empty() {
             return;
-        };
+        }
         last = ids.last().copied();
         let now = server.clock.now();
         let checkpoint = |id| {
@@ -67,12 +68,8 @@ async fn write_checkpoints(server: &ServerHandle) {
         if checkpoints.is_empty() {
             continue;
         }
-        if let Err(error) = server
-            .propose(Command::LeaseCheckpoint(LeaseCheckpointRequest {
-                checkpoints,
-            }))
-            .await
-        {
+        let command = Command::LeaseCheckpoint(LeaseCheckpointRequest { checkpoints });
+        if let Err(error) = server.propose(command).await {
             tracing::warn!(%error, "failed to replicate the remaining time of leases");
             return;
         }
@@ -92,12 +89,8 @@ pub(crate) async fn clear_outdated_checkpoints(server: &ServerHandle) {
             remaining_ttl: 0,
         })
         .collect();
-    if let Err(error) = server
-        .propose(Command::LeaseCheckpoint(LeaseCheckpointRequest {
-            checkpoints,
-        }))
-        .await
-    {
+    let command = Command::LeaseCheckpoint(LeaseCheckpointRequest { checkpoints });
+    if let Err(error) = server.propose(command).await {
         tracing::warn!(%error, "outdated remaining times of leases not cleared; trying again");
         server.leases.return_outdated(&ids);
     }

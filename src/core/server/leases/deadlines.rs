@@ -11,37 +11,57 @@ use std::{
 
 /// Outdated entries that the queue may always contain.
 const STALE_ENTRIES_MAX: usize = 1024;
+/// The map and the queue return memory when their capacity is this many times what they need.
+const CAPACITY_FACTOR_MAX: usize = 4;
 
 /// Deadlines of all leases, as durations since a fixed time of the caller's clock.
 #[derive(Debug, Default)]
 pub(crate) struct Deadlines {
-    /// When each lease is due next, and whether that is only a retry, because it has expired.
-    deadlines: HashMap<i64, (Duration, bool)>,
+    deadlines: HashMap<i64, Due>,
+    /// Times and lease ids, the earliest first.
     queue: BinaryHeap<Reverse<(Duration, i64)>>,
+}
+
+/// When a lease is due next.
+#[derive(Debug)]
+struct Due {
+    at: Duration,
+    /// If set, `at` is only the time of the next attempt to revoke the lease.
+    has_expired: bool,
+}
+
+impl Due {
+    fn deadline(at: Duration) -> Self {
+        Self {
+            at,
+            has_expired: false,
+        }
+    }
 }
 
 impl Deadlines {
     /// Replaces all deadlines. This is much faster than setting them one by one.
     pub(crate) fn replace_all(&mut self, leases: impl Iterator<Item = (i64, Duration)>) {
         self.deadlines = leases
-            .map(|(id, deadline)| (id, (deadline, false)))
+            .map(|(id, deadline)| (id, Due::deadline(deadline)))
             .collect();
+        self.rebuild_queue();
+    }
+
+    fn rebuild_queue(&mut self) {
         self.queue = self
             .deadlines
             .iter()
-            .map(|(id, (due, _))| Reverse((*due, *id)))
+            .map(|(id, due)| Reverse((due.at, *id)))
             .collect();
     }
 
     /// Sets the deadline of a new or renewed lease.
     pub(crate) fn set(&mut self, id: i64, deadline: Duration) {
+        let before = self.deadlines.insert(id, Due::deadline(deadline));
         // If the queue has an entry with an earlier time, the new deadline is found when that is
         // reached.
-        if self
-            .deadlines
-            .insert(id, (deadline, false))
-            .is_none_or(|(before, _)| deadline < before)
-        {
+        if before.is_none_or(|before| deadline < before.at) {
             self.queue.push(Reverse((deadline, id)));
         }
         self.remove_stale_entries();
@@ -50,52 +70,49 @@ impl Deadlines {
     /// Rebuilds the queue when most of it is unused or outdated. Entries of removed or renewed
     /// leases stay there until their old deadline, which may be years ahead.
     fn remove_stale_entries(&mut self) {
-        if self.queue.capacity() > 4 * self.deadlines.len() + STALE_ENTRIES_MAX {
-            self.queue = self
-                .deadlines
-                .iter()
-                .map(|(id, (due, _))| Reverse((*due, *id)))
-                .collect();
+        if self.queue.capacity() > CAPACITY_FACTOR_MAX * self.deadlines.len() + STALE_ENTRIES_MAX {
+            self.rebuild_queue();
         }
     }
 
     /// Removes a lease.
     pub(crate) fn remove(&mut self, id: i64) {
         self.deadlines.remove(&id);
-        self.deadlines.shrink_to(4 * self.deadlines.len());
+        self.deadlines
+            .shrink_to(CAPACITY_FACTOR_MAX * self.deadlines.len());
         self.remove_stale_entries();
     }
 
     /// Returns the deadline of the lease, or `None` if there is no such lease. It is zero once
     /// [`Self::due`] has returned the lease, so that a delayed renewal cannot succeed any more.
     pub(crate) fn get(&self, id: i64) -> Option<Duration> {
-        self.deadlines.get(&id).map(|&(deadline, has_expired)| {
-            if has_expired {
-                Duration::ZERO
-            } else {
-                deadline
-            }
-        })
+        let due = self.deadlines.get(&id)?;
+        if due.has_expired {
+            Some(Duration::ZERO)
+        } else {
+            Some(due.at)
+        }
     }
 
     /// Returns leases that have expired at `now`, at most `limit`. Each is returned again at
     /// the later time `retry`, unless it is removed by then.
     pub(crate) fn due(&mut self, now: Duration, retry: Duration, limit: usize) -> Vec<i64> {
         let mut due = Vec::new();
-        while let Some(&Reverse((_, id))) = self
-            .queue
-            .peek()
-            .filter(|Reverse((at, _))| *at <= now && due.len() < limit)
-        {
+        while let Some(&Reverse((at, id))) = self.queue.peek() {
+            if at > now || due.len() >= limit {
+                break;
+            }
             self.queue.pop();
             let Some(next) = self.deadlines.get_mut(&id) else {
                 continue;
             };
-            if next.0 <= now {
-                *next = (retry, true);
+            // A lease that was renewed meanwhile only gets a later entry in the queue.
+            if next.at <= now {
+                next.at = retry;
+                next.has_expired = true;
                 due.push(id);
             }
-            self.queue.push(Reverse((next.0, id)));
+            self.queue.push(Reverse((next.at, id)));
         }
         due
     }

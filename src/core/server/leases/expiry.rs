@@ -51,15 +51,14 @@ pub(crate) async fn run_lease_expiry(server: &ServerHandle) {
     }
 }
 
+/// Does steps 2 to 4 for the leases that have expired by now.
 async fn expire_leases(server: &ServerHandle, in_flight: &mut InFlight) {
     let now = server.clock.now();
     // Renewals that have arrived in time may still wait for a long write. They come first.
-    drop(
-        server
-            .clock
-            .timeout(server.limits.request_timeout, server.leases.waiting.write())
-            .await,
-    );
+    let earlier_renewals = server.leases.waiting.write();
+    let timeout = server.limits.request_timeout;
+    drop(server.clock.timeout(timeout, earlier_renewals).await);
+
     let Some(term) = server.leases.leading_term() else {
         return;
     };
@@ -75,7 +74,11 @@ async fn expire_leases(server: &ServerHandle, in_flight: &mut InFlight) {
         // Another member leads now, and has restarted the deadlines.
         Ok(()) => return,
         Err(error) => {
-            tracing::warn!(%error, leases = expired.len(), "leases have expired, but leadership is not confirmed");
+            tracing::warn!(
+                %error,
+                leases = expired.len(),
+                "leases have expired, but leadership is not confirmed"
+            );
             return;
         }
     }
@@ -83,17 +86,25 @@ async fn expire_leases(server: &ServerHandle, in_flight: &mut InFlight) {
         while in_flight.len() >= PROPOSALS_IN_FLIGHT {
             in_flight.next().await;
         }
-        let server = server.clone();
-        in_flight.push(Box::pin(async move {
-            match server.propose(Command::LeaseExpire(LeaseExpiry { id, term })).await {
-                Ok(Ok(_)) => {
-                    server.metrics.lease_expired.inc();
-                    tracing::debug!(lease_id = %format!("{id:016x}"), "revoked expired lease");
-                }
-                // A client revoked it meanwhile, or this member no longer leads.
-                Ok(Err(_)) => {}
-                Err(error) => tracing::warn!(lease_id = %format!("{id:016x}"), %error, "failed to revoke lease; trying again"),
-            }
-        }));
+        in_flight.push(Box::pin(propose_expiry(server.clone(), id, term)));
+    }
+}
+
+async fn propose_expiry(server: ServerHandle, id: i64, term: u64) {
+    let command = Command::LeaseExpire(LeaseExpiry { id, term });
+    match server.propose(command).await {
+        Ok(Ok(_)) => {
+            server.metrics.lease_expired.inc();
+            tracing::debug!(lease_id = %format!("{id:016x}"), "revoked expired lease");
+        }
+        // A client revoked it meanwhile, or this member no longer leads.
+        Ok(Err(_)) => {}
+        Err(error) => {
+            tracing::warn!(
+                lease_id = %format!("{id:016x}"),
+                %error,
+                "failed to revoke lease; trying again"
+            )
+        }
     }
 }

@@ -83,8 +83,8 @@ pub(crate) async fn remove_member(server: &ServerHandle, id: u64) -> Result<(), 
     let moved = move_leadership_from(server, id).await;
     // Of two members, the remaining one would need the vote of the removed one if it did not
     // receive the change.
-    if !moved && server.limits.strict_reconfig && server.state.members.read().voters().count() == 2
-    {
+    let needs_successor = !moved && server.limits.strict_reconfig;
+    if needs_successor && server.state.members.read().voters().count() == 2 {
         return Err(ChangeError::Unhealthy);
     }
     let change = MemberChange::new(
@@ -98,13 +98,16 @@ pub(crate) async fn remove_member(server: &ServerHandle, id: u64) -> Result<(), 
     // If this member removes itself, it may be stopped before it has applied the removal. That is a
     // success.
     let stopped = outcome == Err(ChangeError::Unavailable(Unavailable::StoppedInProgress));
-    if stopped && id == server.identity.member_id && server.removed.load(Ordering::SeqCst) {
+    let has_removed_itself =
+        id == server.identity.member_id && server.removed.load(Ordering::SeqCst);
+    if stopped && has_removed_itself {
         Ok(())
     } else {
         outcome
     }
 }
 
+/// Refuses the removal of a voter if the remaining ones might have no quorum.
 fn check_removal(server: &ServerHandle, id: u64) -> Result<(), ChangeError> {
     let members = server.state.members.read();
     if members.get(id).is_some_and(|member| member.is_learner) {
@@ -119,7 +122,8 @@ fn check_removal(server: &ServerHandle, id: u64) -> Result<(), ChangeError> {
     let is_down = id != server.identity.member_id && server.transport.active_since(id).is_none();
     // The connected voters must be one more than a majority of those that remain. Source: etcd 3.7,
     // `server/etcdserver/server.go`.
-    let needed = 2 + voters.len().saturating_sub(1) / 2;
+    let remaining = voters.len().saturating_sub(1);
+    let needed = quorum(remaining) + 1;
     if is_down || connected(server, &voters) >= needed {
         Ok(())
     } else {
@@ -129,11 +133,11 @@ fn check_removal(server: &ServerHandle, id: u64) -> Result<(), ChangeError> {
 
 /// Counts those of `members` that have been connected long enough, including this one.
 fn connected(server: &ServerHandle, members: &[u64]) -> usize {
-    let since = server.clock.now().checked_sub(CONNECTED_FOR);
+    let now = server.clock.now();
+    let is_long_ago = |since| now.saturating_duration_since(since) >= CONNECTED_FOR;
     let is_connected = |id: u64| {
-        let active = server.transport.active_since(id);
-        id == server.identity.member_id
-            || active.is_some_and(|active| since.is_some_and(|since| active <= since))
+        let since = server.transport.active_since(id);
+        id == server.identity.member_id || since.is_some_and(is_long_ago)
     };
     members.iter().filter(|id| is_connected(**id)).count()
 }
@@ -141,13 +145,13 @@ fn connected(server: &ServerHandle, members: &[u64]) -> usize {
 /// Transfers leadership away from `id` if it leads. Returns `false` if no other member took
 /// over in time. A leader can be removed all the same.
 async fn move_leadership_from(server: &ServerHandle, id: u64) -> bool {
-    let others = server
+    let has_other_voters = server
         .state
         .members
         .read()
         .voters()
         .any(|member| member.id != id);
-    if server.node.status().leader != id || !others {
+    if server.node.status().leader != id || !has_other_voters {
         return true;
     }
     let own = server.identity.member_id;
@@ -157,21 +161,23 @@ async fn move_leadership_from(server: &ServerHandle, id: u64) -> bool {
         server.node.transfer_leader(own);
     }
     let mut leadership = server.node.leadership();
-    let moved = async {
+    let other_leads = async {
         leadership
             .wait_for(|now| now.leader != 0 && now.leader != id)
             .await
             .is_ok()
     };
-    let moved = matches!(
-        server
-            .clock
-            .timeout(server.limits.election_timeout, moved)
-            .await,
-        Ok(true)
-    );
+    let timeout = server.limits.election_timeout;
+    let moved = server
+        .clock
+        .timeout(timeout, other_leads)
+        .await
+        .unwrap_or(false);
     if !moved {
-        tracing::warn!(member_id = %format!("{id:x}"), "no other member took over from the leader in time");
+        tracing::warn!(
+            member_id = %format!("{id:x}"),
+            "no other member took over from the leader in time"
+        );
     }
     moved
 }
@@ -198,7 +204,7 @@ async fn promote_learner(server: &ServerHandle, id: u64) -> Result<(), ChangeErr
     let Some(followers) = server.node.followers().await else {
         return Err(ChangeError::NotLeader);
     };
-    let own = followers
+    let leader_index = followers
         .matched
         .get(&server.identity.member_id)
         .copied()
@@ -206,7 +212,7 @@ async fn promote_learner(server: &ServerHandle, id: u64) -> Result<(), ChangeErr
     let Some(&matched) = followers.matched.get(&id) else {
         return Err(Refusal::MemberNotFound.into());
     };
-    if matched * 10 < own * READY_TENTHS {
+    if matched * 10 < leader_index * READY_TENTHS {
         return Err(ChangeError::LearnerNotReady);
     }
     if server.limits.strict_reconfig && !server.state.members.read().may_promote() {

@@ -44,26 +44,31 @@ impl DirectoryConflicts {
         } = &mut *self.0.lock();
         others.insert(member, knew_this_member);
         let voters = members.voters().count();
+        // Without a member list, every other member counts as a voter.
         let against = others
             .keys()
             .filter(|id| members.is_empty() || members.voters().any(|voter| voter.id == **id))
             .count();
         let was_replaced = others.values().any(|knew| *knew);
         let has_quorum = voters.saturating_sub(against) >= quorum(voters);
-        if *must_stop || has_quorum || (against < quorum(voters) && !was_replaced) {
+        let is_outvoted = against >= quorum(voters);
+        let is_on_losing_side = !has_quorum && (is_outvoted || was_replaced);
+        if *must_stop || !is_on_losing_side {
             return None;
         }
         *must_stop = true;
         Some(if was_replaced {
             format!(
-                "other members know this member, {own:x}, by another data directory. A member that lost its data must not return under its \
-                 old id, because it may have lost votes or entries that it had confirmed. Put the old data directory back, or give the member a new id: \
-                 quorate member replace {own:x} NAME --peer-urls=URL"
+                "other members know this member, {own:x}, by another data directory. A member \
+                 that lost its data must not return under its old id, because it may have lost \
+                 votes or entries that it had confirmed. Put the old data directory back, or \
+                 give the member a new id: quorate member replace {own:x} NAME --peer-urls=URL"
             )
         } else {
-            "this data directory belongs to an earlier cluster: most members have started with new ones since. To join the present cluster, move \
-             it away and start again with the same flags. To keep what is in it instead, see: quorate recover --help. Never delete it \
-             before you have compared: it may hold writes that the other members lack"
+            "this data directory belongs to an earlier cluster: most members have started with \
+             new ones since. To join the present cluster, move it away and start again with the \
+             same flags. To keep what is in it instead, see: quorate recover --help. Never \
+             delete it before you have compared: it may hold writes that the other members lack"
                 .to_owned()
         })
     }

@@ -27,14 +27,14 @@ pub(crate) async fn raise_format(server: &ServerHandle) {
         *id == server.identity.member_id
             || version(*id).is_some_and(|version| format_of(&version) >= FORMAT)
     };
-    if members.iter().all(knows)
-        && let Err(error) = server
-            .propose(Command::Format(FormatChange {
-                format: FORMAT,
-                members,
-            }))
-            .await
-    {
+    if !members.iter().all(knows) {
+        return;
+    }
+    let change = FormatChange {
+        format: FORMAT,
+        members,
+    };
+    if let Err(error) = server.propose(Command::Format(change)).await {
         tracing::warn!(%error, "the format of the cluster is not raised yet");
     }
 }

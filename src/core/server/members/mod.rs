@@ -2,11 +2,13 @@
 //!
 //! - [`publishing`] announces a starting member once it has caught up.
 //! - [`changes`] checks and proposes changes of the membership.
+//! - [`cluster_version`] decides which version of etcd the cluster reports.
 //! - [`mod@format`] raises the format of the cluster when all members are upgraded.
 //! - [`removal`] decides when a removed member may stop.
 //! - [`directory_conflicts`] stops a member whose data directory was lost or replaced.
 
 pub(crate) mod changes;
+pub(crate) mod cluster_version;
 pub(crate) mod directory_conflicts;
 pub(crate) mod format;
 pub(crate) mod publishing;

@@ -57,10 +57,8 @@ pub(crate) async fn agree_on_origin(server: &ServerHandle, candidate: u64) -> u6
         if let Some(origin) = origin {
             return origin;
         }
-        if let Err(error) = server
-            .propose(Command::ClusterOrigin(ClusterOrigin { id: candidate }))
-            .await
-        {
+        let command = Command::ClusterOrigin(ClusterOrigin { id: candidate });
+        if let Err(error) = server.propose(command).await {
             tracing::warn!(%error, "the origin of the cluster is not set yet");
             server.clock.sleep(RETRY_PAUSE).await;
         }

@@ -56,7 +56,10 @@ impl RemovalConfirmations {
     pub fn confirm(&self, by: u64, by_voter: bool, members: &Membership, now: Instant) {
         let mut confirmations = self.confirmations.lock();
         if confirmations.by.insert(by) {
-            tracing::warn!(by = %format!("{by:x}"), "another member reports that this member was removed from the cluster");
+            tracing::warn!(
+                by = %format!("{by:x}"),
+                "another member reports that this member was removed from the cluster"
+            );
         }
         if by_voter {
             confirmations.voting.insert(by);
@@ -68,6 +71,8 @@ impl RemovalConfirmations {
 }
 
 impl Confirmations {
+    /// Whether the confirmations are enough for member `own` to stop. Starts the timeout at the
+    /// first one from a voter.
     fn may_stop(&mut self, own: u64, members: &Membership, now: Instant) -> bool {
         // This member has not applied its own removal, so its member list may be long outdated.
         let is_behind = !members.is_removed(own);

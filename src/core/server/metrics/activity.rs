@@ -43,26 +43,23 @@ impl Activity {
         depth: usize,
         end: impl Future<Output = ()>,
     ) -> Result<ActivityResponse, Unavailable> {
-        let added = self.change(|observers| {
-            (observers.len() < OBSERVERS_MAX).then(|| {
-                observers.insert(Observer {
-                    depth,
-                    ..Observer::default()
-                })
-            })
-        });
-        let slot = scopeguard::guard(added.ok_or(Unavailable::TooManyRequests)?, |slot| {
-            drop(self.change(|observers| observers.remove(slot)));
-        });
+        let slot = self.change(|observers| {
+            if observers.len() >= OBSERVERS_MAX {
+                return Err(Unavailable::TooManyRequests);
+            }
+            Ok(observers.insert(Observer {
+                depth,
+                ..Observer::default()
+            }))
+        })?;
+        // The observation also ends if its request is cancelled.
+        scopeguard::defer! { self.change(|observers| observers.remove(slot)); }
         end.await;
-        let Observer { paths, clients, .. } = std::mem::take(&mut self.observers.lock()[*slot]);
-        let [paths, clients] = [paths, clients].map(|counts| {
-            counts
-                .into_iter()
-                .map(|(name, traffic)| Traffic { name, ..traffic })
-                .collect()
-        });
-        Ok(ActivityResponse { paths, clients })
+        let observer = std::mem::take(&mut self.observers.lock()[slot]);
+        Ok(ActivityResponse {
+            paths: named_traffic(observer.paths),
+            clients: named_traffic(observer.clients),
+        })
     }
 
     /// Counts a read that has returned this many bytes.
@@ -97,29 +94,14 @@ impl Activity {
         if !self.is_observed.load(Ordering::Relaxed) {
             return;
         }
-        for (
-            _,
-            Observer {
-                depth,
-                paths,
-                clients,
-            },
-        ) in self.observers.lock().iter_mut()
-        {
-            for (counts, name) in [
-                (paths, parent_path(key, 0, *depth)),
-                (clients, client.as_bytes()),
-            ] {
-                let name = if counts.len() < NAMES_MAX || counts.contains_key(name) {
-                    name
-                } else {
-                    OTHERS
-                };
-                add(counts.entry(Bytes::copy_from_slice(name)).or_default());
-            }
+        for (_, observer) in self.observers.lock().iter_mut() {
+            let path = parent_path(key, 0, observer.depth);
+            add(traffic_of(&mut observer.paths, path));
+            add(traffic_of(&mut observer.clients, client.as_bytes()));
         }
     }
 
+    /// Adds or removes observers, and records whether any are left.
     fn change<T>(&self, change: impl FnOnce(&mut Slab<Observer>) -> T) -> T {
         let mut observers = self.observers.lock();
         let result = change(&mut observers);
@@ -127,4 +109,21 @@ impl Activity {
             .store(!observers.is_empty(), Ordering::Relaxed);
         result
     }
+}
+
+/// Returns the counters of `name`, or those of [`OTHERS`] if there are too many names.
+fn traffic_of<'a>(counts: &'a mut HashMap<Bytes, Traffic>, name: &[u8]) -> &'a mut Traffic {
+    let name = if counts.len() < NAMES_MAX || counts.contains_key(name) {
+        name
+    } else {
+        OTHERS
+    };
+    counts.entry(Bytes::copy_from_slice(name)).or_default()
+}
+
+fn named_traffic(counts: HashMap<Bytes, Traffic>) -> Vec<Traffic> {
+    counts
+        .into_iter()
+        .map(|(name, traffic)| Traffic { name, ..traffic })
+        .collect()
 }

@@ -6,7 +6,7 @@
 //! | file | what it measures |
 //! |---|---|
 //! | [`grpc`] | calls and messages of each gRPC method |
-//! | [`requests`] | durations of requests and of their stages |
+//! | [`requests`], [`stages`] | durations of requests and of their stages |
 //! | [`activity`] | reads and writes by path and client, for `quorate top` |
 //! | [`applied`] | commands that the apply thread has applied |
 //! | [`peers`], [`snapshots`] | links to other members, and snapshot transfers |
@@ -15,10 +15,12 @@
 mod activity;
 mod applied;
 mod grpc;
+mod known_series;
 mod peers;
 mod process;
 pub(crate) mod requests;
 mod snapshots;
+pub(crate) mod stages;
 mod table;
 
 pub(crate) use applied::AppliedCounts;

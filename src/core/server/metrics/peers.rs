@@ -1,30 +1,26 @@
 //! Metrics of the links to other members, labelled with their ids as in etcd.
 
-use super::table::Metrics;
+use super::{known_series::Direction, table::Metrics};
 use crate::peer::LinkEvent;
 
 impl Metrics {
     /// Counts an event on the link from this member, `own`, to `peer`.
     pub fn link_event(&self, own: u64, peer: u64, event: LinkEvent) {
         let label = || format!("{peer:x}");
-        let add_bytes = |is_sent: bool, bytes: usize| {
-            let find = || {
-                if is_sent {
-                    &self.peer_sent_bytes
-                } else {
-                    &self.peer_received_bytes
-                }
-                .with_label_values(&[&label()])
+        let add_bytes = |direction: Direction, bytes: usize| {
+            let metric = match direction {
+                Direction::Sent => &self.peer_sent_bytes,
+                Direction::Received => &self.peer_received_bytes,
             };
-            self.request_series
-                .peer_bytes
-                .update((is_sent, peer), find, |counter| {
-                    counter.inc_by(bytes as u64)
-                });
+            let find = || metric.with_label_values(&[&label()]);
+            let series = &self.request_series.peer_bytes;
+            series.update((direction, peer), find, |counter| {
+                counter.inc_by(bytes as u64)
+            });
         };
         match event {
-            LinkEvent::Sent { bytes } => add_bytes(true, bytes),
-            LinkEvent::Received { bytes } => add_bytes(false, bytes),
+            LinkEvent::Sent { bytes } => add_bytes(Direction::Sent, bytes),
+            LinkEvent::Received { bytes } => add_bytes(Direction::Received, bytes),
             LinkEvent::SendFailed => self.peer_sent_failures.with_label_values(&[&label()]).inc(),
             LinkEvent::ReceiveFailed => self
                 .peer_received_failures

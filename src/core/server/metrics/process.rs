@@ -16,31 +16,38 @@ const SECOND_NAMES: [(&str, &str); 2] = [
     ("process_max_fds", "os_fd_limit"),
 ];
 
-/// Returns the current metrics of this process. Outside Linux, there is only the CPU time.
-pub(super) fn process_metrics() -> Vec<MetricFamily> {
-    static KNOWN: Mutex<BTreeMap<String, MetricFamily>> = Mutex::new(BTreeMap::new());
-    let mut known = KNOWN.lock();
-    #[cfg(target_os = "linux")]
-    update(
-        &mut known,
-        prometheus::process_collector::ProcessCollector::for_self().collect(),
-    );
-    known
-        .values()
-        .cloned()
-        .chain(cpu_seconds().collect())
-        .collect()
+/// The last known metrics of this process, by name.
+#[derive(Default)]
+pub(super) struct ProcessMetrics(Mutex<BTreeMap<String, MetricFamily>>);
+
+impl ProcessMetrics {
+    /// Returns the current metrics. Outside Linux, there is only the CPU time.
+    pub(super) fn collect(&self) -> Vec<MetricFamily> {
+        let mut known = self.0.lock();
+        #[cfg(target_os = "linux")]
+        update(
+            &mut known,
+            prometheus::process_collector::ProcessCollector::for_self().collect(),
+        );
+        known
+            .values()
+            .cloned()
+            .chain(cpu_seconds().collect())
+            .collect()
+    }
 }
 
 /// Takes the gauges that were read. While no file descriptor is free, the library omits them or
 /// reports 0, and the last values stay.
 fn update(known: &mut BTreeMap<String, MetricFamily>, read: Vec<MetricFamily>) {
-    for family in read.into_iter().filter(|family| {
-        family
+    for family in read {
+        let has_value = family
             .get_metric()
             .iter()
-            .any(|one| one.get_gauge().get_value() > 0.0)
-    }) {
+            .any(|one| one.get_gauge().get_value() > 0.0);
+        if !has_value {
+            continue;
+        }
         if let Some((_, second_name)) = SECOND_NAMES
             .iter()
             .find(|(name, _)| *name == family.get_name())

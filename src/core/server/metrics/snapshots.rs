@@ -6,10 +6,10 @@ use crate::peer::SnapshotTransferEvent;
 impl Metrics {
     /// Counts the start or the end of a transfer with `member`. As in etcd, only successful
     /// transfers are timed.
-    pub(crate) fn snapshot_transfer(&self, member: u64, moves: SnapshotTransferEvent) {
+    pub(crate) fn snapshot_transfer(&self, member: u64, event: SnapshotTransferEvent) {
         let member = format!("{member:x}");
         let label = &[member.as_str()];
-        match moves {
+        match event {
             SnapshotTransferEvent::SendBegan => {
                 self.snapshot_send_inflights.with_label_values(label).inc()
             }

@@ -15,6 +15,7 @@ use crate::watch::{History, HistoryError};
 pub struct StoreHistory(pub Arc<MvccStore>);
 
 impl StoreHistory {
+    /// Fails if the history from `from` on is compacted.
     fn check(&self, from: i64) -> Result<(), HistoryError> {
         let compact_revision = self.0.compact_revision();
         if from < compact_revision {
@@ -32,9 +33,9 @@ impl StoreHistory {
         read: impl FnOnce(&MvccStore) -> Result<T, BackendError>,
     ) -> Result<T, HistoryError> {
         self.check(from)?;
-        let given = read(&self.0);
+        let result = read(&self.0);
         self.check(from)?;
-        given.map_err(|error| HistoryError::Fault(error.to_string()))
+        result.map_err(|error| HistoryError::Fault(error.to_string()))
     }
 }
 

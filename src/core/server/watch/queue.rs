@@ -42,17 +42,19 @@ impl QueuedEvents {
         self.bytes.load(Ordering::Relaxed).saturating_add(bytes) <= WATCH_QUEUES_BYTES
     }
 
-    /// Counts a response with this many bytes of events.
+    /// Counts a response with this many bytes of events. One without events does not count.
     fn add(&self, bytes: usize) {
-        self.bytes.fetch_add(bytes, Ordering::Relaxed);
-        self.responses
-            .fetch_add(usize::from(bytes > 0), Ordering::Relaxed);
+        if bytes > 0 {
+            self.bytes.fetch_add(bytes, Ordering::Relaxed);
+            self.responses.fetch_add(1, Ordering::Relaxed);
+        }
     }
 
     fn remove(&self, bytes: usize) {
-        self.bytes.fetch_sub(bytes, Ordering::Relaxed);
-        self.responses
-            .fetch_sub(usize::from(bytes > 0), Ordering::Relaxed);
+        if bytes > 0 {
+            self.bytes.fetch_sub(bytes, Ordering::Relaxed);
+            self.responses.fetch_sub(1, Ordering::Relaxed);
+        }
     }
 }
 
@@ -76,6 +78,13 @@ struct State {
     end: Option<Status>,
     /// The receiver is gone.
     closed: bool,
+}
+
+/// What a full queue does with a response.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum WhenFull {
+    Refuse,
+    Accept,
 }
 
 /// A response taken from the queue.
@@ -112,12 +121,15 @@ impl WatchQueue {
             }
             return Poll::Pending;
         };
-        let freed = bytes(&delivery);
+        let freed = event_bytes(&delivery);
         state.bytes -= freed;
         self.total.remove(freed);
         let half_free =
             state.queue.len() <= WATCH_QUEUE_RESPONSES / 2 && state.bytes <= WATCH_QUEUE_BYTES / 2;
-        let has_capacity = half_free && std::mem::take(&mut state.has_refused);
+        let has_capacity = half_free && state.has_refused;
+        if has_capacity {
+            state.has_refused = false;
+        }
         if was_full && !state.is_full() {
             self.below_full.notify_waiters();
         }
@@ -153,15 +165,16 @@ impl WatchQueue {
         state.closed = true;
     }
 
-    fn put(&self, delivery: Delivery, must: bool) -> Result<(), Full> {
+    /// Queues a response and wakes the receiver. An empty queue accepts a response of any size.
+    fn put(&self, delivery: Delivery, when_full: WhenFull) -> Result<(), Full> {
         let mut state = self.state.lock();
         if state.closed || state.end.is_some() {
             return Ok(());
         }
-        let added = bytes(&delivery);
+        let added = event_bytes(&delivery);
         let fits = state.bytes + added <= WATCH_QUEUE_BYTES && self.total.has_capacity_for(added);
         let too_large = !fits && !state.queue.is_empty();
-        if !must && (state.is_full() || too_large) {
+        if when_full == WhenFull::Refuse && (state.is_full() || too_large) {
             state.has_refused = true;
             return Err(Full);
         }
@@ -190,9 +203,9 @@ impl State {
 
     /// Removes all responses, also from `total`.
     fn clear(&mut self, total: &QueuedEvents) {
-        std::mem::take(&mut self.queue)
-            .iter()
-            .for_each(|delivery| total.remove(bytes(delivery)));
+        for delivery in std::mem::take(&mut self.queue) {
+            total.remove(event_bytes(&delivery));
+        }
         self.bytes = 0;
     }
 
@@ -205,16 +218,16 @@ impl State {
 
 impl Outlet for WatchQueue {
     fn try_send(&self, delivery: Delivery) -> Result<(), Full> {
-        self.put(delivery, false)
+        self.put(delivery, WhenFull::Refuse)
     }
 
     fn reply(&self, delivery: Delivery) {
-        self.put(delivery, true)
+        self.put(delivery, WhenFull::Accept)
             .expect("what must be taken is never refused");
     }
 }
 
-fn bytes(delivery: &Delivery) -> usize {
+fn event_bytes(delivery: &Delivery) -> usize {
     match &delivery.notice {
         Notice::Events(events) => events.encoded_len(),
         _ => 0,

@@ -24,6 +24,7 @@ pub(super) struct CommitNotices {
     waiting: Vec<Message>,
     /// [`DELAY`] after the oldest waiting notice, or else after the last notice.
     due: Option<Instant>,
+    /// Whether the last append with entries came within [`DELAY`] of a notice.
     expects_append: bool,
     paused_until: Option<Instant>,
 }
@@ -35,42 +36,51 @@ impl CommitNotices {
             if message.r#type != APPEND {
                 return true;
             }
-            let is_notice = message.entries.is_empty();
-            if !is_notice {
-                self.expects_append = Some(now) < self.due;
-            } else if self.waiting.is_empty() {
-                self.due = Some(now + DELAY);
+            if !self.note_append(message, now) {
+                return true;
             }
-            self.waiting.retain(|notice| notice.to != message.to);
-            let waits = is_notice && self.expects_append && self.paused_until <= Some(now);
-            self.waiting.extend(waits.then(|| std::mem::take(message)));
-            !waits
+            self.waiting.push(std::mem::take(message));
+            false
         });
+    }
+
+    /// Records an outgoing append, which replaces the waiting notice for its follower. Returns
+    /// whether it is a notice that can wait.
+    fn note_append(&mut self, append: &Message, now: Instant) -> bool {
+        let is_notice = append.entries.is_empty();
+        if !is_notice {
+            self.expects_append = self.due.is_some_and(|due| now < due);
+        } else if self.waiting.is_empty() {
+            self.due = Some(now + DELAY);
+        }
+        self.waiting.retain(|notice| notice.to != append.to);
+        let is_paused = self.paused_until.is_some_and(|until| now < until);
+        is_notice && self.expects_append && !is_paused
     }
 
     /// Returns the notices that must be sent: they are due, or `received` shows that a follower
     /// needs them.
     pub(super) fn release(&mut self, received: &[Message], now: Instant) -> Vec<Message> {
-        if self.due().is_none_or(|due| now < due)
-            && !received
-                .iter()
-                .any(|message| matches!(message.r#type, PROPOSE | READ_INDEX))
-        {
+        let is_due = self.due().is_some_and(|due| due <= now);
+        let follower_has_client = received
+            .iter()
+            .any(|message| matches!(message.r#type, PROPOSE | READ_INDEX));
+        if !is_due && !follower_has_client {
             return Vec::new();
         }
-        std::mem::replace(
-            self,
-            Self {
-                paused_until: Some(now + PAUSE),
-                ..Self::default()
-            },
-        )
-        .waiting
+        self.due = None;
+        self.expects_append = false;
+        self.paused_until = Some(now + PAUSE);
+        std::mem::take(&mut self.waiting)
     }
 
     /// When the waiting notices must be sent, if there are any.
     pub(super) fn due(&self) -> Option<Instant> {
-        self.due.filter(|_| !self.waiting.is_empty())
+        if self.waiting.is_empty() {
+            None
+        } else {
+            self.due
+        }
     }
 }
 

@@ -13,34 +13,21 @@ const OFFER_BYTES_MAX: usize = 1024 * 1024;
 const OWN_MAX: usize = 100_000;
 const OWN_BYTES_MAX: usize = 256 * 1024 * 1024;
 
-/// Offers proposals in order and in batches until one is refused. Returns how many were accepted.
-fn offer(
-    owners: &[(Instant, u64)],
-    proposals: &[Bytes],
-    mut take: impl FnMut(&[(Instant, u64)], &[Bytes]) -> bool,
-) -> usize {
-    let mut taken = 0;
-    while taken < proposals.len() {
-        let mut bytes = 0;
-        let fits = proposals[taken..].iter().take_while(|data| {
-            bytes += data.len();
-            bytes <= OFFER_BYTES_MAX
-        });
-        let batch = taken..taken + fits.count().max(1);
-        if !take(&owners[batch.clone()], &proposals[batch.clone()]) {
-            break;
-        }
-        taken = batch.end;
-    }
-    taken
+/// Stands for the id of a proposal that a follower has forwarded. No request waits for it here.
+pub(super) const FORWARDED_ID: u64 = 0;
+
+/// The request to which a proposal belongs.
+pub(super) struct Owner {
+    pub id: u64,
+    pub deadline: Instant,
 }
 
 /// Proposals that no leader has accepted yet, in order. On a leader this includes those that
 /// followers have forwarded.
 #[derive(Default)]
 pub(super) struct QueuedProposals {
-    /// Deadline and id of each proposal in `data`. The id is 0 for a forwarded proposal.
-    owners: VecDeque<(Instant, u64)>,
+    /// The owner of each proposal in `data`.
+    owners: VecDeque<Owner>,
     data: VecDeque<Bytes>,
     bytes: usize,
 }
@@ -49,35 +36,36 @@ impl QueuedProposals {
     /// Returns whether the proposal fits. Forwarded proposals have separate capacity, which this
     /// member's clients cannot use.
     pub(crate) fn push(&mut self, deadline: Instant, id: u64, data: Bytes) -> bool {
-        let followers = if id == 0 { FOLLOWERS_MAX } else { 0 };
+        let followers = if id == FORWARDED_ID { FOLLOWERS_MAX } else { 0 };
+        let count_max = OWN_MAX + followers * FORWARDED_MAX;
         let bytes_max = OWN_BYTES_MAX + followers * FORWARDED_BYTES_MAX;
-        if self.data.len() >= OWN_MAX + followers * FORWARDED_MAX
-            || self.bytes + data.len() > bytes_max
-        {
+        if self.data.len() >= count_max || self.bytes + data.len() > bytes_max {
             return false;
         }
         self.bytes += data.len();
-        self.owners.push_back((deadline, id));
+        self.owners.push_back(Owner { id, deadline });
         self.data.push_back(data);
         true
     }
 
-    /// Offers batches with their deadlines and ids until one is refused. Returns whether any was
-    /// accepted.
-    pub(crate) fn offer(&mut self, take: impl FnMut(&[(Instant, u64)], &[Bytes]) -> bool) -> bool {
+    /// Offers batches to `accept` until it returns `false`. Returns whether any was accepted.
+    pub(crate) fn offer(&mut self, mut accept: impl FnMut(&[Owner], &[Bytes]) -> bool) -> bool {
         if self.data.is_empty() {
             return false;
         }
         let owners = self.owners.make_contiguous();
         let data = self.data.make_contiguous();
-        let taken = offer(owners, data, take);
-        self.owners.drain(..taken);
-        self.bytes -= self
-            .data
-            .drain(..taken)
-            .map(|data| data.len())
-            .sum::<usize>();
-        taken > 0
+        let mut accepted = 0;
+        while accepted < data.len() {
+            let end = accepted + batch_len(&data[accepted..]);
+            if !accept(&owners[accepted..end], &data[accepted..end]) {
+                break;
+            }
+            accepted = end;
+        }
+        self.owners.drain(..accepted);
+        self.remove_data(accepted);
+        accepted > 0
     }
 
     /// Removes expired proposals and returns their ids. All have the same timeout, so they are at
@@ -86,23 +74,38 @@ impl QueuedProposals {
         let expired = self
             .owners
             .iter()
-            .take_while(|(deadline, _)| *deadline <= now)
+            .take_while(|owner| owner.deadline <= now)
             .count();
-        self.bytes -= self
-            .data
-            .drain(..expired)
-            .map(|data| data.len())
-            .sum::<usize>();
-        self.owners.drain(..expired).map(|(_, id)| id).collect()
+        self.remove_data(expired);
+        self.owners.drain(..expired).map(|owner| owner.id).collect()
     }
 
+    /// Removes all proposals and returns their ids.
     pub(crate) fn drain(&mut self) -> impl Iterator<Item = u64> {
         self.data.clear();
         self.bytes = 0;
         std::mem::take(&mut self.owners)
             .into_iter()
-            .map(|(_, id)| id)
+            .map(|owner| owner.id)
     }
+
+    fn remove_data(&mut self, count: usize) {
+        for data in self.data.drain(..count) {
+            self.bytes -= data.len();
+        }
+    }
+}
+
+/// Returns how many of the first proposals fit into [`OFFER_BYTES_MAX`], and at least one.
+fn batch_len(proposals: &[Bytes]) -> usize {
+    let mut bytes = 0;
+    for (count, data) in proposals.iter().enumerate() {
+        bytes += data.len();
+        if bytes > OFFER_BYTES_MAX {
+            return count.max(1);
+        }
+    }
+    proposals.len()
 }
 
 #[cfg(test)]
@@ -129,7 +132,7 @@ mod tests {
         let mut batches = Vec::new();
         assert!(queued.offer(|owners, data| {
             assert_eq!(owners.len(), data.len());
-            batches.push(owners.iter().map(|(_, id)| *id).collect::<Vec<_>>());
+            batches.push(owners.iter().map(|owner| owner.id).collect::<Vec<_>>());
             batches.len() < 3
         }));
         assert_eq!(batches, [vec![1, 2], vec![3, 4], vec![5]]);

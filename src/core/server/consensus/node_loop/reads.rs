@@ -47,9 +47,9 @@ impl PendingReads {
         if self.waiting.is_empty() || self.has_round() || leader == 0 {
             return None;
         }
-        self.waiting
-            .iter()
-            .for_each(|waiter| waiter.is_closed.store(true, Ordering::SeqCst));
+        for waiter in &self.waiting {
+            waiter.is_closed.store(true, Ordering::SeqCst);
+        }
         let request = self.next_request(now);
         self.round = Some(Round {
             request,
@@ -78,10 +78,7 @@ impl PendingReads {
     /// Completes the round, unless this is a late answer to an earlier one.
     pub(crate) fn answer(&mut self, read: ReadReady) {
         if let Some(round) = self.round.take_if(|round| round.request <= read.request) {
-            for waiter in round.waiters {
-                // The caller may have given up.
-                let _ = waiter.reply.send(Ok(read.index));
-            }
+            reply_to(round.waiters, Ok(read.index));
         }
     }
 
@@ -89,48 +86,53 @@ impl PendingReads {
     /// in progress is late.
     pub(crate) fn retry(&mut self, now: Instant) -> Option<u64> {
         self.waiting.retain(|waiter| !waiter.reply.is_closed());
-        self.round
-            .iter_mut()
-            .for_each(|round| round.waiters.retain(|waiter| !waiter.reply.is_closed()));
-        self.round.take_if(|round| round.waiters.is_empty());
-        let is_late = self
-            .last_sent
-            .is_some_and(|last_sent| now.saturating_duration_since(last_sent) >= RETRY_AFTER);
-        (is_late && self.has_round()).then(|| self.next_request(now))
+        let round = self.round.as_mut()?;
+        round.waiters.retain(|waiter| !waiter.reply.is_closed());
+        if round.waiters.is_empty() {
+            self.round = None;
+            return None;
+        }
+        if now.saturating_duration_since(self.last_sent?) < RETRY_AFTER {
+            return None;
+        }
+        Some(self.next_request(now))
     }
 
     /// Fails the round if it asked another leader. If it asked the same leader in an earlier term,
     /// it starts again. Without a leader, it waits for the next one.
     pub(crate) fn leader_changed(&mut self, leader: u64) {
-        match self.round.take_if(|_| leader != 0) {
-            Some(round) if round.leader == leader => self.waiting.extend(round.waiters),
-            Some(round) => round
-                .waiters
-                .into_iter()
-                .for_each(|waiter| _ = waiter.reply.send(Err(Unavailable::LeaderChanged))),
-            None => {}
+        if leader == 0 {
+            return;
+        }
+        let Some(round) = self.round.take() else {
+            return;
+        };
+        if round.leader == leader {
+            self.waiting.extend(round.waiters);
+        } else {
+            reply_to(round.waiters, Err(Unavailable::LeaderChanged));
         }
     }
 
+    /// Ends all reads with `error`.
     pub(crate) fn fail(&mut self, error: Unavailable) {
-        let rounds = self
-            .round
-            .take()
-            .into_iter()
-            .flat_map(|round| round.waiters);
-        for waiter in rounds.chain(std::mem::take(&mut self.waiting)) {
-            let _ = waiter.reply.send(Err(error));
+        if let Some(round) = self.round.take() {
+            reply_to(round.waiters, Err(error));
         }
+        reply_to(std::mem::take(&mut self.waiting), Err(error));
+    }
+}
+
+fn reply_to(waiters: Vec<ReadWaiter>, read_index: Result<u64, Unavailable>) {
+    for waiter in waiters {
+        // The caller may have given up.
+        let _ = waiter.reply.send(read_index);
     }
 }
 
 #[cfg(test)]
 mod tests {
-    use tokio::sync::oneshot::{
-        Receiver,
-        error::TryRecvError,
-        {self},
-    };
+    use tokio::sync::oneshot::{self, Receiver, error::TryRecvError};
 
     use super::*;
 

@@ -66,10 +66,8 @@ impl StalledDisk {
     /// Records that writes up to this number are durable.
     pub(crate) fn persisted(&mut self, number: u64, now: Instant) {
         self.last_progress = now;
-        while let Some(write) = self
-            .in_flight
-            .front()
-            .filter(|write| write.number <= number)
+        while let Some(write) = self.in_flight.front()
+            && write.number <= number
         {
             self.bytes -= write.bytes;
             self.in_flight.pop_front();
@@ -80,8 +78,8 @@ impl StalledDisk {
     pub(crate) fn find_stall(&mut self, now: Instant) -> Option<Stall> {
         let last_index = self.in_flight.front()?.last_index;
         let duration = now.saturating_duration_since(self.last_progress);
-        let for_bytes = Duration::from_secs(self.bytes as u64) / BYTES_PER_SECOND_MIN as u32;
-        if duration < self.timeout + for_bytes {
+        let time_to_write = Duration::from_secs(self.bytes as u64) / BYTES_PER_SECOND_MIN as u32;
+        if duration < self.timeout + time_to_write {
             return None;
         }
         self.last_progress = now;

@@ -7,23 +7,23 @@ use quorate_proto::{etcdserverpb::alarm_request::AlarmAction, peer as wire};
 use quorate_raft::AppliedState;
 use quorate_state::{alarm::AlarmKind, apply::Command, refusal::Refusal};
 
+use super::{
+    corruption::{Comparison, hashes::hash_here},
+    disk::snapshots::ReceivedSnapshots,
+    handle::ServerHandle,
+    leases::renewals::{lease_time_left_here, renew_leases_here},
+    members::{
+        changes::{ChangeError, promote_member_here},
+        directory_conflicts::DirectoryConflicts,
+        removal::RemovalConfirmations,
+    },
+    unavailable::Unavailable,
+};
 use crate::{
     config::limits::SERVER_VERSION,
     peer::{
         DirectoryMismatch, EtcdMode, HashScope, Inbound, LeaderFuture, LinkEvent, PackedRows,
         RepairStep, SnapshotSink, SnapshotTransferEvent,
-    },
-    server::{
-        corruption::{Comparison, hashes::hash_here},
-        disk::snapshots::ReceivedSnapshots,
-        handle::ServerHandle,
-        leases::renewals::{lease_time_left_here, renew_leases_here},
-        members::{
-            changes::{ChangeError, promote_member_here},
-            directory_conflicts::DirectoryConflicts,
-            removal::RemovalConfirmations,
-        },
-        unavailable::Unavailable,
     },
 };
 
@@ -41,12 +41,8 @@ impl Inbound for PeerHandler {
         messages.retain(|message| !members.is_removed(message.from));
         drop(members);
         for batch in messages.chunk_by(|a, b| a.from == b.from) {
-            self.link_event(
-                batch[0].from,
-                LinkEvent::Received {
-                    bytes: batch.iter().map(Message::encoded_len).sum(),
-                },
-            );
+            let bytes = batch.iter().map(Message::encoded_len).sum();
+            self.link_event(batch[0].from, LinkEvent::Received { bytes });
         }
         self.server.node.deliver(messages);
     }
@@ -101,8 +97,8 @@ impl Inbound for PeerHandler {
         self.server.node.snapshot_sent(member, ok);
     }
 
-    fn snapshot_transfer(&self, member: u64, moves: SnapshotTransferEvent) {
-        self.server.metrics.snapshot_transfer(member, moves);
+    fn snapshot_transfer(&self, member: u64, event: SnapshotTransferEvent) {
+        self.server.metrics.snapshot_transfer(member, event);
     }
 
     fn begin_snapshot(&self, header: &wire::Message) -> Option<Box<dyn SnapshotSink>> {
@@ -159,50 +155,21 @@ impl Inbound for PeerHandler {
 
     fn repair_step(&self, member: u64, step: RepairStep) -> LeaderFuture<bool> {
         let server = self.server.clone();
-        Box::pin(async move {
-            let has = |kind, member| server.state.alarms.read().has(kind, member);
-            server.linearizable().await.map_err(status)?;
-            if !matches!(step, RepairStep::Report) || !has(AlarmKind::Damaged, member) {
-                let action = if matches!(step, RepairStep::Finish) {
-                    AlarmAction::Deactivate
-                } else {
-                    AlarmAction::Activate
-                };
-                let outcome = server
-                    .propose(Command::Alarm(AlarmKind::Damaged.request(action, member)))
-                    .await
-                    .map_err(status)?;
-                outcome
-                    .map_err(|refusal| tonic::Status::failed_precondition(refusal.to_string()))?;
-            }
-            if let RepairStep::Fetch(link) = step {
-                // This member sends its data only if a quorum has the same. If it were damaged too,
-                // two wrong copies would outvote the right one.
-                if !(Comparison {
-                    server: server.clone(),
-                    link,
-                })
-                .is_confirmed()
-                .await
-                {
-                    return Err(tonic::Status::unavailable(
-                        "no quorum has the same data as this member",
-                    ));
-                }
-                server.flush_applied().await.map_err(status)?;
-            }
-            Ok(has(AlarmKind::RepairRequested, member))
-        })
+        Box::pin(async move { help_with_repair(&server, member, step).await })
     }
 
     fn etcd_mode(&self) -> Option<EtcdMode> {
         let members = self.server.state.members.read();
-        (members.is_etcd_mode() || members.is_empty()).then(|| EtcdMode {
-            version: members
-                .decided_version()
-                .filter(|_| !members.is_before("3.1"))
-                .unwrap_or(SERVER_VERSION)
-                .to_owned(),
+        // A member without a member list does not know the mode of its cluster yet.
+        if !members.is_etcd_mode() && !members.is_empty() {
+            return None;
+        }
+        let version = match members.decided_version() {
+            Some(version) if !members.is_before("3.1") => version,
+            _ => SERVER_VERSION,
+        };
+        Some(EtcdMode {
+            version: version.to_owned(),
             is_downgrading: members.downgrade().is_some(),
         })
     }
@@ -225,6 +192,47 @@ impl Inbound for PeerHandler {
             term: self.server.progress.term(),
         }
     }
+}
+
+/// Does one step of the repair of `member`: sets its alarm, and prepares a snapshot if it fetches
+/// one. Returns whether an operator has requested the repair.
+async fn help_with_repair(
+    server: &ServerHandle,
+    member: u64,
+    step: RepairStep,
+) -> Result<bool, tonic::Status> {
+    let has_alarm = |kind| server.state.alarms.read().has(kind, member);
+    server.linearizable().await.map_err(status)?;
+
+    let is_known_report = matches!(step, RepairStep::Report) && has_alarm(AlarmKind::Damaged);
+    if !is_known_report {
+        let action = if matches!(step, RepairStep::Finish) {
+            AlarmAction::Deactivate
+        } else {
+            AlarmAction::Activate
+        };
+        let outcome = server
+            .propose(Command::Alarm(AlarmKind::Damaged.request(action, member)))
+            .await
+            .map_err(status)?;
+        outcome.map_err(|refusal| tonic::Status::failed_precondition(refusal.to_string()))?;
+    }
+
+    if let RepairStep::Fetch(link) = step {
+        // This member sends its data only if a quorum has the same. If it were damaged too,
+        // two wrong copies would outvote the right one.
+        let comparison = Comparison {
+            server: server.clone(),
+            link,
+        };
+        if !comparison.is_confirmed().await {
+            return Err(tonic::Status::unavailable(
+                "no quorum has the same data as this member",
+            ));
+        }
+        server.flush_applied().await.map_err(status)?;
+    }
+    Ok(has_alarm(AlarmKind::RepairRequested))
 }
 
 /// Measures the last sync of a received snapshot.

@@ -1,0 +1,50 @@
+//! Limits the committed entries that wait for the apply thread.
+
+use std::collections::VecDeque;
+
+/// Bytes of committed entries that may wait for the apply thread. Beyond that, committed entries
+/// stay in the log, and a follower accepts no further entries.
+const APPLY_BACKLOG_BYTES_MAX: usize = 32 * 1024 * 1024;
+
+/// Committed entries that wait for the apply thread: the last index and size of each batch.
+#[derive(Default)]
+pub(super) struct Backlog {
+    batches: VecDeque<(u64, usize)>,
+    bytes: usize,
+}
+
+impl Backlog {
+    fn push(&mut self, last: u64, bytes: usize) {
+        self.batches.push_back((last, bytes));
+        self.bytes += bytes;
+    }
+
+    fn applied(&mut self, index: u64) {
+        while let Some(&(last, bytes)) = self.batches.front()
+            && last <= index
+        {
+            self.batches.pop_front();
+            self.bytes -= bytes;
+        }
+    }
+
+    pub(super) fn is_full(&self) -> bool {
+        self.bytes > APPLY_BACKLOG_BYTES_MAX
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn backlog_holds_what_is_not_applied() {
+        let mut backlog = Backlog::default();
+        backlog.push(10, APPLY_BACKLOG_BYTES_MAX);
+        backlog.push(12, 1);
+        assert!(backlog.is_full());
+        backlog.applied(11);
+        assert!(!backlog.is_full());
+        assert_eq!(backlog.bytes, 1);
+    }
+}

@@ -1,0 +1,137 @@
+//! Carries out the effects of the node: sends messages, passes entries on, and writes the log.
+
+use std::sync::Arc;
+
+use quorate_raft::{Committed, Effects, Leadership, LogFault, LogWrite};
+use quorate_state::apply::Proposal;
+
+use super::NodeLoop;
+use crate::server::consensus::{group_writer::GroupWriter, mailbox::Control, tasks::ApplyTask};
+
+impl NodeLoop {
+    /// Carries out the effects of the node until it has none.
+    pub(super) fn handle_effects(&mut self) -> Result<(), LogFault> {
+        loop {
+            self.node.hold_committed(self.backlog.is_full());
+            let Some(effects) = self.node.poll() else {
+                break;
+            };
+            self.publish_status();
+            let Effects {
+                mut send,
+                write,
+                committed,
+                install_snapshot,
+                reads,
+                leadership,
+            } = effects;
+            if let Some(leadership) = leadership {
+                self.leadership_changed(leadership);
+            }
+            if !send.is_empty() {
+                // A member must learn of its removal before the link to it is closed.
+                if !self.node.has_pending_change() {
+                    self.commit_notices
+                        .delay(&mut send, self.wiring.clock.now());
+                }
+                self.wiring.transport.send(send);
+            }
+            self.send_to_apply(committed);
+            if let Some(point) = install_snapshot {
+                (self.wiring.apply)(ApplyTask::InstallSnapshot {
+                    index: point.index,
+                    term: point.term,
+                });
+            }
+            for read in reads {
+                self.reads.answer(read);
+            }
+            if let Some(write) = write {
+                self.write(write)?;
+            }
+        }
+        self.publish_status();
+        Ok(())
+    }
+
+    /// Passes committed entries to the apply thread. The only member applies a single entry itself
+    /// if it can.
+    fn send_to_apply(&mut self, committed: Vec<Committed>) {
+        let Some(last) = committed.last() else { return };
+        if !self.forwarded.is_empty() {
+            for entry in &committed {
+                if let Some(id) = Proposal::id_of(&entry.data) {
+                    self.forwarded.committed(id);
+                }
+            }
+        }
+        let bytes = committed.iter().map(|entry| entry.data.len()).sum();
+        self.backlog.push(last.index, bytes);
+        if self.is_alone && committed.len() == 1 {
+            let is_applied = (self.try_apply)(last);
+            if is_applied {
+                return;
+            }
+        }
+        (self.wiring.apply)(ApplyTask::Entries(committed));
+    }
+
+    /// Writes to the log. The only member does that itself, unless the writer has earlier writes.
+    fn write(&mut self, write: LogWrite) -> Result<(), LogFault> {
+        let number = write.number;
+        if self.is_alone && self.writing == 0 {
+            self.log.write(std::slice::from_ref(&write))?;
+            self.node.persisted(number);
+            return Ok(());
+        }
+        if self.writer.is_none() {
+            self.writer = Some(self.start_writer()?);
+        }
+        let writer = self.writer.as_mut().expect("just started");
+        self.writing = number;
+        let bytes = write.entries.iter().map(|entry| entry.data.len()).sum();
+        self.stalled_disk.writing(
+            number,
+            self.node.status().last_index,
+            bytes,
+            self.wiring.clock.now(),
+        );
+        writer.write(write);
+        Ok(())
+    }
+
+    /// Starts the background writer, which reports durable writes through the mailbox.
+    fn start_writer(&self) -> Result<Box<dyn GroupWriter>, LogFault> {
+        let mailbox = Arc::clone(&self.mailbox);
+        let done = move |result| mailbox.control(Control::Persisted(result));
+        (self.wiring.start_writer)(Box::new(done)).map_err(|error| LogFault::Io {
+            place: self.log.place(),
+            detail: error.to_string(),
+        })
+    }
+
+    fn leadership_changed(&mut self, leadership: Leadership) {
+        let Leadership {
+            term,
+            leader,
+            is_self,
+        } = leadership;
+        tracing::info!(term, leader = %format!("{leader:x}"), is_self, "leadership changed");
+        self.reads.leader_changed(leader);
+        self.forwarded.clear();
+        self.leadership.send_replace(leadership);
+        (self.wiring.apply)(ApplyTask::Leadership {
+            term,
+            leader,
+            is_self,
+        });
+    }
+
+    fn publish_status(&self) {
+        let status = self.node.status();
+        self.published.update(
+            &status,
+            self.is_alone && status.applied >= self.alone_since_index,
+        );
+    }
+}

@@ -1,0 +1,178 @@
+//! Passes the contents of the mailbox to the node: reports, messages, proposals and reads.
+
+use std::time::Instant;
+
+use futures_util::FutureExt;
+use quorate_raft::{Configuration, LogFault, Role};
+
+use super::{NodeLoop, queued_proposals::FORWARDED_ID};
+use crate::{
+    peer::message_type,
+    server::{
+        consensus::mailbox::{Control, Inbox},
+        unavailable::Unavailable,
+    },
+};
+
+impl NodeLoop {
+    /// Passes the reports of the other threads and of the links to the node.
+    pub(super) fn take_reports(&mut self, inbox: &mut Inbox) -> Result<(), LogFault> {
+        for control in inbox.controls.drain(..) {
+            match control {
+                Control::Persisted(result) => {
+                    let number = result?;
+                    self.node.persisted(number);
+                    self.stalled_disk.persisted(number, self.wiring.clock.now());
+                    if number == self.writing {
+                        self.writing = 0;
+                    }
+                }
+                Control::ConfChange {
+                    index,
+                    accepted,
+                    configuration,
+                } => {
+                    let configuration =
+                        self.node
+                            .conf_change_applied(index, accepted, &configuration);
+                    self.configuration_changed(&configuration);
+                }
+                Control::SnapshotInstalled(state) => {
+                    self.configuration_changed(&state.configuration);
+                    self.backlog.applied(state.index);
+                    self.node.snapshot_installed(state);
+                }
+                Control::Unreachable(member) => {
+                    if member == self.node.status().leader {
+                        self.forwarded.clear();
+                    }
+                    self.node.report_unreachable(member);
+                }
+                Control::SnapshotSent { member, ok } => self.node.report_snapshot(member, ok),
+                Control::TransferLeader(member) => self.node.transfer_leader(member),
+                Control::HandOver => {
+                    if let Some(target) = self.node.transfer_target() {
+                        self.node.transfer_leader(target);
+                    }
+                }
+                Control::Followers(reply) => {
+                    // The caller may be gone.
+                    let _ = reply.send(self.node.followers());
+                }
+            }
+        }
+        if inbox.applied > 0 {
+            self.backlog.applied(inbox.applied);
+            self.node.applied(inbox.applied);
+        }
+        if let Some(state) = inbox.flushed.take() {
+            self.node.flushed(state, self.options.catch_up_entries);
+        }
+        Ok(())
+    }
+
+    fn configuration_changed(&mut self, configuration: &Configuration) {
+        let id = self.options.node.id;
+        self.is_sole_voter = configuration.is_sole_voter(id);
+        self.is_alone = configuration.is_alone(id);
+        self.alone_since_index = self.node.status().committed;
+    }
+
+    /// Passes the messages of other members to the node. Proposals that they forward are added to
+    /// those in `inbox`.
+    pub(super) fn take_messages(&mut self, inbox: &mut Inbox) {
+        self.node.unix_millis = self.wiring.clock.unix_millis();
+        for message in inbox.messages.drain(..) {
+            // The leader sends dropped entries again. By then the state machine may have caught up.
+            let has_entries = message.r#type == message_type::APPEND && !message.entries.is_empty();
+            if has_entries && self.backlog.is_full() {
+                continue;
+            }
+            let snapshot_index = match &message.snapshot {
+                Some(snapshot) if message.r#type == message_type::SNAPSHOT => Some(snapshot.index),
+                _ => None,
+            };
+            let proposals = self.node.step(message);
+            inbox
+                .proposal_ids
+                .extend(std::iter::repeat_n(FORWARDED_ID, proposals.len()));
+            inbox.proposals.extend(proposals);
+            if let Some(index) = snapshot_index
+                && !self.node.installs_snapshot(index)
+            {
+                (self.wiring.snapshot_refused)(index);
+            }
+        }
+    }
+
+    /// Submits what had to wait: proposals, membership changes, and a round for pending reads.
+    /// Returns whether there was anything to submit.
+    pub(super) fn submit_waiting(&mut self, now: Instant) -> bool {
+        let took_proposals = self.offer_proposals();
+        let took_changes = self.offer_changes();
+        let began_round = self.begin_read_round(now);
+        took_proposals || took_changes || began_round
+    }
+
+    /// Begins a read-index round if reads wait and one is possible. Returns whether it did.
+    fn begin_read_round(&mut self, now: Instant) -> bool {
+        if self.reads.is_idle() {
+            return false;
+        }
+        let Some(request) = self.reads.begin(self.node.status().leader, now) else {
+            return false;
+        };
+        self.node.read_index(request);
+        true
+    }
+
+    /// Queues new proposals and membership changes, and offers them to the node. Those that do not
+    /// fit into their queue are refused.
+    pub(super) fn take_proposals(&mut self, inbox: &mut Inbox, now: Instant) {
+        let deadline = now + self.options.request_timeout;
+        for (id, data) in inbox.proposal_ids.drain(..).zip(inbox.proposals.drain(..)) {
+            if !self.queued_proposals.push(deadline, id, data) {
+                (self.wiring.dropped)(id, Unavailable::TooManyRequests);
+            }
+        }
+        self.offer_proposals();
+        for change in inbox.changes.drain(..) {
+            let id = change.id;
+            if !self.queued_changes.push(deadline, change) {
+                (self.wiring.dropped)(id, Unavailable::TooManyRequests);
+            }
+        }
+        self.offer_changes();
+    }
+
+    /// Offers queued membership changes to the node. Returns whether it accepted any.
+    fn offer_changes(&mut self) -> bool {
+        self.queued_changes
+            .offer(|change, context| self.node.propose_change(change, context))
+    }
+
+    /// Offers queued proposals to the node. Returns whether it accepted any.
+    fn offer_proposals(&mut self) -> bool {
+        let node = &mut self.node;
+        let forwarded = &mut self.forwarded;
+        let leads = node.status().role == Role::Leader;
+        self.queued_proposals.offer(|owners, proposals| {
+            if leads {
+                return node.propose(proposals).is_ok();
+            }
+            // A follower forwards no more than its leader can queue.
+            if !forwarded.has_capacity_for(proposals) {
+                return false;
+            }
+            if node.propose(proposals).is_err() {
+                return false;
+            }
+            for (owner, data) in owners.iter().zip(proposals) {
+                if owner.id != FORWARDED_ID {
+                    forwarded.add(owner.id, data.len(), owner.deadline);
+                }
+            }
+            true
+        })
+    }
+}

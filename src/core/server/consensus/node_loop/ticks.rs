@@ -1,0 +1,98 @@
+//! What the node loop does as time passes: Raft's ticks, timeouts, retries and early elections.
+
+use std::time::{Duration, Instant};
+
+use quorate_raft::Role;
+
+use super::NodeLoop;
+use crate::server::unavailable::Unavailable;
+
+/// Missed ticks that are made up for after a pause. More would only cause needless elections.
+const MISSED_TICKS_MAX: u32 = 2;
+
+impl NodeLoop {
+    /// Ticks once for each interval that has passed, up to a limit. Returns when the next tick is
+    /// due.
+    pub(super) fn tick(&mut self, now: Instant, due: Instant) -> Instant {
+        let (ticks, next) = ticks_due(now, due, self.options.tick);
+        for _ in 0..ticks {
+            self.node.tick();
+        }
+        let sends_heartbeats = !self.is_alone && self.node.status().role == Role::Leader;
+        if ticks > 1 && sends_heartbeats {
+            self.wiring.metrics.heartbeat_send_failures.inc();
+        }
+        if let Some(request) = self.reads.retry(now) {
+            self.wiring.metrics.slow_read_indexes.inc();
+            self.node.read_index(request);
+        }
+        let expired_proposals = self.queued_proposals.expire(now);
+        let expired_changes = self.queued_changes.expire(now);
+        for id in expired_proposals.into_iter().chain(expired_changes) {
+            (self.wiring.dropped)(id, Unavailable::Timeout);
+        }
+        self.forwarded.expire(now);
+        self.transfer_if_disk_stalled(now);
+        next
+    }
+
+    /// Starts elections early. A sole voter needs no election timeout. Members of a larger cluster
+    /// skip most of the first one.
+    pub(super) fn campaign_early(&mut self) {
+        if self.is_sole_voter {
+            if self.node.status().role != Role::Leader {
+                self.node.campaign();
+            }
+        } else if !self.first_wait_skipped && self.node.configuration().voters.len() > 1 {
+            self.first_wait_skipped = true;
+            if self.node.status().leader == 0 {
+                self.node.skip_first_wait();
+            }
+        }
+    }
+
+    /// Transfers leadership to a member with a working disk if this member's disk is stalled.
+    fn transfer_if_disk_stalled(&mut self, now: Instant) {
+        let Some(stalled) = self.stalled_disk.find_stall(now) else {
+            return;
+        };
+        if let Some(target) = self.node.successor_of_stalled_leader(stalled.last_index) {
+            tracing::warn!(
+                stalled_for = ?stalled.duration,
+                target = %format!("{target:x}"),
+                "the disk of the raft log is stalled; transferring leadership"
+            );
+            self.node.transfer_leader(target);
+        }
+    }
+}
+
+/// Returns how many ticks to make up for at `now` when one was due at `due`, and when the next one
+/// is due.
+fn ticks_due(now: Instant, due: Instant, tick: Duration) -> (u32, Instant) {
+    let missed = now.saturating_duration_since(due).as_nanos() / tick.as_nanos().max(1) + 1;
+    if missed > u128::from(MISSED_TICKS_MAX) {
+        return (MISSED_TICKS_MAX, now + tick);
+    }
+    (missed as u32, due + tick * missed as u32)
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn missed_ticks_are_limited_after_a_pause() {
+        let due = Instant::now();
+        let tick = Duration::from_millis(100);
+        assert_eq!(ticks_due(due, due, tick), (1, due + tick));
+        assert_eq!(
+            ticks_due(due + tick / 2, due, tick),
+            (1, due + tick),
+            "being late once doesn't shift the later ones"
+        );
+        assert_eq!(ticks_due(due + tick, due, tick), (2, due + tick * 2));
+        let late = due + tick * 1000;
+        assert_eq!(ticks_due(late, due, tick), (MISSED_TICKS_MAX, late + tick));
+    }
+}

@@ -1,0 +1,159 @@
+//! Makes the state file smaller between flushes: runs defragmentations, and packs records.
+
+use std::{
+    sync::Arc,
+    time::{Duration, Instant},
+};
+
+use quorate_storage::backend::{Compressor, Result};
+
+use super::{Defragmenting, FLUSH_INTERVAL, Flusher};
+use crate::server::disk::{
+    defragmentation::{DEFRAGMENT_STEP_BYTES, DefragmentError, Defragmentation},
+    flush_signal::DefragmentReply,
+};
+
+/// One step packs at most 1/64 of the data, and needs at most 1/16 of the free disk space.
+const PACK_STEP_PART: u64 = 64;
+const PACK_FREE_SPACE_PART: u64 = 16;
+/// Free disk space below which nothing is packed.
+const PACK_FREE_BYTES_MIN: u64 = 2 << 20;
+
+impl Flusher {
+    /// Begins a defragmentation, unless one is running. `reply` gets its result.
+    pub fn begin_defragmenting(&self, reply: DefragmentReply) {
+        let mut state = self.defragmenting.lock();
+        state.waiting.retain(|reply| !reply.is_closed());
+        state.waiting.push(reply);
+        // A copy that began before the last sweep may contain what that has deleted.
+        let swept = self.sweep.swept();
+        if state.swept != swept {
+            state.swept = swept;
+            state.running = None;
+        }
+        if state.running.is_none() {
+            let source = Arc::clone(&self.backend.state().durable);
+            match Defragmentation::begin(source, Arc::clone(&self.files)) {
+                Ok(begun) => state.running = Some((begun, self.clock.now())),
+                Err(error) => state.reply(Err(error)),
+            }
+        }
+    }
+
+    /// Copies about this many bytes if a defragmentation is running. Returns whether there is more
+    /// to copy. No flush may be in progress.
+    ///
+    /// # Errors
+    /// If the state is damaged, or it is unknown which file a restart uses. The member must stop.
+    pub fn defragment_step(&self, bytes: usize) -> Result<bool> {
+        let mut state = self.defragmenting.lock();
+        // Replaced files are closed here when nothing else uses them any more.
+        state
+            .replaced
+            .retain(|file| Arc::strong_count(file) > 1 || file.open_readers() > 0);
+        let Some((mut running, started)) = state.running.take() else {
+            return Ok(false);
+        };
+        let is_complete = if self.is_current(&running) {
+            running.step(bytes)
+        } else {
+            // A received snapshot has replaced the source, so there is nothing left to copy.
+            Ok(true)
+        };
+        match is_complete {
+            Ok(false) => state.running = Some((running, started)),
+            Ok(true) => {
+                state.replaced.push(Arc::clone(running.source()));
+                self.use_copy(running, started)?;
+                state.reply(Ok(()));
+            }
+            Err(DefragmentError::Backend(error)) if error.is_damage() => return Err(error),
+            Err(error) => state.reply(Err(error)),
+        }
+        self.metrics
+            .defrag_inflight
+            .set(state.running.is_some().into());
+        Ok(state.running.is_some())
+    }
+
+    /// Continues a defragmentation for about this time. Returns whether there is more to copy.
+    pub(super) fn defragment_for(&self, time: Duration) -> Result<bool> {
+        let until = self.clock.now() + time;
+        while self.defragment_step(DEFRAGMENT_STEP_BYTES)? {
+            if self.clock.now() >= until || self.signal.is_stopped() {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Packs records until the next flush is due. Returns whether there may be more to pack.
+    pub(super) fn pack(&self) -> Result<bool> {
+        let durable = Arc::clone(&self.backend.state().durable);
+        let until = self.clock.now() + FLUSH_INTERVAL;
+        // A step needs new pages before it frees the old ones.
+        let free = || {
+            self.files
+                .state_disk_space()
+                .map_or(u64::MAX, |disk| disk.free)
+        };
+        let part_of_data = self.signal.disk_sizes().in_use / PACK_STEP_PART;
+        let part_of_free = free() / PACK_FREE_SPACE_PART;
+        let step_bytes = DEFRAGMENT_STEP_BYTES.min(part_of_data.min(part_of_free) as usize);
+        while durable.grown_under_reader() == 0 && free() > PACK_FREE_BYTES_MIN {
+            let has_more = durable.pack(step_bytes)?;
+            if !has_more {
+                break;
+            }
+            if !self.woken.is_empty() || self.clock.now() >= until {
+                return Ok(true);
+            }
+        }
+        Ok(false)
+    }
+
+    /// Whether the state that is being copied is still the one in use.
+    fn is_current(&self, running: &Defragmentation) -> bool {
+        Arc::ptr_eq(&self.backend.state().durable, running.source())
+    }
+
+    /// Replaces the state file by its complete copy.
+    fn use_copy(&self, complete: Defragmentation, started: Instant) -> Result<()> {
+        // The applier is locked, so that no received snapshot replaces the state that was copied.
+        let mut applier = self.applier.lock();
+        if !self.is_current(&complete) {
+            tracing::info!("a received snapshot replaced the state that was being defragmented");
+            return Ok(());
+        }
+        applier.exchange_disk(complete.install()?);
+        drop(applier);
+        // The compressor's samples would bring deleted values back in the next dictionary.
+        if let Some(compressor) = &self.compressor {
+            *compressor.lock() = Compressor::default();
+        }
+        let bytes_before = self.signal.disk_sizes().allocated;
+        self.measure_disk()?;
+        let took = self.clock.now() - started;
+        let bytes_after = self.signal.disk_sizes().allocated;
+        self.metrics
+            .backend_defrag_duration
+            .observe(took.as_secs_f64());
+        tracing::info!(
+            ?took,
+            bytes_before,
+            bytes_after,
+            "finished defragmenting directory"
+        );
+        Ok(())
+    }
+}
+
+impl Defragmenting {
+    fn reply(&mut self, result: std::result::Result<(), DefragmentError>) {
+        let result = result.map_err(|error| format!("quorate: {error}"));
+        for reply in self.waiting.drain(..) {
+            // The client may be gone.
+            let _ = reply.send(result.clone());
+        }
+    }
+}

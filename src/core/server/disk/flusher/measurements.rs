@@ -1,0 +1,111 @@
+//! What the flush thread measures: the space that is left, and the times of commits and sweeps.
+
+use std::time::{Duration, Instant};
+
+use quorate_state::mvcc::SweepSlice;
+use quorate_storage::{
+    backend::{
+        Result,
+        index::{Summary, Tree},
+    },
+    disk_space::DiskSpace,
+};
+
+use super::{Flusher, LogSyncs, OnDisk};
+use crate::server::disk::{flush_signal::changes_per_flush, sweep_progress::Slice};
+
+/// Disk space for the delete of a key, besides the copies of that key.
+const DELETE_BYTES: u64 = 130;
+/// In the metrics, a flush counts as one commit for each of these many bytes. etcd commits ten
+/// times as often, so its commits are seldom larger, and its alert for slow disks assumes that.
+const BYTES_PER_REPORTED_COMMIT: usize = 4 * 1024 * 1024;
+
+impl Flusher {
+    /// Publishes the size of the file and the space that is left for it.
+    pub(super) fn measure_disk(&self) -> Result<()> {
+        let durable = &self.backend.state().durable;
+        let sizes = durable.sizes()?;
+        self.signal.set_disk_sizes(sizes);
+
+        let disk = durable.read()?;
+        let keys = Summary::of_tree(&*disk, Tree::Current)?;
+        let history = Summary::of_tree(&*disk, Tree::History)?;
+        let grown = durable.grown_under_reader();
+        let changes = changes_per_flush(keys.entries, history.entries, grown);
+        self.signal.set_changes_per_flush(changes);
+
+        // Space stays reserved, so that all keys can still be deleted on a full disk. A delete
+        // writes its key to a record, to the history and to a copy of its leaf.
+        let for_deletes = 3 * keys.key_bytes + DELETE_BYTES * keys.entries;
+        // Unused pages of the file are free space too, unless a reader holds them.
+        let reusable = if grown == 0 {
+            sizes.allocated.saturating_sub(sizes.in_use)
+        } else {
+            0
+        };
+        // Under a limit of the address space, the file is full before the disk is.
+        let map = DiskSpace {
+            free: durable.bytes_max().saturating_sub(sizes.allocated),
+            total: durable.bytes_max(),
+        };
+        let usable = self
+            .files
+            .disk_space()
+            .map_or(u64::MAX, |disk| disk.usable(reusable))
+            .min(map.usable(reusable));
+        self.signal
+            .set_usable_bytes(usable.saturating_sub(for_deletes));
+        Ok(())
+    }
+
+    /// Counts a flush of about `bytes` in the metrics, as commits of the size that etcd has.
+    pub(super) fn record_commit(&self, bytes: usize, on_disk: Duration) {
+        let commits = (bytes / BYTES_PER_REPORTED_COMMIT).max(1);
+        let total_seconds = on_disk.as_secs_f64();
+        // Each of these commits would wait for a sync, however small it is.
+        let sync_seconds = self.recent_sync_seconds().min(total_seconds);
+        let seconds = (total_seconds / commits as f64).max(sync_seconds);
+        for _ in 0..commits {
+            self.metrics.backend_commit_duration.observe(seconds);
+            self.metrics.backend_commit_write_duration.observe(seconds);
+        }
+    }
+
+    /// Returns the mean time of the log's syncs since the last call.
+    fn recent_sync_seconds(&self) -> f64 {
+        let syncs = &self.metrics.wal_fsync_duration;
+        let seconds = syncs.get_sample_sum();
+        let count = syncs.get_sample_count();
+        let before = std::mem::replace(&mut *self.log_syncs.lock(), LogSyncs { seconds, count });
+        (seconds - before.seconds) / (count - before.count).max(1) as f64
+    }
+
+    /// Counts a slice of the sweep that began at `started`, and logs the end of its compaction.
+    pub(super) fn record_sweep(
+        &self,
+        slice: Slice,
+        swept: &SweepSlice,
+        started: Instant,
+        on_disk: &mut OnDisk,
+    ) {
+        self.metrics
+            .compaction_keys
+            .inc_by(swept.records.len() as u64);
+        let millis_since = |start: Instant| (self.clock.now() - start).as_secs_f64() * 1000.0;
+        self.metrics.compaction_pause.observe(millis_since(started));
+        let sweep_started = *on_disk.sweep_started.get_or_insert(started);
+        if swept.end == Some(slice.compact) {
+            on_disk.sweep_started = None;
+            self.metrics
+                .compaction_total
+                .observe(millis_since(sweep_started));
+            self.metrics
+                .compaction_last
+                .set((self.clock.unix_millis() / 1000).cast_signed());
+            tracing::info!(
+                compact_revision = slice.compact,
+                "finished scheduled compaction"
+            );
+        }
+    }
+}

@@ -1,0 +1,176 @@
+//! Tests of when the flusher writes, and of what it reports.
+
+use std::{
+    sync::{Arc, atomic::Ordering},
+    time::Duration,
+};
+
+use quorate_proto::etcdserverpb::LeaseGrantRequest;
+use quorate_state::{
+    apply::{Command, read_applied},
+    mvcc::{StoredRevisions, hash_state},
+};
+use quorate_storage::backend::Table;
+
+use super::{World, compact, entry, put};
+use crate::runtime::clock::Clock;
+
+#[test]
+fn entries_applied_before_the_thread_started_are_flushed() {
+    let world = World::new();
+    world.apply([put(1, "a"), put(2, "b")]);
+    let (flusher, _) = world.flusher();
+    let mut on_disk = flusher.on_disk().unwrap();
+    assert_eq!((on_disk.applied_index, on_disk.main_revision), (0, 1));
+    flusher.flush(&mut on_disk).unwrap();
+    assert_eq!((on_disk.applied_index, on_disk.main_revision), (2, 3));
+    drop(flusher);
+    assert_eq!(world.keys_after_restart(), ["a", "b"]);
+}
+
+#[test]
+fn full_generation_requests_one_flush() {
+    let world = World::new();
+    let (flusher, signal) = world.flusher();
+    for index in 1..3 {
+        world.apply([put(index, "a")]);
+        (2040..2060).for_each(|changes| signal.request_if_full(0, changes));
+        assert_eq!(flusher.woken.try_iter().count(), 1);
+        flusher.flush(&mut flusher.on_disk().unwrap()).unwrap();
+    }
+}
+
+/// Regression: any read during a commit let the next generation of a small store grow to 50 MB.
+#[test]
+fn short_read_does_not_postpone_the_next_flush() {
+    let world = World::new();
+    let (flusher, signal) = world.flusher();
+    let _reader = world.hooked.read().unwrap();
+    world.apply([put(1, "a")]);
+    flusher.flush(&mut flusher.on_disk().unwrap()).unwrap();
+    assert!(world.hooked.grown_under_reader() > 0);
+    signal.request_if_full(0, 2048);
+    assert!(!flusher.woken.is_empty());
+}
+
+#[test]
+fn full_disk_stops_the_flusher_and_releases_waiting_threads() {
+    let world = World::new();
+    world.apply([put(1, "a")]);
+    let (flusher, signal) = world.flusher();
+    flusher.flush(&mut flusher.on_disk().unwrap()).unwrap();
+    world.apply([put(2, "b")]);
+    world.hooked.full.store(true, Ordering::SeqCst);
+    let thread = std::thread::spawn(move || flusher.run());
+    signal.now();
+    let error = thread.join().unwrap().unwrap_err().to_string();
+    assert!(
+        error.contains("the state") && error.contains("no storage space"),
+        "{error}"
+    );
+    // The apply thread would wait here, because the generation stays closed.
+    assert!(world.backend.state().closed.is_some() && signal.is_stopped());
+    world.backend.wait_flushed(|| signal.is_stopped());
+    assert_eq!(
+        world.keys(),
+        ["a", "b"],
+        "reads work until the member has stopped"
+    );
+    let applied = read_applied(world.hooked.read().unwrap().as_ref()).unwrap();
+    assert_eq!(applied.index, 1, "the log is replayed from here");
+    assert_eq!(world.keys_after_restart(), ["a"]);
+}
+
+#[test]
+fn snapshot_installed_during_a_flush_is_not_overwritten_or_counted_as_swept() {
+    let world = Arc::new(World::new());
+    let history = || (1..20).map(|index| put(index, "k"));
+    world.apply(history());
+    let (flusher, _) = world.flusher();
+    let mut on_disk = flusher.on_disk().unwrap();
+    flusher.flush(&mut on_disk).unwrap();
+    world.apply([compact(20, 15)]);
+    let in_commit = Arc::clone(&world);
+    let received = move || history().chain([compact(20, 15), put(21, "new"), compact(22, 18)]);
+    *world.hooked.in_commit.lock() = Some(Box::new(move || in_commit.install(received())));
+    flusher.flush(&mut on_disk).unwrap();
+    assert_eq!(world.keys(), ["k", "new"]);
+    while flusher.flush(&mut on_disk).unwrap() {}
+    let state = world.backend.state();
+    let disk = state.durable.read().unwrap();
+    let revisions = StoredRevisions::read(disk.as_ref()).unwrap();
+    assert_eq!(
+        revisions,
+        StoredRevisions {
+            current: 21,
+            compact: 18,
+            swept: 18
+        }
+    );
+    assert_eq!(
+        disk.scan(Table::Record, &[]).unwrap().count(),
+        4,
+        "revisions 18, 19, 20 and 21 are left"
+    );
+}
+
+/// Regression: the hash covered the rows on disk, so each flush changed it.
+#[test]
+fn state_hash_does_not_change_with_a_flush() {
+    let world = World::new();
+    let (flusher, _) = world.flusher();
+    let mut on_disk = flusher.on_disk().unwrap();
+    let hash = || hash_state(&world.state.store).unwrap().unwrap();
+    let grant = |index, id| {
+        entry(
+            index,
+            Command::LeaseGrant(LeaseGrantRequest { id, ttl: 60 }),
+        )
+    };
+    let mut seen = vec![hash()];
+    for entries in [
+        vec![put(1, "k"), put(2, "k")],
+        vec![grant(3, 7)],
+        vec![compact(4, 3)],
+        vec![grant(5, 8), put(6, "l")],
+    ] {
+        world.apply(entries);
+        seen.push(hash());
+        while flusher.flush(&mut on_disk).unwrap() {
+            assert_eq!(seen.last(), Some(&hash()));
+        }
+        assert_eq!(seen.last(), Some(&hash()));
+    }
+    seen.sort_unstable();
+    seen.dedup();
+    assert_eq!(seen.len(), 5);
+}
+
+#[test]
+fn commit_metric_has_only_the_time_of_the_disk_and_splits_large_flushes() {
+    let world = World::new();
+    let (mut flusher, _) = world.flusher();
+    let clock = Arc::new(quorate_testing::SimulatedClock::new(
+        crate::runtime::clock::now(),
+        0,
+    ));
+    flusher.clock = Clock::Custom(Arc::clone(&clock) as _);
+    let takes = |seconds| -> Option<Box<dyn FnOnce() + Send>> {
+        let clock = Arc::clone(&clock);
+        Some(Box::new(move || {
+            clock.set(clock.now() + Duration::from_secs(seconds), 0)
+        }))
+    };
+    let mut on_disk = flusher.on_disk().unwrap();
+    for (indexes, commits, seconds) in [(1..=10, 1, 2), (11..=2100, 3, 4)] {
+        world.apply(indexes.map(|index| put(index, "key")));
+        *world.hooked.in_commit.lock() = takes(100);
+        *world.hooked.after_commit.lock() = takes(2);
+        flusher.flush(&mut on_disk).unwrap();
+        let metric = &flusher.metrics.backend_commit_duration;
+        assert_eq!(
+            (metric.get_sample_count(), metric.get_sample_sum() as u64),
+            (commits, seconds)
+        );
+    }
+}

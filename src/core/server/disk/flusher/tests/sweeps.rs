@@ -1,0 +1,224 @@
+//! Tests of the sweep, and of reads that it overtakes.
+
+use std::sync::Arc;
+
+use quorate_state::{
+    apply::read_applied,
+    mvcc::{Flush, View},
+};
+use quorate_storage::backend::BackendError;
+
+use super::{World, compact, overwritten, put, records};
+use crate::{
+    server::{
+        corruption::compact_hashes::CompactHashes, disk::flusher::GROWTH_PART,
+        watch::history::StoreHistory,
+    },
+    watch::History,
+};
+
+/// Regression: a view opens the disk at its first use. After a compaction and a sweep in between,
+/// an existing key was reported as missing.
+#[test]
+fn current_read_overtaken_by_a_sweep_is_repeated() {
+    let world = World::new();
+    world.apply([put(1, "k"), put(2, "k")]);
+    let (flusher, _) = world.flusher();
+    let mut on_disk = flusher.on_disk().unwrap();
+    flusher.flush(&mut on_disk).unwrap();
+    let store = &world.state.store;
+    let mut attempts = 0;
+    let overtake = |view: &View| {
+        attempts += 1;
+        if attempts == 1 {
+            world.apply([put(3, "k"), compact(4, 4)]);
+            while flusher.flush(&mut on_disk).unwrap() {}
+        }
+        Ok(view.get(&"k".into())?.map(|found| found.revision.main))
+    };
+    assert_eq!(store.read_at(0, overtake).unwrap(), Ok((Some(4), 4)));
+    assert_eq!(attempts, 2);
+}
+
+#[test]
+fn read_at_a_revision_compacted_meanwhile_is_refused() {
+    let world = World::new();
+    world.apply([put(1, "k"), put(2, "k"), put(3, "k")]);
+    let store = &world.state.store;
+    let read = store.read_at(2, |view| {
+        world.apply([compact(4, 3)]);
+        view.get(&"k".into())
+    });
+    assert_eq!(
+        read.unwrap().unwrap_err(),
+        quorate_state::mvcc::RevisionRefusal::Compacted
+    );
+}
+
+#[test]
+fn errors_of_an_overtaken_read_are_ignored() {
+    let world = World::new();
+    let long = "l".repeat(600);
+    world.apply([put(1, &long)]);
+    let read = world.state.store.read_at(0, |view| {
+        if view.upper().main == 2 {
+            world.apply([put(2, &long), compact(3, 3)]);
+            return Err(BackendError::Missing(quorate_state::mvcc::Revision::new(
+                2, 0,
+            )));
+        }
+        view.get(&long.clone().into())
+    });
+    assert_eq!(read.unwrap().unwrap().0.unwrap().revision.main, 3);
+}
+
+/// The hash of a compaction is computed while later compactions are swept.
+#[test]
+fn open_view_keeps_swept_versions() {
+    let world = World::new();
+    let long = "l".repeat(600);
+    world.apply([put(1, &long), put(2, "x"), compact(3, 2)]);
+    let (flusher, _) = world.flusher();
+    let mut on_disk = flusher.on_disk().unwrap();
+    while flusher.flush(&mut on_disk).unwrap() {}
+    let view = View::new(world.backend.state(), 3);
+    view.disk().unwrap();
+    let hash = quorate_state::mvcc::hash_view(&view, 2).unwrap();
+    world.apply([put(4, &long), compact(5, 4)]);
+    while flusher.flush(&mut on_disk).unwrap() {}
+    assert_eq!(quorate_state::mvcc::hash_view(&view, 2).unwrap(), hash);
+}
+
+/// Regression: each slice deleted rows from the whole index and rewrote most of it.
+#[test]
+fn sweep_writes_each_page_about_once() {
+    const KEYS: u64 = 10_000;
+    const ROWS: usize = 500;
+    let world = World::new();
+    let (flusher, on_disk) = overwritten(&world, KEYS);
+    let disk = &world.hooked.disk;
+    let before = world.hooked.sizes().unwrap().allocated;
+    // While this is open no page is reused, so the file grows by everything that is written.
+    let _read_transaction = disk.read().unwrap();
+    let mut slices = 0;
+    while let Some(slice) = world.sweep.slice(on_disk.main_revision) {
+        let generation = world.backend.rotate().unwrap();
+        let state = world.backend.state();
+        let rows = world.sweep.rows(slice, &state, usize::MAX, ROWS).unwrap();
+        let flush = Flush::new(state, generation, Some(rows));
+        flush.commit().unwrap();
+        world
+            .sweep
+            .advance(slice, flush.finish(&world.backend).unwrap().end);
+        slices += 1;
+    }
+    drop(flusher);
+    assert!(slices > KEYS as usize / ROWS && records(&world) == KEYS);
+    // Each commit also writes about a dozen other pages: branches, the list of free pages,
+    // table roots.
+    let grown = disk.grown_under_reader();
+    let own = slices as u64 * 16 * 4096;
+    assert!(
+        grown < before + own,
+        "the file had {before} bytes, and {grown} were written"
+    );
+}
+
+/// Regression: a compaction during a slow transfer to a new member made the file grow tenfold,
+/// until writes were refused.
+#[test]
+fn sweep_pauses_when_a_read_transaction_makes_the_file_grow() {
+    const KEYS: u64 = 30_000;
+    let world = World::new();
+    let (flusher, mut on_disk) = overwritten(&world, KEYS);
+    let disk = &world.hooked.disk;
+    let before = world.hooked.sizes().unwrap().allocated;
+    let snapshot = disk.read().unwrap();
+    while flusher.flush(&mut on_disk).unwrap() {}
+    assert!(
+        world.sweep.slice(on_disk.main_revision).is_some(),
+        "the sweep waits"
+    );
+    let grown = disk.grown_under_reader();
+    // One slice goes beyond the limit.
+    assert!(
+        grown > before / GROWTH_PART && grown < before / GROWTH_PART * 2,
+        "by {grown} from {before}"
+    );
+    // Entries applied meanwhile are flushed.
+    let next = read_applied(disk.read().unwrap().as_ref()).unwrap().index + 1;
+    world.apply([put(next, "meanwhile")]);
+    assert!(!flusher.flush(&mut on_disk).unwrap());
+    assert_eq!(
+        read_applied(disk.read().unwrap().as_ref()).unwrap().index,
+        next
+    );
+    drop(snapshot);
+    while flusher.flush(&mut on_disk).unwrap() {}
+    assert_eq!(
+        world.sweep.slice(on_disk.main_revision),
+        None,
+        "the sweep continues by itself"
+    );
+    assert_eq!(records(&world), KEYS + 1);
+    let after = disk.sizes().unwrap();
+    assert!(
+        after.allocated < before + before / 2,
+        "{after:?}, before {before}"
+    );
+}
+
+/// Regression: the hash of a compaction holds a read transaction, and the sweep meanwhile made the
+/// file grow to several times its size.
+#[test]
+fn sweep_waits_for_the_hash_of_its_compaction() {
+    let world = World::new();
+    world.apply([put(1, "k"), put(2, "k")]);
+    let (flusher, signal) = world.flusher();
+    let (hashes, jobs) = CompactHashes::new(Arc::clone(&world.sweep), signal);
+    hashes.add(&world.backend, 3, -1, false);
+    assert_eq!(world.sweep.slice(3), None);
+    assert!(flusher.woken.is_empty());
+    assert!(jobs.step().unwrap());
+    assert!(world.sweep.slice(3).is_some());
+    assert!(!flusher.woken.is_empty(), "it begins at once");
+    // Without a hash thread, the sweep does not wait.
+    drop(jobs);
+    hashes.add(&world.backend, 4, 3, false);
+    assert_eq!(world.sweep.slice(4).unwrap().compact, 4);
+}
+
+/// Regression: a watcher that requests previous values stopped the member, because a long key's
+/// record was swept between two reads.
+#[test]
+fn previous_value_swept_during_the_read_is_none() {
+    let world = Arc::new(World::new());
+    let long = "l".repeat(600);
+    world.apply([put(1, &long), put(2, &long), put(3, "k")]);
+    let (flusher, _) = world.flusher();
+    flusher.flush(&mut flusher.on_disk().unwrap()).unwrap();
+    let history = StoreHistory(Arc::clone(&world.state.store));
+    assert!(history.previous(long.as_bytes(), 3).unwrap().is_some());
+    let meanwhile = Arc::clone(&world);
+    *world.hooked.before_read.lock() = Some(Box::new(move || {
+        meanwhile.apply([compact(4, 4)]);
+        let (flusher, _) = meanwhile.flusher();
+        flusher
+            .commit(&flusher.begin(&flusher.on_disk().unwrap()).unwrap().unwrap())
+            .unwrap();
+    }));
+    assert_eq!(history.previous(long.as_bytes(), 3).unwrap(), None);
+}
+
+#[test]
+fn sweep_reduces_the_size_in_use() {
+    let world = World::new();
+    let (flusher, mut on_disk) = overwritten(&world, 500);
+    let before = flusher.signal.disk_sizes();
+    while flusher.flush(&mut on_disk).unwrap() {}
+    let after = flusher.signal.disk_sizes();
+    assert!(
+        after.in_use < before.in_use && after.in_use < after.allocated,
+        "{before:?}, then {after:?}"
+    );
+}

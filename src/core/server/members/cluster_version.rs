@@ -1,0 +1,90 @@
+//! Decides the version of the cluster on its leader, also during a downgrade of etcd's members.
+
+use quorate_proto::membershippb::ClusterVersionSetRequest;
+use quorate_state::{
+    apply::Command,
+    membership::{compare_versions, next_cluster_version},
+};
+
+use crate::{config::limits, server::handle::ServerHandle};
+
+/// Sets the cluster version to the lowest version of all members. Only a leader that has applied an
+/// entry of its own term does this.
+pub(crate) async fn decide_cluster_version(server: &ServerHandle) {
+    let status = server.node.status();
+    if !server.is_leader() || server.progress.term() != status.term {
+        return;
+    }
+    if let Some(command) = next_step_of_downgrade(server)
+        && let Err(error) = server.propose(command).await
+    {
+        tracing::warn!(%error, "the downgrade has not advanced yet");
+    }
+    if let Some(ver) = new_cluster_version(server) {
+        let command = Command::ClusterVersion(ClusterVersionSetRequest { ver });
+        if let Err(error) = server.propose(command).await {
+            tracing::warn!(%error, "cluster version not set yet");
+        }
+    }
+}
+
+/// Returns the version that the cluster should get, or `None` if it keeps the present one.
+fn new_cluster_version(server: &ServerHandle) -> Option<String> {
+    let members = server.state.members.read();
+    if members.downgrade().is_some() {
+        return None;
+    }
+    let version_of = |id| {
+        if id == server.identity.member_id {
+            Some(limits::SERVER_VERSION.to_owned())
+        } else {
+            server.transport.version_of(id)
+        }
+    };
+    let versions: Vec<_> = members.iter().map(|member| version_of(member.id)).collect();
+    if members.is_etcd_mode() {
+        // The cluster keeps its version. Without one, it gets a version at which every etcd can
+        // take over.
+        members
+            .is_before("3.1")
+            .then(|| limits::OLDEST_ETCD_VERSION.to_owned())
+    } else {
+        next_cluster_version(
+            members.cluster_version(),
+            versions.iter().map(Option::as_deref),
+        )
+    }
+}
+
+/// Returns the command that advances a downgrade, if one is due.
+///
+/// Members of etcd wait until the leader sets the version of a downgrade, and ends it when all have
+/// that version. Source: etcd 3.7, `server/etcdserver/version/monitor.go`.
+fn next_step_of_downgrade(server: &ServerHandle) -> Option<Command> {
+    let ver = server.state.members.read().downgrade()?.to_owned();
+    let is_target =
+        |version: &str| compare_versions(version, &ver).is_some_and(std::cmp::Ordering::is_eq);
+    let others = server.possible_etcd_members();
+    if !others
+        .iter()
+        .any(|member| server.transport.runs_etcd(member.id))
+    {
+        return None;
+    }
+    let is_version_set = server
+        .state
+        .members
+        .read()
+        .decided_version()
+        .is_some_and(is_target);
+    if !is_version_set {
+        return Some(Command::ClusterVersion(ClusterVersionSetRequest { ver }));
+    }
+    let is_done = others.iter().all(|member| {
+        server
+            .transport
+            .version_of(member.id)
+            .is_some_and(|version| is_target(&version))
+    });
+    is_done.then(|| Command::Downgrade(Default::default()))
+}

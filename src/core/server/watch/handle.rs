@@ -1,0 +1,173 @@
+//! [`WatchHandle`]: sends new revisions to the watch thread, opens streams, and stops the thread.
+
+use std::sync::{
+    Arc,
+    atomic::{AtomicU64, Ordering},
+};
+
+use parking_lot::{Condvar, Mutex};
+use tokio::sync::Semaphore;
+use tonic::Status;
+
+use super::{
+    mailbox::{Input, Request, Shared, stopped},
+    queue::WatchQueue,
+    stream::{WatchRequests, WatchResponses},
+    watch_loop::WatchLoop,
+};
+use crate::{
+    config::limits::{
+        WATCH_FEED_BYTES, WATCH_FEED_REVISIONS, WATCH_REQUESTS_IN_FLIGHT, WATCHERS_BYTES,
+        WATCHERS_BYTES_GUARANTEED, WATCHERS_BYTES_PER_STREAM,
+    },
+    watch::{History, HubStats, Interest, RevisionChanges, WatchHub, WatchLimits},
+};
+
+const LIMITS: WatchLimits = WatchLimits {
+    stream_bytes: WATCHERS_BYTES_PER_STREAM,
+    all_bytes: WATCHERS_BYTES,
+    guaranteed_bytes: WATCHERS_BYTES_GUARANTEED,
+};
+
+/// Sends revisions and requests to the watch thread. It is cheap to clone.
+#[derive(Clone)]
+pub struct WatchHandle {
+    shared: Arc<Shared>,
+}
+
+impl WatchHandle {
+    /// Returns the handle and the loop, which is not running yet.
+    pub fn new(history: Arc<dyn History>) -> (Self, WatchLoop) {
+        let interest = Arc::new(Interest::default());
+        let shared = Arc::new(Shared {
+            interest: Arc::clone(&interest),
+            mailbox: Mutex::default(),
+            filled: Condvar::new(),
+            next_stream: AtomicU64::new(1),
+            facts: Mutex::default(),
+            queued: Arc::default(),
+            thread: Mutex::default(),
+        });
+        let hub = WatchHub::new(history, interest, LIMITS);
+        let handle = Self {
+            shared: Arc::clone(&shared),
+        };
+        (handle, WatchLoop { shared, hub })
+    }
+
+    /// Whether any watcher needs revisions. The caller must make the revisions readable before it
+    /// asks, so that a new watcher finds them in history. [`Self::publish`] checks this itself.
+    pub fn active(&self) -> bool {
+        self.shared.interest.any()
+    }
+
+    /// Sends revisions, in order, that are already readable. Never waits for watchers.
+    pub fn publish(&self, changes: Vec<Arc<RevisionChanges>>) {
+        if changes.is_empty() || !self.active() {
+            return;
+        }
+        let bytes: usize = changes
+            .iter()
+            .flat_map(|one| &one.changes)
+            .map(|change| change.key.len() + change.record.len())
+            .sum();
+        // Dropped revisions are freed only after the lock is released.
+        let mut dropped = Vec::new();
+        self.shared.update_mailbox(|mailbox| {
+            if mailbox.stop {
+                return;
+            }
+            let too_many = mailbox.changes.len() + changes.len() > WATCH_FEED_REVISIONS;
+            if too_many || mailbox.changes_bytes + bytes > WATCH_FEED_BYTES {
+                dropped = std::mem::take(&mut mailbox.changes);
+                mailbox.changes_bytes = 0;
+                mailbox.overflowed = true;
+            } else {
+                mailbox.changes.extend(changes);
+                mailbox.changes_bytes += bytes;
+            }
+        });
+    }
+
+    /// Notifies the hub that the store was replaced by a newer one. All watchers continue from its
+    /// history.
+    pub fn reset(&self) {
+        self.shared
+            .update_mailbox(|mailbox| mailbox.overflowed = true);
+    }
+
+    /// Ends all streams that are open now, because authentication was enabled. Clients can open
+    /// them again with a user. Requests that are still queued were checked without authentication,
+    /// and get no events either.
+    pub(crate) fn end_open_streams(&self) {
+        let queues: Vec<_> = self
+            .shared
+            .mailbox
+            .lock()
+            .streams
+            .values()
+            .cloned()
+            .collect();
+        for queue in queues {
+            queue.end(Status::unavailable(
+                "quorate: authentication was enabled; watch again",
+            ));
+        }
+    }
+
+    /// Opens a stream. After [`Self::stop`] it ends at once.
+    pub fn open_stream(&self) -> (WatchRequests, WatchResponses) {
+        let stream = self.shared.next_stream.fetch_add(1, Ordering::Relaxed);
+        let queue = Arc::new(WatchQueue::new(Arc::clone(&self.shared.queued)));
+        let to_hub = Arc::clone(&queue);
+        self.shared.update_mailbox(|mailbox| {
+            if mailbox.stop {
+                to_hub.end(stopped());
+                return;
+            }
+            mailbox.streams.insert(stream, Arc::clone(&to_hub));
+            mailbox.inputs.push_back(Input {
+                stream,
+                request: Request::Open(to_hub),
+                permit: None,
+            });
+        });
+        let shared = Arc::clone(&self.shared);
+        let permits = Arc::new(Semaphore::new(WATCH_REQUESTS_IN_FLIGHT));
+        let requests = WatchRequests {
+            shared: Arc::clone(&shared),
+            stream,
+            queue: Arc::clone(&queue),
+            permits,
+        };
+        let responses = WatchResponses {
+            shared,
+            stream,
+            queue,
+        };
+        (requests, responses)
+    }
+
+    /// The number of responses with events that wait for their clients.
+    pub(crate) fn queued_responses(&self) -> usize {
+        self.shared.queued.responses()
+    }
+
+    /// Metrics of the hub as of its last turn.
+    pub fn facts(&self) -> HubStats {
+        *self.shared.facts.lock()
+    }
+
+    /// Ends all streams and the thread, and waits for it. This takes at most one slice of history.
+    /// The thread never ends without this call. Further calls are allowed; a call from `on_fault`
+    /// does not wait.
+    pub fn stop(&self) {
+        self.shared.update_mailbox(|mailbox| mailbox.stop = true);
+        let thread = self.shared.thread.lock().take();
+        if let Some(thread) = thread
+            && thread.thread().id() != std::thread::current().id()
+        {
+            thread.join().expect("the thread catches its panics");
+        }
+    }
+}

@@ -1,0 +1,101 @@
+//! The mailbox of the watch thread. The apply thread adds revisions, and streams add requests.
+//!
+//! - Revisions are limited by number and bytes. Beyond that all are dropped, and the hub reads them
+//!   from history. So apply never waits.
+//! - Requests are limited per stream. Each holds one of its stream's permits until it was handled.
+
+use std::{
+    collections::{HashMap, VecDeque},
+    sync::{Arc, atomic::AtomicU64},
+    thread::JoinHandle,
+};
+
+use parking_lot::{Condvar, Mutex};
+use tokio::sync::OwnedSemaphorePermit;
+use tonic::Status;
+
+use super::queue::{QueuedEvents, WatchQueue};
+use crate::watch::{HubStats, Interest, Rejection, RevisionChanges, StreamId, WatchSpec};
+
+/// What the watch thread shares with its handles and streams.
+pub(super) struct Shared {
+    pub interest: Arc<Interest>,
+    pub mailbox: Mutex<Mailbox>,
+    pub filled: Condvar,
+    pub next_stream: AtomicU64,
+    pub facts: Mutex<HubStats>,
+    /// Events in the queues of all streams.
+    pub queued: Arc<QueuedEvents>,
+    pub thread: Mutex<Option<JoinHandle<()>>>,
+}
+
+#[derive(Default)]
+struct Mailbox {
+    pub changes: Vec<Arc<RevisionChanges>>,
+    pub changes_bytes: usize,
+    /// Revisions were dropped since the last turn.
+    pub overflowed: bool,
+    pub inputs: VecDeque<Input>,
+    /// All open streams, to end them when the thread stops.
+    pub streams: HashMap<StreamId, Arc<WatchQueue>>,
+    pub stop: bool,
+}
+
+/// A request of a stream to the hub.
+pub(super) struct Input {
+    pub stream: StreamId,
+    pub request: Request,
+    /// Counts a request of the client until it is handled.
+    pub permit: Option<OwnedSemaphorePermit>,
+}
+
+pub(super) enum Request {
+    Open(Arc<WatchQueue>),
+    Create(WatchSpec),
+    Reject(Rejection),
+    Cancel(i64),
+    Progress,
+    Tick,
+    Capacity,
+    Close,
+}
+
+impl Shared {
+    /// Queues a request for the hub, unless the thread stops.
+    pub(super) fn input(&self, input: Input) {
+        self.update_mailbox(|mailbox| {
+            if !mailbox.stop {
+                mailbox.inputs.push_back(input);
+            }
+        });
+    }
+
+    /// Changes the mailbox and wakes the thread if it sleeps.
+    pub(super) fn update_mailbox(&self, put: impl FnOnce(&mut Mailbox)) {
+        put(&mut self.mailbox.lock());
+        self.filled.notify_one();
+    }
+
+    /// Drops all queued work, and ends every stream with the status "server stopped".
+    pub(super) fn end_streams(&self) {
+        let mut mailbox = self.mailbox.lock();
+        mailbox.stop = true;
+        mailbox.inputs.clear();
+        mailbox.changes = Vec::new();
+        let streams = std::mem::take(&mut mailbox.streams);
+        drop(mailbox);
+        for queue in streams.into_values() {
+            queue.end(stopped());
+        }
+    }
+}
+
+impl Mailbox {
+    pub(super) fn is_empty(&self) -> bool {
+        self.changes.is_empty() && self.inputs.is_empty() && !self.overflowed && !self.stop
+    }
+}
+
+pub(super) fn stopped() -> Status {
+    Status::unavailable("etcdserver: server stopped")
+}
