@@ -59,15 +59,15 @@ pub(crate) async fn all_ended(tasks: &mut JoinSet<()>) {
 }
 
 /// Runs `work` on a new low-priority thread.
-pub(crate) fn spawn_background(name: &str, work: impl FnOnce() + Send + 'static) -> io::Result<()> {
+pub(crate) fn spawn_background(
+    name: &str,
+    work: impl FnOnce() + Send + 'static,
+) -> io::Result<thread::JoinHandle<()>> {
     let body = move || {
         lower_priority();
         work();
     };
-    thread::Builder::new()
-        .name(name.into())
-        .spawn(body)
-        .map(drop)
+    thread::Builder::new().name(name.into()).spawn(body)
 }
 
 /// Linux has a niceness for each thread. Other systems have one for the process, which must not

@@ -3,7 +3,7 @@
 use std::{
     path::Path,
     sync::{
-        Arc, OnceLock,
+        Arc, OnceLock, Weak,
         atomic::{AtomicBool, Ordering},
     },
     thread::JoinHandle,
@@ -36,7 +36,7 @@ use crate::{
         OnRemoved, Parts, PeerHandler, RequestLimits, ServerHandle,
         apply::apply_loop::SharedApplyLoop,
         consensus::{group_writer::group_writer, node_loop::LoopOptions},
-        corruption::spawn_scrubber,
+        corruption::CheckThreads,
         first_proposal_id,
         metrics::Metrics,
         peers_of,
@@ -75,32 +75,41 @@ impl Faults {
 
 /// A transport whose outbox is set later. The outbox needs parts of the assembled member, and the
 /// assembly needs a transport.
+///
+/// The reference is weak, because the outbox owns those parts. Otherwise the member would never be
+/// freed, and its data directory would stay locked.
 #[derive(Default)]
-struct LateOutbox(OnceLock<Arc<Outbox>>);
+struct LateOutbox(OnceLock<Weak<Outbox>>);
+
+impl LateOutbox {
+    fn outbox(&self) -> Option<Arc<Outbox>> {
+        self.0.get()?.upgrade()
+    }
+}
 
 impl Transport for LateOutbox {
     fn runs_etcd(&self, member: u64) -> bool {
-        self.0.get().is_some_and(|outbox| outbox.runs_etcd(member))
+        self.outbox().is_some_and(|outbox| outbox.runs_etcd(member))
     }
 
     fn send(&self, messages: Vec<wire::Message>) {
-        if let Some(outbox) = self.0.get() {
+        if let Some(outbox) = self.outbox() {
             outbox.send(messages);
         }
     }
 
     fn set_peers(&self, peers: Vec<(u64, Vec<String>)>) {
-        if let Some(outbox) = self.0.get() {
+        if let Some(outbox) = self.outbox() {
             outbox.set_peers(peers);
         }
     }
 
     fn active_since(&self, member: u64) -> Option<Instant> {
-        self.0.get()?.active_since(member)
+        self.outbox()?.active_since(member)
     }
 
     fn version_of(&self, member: u64) -> Option<String> {
-        self.0.get()?.version_of(member)
+        self.outbox()?.version_of(member)
     }
 }
 
@@ -116,6 +125,7 @@ pub(crate) struct RunningMember {
     raft: tokio::task::JoinHandle<()>,
     apply: JoinHandle<()>,
     flusher: JoinHandle<()>,
+    checks: CheckThreads,
     /// Set when the member stops because it was removed from its cluster.
     has_left: Arc<AtomicBool>,
     /// Set if the member had already been removed when it started.
@@ -243,7 +253,7 @@ impl RunningMember {
         let known = peers_of(&state.members.read(), identity.member_id, &seeds);
         outbox.set_peers(known);
         // Set before the threads start that send messages.
-        let _ = transport.0.set(Arc::clone(&outbox));
+        let _ = transport.0.set(Arc::downgrade(&outbox));
 
         let (shared_apply, apply) = SharedApplyLoop::new(apply, faults.reporter());
         raft.try_apply = Box::new(move |entry| shared_apply.try_apply(entry));
@@ -251,12 +261,9 @@ impl RunningMember {
         watch_loop
             .spawn(faults.reporter())
             .map_err(ServeError::Runtime)?;
-        hash_jobs
-            .spawn(faults.reporter())
+        let scrub_interval = config.hash_check_interval.map(|interval| interval / 4);
+        let checks = CheckThreads::start(&server, hash_jobs, &log, scrub_interval)
             .map_err(ServeError::Runtime)?;
-        if let Some(interval) = config.hash_check_interval {
-            spawn_scrubber(server.clone(), &log, interval / 4).map_err(ServeError::Runtime)?;
-        }
         let of_flush = faults.reporter();
         let apply = thread("apply", apply)?;
         let flusher = thread("flush", move || flusher.run().unwrap_or_else(of_flush))?;
@@ -271,6 +278,7 @@ impl RunningMember {
             raft,
             apply,
             flusher,
+            checks,
             has_left,
             was_removed,
             _dir: dir,
@@ -327,6 +335,7 @@ impl RunningMember {
             raft,
             apply,
             flusher,
+            checks,
             has_left,
             was_removed,
             ..
@@ -341,6 +350,7 @@ impl RunningMember {
         if flusher.join().is_err() {
             faults.report("the thread flush panicked".into());
         }
+        checks.stop();
         if let Some(fault) = faults.first.lock().take() {
             return Err(ServeError::Fault(fault));
         }

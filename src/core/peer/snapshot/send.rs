@@ -134,7 +134,7 @@ pub(crate) async fn send(
         }
     });
     let result = match started {
-        Ok(()) => ended.await.unwrap_or(Err(SendError::Cancelled)),
+        Ok(_thread) => ended.await.unwrap_or(Err(SendError::Cancelled)),
         Err(error) => Err(SendError::Thread(error)),
     };
     let seconds = metrics.end(result.is_ok()).as_secs_f64();

@@ -10,7 +10,7 @@
 //! A separate thread computes each hash from a view that was opened before the sweep. The sweep of
 //! that compaction waits for the hash, because changes under an open view would make the file grow.
 
-use std::{collections::VecDeque, io, sync::Arc};
+use std::{collections::VecDeque, io, sync::Arc, thread::JoinHandle};
 
 use crossbeam_channel::{Receiver, Sender, TrySendError};
 use parking_lot::Mutex;
@@ -73,21 +73,32 @@ pub struct CompactHashes {
 pub struct HashJobs(Receiver<Job>);
 
 impl HashJobs {
-    /// Computes hashes on a new thread, which ends with the [`CompactHashes`]. `on_fault` is called
-    /// if the backend cannot be read.
+    /// Computes hashes on a new thread, until `stop` is disconnected. `on_fault` is called if
+    /// the backend cannot be read.
     ///
     /// # Errors
     /// The system's error if it cannot start a thread.
-    pub fn spawn(self, on_fault: impl Fn(String) + Send + 'static) -> io::Result<()> {
+    pub(super) fn spawn(
+        self,
+        stop: Receiver<()>,
+        on_fault: Arc<dyn Fn(String) + Send + Sync>,
+    ) -> io::Result<JoinHandle<()>> {
         let thread = std::thread::Builder::new().name("hash".into());
         thread.spawn(move || {
-            for job in self.0 {
+            while let Some(job) = self.wait_for_job(&stop) {
                 if let Err(error) = job.run() {
                     on_fault(error.to_string());
                 }
             }
-        })?;
-        Ok(())
+        })
+    }
+
+    /// Returns the next job, or `None` when the member stops.
+    fn wait_for_job(&self, stop: &Receiver<()>) -> Option<Job> {
+        crossbeam_channel::select_biased! {
+            recv(stop) -> _ => None,
+            recv(self.0) -> job => job.ok(),
+        }
     }
 
     /// Whether a job is queued.

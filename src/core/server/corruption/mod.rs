@@ -13,8 +13,9 @@ mod comparison;
 mod exclusion;
 pub(crate) mod hashes;
 mod scrub;
+mod threads;
 mod verdict;
 
 pub(crate) use comparison::Comparison;
 pub(crate) use exclusion::{DIFFERS_FROM_PEERS, exclusion, has_quorum_without};
-pub(crate) use scrub::spawn_scrubber;
+pub(crate) use threads::CheckThreads;

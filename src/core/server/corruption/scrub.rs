@@ -3,25 +3,18 @@
 //!
 //! So damage is found before a client needs the data, and while other members have a good copy.
 
-#![expect(
-    clippy::disallowed_methods,
-    reason = "the thread pauses to limit its load; the simulator does not run it"
-)]
-
 use std::{
     io,
     sync::{Arc, Weak},
-    thread::sleep,
+    thread::JoinHandle,
     time::Duration,
 };
 
+use crossbeam_channel::{Receiver, TryRecvError};
 use quorate_proto::etcdserverpb::alarm_request::AlarmAction;
 use quorate_raft::{LogFault, LogStore};
 use quorate_state::alarm::AlarmKind;
-use quorate_storage::backend::{
-    BackendError, DAMAGE_REMEDY, Table,
-    index::{self, Tree},
-};
+use quorate_storage::backend::{BackendError, DAMAGE_REMEDY, Table, index, index::Tree};
 use tokio::runtime::Handle;
 
 use super::exclusion::{exclusion, has_quorum_without};
@@ -36,20 +29,23 @@ const PAUSE_FACTOR: u32 = 32;
 const PAUSE_MAX: Duration = Duration::from_secs(1);
 const PAUSE_AFTER_PAGES_MAX: Duration = Duration::from_secs(20);
 
-/// Starts the thread. It pauses for `interval` before each pass, and ends when the log is closed.
-pub(crate) fn spawn_scrubber(
+/// Starts the thread. It pauses for `interval` before each pass, and ends when `stop` is
+/// disconnected.
+pub(super) fn spawn_scrubber(
     server: ServerHandle,
     log: &Arc<dyn LogStore>,
     interval: Duration,
-) -> io::Result<()> {
+    stop: Receiver<()>,
+) -> io::Result<JoinHandle<()>> {
     let scrubber = Scrubber {
         server,
         log: Arc::downgrade(log),
         runtime: Handle::current(),
+        stop,
     };
     spawn_background("scrub", move || {
-        while scrubber.log.strong_count() > 0 {
-            sleep(interval);
+        while !scrubber.is_stopped() {
+            scrubber.pause(interval);
             if let Err(fault) = scrubber.pass() {
                 (scrubber.server.on_fault)(fault);
                 return;
@@ -62,10 +58,22 @@ struct Scrubber {
     server: ServerHandle,
     log: Weak<dyn LogStore>,
     runtime: Handle,
+    stop: Receiver<()>,
 }
 
 impl Scrubber {
-    /// Checks all data once. An error is the fault with which the member must stop.
+    fn is_stopped(&self) -> bool {
+        self.stop.try_recv() == Err(TryRecvError::Disconnected)
+    }
+
+    /// Sleeps for this time, or until the member stops.
+    fn pause(&self, time: Duration) {
+        // Both ends of the wait are reported as errors.
+        let _ = self.stop.recv_timeout(time);
+    }
+
+    /// Checks the log and the state once. When the member stops, the rest is skipped.
+    /// An error is the fault with which the member must stop.
     fn pass(&self) -> Result<(), String> {
         if let Err(fault) = self.check_log() {
             if self.exclude_this_member() {
@@ -79,6 +87,7 @@ impl Scrubber {
             );
         }
         match self.check_state() {
+            Ok(()) if self.is_stopped() => {}
             Ok(()) => self.server.metrics.scrub_passes.inc(),
             Err(error) if error.is_damage() => return Err(error.to_string()),
             Err(error) => tracing::warn!(%error, "the checksums of the state were not verified"),
@@ -101,6 +110,9 @@ impl Scrubber {
     }
 
     fn check_state(&self) -> Result<(), BackendError> {
+        if self.is_stopped() {
+            return Ok(());
+        }
         for table in Table::ALL {
             self.check_table(table)?;
         }
@@ -117,6 +129,9 @@ impl Scrubber {
         let mut next = Vec::new();
         let steps_max = 2 + index::Summary::of_tree(&*read()?, tree)?.entries / 8;
         for _ in 0..steps_max {
+            if self.is_stopped() {
+                break;
+            }
             let Some(following) =
                 self.paced(|| index::check_from(&*read()?, tree, &next, STEP_NODES))?
             else {
@@ -129,11 +144,14 @@ impl Scrubber {
 
     /// Checks the structure of the file's pages. A damaged page can hide rows from a scan.
     fn check_pages(&self) -> Result<(), BackendError> {
+        if self.is_stopped() {
+            return Ok(());
+        }
         let began = self.server.clock.now();
         let durable = Arc::clone(&self.server.state.store.backend().state().durable);
         durable.check_pages()?;
         drop(durable);
-        sleep(((self.server.clock.now() - began) * PAUSE_FACTOR).min(PAUSE_AFTER_PAGES_MAX));
+        self.pause(((self.server.clock.now() - began) * PAUSE_FACTOR).min(PAUSE_AFTER_PAGES_MAX));
         Ok(())
     }
 
@@ -141,7 +159,7 @@ impl Scrubber {
     fn paced<T>(&self, step: impl FnOnce() -> T) -> T {
         let began = self.server.clock.now();
         let result = step();
-        sleep(((self.server.clock.now() - began) * PAUSE_FACTOR).min(PAUSE_MAX));
+        self.pause(((self.server.clock.now() - began) * PAUSE_FACTOR).min(PAUSE_MAX));
         result
     }
 
@@ -158,11 +176,9 @@ impl Scrubber {
             .read()?
             .last(table)?
             .map(|(key, _)| key.to_vec());
-        let Some(last) = last else {
-            return Ok(());
-        };
+        let Some(last) = last else { return Ok(()) };
         let mut after = Vec::new();
-        while after < last {
+        while after < last && !self.is_stopped() {
             let has_more = self.paced(|| self.check_rows(table, &mut after))?;
             if !has_more {
                 break;
@@ -198,13 +214,13 @@ impl Scrubber {
     fn check_log(&self) -> Result<(), LogFault> {
         let mut next = 0;
         let end = self.server.progress.index() + 1;
-        while next < end {
+        while next < end && !self.is_stopped() {
             match self.paced(|| self.check_entries(next, end)) {
                 Ok(following) => next = following,
                 Err((first, fault)) => {
                     // The log may have been cut during the read. Damage shows again at the same
                     // entry.
-                    sleep(PAUSE_MAX);
+                    self.pause(PAUSE_MAX);
                     return match self.check_entries(next, end) {
                         Err((again, LogFault::Corrupt { .. })) if again == first => Err(fault),
                         _ => Ok(()),
