@@ -405,10 +405,8 @@ async fn restart_leaves_no_gap_unless_a_compaction_overtakes_it() {
     let process = backup.follow(&cluster.endpoints(), &[]).await;
     backup.reaches(put(&mut clients, "a", "1").await).await;
     process.kill().await;
-    let (missed, _) = (
-        put(&mut clients, "a", "2").await,
-        put(&mut clients, "a", "3").await,
-    );
+    let missed = put(&mut clients, "a", "2").await;
+    put(&mut clients, "a", "3").await;
     let expected = hash(&mut clients, missed).await;
     backup
         .follow(&cluster.endpoints(), &[])
@@ -421,11 +419,9 @@ async fn restart_leaves_no_gap_unless_a_compaction_overtakes_it() {
     );
     assert!(!backup.states().await.contains(&"gap".into()));
 
-    let (lost, _, _) = (
-        put(&mut clients, "a", "4").await,
-        put(&mut clients, "a", "5").await,
-        put(&mut clients, "a", "6").await,
-    );
+    let lost = put(&mut clients, "a", "4").await;
+    put(&mut clients, "a", "5").await;
+    put(&mut clients, "a", "6").await;
     clients
         .kv
         .compact(CompactionRequest {

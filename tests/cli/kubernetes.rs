@@ -7,10 +7,10 @@
 //! - **Compaction** is attempted by several API servers at the same time.
 //! - **Events** share leases.
 
-use std::{
-    collections::BTreeMap,
-    time::{Duration, Instant},
-};
+mod lists;
+mod watches;
+
+use std::time::{Duration, Instant};
 
 use quorate_proto::{
     etcdserverpb::{
@@ -25,18 +25,10 @@ use tokio::{sync::mpsc, time::timeout};
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Code, Request, Status, Streaming};
 
-use crate::common::{
-    Clients, Cluster, DEADLINE, SHORT_TTL_SECS, ServerCommand, header_revision, wait_for,
-};
+use crate::common::{Clients, Cluster, DEADLINE, SHORT_TTL_SECS, header_revision};
 
 const COMPACTED: &str = "etcdserver: mvcc: required revision has been compacted";
 const FUTURE: &str = "etcdserver: mvcc: required revision is a future revision";
-const NO_LEADER: &str = "etcdserver: no leader";
-/// Maximum number of keys in the first chunk of a streamed list.
-const FIRST_CHUNK_KEYS: usize = 10;
-
-// --- requests ---
-
 fn mod_revision_is(key: &str, revision: i64) -> Compare {
     Compare {
         result: compare::CompareResult::Equal as i32,
@@ -175,8 +167,6 @@ fn answers(response: TxnResponse) -> Vec<Answer> {
         .collect()
 }
 
-// --- objects ---
-
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn objects_are_created_updated_and_deleted_by_transactions() {
     let cluster = Cluster::single().await;
@@ -275,235 +265,6 @@ async fn objects_are_created_updated_and_deleted_by_transactions() {
     );
 }
 
-// --- lists ---
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn lists_are_paged_at_a_revision_with_exact_counts() {
-    const OBJECTS: i64 = 230;
-    const PAGE: i64 = 50;
-    let cluster = Cluster::single().await;
-    let mut c = cluster.clients().await;
-    let prefix = "/registry/pods/";
-    // Keys next to the prefix on both sides, which no list may return.
-    for other in [
-        "/registry/podmonitors/x",
-        "/registry/pods",
-        "/registry/pods0",
-        "/registry/podtemplates/x",
-    ] {
-        assert!(create(&mut c, other, "n", 0).await.succeeded);
-    }
-    for i in 0..OBJECTS {
-        assert!(
-            create(&mut c, &format!("{prefix}{i:04}"), "1", 0)
-                .await
-                .succeeded
-        );
-    }
-    let first = range(&mut c, list(prefix, PAGE, 0)).await.unwrap();
-    let revision = header_revision(&first.header);
-    assert_eq!(
-        (first.count, first.more, first.kvs.len()),
-        (OBJECTS, true, PAGE as usize)
-    );
-
-    // Keys are deleted and created while the list is read page by page.
-    let mut seen: Vec<_> = first.kvs.iter().map(|kv| kv.key.clone()).collect();
-    let mut page = first;
-    let mut moves = 0;
-    while page.more {
-        let i = moves * 31 % OBJECTS;
-        let object = format!("{prefix}{i:04}");
-        let now = range(
-            &mut c,
-            RangeRequest {
-                key: object.clone().into(),
-                ..Default::default()
-            },
-        )
-        .await
-        .unwrap();
-        if let Some(kv) = now.kvs.first() {
-            assert!(delete(&mut c, &object, kv.mod_revision).await.succeeded);
-        }
-        assert!(
-            create(&mut c, &format!("{prefix}{i:04}-new"), "1", 0)
-                .await
-                .succeeded
-        );
-        moves += 1;
-
-        let mut from = seen.last().expect("a page has keys").to_vec();
-        from.push(0);
-        let request = RangeRequest {
-            key: from.into(),
-            ..list(prefix, PAGE, revision)
-        };
-        page = range(&mut c, request).await.unwrap();
-        assert_eq!(
-            page.count,
-            OBJECTS - seen.len() as i64,
-            "the count is that of the remaining keys at the list's revision"
-        );
-        assert_eq!(
-            header_revision(&page.header),
-            revision + 2 * moves,
-            "the header has the current revision"
-        );
-        seen.extend(page.kvs.iter().map(|kv| kv.key.clone()));
-    }
-    let expected: Vec<_> = (0..OBJECTS).map(|i| format!("{prefix}{i:04}")).collect();
-    assert_eq!(seen, expected);
-
-    let count = range(
-        &mut c,
-        RangeRequest {
-            count_only: true,
-            ..list(prefix, 0, revision)
-        },
-    )
-    .await
-    .unwrap();
-    assert_eq!(
-        (count.count, count.kvs.len(), count.more),
-        (OBJECTS, 0, false)
-    );
-    let keys = range(
-        &mut c,
-        RangeRequest {
-            keys_only: true,
-            ..list(prefix, 0, 0)
-        },
-    )
-    .await
-    .unwrap();
-    assert_eq!(keys.count, keys.kvs.len() as i64);
-    assert!(
-        keys.kvs
-            .iter()
-            .all(|kv| kv.value.is_empty() && kv.mod_revision > 0)
-    );
-    let current = range(&mut c, list(prefix, 1, 0)).await.unwrap();
-    assert_eq!(
-        (current.kvs.len(), header_revision(&current.header)),
-        (1, revision + 2 * moves)
-    );
-
-    // Compaction ends a list in progress with the error text that clients expect.
-    c.kv.compact(CompactionRequest {
-        revision: revision + 1,
-        physical: false,
-    })
-    .await
-    .unwrap();
-    let refused = range(&mut c, list(prefix, PAGE, revision))
-        .await
-        .unwrap_err();
-    assert_eq!(
-        (refused.code(), refused.message()),
-        (Code::OutOfRange, COMPACTED)
-    );
-    assert_eq!(
-        range(&mut c, list(prefix, PAGE, revision + 1))
-            .await
-            .unwrap()
-            .count,
-        OBJECTS - 1
-    );
-    let refused = range(&mut c, list(prefix, PAGE, revision + 1000))
-        .await
-        .unwrap_err();
-    assert_eq!(
-        (refused.code(), refused.message()),
-        (Code::OutOfRange, FUTURE)
-    );
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn range_stream_returns_the_same_as_range() {
-    let cluster = Cluster::single().await;
-    let mut c = cluster.clients().await;
-    let prefix = "/registry/configmaps/";
-    for i in 0..700 {
-        create(&mut c, &format!("{prefix}{i:04}"), &"v".repeat(i), 0).await;
-    }
-    let whole = range(&mut c, list(prefix, 0, 0)).await.unwrap();
-    let past = header_revision(&whole.header) - 100;
-    for request in [
-        list(prefix, 0, 0),
-        list(prefix, 333, 0),
-        list(prefix, 5, 0),
-        list(prefix, 0, past),
-        list(prefix, 10_000, past),
-        RangeRequest {
-            count_only: true,
-            ..list(prefix, 0, 0)
-        },
-        RangeRequest {
-            keys_only: true,
-            ..list(prefix, 0, 0)
-        },
-        list("/registry/nothing/", 0, 0),
-    ] {
-        let mut stream = match c.kv.range_stream(request.clone()).await {
-            Ok(stream) => stream.into_inner(),
-            Err(status)
-                if ServerCommand::is_reference_server() && status.code() == Code::Unimplemented =>
-            {
-                return;
-            }
-            Err(status) => panic!("{status}"),
-        };
-        let mut joined = Vec::new();
-        let mut chunks = 0;
-        let last = loop {
-            let chunk = match stream.message().await {
-                Ok(chunk) => chunk
-                    .expect("the last chunk has a header")
-                    .range_response
-                    .expect("a chunk holds an answer"),
-                Err(status)
-                    if ServerCommand::is_reference_server()
-                        && status.code() == Code::Unimplemented =>
-                {
-                    return;
-                }
-                Err(status) => panic!("{status}"),
-            };
-            assert!(
-                chunks > 0 || chunk.kvs.len() <= FIRST_CHUNK_KEYS,
-                "the first chunk is small"
-            );
-            chunks += 1;
-            joined.extend(chunk.kvs.iter().cloned());
-            if chunk.header.is_some() {
-                break chunk;
-            }
-            assert_eq!(
-                (chunk.count, chunk.more),
-                (0, false),
-                "only the last chunk has a count"
-            );
-        };
-        assert!(
-            stream.message().await.unwrap().is_none(),
-            "nothing follows the header"
-        );
-        let plain = range(&mut c, request.clone()).await.unwrap();
-        assert_eq!(
-            (joined, last.count, last.more),
-            (plain.kvs, plain.count, plain.more),
-            "{request:?}"
-        );
-        assert_eq!(
-            header_revision(&last.header),
-            header_revision(&plain.header)
-        );
-    }
-}
-
-// --- watches ---
-
 /// A watch stream that requires a leader, as API servers open it.
 struct WatchCache {
     requests: mpsc::Sender<WatchRequest>,
@@ -574,196 +335,6 @@ async fn progress_is_reliable(clients: &mut Clients) -> bool {
         .collect();
     (parts[0], parts[1], parts[2]) >= (3, 5, 13)
 }
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn watch_progress_never_precedes_events() {
-    const WRITES: i64 = 1500;
-    let cluster = Cluster::single().await;
-    let mut c = cluster.clients().await;
-    let prefix = "/registry/leases/";
-    let start = header_revision(&create(&mut c, &format!("{prefix}0"), "1", 0).await.header);
-    let reliable = progress_is_reliable(&mut c).await;
-    let mut cache = WatchCache::open(&c, prefix, start + 1).await;
-
-    let mut writer = cluster.clients().await;
-    // Every revision is an event under this prefix.
-    let writing = tokio::spawn(async move {
-        let mut revisions = BTreeMap::new();
-        for i in 0..WRITES {
-            let key = format!("/registry/leases/{}", i % 7);
-            let known = revisions
-                .get(&key)
-                .copied()
-                .unwrap_or(if i % 7 == 0 { start } else { 0 });
-            let done = update(&mut writer, &key, &i.to_string(), known).await;
-            assert!(done.succeeded);
-            revisions.insert(key, header_revision(&done.header));
-        }
-    });
-    let mut seen = start;
-    let mut progress = 0;
-    let end = start + WRITES;
-    let mut asked = Instant::now();
-    // The last progress response must include the last write.
-    while seen < end || (reliable && progress < end) {
-        if asked.elapsed() > Duration::from_millis(5) {
-            cache.request_progress().await;
-            asked = Instant::now();
-        }
-        let Ok(answer) = timeout(Duration::from_millis(20), cache.stream.message()).await else {
-            continue;
-        };
-        let answer = answer.unwrap().expect("the stream stays open");
-        let revision = header_revision(&answer.header);
-        if answer.events.is_empty() {
-            assert!(!answer.canceled, "{answer:?}");
-            assert!(
-                !reliable || revision <= seen,
-                "progress revision {revision}, but events only up to {seen}"
-            );
-            assert!(
-                revision >= progress && revision >= start,
-                "progress goes back from {progress} to {revision}"
-            );
-            progress = revision;
-            continue;
-        }
-        for event in &answer.events {
-            let kv = event.kv.as_ref().expect("an event has a key");
-            assert_eq!(
-                kv.mod_revision,
-                seen + 1,
-                "every revision is received once and in order"
-            );
-            assert!(!reliable || kv.mod_revision > progress);
-            assert_eq!(
-                event.prev_kv.is_some(),
-                kv.create_revision != kv.mod_revision,
-                "an update has a previous value"
-            );
-            seen = kv.mod_revision;
-        }
-        assert!(revision >= seen, "the header is not older than its events");
-    }
-    writing.await.expect("the writer does not fail");
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn idle_watch_reports_progress_periodically() {
-    let interval = if ServerCommand::is_reference_server() {
-        "--experimental-watch-progress-notify-interval"
-    } else {
-        "--watch-progress-notify-interval"
-    };
-    let cluster = Cluster::start(1, &[&format!("{interval}=100ms")]).await;
-    let mut c = cluster.clients().await;
-    let mut cache = WatchCache::open(&c, "/registry/idle/", 0).await;
-    let written = header_revision(&create(&mut c, "/registry/busy/a", "1", 0).await.header);
-    wait_for("progress up to the last write", async || {
-        let answer = cache.next().await.unwrap();
-        assert!(
-            answer.events.is_empty() && !answer.canceled && answer.watch_id == 0,
-            "{answer:?}"
-        );
-        (header_revision(&answer.header) >= written).then_some(())
-    })
-    .await;
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn eighty_watches_share_one_connection() {
-    const STREAMS: usize = 80;
-    let cluster = Cluster::single().await;
-    let mut c = cluster.clients().await;
-    let mut caches = Vec::new();
-    for i in 0..STREAMS {
-        caches.push(WatchCache::open(&c, &format!("/registry/kind-{i:02}/"), 0).await);
-    }
-    for i in 0..STREAMS {
-        assert!(
-            create(&mut c, &format!("/registry/kind-{i:02}/a"), "1", 0)
-                .await
-                .succeeded
-        );
-    }
-    for (i, cache) in caches.iter_mut().enumerate() {
-        let answer = cache.next().await.unwrap();
-        let key = answer.events[0]
-            .kv
-            .as_ref()
-            .expect("an event has a key")
-            .key
-            .clone();
-        assert_eq!(
-            (answer.events.len(), key),
-            (1, format!("/registry/kind-{i:02}/a").into())
-        );
-    }
-}
-
-#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
-async fn without_quorum_watches_end_and_serializable_reads_work() {
-    let mut cluster = Cluster::start(3, &[]).await;
-    let leader = cluster.leader().await;
-    let alone = (leader + 1) % 3;
-    let mut c = Clients::to(&cluster.members[alone].endpoint()).await;
-    create(&mut c, "/registry/a", "1", 0).await;
-    let mut cache = WatchCache::open(&c, "/registry/", 0).await;
-    for i in (0..3).filter(|&i| i != alone) {
-        cluster.members[i].kill();
-    }
-    let ended = timeout(DEADLINE, async {
-        loop {
-            if let Err(status) = cache.next().await {
-                return status;
-            }
-        }
-    });
-    let status = ended.await.expect("the watch ends");
-    assert_eq!(
-        (status.code(), status.message()),
-        (Code::Unavailable, NO_LEADER)
-    );
-
-    let mut refused = Request::new(list("/registry/", 0, 0));
-    refused
-        .metadata_mut()
-        .insert("hasleader", "true".parse().expect("a metadata value"));
-    let status = c.kv.range(refused).await.unwrap_err();
-    assert_eq!(
-        (status.code(), status.message()),
-        (Code::Unavailable, NO_LEADER)
-    );
-    let local = range(
-        &mut c,
-        RangeRequest {
-            serializable: true,
-            ..list("/registry/", 0, 0)
-        },
-    )
-    .await
-    .unwrap();
-    assert_eq!(local.count, 1);
-    let linearizable = timeout(
-        Duration::from_secs(3),
-        range(&mut c, list("/registry/", 0, 0)),
-    )
-    .await;
-    assert!(
-        !matches!(linearizable, Ok(Ok(_))),
-        "a linearizable read needs a quorum: {linearizable:?}"
-    );
-
-    for i in (0..3).filter(|&i| i != alone) {
-        cluster.members[i].start();
-    }
-    wait_for("reads succeed with a quorum", async || {
-        range(&mut c, list("/registry/", 0, 0)).await.ok()
-    })
-    .await;
-}
-
-// --- compaction ---
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn one_of_three_compacting_servers_wins_each_round() {
@@ -853,8 +424,6 @@ async fn one_of_three_compacting_servers_wins_each_round() {
         last_seen = won[0];
     }
 }
-
-// --- leases ---
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
 async fn keys_of_an_expired_lease_are_deleted_in_one_revision() {

@@ -128,7 +128,9 @@ impl Client {
         if let Some(session) = &mut self.session {
             session.observe(call, used_token, outcome);
         }
-        if let (Some(administrator), Call::Auth(call)) = (&mut self.administrator, call) {
+        if let Some(administrator) = &mut self.administrator
+            && let Call::Auth(call) = call
+        {
             administrator.observe(call, outcome);
         }
         let answer = match outcome {

@@ -24,7 +24,7 @@ pub(super) fn to_raft_entry(entry: LogEntry) -> Entry {
     converted
 }
 
-fn log_kind(kind: EntryType) -> LogKind {
+pub(super) fn log_kind(kind: EntryType) -> LogKind {
     match kind {
         EntryType::EntryNormal => LogKind::Proposal,
         EntryType::EntryConfChange => LogKind::ConfChange,

@@ -338,7 +338,9 @@ impl Driver {
         let mut listed = lease
             .lease_leases(self.with_token(LeaseLeasesRequest {}))
             .await;
-        if let (true, Ok(response)) = (self.sorts_leases, &mut listed) {
+        if self.sorts_leases
+            && let Ok(response) = &mut listed
+        {
             response.get_mut().leases.sort_by_key(|lease| lease.id);
         }
         self.unary("LeaseLeases", names, LeaseLeasesRequest {}, async {

@@ -99,7 +99,10 @@ impl Cluster {
     pub(super) fn track_tokens(&mut self, at: usize, tasks_ran: bool) {
         let token_ttl = self.token_ttl();
         let member = &self.members[at];
-        let (Some(process), Some(users)) = (&member.process, &mut self.history.users) else {
+        let Some(process) = &member.process else {
+            return;
+        };
+        let Some(users) = &mut self.history.users else {
             return;
         };
         let tracking = &mut self.token_tracking[at];

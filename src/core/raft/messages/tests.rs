@@ -1,6 +1,7 @@
 //! Tests of the conversion and validation of messages.
 
 use super::*;
+use crate::{MembershipChange, convert::log_kind};
 
 fn append(entries: Vec<(u64, u64, usize)>) -> Message {
     let mut message = Message::default();

@@ -200,7 +200,10 @@ impl Cluster {
 
     fn sync_one(&mut self, at: usize) {
         let member = &mut self.members[at];
-        if let (Some(node), Some(write)) = (&mut member.node, member.writing.pop_front()) {
+        let written = member.writing.pop_front();
+        if let Some(write) = written
+            && let Some(node) = &mut member.node
+        {
             member.log.write(std::slice::from_ref(&write)).unwrap();
             node.persisted(write.number);
         }

@@ -13,7 +13,6 @@ use std::{
 
 use crossbeam_channel::{Receiver, Sender};
 use quorate_raft::AppliedState;
-use quorate_state::mvcc::Flush;
 use quorate_storage::backend::Sizes;
 use tokio::sync::oneshot;
 

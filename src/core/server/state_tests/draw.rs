@@ -8,8 +8,8 @@ use quorate_proto::etcdserverpb::{
     range_request::{SortOrder, SortTarget},
     request_op::Request,
 };
-
-use super::{Command, Model};
+use quorate_state::apply::Command;
+use quorate_verify::model::Model;
 
 pub(crate) struct Draw(u64);
 

@@ -108,7 +108,9 @@ impl TestMember {
         };
         let swept = flush.finish(&self.backend);
         self.main_on_disk = main;
-        if let (Some(slice), Some(swept)) = (slice, swept) {
+        if let Some(slice) = slice
+            && let Some(swept) = swept
+        {
             self.sweep.advance(slice, swept.end);
         }
     }

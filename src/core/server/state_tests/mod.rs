@@ -95,7 +95,7 @@ impl World {
             &[]
         };
         assert_eq!(events, expected, "{command:?}");
-        if let (Command::Compact(request), true) = (&command, is_done) {
+        if is_done && let Command::Compact(request) = &command {
             let member = &self.members[0];
             let view = View::new(member.backend.state(), request.revision);
             view.disk().unwrap();

@@ -152,7 +152,10 @@ fn reuse_revision(history: &mut History) -> bool {
         .iter()
         .enumerate()
         .filter_map(|(at, operation)| Some((at, put(operation)?.0)));
-    let (Some((_, revision)), Some((at, _))) = (puts.next(), puts.next()) else {
+    let Some((_, revision)) = puts.next() else {
+        return false;
+    };
+    let Some((at, _)) = puts.next() else {
         return false;
     };
     let Outcome::Answered(Answer::Put(answer)) = &mut history.operations[at].outcome else {

@@ -195,7 +195,10 @@ impl SimulatedStore {
                 request: Some(request),
             }]
         };
-        let (Call::Put(put), Call::DeleteRange(delete)) = (put(key, value), delete(key, "")) else {
+        let Call::Put(put) = put(key, value) else {
+            panic!()
+        };
+        let Call::DeleteRange(delete) = delete(key, "") else {
             panic!()
         };
         let nested = TxnRequest {

@@ -14,12 +14,12 @@ pub(super) struct Backlog {
 }
 
 impl Backlog {
-    fn push(&mut self, last: u64, bytes: usize) {
+    pub(super) fn push(&mut self, last: u64, bytes: usize) {
         self.batches.push_back((last, bytes));
         self.bytes += bytes;
     }
 
-    fn applied(&mut self, index: u64) {
+    pub(super) fn applied(&mut self, index: u64) {
         while let Some(&(last, bytes)) = self.batches.front()
             && last <= index
         {

@@ -2,7 +2,6 @@
 
 use std::time::Instant;
 
-use futures_util::FutureExt;
 use quorate_raft::{Configuration, LogFault, Role};
 
 use super::{NodeLoop, queued_proposals::FORWARDED_ID};

@@ -13,7 +13,6 @@ use std::{
 
 use bytes::Bytes;
 use crossbeam_channel::{Receiver, unbounded};
-use futures_util::FutureExt;
 use parking_lot::{Condvar, Mutex};
 use quorate_proto::peer as wire;
 use quorate_raft::{

@@ -10,7 +10,7 @@ use quorate_state::{
     apply::{Command, read_applied},
     mvcc::{StoredRevisions, hash_state},
 };
-use quorate_storage::backend::Table;
+use quorate_storage::backend::{Durable, Table};
 
 use super::{World, compact, entry, put};
 use crate::runtime::clock::Clock;

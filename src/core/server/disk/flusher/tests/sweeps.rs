@@ -6,7 +6,7 @@ use quorate_state::{
     apply::read_applied,
     mvcc::{Flush, View},
 };
-use quorate_storage::backend::BackendError;
+use quorate_storage::backend::{BackendError, Durable};
 
 use super::{World, compact, overwritten, put, records};
 use crate::{
