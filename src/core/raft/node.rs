@@ -52,7 +52,8 @@ use crate::{
 /// The leader sends a follower at most this many appends that are not acknowledged yet. Source:
 /// etcd 3.7, `server/etcdserver/raft.go`.
 const APPENDS_IN_FLIGHT_MAX: usize = 512;
-/// A leader refuses proposals while this many bytes are not committed ([`ProposeError::Backlog`]).
+/// A leader refuses proposals while this many bytes are not committed
+/// ([`crate::ProposeError::Backlog`]).
 const UNCOMMITTED_BYTES_MAX: u64 = 32 * 1024 * 1024;
 /// One poll returns about this many bytes of committed entries, so a long log is replayed in parts.
 const COMMITTED_BYTES_MAX: u64 = 4 * 1024 * 1024;

@@ -32,10 +32,8 @@ use super::{
     },
     corruption::compact_hashes::{CompactHashes, HashJobs},
     disk::{
-        flush_signal::FlushSignal,
-        flusher::Flusher,
-        snapshots::{BackendFiles, ReceivedSnapshots},
-        sweep_progress::SweepProgress,
+        flush_signal::FlushSignal, flusher::Flusher, received_snapshots::ReceivedSnapshots,
+        state_files::BackendFiles, sweep_progress::SweepProgress,
     },
     handle::{Identity, RequestLimits, ServerHandle, ServerParts},
     leases::clock::LeaseClock,

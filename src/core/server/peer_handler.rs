@@ -9,7 +9,7 @@ use quorate_state::{alarm::AlarmKind, apply::Command, refusal::Refusal};
 
 use super::{
     corruption::{Comparison, hashes::hash_here},
-    disk::snapshots::ReceivedSnapshots,
+    disk::received_snapshots::ReceivedSnapshots,
     handle::ServerHandle,
     leases::renewals::{lease_time_left_here, renew_leases_here},
     members::{

@@ -36,7 +36,7 @@ use super::{
 pub(crate) const WATCHER_BYTES: usize = 512;
 
 /// Limits for the estimated memory of watchers, in bytes, for one stream and for all streams. A
-/// watcher that would exceed them is refused with [`Rejection::TooMany`].
+/// watcher that would exceed them is refused with [`super::Rejection::TooMany`].
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub(crate) struct WatchLimits {
     pub stream_bytes: usize,

@@ -10,7 +10,7 @@ mod calls;
 
 use std::collections::BTreeSet;
 
-use bytes::{Buf, Bytes};
+use bytes::{Buf, BufMut, Bytes};
 use prost::Message;
 use quorate_proto::{
     authpb::permission::Type,

@@ -159,9 +159,10 @@ impl Cluster {
     pub(super) fn export_user_history(&mut self) {
         let fault_free_since = self.healed_since();
         let token_ttl = self.token_ttl();
-        let (Some(users), Some(applied_log)) =
-            (&mut self.history.users, self.recorder.applied_log.take())
-        else {
+        let Some(applied_log) = self.recorder.applied_log.take() else {
+            return;
+        };
+        let Some(users) = &mut self.history.users else {
             return;
         };
         users.log = applied_log.entries;

@@ -1,4 +1,4 @@
-//! Where a transfer reads its rows and where it stores them. `server/disk/snapshots.rs` implements
+//! Where a transfer reads its rows and where it stores them. `server/disk/` implements
 //! both.
 
 use std::io::Read;

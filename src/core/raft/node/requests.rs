@@ -40,9 +40,9 @@ impl Node {
         self.propose_entries(vec![entry])
     }
 
-    /// Starts a read-index round; [`Effects::reads`] returns `request` when it ends. A leader
-    /// change or a lost message aborts it silently. Retry with another number: numbers must not
-    /// repeat.
+    /// Starts a read-index round; [`crate::Effects::reads`] returns `request` when it ends. A
+    /// leader change or a lost message aborts it silently. Retry with another number: numbers must
+    /// not repeat.
     pub fn read_index(&mut self, request: u64) {
         let context = read_context::encode(self.options.id, self.options.start_nonce, request);
         let entry = Entry {

@@ -21,7 +21,7 @@
 //! stall 1                the disk of member 1 syncs nothing
 //! pause 1                the process of member 1 is paused; messages to it are queued
 //! resume 1               ends the stall or the pause
-//! flush 1 0              the state of member 1 is durable; 0 entries of its log are kept for followers
+//! flush 1 0              the state of member 1 is durable; 0 log entries are kept for followers
 //! join 4                 starts a member with an empty log
 //! restart 1              member 1 loses what was not synced, and starts again
 //! status                 role, term, leader, commit index and last index of each member

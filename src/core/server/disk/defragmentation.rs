@@ -8,7 +8,7 @@ use std::{io, path::PathBuf, sync::Arc};
 
 use quorate_storage::backend::{BackendError, Batch, Durable, StoreCopy};
 
-use super::snapshots::BackendFiles;
+use super::state_files::BackendFiles;
 
 /// Bytes that one step copies. Syncs of the raft log may wait for the sync of a step.
 pub(crate) const DEFRAGMENT_STEP_BYTES: usize = 2 << 20;

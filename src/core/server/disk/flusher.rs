@@ -36,7 +36,7 @@ use quorate_storage::backend::{Backend, Batch, Compressor, Durable, Result};
 use super::{
     defragmentation::Defragmentation,
     flush_signal::{DefragmentReply, FlushSignal, WAKES_MAX, Wake},
-    snapshots::BackendFiles,
+    state_files::BackendFiles,
     sweep_progress::{Slice, SweepProgress},
 };
 use crate::{

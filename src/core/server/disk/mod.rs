@@ -5,12 +5,15 @@
 //! - [`flush_signal`] is how other threads reach that thread.
 //! - [`auto_compaction`] proposes compactions on a schedule.
 //! - [`space`] warns when the space quota or the disk is nearly full, and ends the NOSPACE alarm.
-//! - [`snapshots`] reads the state for another member, and installs a received snapshot.
+//! - [`snapshot_source`] reads the state for another member, and [`received_snapshots`] stores it.
+//! - [`state_files`] creates new files for snapshots and defragmentations, and puts them in use.
 
 pub(crate) mod auto_compaction;
 pub(crate) mod defragmentation;
 pub(crate) mod flush_signal;
 pub(crate) mod flusher;
-pub(crate) mod snapshots;
+pub(crate) mod received_snapshots;
+pub(crate) mod snapshot_source;
 pub(crate) mod space;
+pub(crate) mod state_files;
 pub(crate) mod sweep_progress;

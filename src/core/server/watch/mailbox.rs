@@ -30,7 +30,7 @@ pub(super) struct Shared {
 }
 
 #[derive(Default)]
-struct Mailbox {
+pub(super) struct Mailbox {
     pub changes: Vec<Arc<RevisionChanges>>,
     pub changes_bytes: usize,
     /// Revisions were dropped since the last turn.

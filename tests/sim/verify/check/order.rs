@@ -66,9 +66,10 @@ fn check_revision(
     index: usize,
 ) {
     let operation = &history.operations[index];
-    let (Some(revision), Some((seen, witness))) =
-        (operation.header_revision(), known.before(operation.begun))
-    else {
+    let Some(revision) = operation.header_revision() else {
+        return;
+    };
+    let Some((seen, witness)) = known.before(operation.begun) else {
         return;
     };
     let (rule, holds) = if matches!(role(operation), Role::Made(_)) {
@@ -158,9 +159,10 @@ fn check_compacted_reads(
     index: usize,
 ) {
     let operation = &history.operations[index];
-    let (Some((compact, by)), Some(answer)) =
-        (compactions.certain(operation.begun), operation.answer())
-    else {
+    let Some((compact, by)) = compactions.certain(operation.begun) else {
+        return;
+    };
+    let Some(answer) = operation.answer() else {
         return;
     };
     let repeats = matches!(&operation.call, Call::Compact(request) if request.revision <= compact);

@@ -1,0 +1,68 @@
+//! Tests of which received snapshots are kept.
+
+use prost::Message;
+use quorate_storage::{backend::table::meta, data_dir::DataDir};
+
+use super::*;
+use crate::peer::Block;
+
+fn header(index: u64) -> wire::Message {
+    wire::Message {
+        snapshot: Some(wire::Snapshot {
+            index,
+            ..wire::Snapshot::default()
+        }),
+        ..wire::Message::default()
+    }
+}
+
+fn receive(snapshots: &Arc<ReceivedSnapshots>, index: u64) -> Option<u64> {
+    let mut sink = snapshots.begin(&header(index), NodeHandle::disconnected())?;
+    let applied = wire::Snapshot {
+        index,
+        ..wire::Snapshot::default()
+    }
+    .encode_to_vec();
+    let mut block = Block::new(1 << 20);
+    block.push(meta::APPLIED, &applied);
+    let chunk = block.seal(Table::Meta.name().into());
+    sink.rows(&chunk.table, PackedRows::check(&chunk).unwrap())
+        .unwrap();
+    Some(sink.finish().unwrap())
+}
+
+/// Regression: a later snapshot replaced one that raft had already accepted. The member stopped
+/// because the file was gone.
+#[test]
+fn ready_snapshot_is_not_replaced_by_the_next() {
+    let root = tempfile::tempdir().unwrap();
+    let dir = Arc::new(DataDir::open(root.path(), None).unwrap());
+    dir.open_state().unwrap();
+    let snapshots = Arc::new(ReceivedSnapshots::new(dir));
+    assert_eq!(receive(&snapshots, 7), Some(7));
+    assert_eq!(receive(&snapshots, 9), None);
+    snapshots.discard(9);
+    assert!(snapshots.install(7).is_ok());
+    // A refused snapshot frees the slot.
+    assert_eq!(receive(&snapshots, 9), Some(9));
+    snapshots.discard(9);
+    assert_eq!(receive(&snapshots, 11), Some(11));
+    assert!(snapshots.install(11).is_ok());
+}
+
+#[test]
+fn snapshot_with_an_incomplete_index_is_refused() {
+    let root = tempfile::tempdir().unwrap();
+    let dir = Arc::new(DataDir::open(root.path(), None).unwrap());
+    let snapshots = Arc::new(ReceivedSnapshots::new(dir));
+    let mut sink = snapshots
+        .begin(&header(7), NodeHandle::disconnected())
+        .unwrap();
+    let mut block = Block::new(1 << 20);
+    block.push(&1_u64.to_be_bytes(), &[1, 0]);
+    let chunk = block.seal(Table::Node.name().into());
+    sink.rows(&chunk.table, PackedRows::check(&chunk).unwrap())
+        .unwrap();
+    assert!(sink.finish().unwrap_err().contains("table node"));
+    assert_eq!(receive(&snapshots, 7), Some(7));
+}
