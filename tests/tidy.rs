@@ -86,6 +86,7 @@ const CRATES: &[&str] = &[
     "src/bench/",
     "src/core/backup/",
     "src/core/net/",
+    "src/core/proxy/",
     "src/core/raft/",
     "src/core/storage/",
     "src/core/state/",

@@ -4,8 +4,8 @@ use std::time::Duration;
 
 use quorate_proto::{
     etcdserverpb::{
-        StatusRequest, auth_client::AuthClient, cluster_client::ClusterClient, kv_client::KvClient,
-        lease_client::LeaseClient, maintenance_client::MaintenanceClient,
+        StatusRequest, StatusResponse, auth_client::AuthClient, cluster_client::ClusterClient,
+        kv_client::KvClient, lease_client::LeaseClient, maintenance_client::MaintenanceClient,
         watch_client::WatchClient,
     },
     storage::storage_client::StorageClient,
@@ -18,7 +18,10 @@ use tonic::{
     transport::Channel,
 };
 
-use crate::{login::Login, rpc_error::NO_LEADER};
+use crate::{
+    login::Login,
+    rpc_error::{NO_LEADER, is_unavailable},
+};
 
 /// API version that is sent to the server, which counts clients by it.
 const API_VERSION: &str = "3.7";
@@ -51,14 +54,19 @@ macro_rules! services {
 }
 
 services! {
+    /// Keys and transactions.
     kv: KvClient,
+    /// Watches that end with the connection.
     watch: WatchClient,
+    /// Leases.
     lease: LeaseClient,
+    /// Membership.
     cluster: ClusterClient,
     /// Operations on one member.
     maintenance: MaintenanceClient,
     /// Usage, prefix quotas and repair. Only Quorate has this service.
     storage: StorageClient,
+    /// Users and roles.
     auth: AuthClient,
     /// Locks. The server waits until a lock is free.
     lock: LockClient,
@@ -80,15 +88,24 @@ impl Connection {
         }
     }
 
-    /// Checks that the member has a leader, and returns the id of the cluster.
-    pub(crate) async fn check_leader(&self) -> Result<u64, Status> {
+    /// Checks that the member has a leader, and returns its status.
+    pub(crate) async fn check_leader(&self) -> Result<StatusResponse, Status> {
         let mut request = Request::new(StatusRequest {});
         require_leader(&mut request);
-        self.clone()
-            .maintenance()
-            .status(request)
-            .await
-            .map(|status| status.get_ref().header.unwrap_or_default().cluster_id)
+        let status = self.clone().maintenance().status(request).await?;
+        Ok(status.into_inner())
+    }
+
+    /// Checks that the member answers, votes and has a leader. Otherwise it returns the problem.
+    pub(crate) async fn check_voter(&self) -> Result<(), String> {
+        match timeout(SILENCE_MAX, self.check_leader()).await {
+            Err(_) => Err("no answer in time".to_owned()),
+            Ok(Ok(status)) if status.is_learner => Err("it is a learner".to_owned()),
+            Ok(Err(status)) if is_unavailable(&status) => Err(status.message().to_owned()),
+            // Servers check the leader first. So a refusal for a missing login also proves a
+            // leader.
+            Ok(_) => Ok(()),
+        }
     }
 }
 

@@ -1,9 +1,13 @@
 //! The errors of a client.
 
+use bytes::Bytes;
 use quorate_net::tls::TlsError;
 use tonic::{Code, Status};
 
-use crate::rpc_error::{self, REQUIRED_COMPACTED};
+use crate::{
+    gotext::quote,
+    rpc_error::{self, REQUIRED_COMPACTED},
+};
 
 /// Why an operation has failed. A single request fails only with the first three variants.
 #[derive(Debug, thiserror::Error)]
@@ -57,6 +61,15 @@ pub enum Error {
     /// The keys are not in the state that the operation requires.
     #[error("{0}")]
     Conflict(String),
+    /// A copy would replace this key.
+    #[error("{} exists", quote(.0))]
+    TargetExists(Bytes),
+    /// A key has a TTL, and the name of its copy is no path of the HTTP keys API.
+    #[error("{} expires, but {} cannot have a TTL of the HTTP keys API", quote(.from), quote(.to))]
+    TtlNeedsPath { from: Bytes, to: Bytes },
+    /// A mirror could not copy this revision. It can continue from there.
+    #[error("{cause}")]
+    MirrorStopped { revision: i64, cause: Box<Error> },
     /// The cluster lacks a feature, because it is etcd or in etcd mode.
     #[error("{0}")]
     Unsupported(String),

@@ -26,6 +26,8 @@
 //! | leases, locks, elections | [`Client::lease`], [`Client::lock`], [`Client::campaign`] |
 //! | the health of all members | [`cluster`], [`doctor`] |
 //! | adding, removing and replacing members | [`membership`] |
+//! | keeping a copy in another cluster | [`mirror`] |
+//! | passing on the calls of other clients | [`relay`] |
 //! | any other method | [`call!`], with the messages in [`proto`] |
 //!
 //! # Failures
@@ -55,7 +57,9 @@ pub mod lease_renewal;
 mod lock;
 mod login;
 pub mod membership;
+pub mod mirror;
 mod options;
+pub mod relay;
 pub mod revision_watch;
 pub mod rpc_error;
 pub mod values;

@@ -17,7 +17,7 @@ const KEEPALIVE_TIME_MIN: Duration = Duration::from_secs(10);
 /// The settings of a [`Client`](crate::Client). Start with [`Options::new`], and change the fields.
 #[derive(Clone, Debug)]
 pub struct Options {
-    /// The addresses of members, in the forms that [`address`] accepts.
+    /// The addresses of members, in the forms that [`address()`] accepts.
     pub endpoints: Vec<String>,
     /// The certificates. They are read only if an endpoint uses TLS.
     pub tls: ClientTlsSettings,
@@ -33,6 +33,8 @@ pub struct Options {
     pub keepalive_time: Duration,
     /// Time to wait for the answer to a ping: 6 s by default.
     pub keepalive_timeout: Duration,
+    /// Whether pings are also sent while no call is open.
+    pub keepalive_while_idle: bool,
     /// Largest request to send: 2 MiB by default.
     pub request_bytes_max: usize,
     /// Largest response to accept: 2 GiB by default.
@@ -71,6 +73,7 @@ impl Options {
             request_timeout: Duration::from_secs(5),
             keepalive_time: KEEPALIVE_TIME_MIN,
             keepalive_timeout: Duration::from_secs(6),
+            keepalive_while_idle: false,
             request_bytes_max: 2 * 1024 * 1024,
             response_bytes_max: i32::MAX as usize,
             fails_fast: false,
@@ -114,6 +117,7 @@ impl Options {
         http_limits::endpoint(connector.uri(), windows)
             .http2_keep_alive_interval(self.keepalive_time.max(KEEPALIVE_TIME_MIN))
             .keep_alive_timeout(self.keepalive_timeout)
+            .keep_alive_while_idle(self.keepalive_while_idle)
     }
 }
 

@@ -335,12 +335,7 @@ impl Watcher {
             return;
         }
         let entry = &mut self.entries[at];
-        let last = reply
-            .events
-            .last()
-            .and_then(|event| event.kv.as_ref())
-            .map_or(revision, |kv| kv.mod_revision);
-        entry.mark_delivered(last);
+        entry.mark_delivered(last_revision(&reply));
         self.ready.push_back((entry.id, reply));
     }
 
@@ -427,5 +422,13 @@ pub fn reason(reply: &WatchResponse) -> &str {
         _ if reply.compact_revision != 0 => REQUIRED_COMPACTED,
         "" => REQUIRED_FUTURE,
         reason => reason,
+    }
+}
+
+/// Returns the revision up to which a reply has delivered all events.
+pub fn last_revision(reply: &WatchResponse) -> i64 {
+    match reply.events.last().and_then(|event| event.kv.as_ref()) {
+        Some(kv) => kv.mod_revision,
+        None => reply.header.unwrap_or_default().revision,
     }
 }

@@ -2,7 +2,12 @@
 
 use std::ffi::OsString;
 
-use super::support::{context::Session, error::CliError, key, keys::children::Children};
+use super::support::{
+    context::Session,
+    error::CliError,
+    key,
+    keys::children::{Children, child_row},
+};
 
 /// List the keys and directories below a prefix, with counts
 #[derive(Debug, clap::Args)]
@@ -25,7 +30,7 @@ impl Args {
         .await?;
         let mut list = session.output.list();
         while let Some(child) = children.next().await? {
-            list.push(child.row())?;
+            list.push(child_row(&child))?;
         }
         list.end()
     }

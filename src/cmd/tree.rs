@@ -8,7 +8,7 @@ use super::support::{
     context::Session,
     error::CliError,
     key,
-    keys::children::Children,
+    keys::children::{Children, child_row},
     output::{
         row, {self},
     },
@@ -65,7 +65,7 @@ impl Args {
             };
             let below = format!("{indent}{below}");
             if output.has_layout() {
-                list.push([child.row(), row!["depth" => levels.len()]].concat())?;
+                list.push([child_row(&child), row!["depth" => levels.len()]].concat())?;
             } else {
                 let name = name(&child.path[level.prefix.len()..]);
                 let label = if child.is_directory {

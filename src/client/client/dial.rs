@@ -18,7 +18,7 @@ use quorate_net::{
     tls::connect::{Connector, root_cause},
 };
 use tokio::time::timeout;
-use tonic::Status;
+use tonic::{Status, transport::Channel};
 
 use super::Client;
 use crate::{
@@ -83,6 +83,16 @@ impl Client {
         let address =
             address(endpoint, self.options.tls_by_default).map_err(|error| error.to_string())?;
         Connector::new(&address, self.tls.as_ref()).map_err(|error| error.to_string())
+    }
+
+    /// Gives a channel this client's token and limits.
+    pub(crate) fn connection_over(&self, channel: Channel) -> Connection {
+        Connection {
+            channel,
+            login: self.login.clone(),
+            request_bytes_max: self.options.request_bytes_max,
+            response_bytes_max: self.options.response_bytes_max,
+        }
     }
 
     /// Returns the index of the best endpoint and a connection to it, by the table above.
@@ -154,20 +164,15 @@ impl Client {
             .connect_with_connector(connector)
             .await
             .map_err(|error| root_cause(&error).to_string())?;
-        let connection = Connection {
-            channel,
-            login: self.login.clone(),
-            request_bytes_max: self.options.request_bytes_max,
-            response_bytes_max: self.options.response_bytes_max,
-        };
+        let connection = self.connection_over(channel);
         if self.options.endpoints.len() == 1 {
             return Ok(Dialed::Usable(connection));
         }
         match connection.check_leader().await {
             Err(status) if rpc_error::is_connection_error(&status) => Err(rpc_error::text(&status)),
             Err(status) if status.message() == NO_LEADER => Ok(Dialed::Leaderless(connection)),
-            Ok(cluster) => self
-                .check_cluster(cluster)
+            Ok(status) => self
+                .check_cluster(status.header.unwrap_or_default().cluster_id)
                 .map(|()| Dialed::Usable(connection)),
             // Servers check the leader first. So a refusal for a missing login also proves a
             // leader.

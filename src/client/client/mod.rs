@@ -56,6 +56,13 @@ pub enum Retry {
     AtMostOnce,
 }
 
+impl Retry {
+    /// Whether a request may be sent again after it has failed without a verdict of the server.
+    pub(crate) fn allows_after(self, failure: &Status) -> bool {
+        self == Self::Idempotent || rpc_error::was_not_processed(failure)
+    }
+}
+
 /// A client of a cluster. It connects at the first request. Clones share the connection.
 #[derive(Clone, Debug)]
 pub struct Client {
@@ -271,9 +278,7 @@ impl Client {
         let lost = status.code() == Code::Unavailable
             || is_timeout(status)
             || rpc_error::is_connection_error(status);
-        self.can_leave_learner(status)
-            || (lost && retry == Retry::Idempotent)
-            || rpc_error::was_not_processed(status)
+        self.can_leave_learner(status) || (lost && retry.allows_after(status))
     }
 
     /// Whether a learner has refused the request, and another endpoint may serve it.

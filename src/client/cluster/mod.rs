@@ -3,5 +3,6 @@
 //! [`status::StatusCollector`] asks each member for its status. The result is a [`view::View`].
 
 pub mod overview;
+mod probe;
 pub mod status;
 pub mod view;

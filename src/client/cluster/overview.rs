@@ -2,10 +2,7 @@
 
 use std::collections::BTreeSet;
 
-use super::{
-    status::StatusCollector,
-    view::{Answer, MemberView, View},
-};
+use super::{status::StatusCollector, view::View};
 use crate::error::Error;
 
 /// Asks all members for their status. It works without a quorum.
@@ -14,7 +11,7 @@ use crate::error::Error;
 /// No endpoint has a member list, or the user may not ask. Members must not seem down then.
 pub async fn view(collector: &mut StatusCollector) -> Result<View, Error> {
     let status = collector.fetch(false).await?;
-    let mut view = Box::pin(collector.with_given_endpoints(status)).await?;
+    let view = Box::pin(collector.with_given_endpoints(status)).await?;
     let is_refusal = |problem: &String| {
         problem.ends_with("user name is empty")
             || problem.ends_with("etcdserver: permission denied")
@@ -30,30 +27,13 @@ pub async fn view(collector: &mut StatusCollector) -> Result<View, Error> {
     if view.members.iter().all(|member| member.id == 0) {
         return Err(Error::NotAMember);
     }
-    // Earlier builds look like etcd. But outside etcd mode, no member runs that.
-    if view
-        .members
-        .iter()
-        .filter_map(MemberView::status)
-        .any(|status| status.is_quorate && status.etcd_mode.is_none())
-    {
-        for member in &mut view.members {
-            if let Answer::Status(status) = &mut member.answer {
-                status.is_quorate = true;
-            }
-        }
-    }
     Ok(view)
 }
 
 /// Whether a voter has served a linearizable read. That proves a quorum, even if the other members
 /// cannot be reached from here.
 pub fn has_quorum(view: &View) -> bool {
-    let mut voters = view
-        .members
-        .iter()
-        .filter(|member| !member.is_learner)
-        .filter_map(|member| member.status());
+    let mut voters = view.voters().filter_map(|member| member.status());
     voters.any(|status| status.read_error.is_none())
 }
 
@@ -65,6 +45,7 @@ pub fn alarms(view: &View) -> BTreeSet<(String, String)> {
         .iter()
         .filter_map(|member| member.status())
         .flat_map(|status| &status.errors);
+    // An alarm is an error such as `memberID:42 alarm:NOSPACE`.
     let alarms = errors.filter_map(|error| {
         let field = |name| {
             error
@@ -74,11 +55,12 @@ pub fn alarms(view: &View) -> BTreeSet<(String, String)> {
         let id: u64 = field("memberID:")
             .and_then(|id| id.parse().ok())
             .unwrap_or(0);
-        Some((
-            field("alarm:")?.to_owned(),
-            view.get(id)
-                .map_or_else(|| format!("{id:x}"), |member| member.title()),
-        ))
+        let kind = field("alarm:")?.to_owned();
+        let member = match view.get(id) {
+            Some(member) => member.title(),
+            None => format!("{id:x}"),
+        };
+        Some((kind, member))
     });
     alarms.collect()
 }
@@ -101,6 +83,7 @@ pub fn etcd_mode(view: &View) -> Option<String> {
         format!(", and etcd on {}", names.join(", "))
     };
     Some(format!(
-        "etcd mode with cluster version {version}{mixed}; the way back to etcd is open until `quorate migrate finish`"
+        "etcd mode with cluster version {version}{mixed}; the way back to etcd is open \
+         until `quorate migrate finish`"
     ))
 }

@@ -14,6 +14,7 @@ pub struct View {
     pub members: Vec<MemberView>,
 }
 
+/// A member, with the result of asking it for its status.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct MemberView {
     pub id: u64,
@@ -125,7 +126,10 @@ impl MemberView {
     /// Whether it runs, but has refused the login because it is a learner. Its status is unknown
     /// then.
     pub fn refuses_login_as_learner(&self) -> bool {
-        matches!(&self.answer, Answer::Unreachable(reason) if reason.ends_with("rpc not supported for learner"))
+        match &self.answer {
+            Answer::Unreachable(reason) => reason.ends_with("rpc not supported for learner"),
+            Answer::Status(_) => false,
+        }
     }
 
     /// Its status, if it answered.
@@ -147,10 +151,12 @@ impl MemberView {
 }
 
 impl View {
+    /// Finds a member by its id.
     pub fn get(&self, id: u64) -> Option<&MemberView> {
         self.members.iter().find(|member| member.id == id)
     }
 
+    /// The members that are no learners.
     pub fn voters(&self) -> impl Iterator<Item = &MemberView> {
         self.members.iter().filter(|member| !member.is_learner)
     }
@@ -167,11 +173,18 @@ impl View {
 
     /// The voter that most of the answering voters follow.
     pub fn leader(&self) -> Option<u64> {
-        let mut votes = BTreeMap::<u64, (usize, u64)>::new();
+        /// The order of the fields decides: the higher term wins only a tie.
+        #[derive(Clone, Copy, Default, PartialEq, Eq, PartialOrd, Ord)]
+        struct Support {
+            followers: usize,
+            term: u64,
+        }
+
+        let mut votes = BTreeMap::<u64, Support>::new();
         for status in self.voters().filter_map(MemberView::status) {
-            let (count, term) = votes.entry(status.leader).or_default();
-            *count += 1;
-            *term = status.term.max(*term);
+            let support = votes.entry(status.leader).or_default();
+            support.followers += 1;
+            support.term = support.term.max(status.term);
         }
         let named = votes
             .into_iter()
@@ -179,6 +192,7 @@ impl View {
         named.max_by_key(|(_, votes)| *votes).map(|(id, _)| id)
     }
 
+    /// Whether [`View::problem`] finds nothing.
     pub fn is_healthy(&self, member: &MemberView) -> bool {
         self.problem(member).is_none()
     }
@@ -210,24 +224,23 @@ impl View {
 
     /// The votes after the removal of `member`.
     pub fn tally_without(&self, member: &MemberView) -> VoteCount {
-        let VoteCount { voters, healthy } = self.tally();
-        if member.is_learner {
-            return VoteCount { voters, healthy };
+        let mut votes = self.tally();
+        if !member.is_learner {
+            votes.voters -= 1;
+            if self.is_healthy(member) {
+                votes.healthy -= 1;
+            }
         }
-        VoteCount {
-            voters: voters - 1,
-            healthy: healthy - usize::from(self.is_healthy(member)),
-        }
+        votes
     }
 
     /// The votes after the promotion of the learner `member`.
     pub fn tally_with(&self, member: &MemberView) -> VoteCount {
-        let VoteCount { voters, healthy } = self.tally();
-        let will_vote = self.is_healthy(member) || member.refuses_login_as_learner();
-        VoteCount {
-            voters: voters + 1,
-            healthy: healthy + usize::from(will_vote),
+        let mut votes = self.tally_with_unstarted();
+        if self.is_healthy(member) || member.refuses_login_as_learner() {
+            votes.healthy += 1;
         }
+        votes
     }
 
     /// The votes after adding a voter that has not been started.
@@ -243,13 +256,11 @@ impl View {
     /// member reports.
     pub fn committed(&self) -> Option<u64> {
         let leader = self.leader().and_then(|id| self.get(id)?.status());
-        leader.map(|status| status.committed).or_else(|| {
-            self.members
-                .iter()
-                .filter_map(MemberView::status)
-                .map(|f| f.committed)
-                .max()
-        })
+        if let Some(leader) = leader {
+            return Some(leader.committed);
+        }
+        let statuses = self.members.iter().filter_map(MemberView::status);
+        statuses.map(|status| status.committed).max()
     }
 
     /// Number of committed entries that a member has yet to apply, if it answered.

@@ -27,6 +27,7 @@ use crate::{call, client::Client, error::Error, gotext::quote, rpc_error::REQUIR
 pub struct Tree {
     /// The TTL of each directory. A directory comes before those in it.
     pub directories: BTreeMap<Bytes, Option<u64>>,
+    /// The entries of the files, by their keys.
     pub files: HashMap<Bytes, TreeEntry>,
     /// Whether the cluster is etcd or in etcd mode.
     pub is_unsupported: bool,
@@ -35,15 +36,12 @@ pub struct Tree {
 impl Tree {
     /// Reads the entries below a prefix at a revision, or the newest for 0.
     pub async fn of_prefix(client: &Client, prefix: &Bytes, revision: i64) -> Result<Self, Error> {
-        Self::read(
-            client,
-            ReadTreeRequest {
-                prefix: prefix.clone(),
-                revision,
-                ..Default::default()
-            },
-        )
-        .await
+        let request = ReadTreeRequest {
+            prefix: prefix.clone(),
+            revision,
+            ..Default::default()
+        };
+        Self::read(client, request).await
     }
 
     /// Reads the entries with exactly these keys at a revision, or the newest for 0.
@@ -51,17 +49,15 @@ impl Tree {
         if keys.is_empty() {
             return Ok(Self::default());
         }
-        Self::read(
-            client,
-            ReadTreeRequest {
-                keys,
-                revision,
-                ..Default::default()
-            },
-        )
-        .await
+        let request = ReadTreeRequest {
+            keys,
+            revision,
+            ..Default::default()
+        };
+        Self::read(client, request).await
     }
 
+    /// Sorts entries into directories and files.
     pub fn add(&mut self, entries: Vec<TreeEntry>) {
         for entry in entries {
             if is_directory(&entry.key) {
@@ -83,13 +79,8 @@ impl Tree {
     async fn read(client: &Client, mut request: ReadTreeRequest) -> Result<Self, Error> {
         let mut tree = Self::default();
         loop {
-            let page = match Box::pin(call!(
-                client,
-                Idempotent,
-                storage.read_tree(request.clone())
-            ))
-            .await
-            {
+            let reply = call!(client, Idempotent, storage.read_tree(request.clone())).await;
+            let page = match reply {
                 Err(error) if is_unsupported(&error) && request.page.is_empty() => {
                     return Ok(Self {
                         is_unsupported: true,
@@ -121,13 +112,18 @@ pub struct ExpiringDirectories {
 }
 
 impl ExpiringDirectories {
+    /// Records a directory that the target has with this TTL.
     pub fn add_copied(&mut self, directory: &Bytes, ttl: Option<u64>) {
-        self.copied.extend(ttl.map(|ttl| (directory.clone(), ttl)));
+        if let Some(ttl) = ttl {
+            self.copied.insert(directory.clone(), ttl);
+        }
     }
 
+    /// Records a directory whose TTL each node in it must get instead.
     pub fn add_inherited(&mut self, directory: &Bytes, ttl: Option<u64>) {
-        self.inherited
-            .extend(ttl.map(|ttl| (directory.clone(), ttl)));
+        if let Some(ttl) = ttl {
+            self.inherited.insert(directory.clone(), ttl);
+        }
     }
 
     /// Returns the TTL for the copy of a node that has the TTL `own`.
@@ -167,6 +163,7 @@ pub struct TreeChanges {
 }
 
 impl TreeChanges {
+    /// Follows the changes after `request.after`.
     pub fn new(request: TreeChangesRequest) -> Self {
         Self {
             request,
@@ -177,12 +174,14 @@ impl TreeChanges {
     /// Returns the request that must be answered before [`Self::pop`] is called for this revision
     /// of the watch.
     pub fn request(&self, seen: i64) -> Option<TreeChangesRequest> {
-        (self.queue.is_empty() && self.request.after < seen).then(|| TreeChangesRequest {
+        let is_behind = self.queue.is_empty() && self.request.after < seen;
+        is_behind.then(|| TreeChangesRequest {
             seen,
             ..self.request.clone()
         })
     }
 
+    /// Queues the response to [`Self::request`].
     pub fn add(&mut self, response: TreeChangesResponse) {
         self.request.after = self.request.after.max(response.revision);
         self.queue.extend(response.revisions);
@@ -194,6 +193,7 @@ impl TreeChanges {
     }
 }
 
+/// Returns an entry to write. `expires_millis` counts from 1970.
 pub fn entry(action: Action, key: Bytes, expires_millis: Option<u64>) -> TreeEntry {
     TreeEntry {
         key,
@@ -223,6 +223,7 @@ pub fn has_passed(ttl: u64) -> bool {
     ttl <= clock::unix_millis()
 }
 
+/// Whether the server has no directories and TTLs.
 pub fn is_unsupported(error: &Error) -> bool {
     error.code() == Code::Unimplemented
 }
@@ -262,15 +263,11 @@ pub async fn run_if(
     if entries.is_empty() {
         return Box::pin(call!(client, AtMostOnce, kv.txn(txn))).await;
     }
-    Box::pin(call!(
-        client,
-        AtMostOnce,
-        storage.write_tree(WriteTreeRequest {
-            txn: Some(txn),
-            entries
-        })
-    ))
-    .await
+    let request = WriteTreeRequest {
+        txn: Some(txn),
+        entries,
+    };
+    Box::pin(call!(client, AtMostOnce, storage.write_tree(request))).await
 }
 
 /// Writes a value if the compare holds. A key that exists keeps its lease and its TTL.

@@ -8,13 +8,13 @@ use hyper::{server::conn::http1, service::service_fn};
 use hyper_util::rt::{TokioIo, TokioTimer};
 use quorate_backup::{Follower, Metrics, PublicKeys, Settings, now, scratch_file};
 use quorate_net::tls::Socket;
+use quorate_proxy::listener::{Listener, Serving};
 use tokio::time::timeout;
 
 use crate::cmd::support::{
     backup::{open_store, parse_period, restrict_new_files},
     context::Context,
     error::{CliError, Kind, note},
-    proxy::listener::{Listener, Serving},
     signals::Signals,
 };
 

@@ -1,17 +1,23 @@
-//! The flags of the gRPC proxy, and the TLS settings made from them.
+//! The flags of the gRPC proxy, and the settings made from them.
 
 use std::{ffi::OsString, path::PathBuf, sync::Arc, time::Duration};
 
 use anyhow::{bail, ensure};
+use quorate_client::Options;
 use quorate_net::tls::{
-    AutoTls, ClientTls, ClientTlsSettings, IdentityFiles, PeerCertificate, Protocols, ServerTls,
-    TlsSettings, TlsVersion,
+    AutoTls, ClientTlsSettings, IdentityFiles, PeerCertificate, Protocols, ServerTls, TlsSettings,
+    TlsVersion,
 };
+use quorate_proxy::{endpoints::DIAL_TIMEOUT, grpc::Config};
 
 use crate::cmd::support::{
     gotext::parse_duration,
+    key,
     proxy::endpoints::{EndpointFlags, file},
 };
+
+/// Time for a member to answer a ping, if the flag is 0.
+const PING_TIMEOUT: Duration = Duration::from_secs(20);
 
 #[derive(Debug, clap::Args)]
 pub(crate) struct Flags {
@@ -212,14 +218,49 @@ impl Flags {
         Ok(())
     }
 
-    /// Returns the limits for a request and for a response, in bytes. A flag of 0 means the limit
-    /// of etcd's client.
-    pub(crate) fn message_limits(&self) -> (usize, usize) {
-        let limit = |flag, default| if flag == 0 { default } else { flag };
-        (
-            limit(self.max_send_bytes, 2 * 1024 * 1024),
-            limit(self.max_recv_bytes, i32::MAX as usize),
-        )
+    /// Returns the settings of a proxy that forwards to these endpoints.
+    pub(crate) fn config(&self, endpoints: Vec<String>) -> anyhow::Result<Config> {
+        Ok(Config {
+            upstream: self.upstream_options(endpoints)?,
+            sync_interval: self.endpoints_auto_sync_interval,
+            namespace: key::bytes(self.namespace.clone()),
+            cache_ttl: self.cache_ttl,
+            orders_reads: self.experimental_serializable_ordering,
+            logs_calls: self.experimental_enable_grpc_logging,
+            advertise_client_url: self.advertise_client_url.clone(),
+            resolver_prefix: self.resolver_prefix.clone(),
+            resolver_ttl: self.resolver_ttl,
+            max_concurrent_streams: self.max_concurrent_streams,
+            keepalive_interval: self.grpc_keepalive_interval,
+            keepalive_timeout: self.grpc_keepalive_timeout,
+        })
+    }
+
+    fn upstream_options(&self, endpoints: Vec<String>) -> anyhow::Result<Options> {
+        let mut options = Options {
+            tls_by_default: self.dials_with_tls(),
+            dial_timeout: DIAL_TIMEOUT,
+            keepalive_time: self.dial_keepalive_time,
+            keepalive_timeout: PING_TIMEOUT,
+            keepalive_while_idle: self.permit_without_stream,
+            ..Options::new(endpoints)
+        };
+        // A flag of 0 leaves the default.
+        if !self.dial_keepalive_timeout.is_zero() {
+            options.keepalive_timeout = self.dial_keepalive_timeout;
+        }
+        if self.max_send_bytes > 0 {
+            options.request_bytes_max = self.max_send_bytes;
+        }
+        if self.max_recv_bytes > 0 {
+            options.response_bytes_max = self.max_recv_bytes;
+        }
+
+        let learns_endpoints = !self.endpoints_auto_sync_interval.is_zero();
+        if options.needs_tls()? || learns_endpoints {
+            options.tls = self.client_tls()?;
+        }
+        Ok(options)
     }
 
     /// Returns the TLS configuration for clients, if they use TLS.
@@ -260,7 +301,7 @@ impl Flags {
     }
 
     /// Whether endpoints without a scheme use TLS.
-    pub(crate) fn dials_with_tls(&self) -> bool {
+    fn dials_with_tls(&self) -> bool {
         self.insecure_skip_tls_verify
             || [&self.cert, &self.key, &self.cacert]
                 .into_iter()
@@ -268,23 +309,22 @@ impl Flags {
     }
 
     /// Returns the TLS configuration for connections to members.
-    pub(crate) fn client_tls(&self) -> anyhow::Result<Arc<ClientTls>> {
+    fn client_tls(&self) -> anyhow::Result<ClientTlsSettings> {
         let identity = identity(&self.cert, &self.key, "--cert and --key")?;
         if let Some(IdentityFiles { cert, .. }) = &identity {
             let name = PeerCertificate::of_file(cert)?.common_name;
             ensure!(
                 name.is_empty(),
-                "--cert has the common name {name:?}, so all clients could act as that user; use one without"
+                "--cert has the common name {name:?}, so all clients could act as that user; \
+                 use one without"
             );
         }
-        let ca = file(&self.cacert);
-        let skip_verify = self.insecure_skip_tls_verify;
-        Ok(Arc::new(ClientTls::new(&ClientTlsSettings {
+        Ok(ClientTlsSettings {
             identity,
-            ca,
-            skip_verify,
+            ca: file(&self.cacert),
+            skip_verify: self.insecure_skip_tls_verify,
             ..ClientTlsSettings::default()
-        })?))
+        })
     }
 }
 

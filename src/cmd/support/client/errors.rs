@@ -21,6 +21,9 @@ const REMEDIES: [(&str, &str); 6] = [
 
 impl From<Error> for CliError {
     fn from(error: Error) -> Self {
+        if let Error::MirrorStopped { revision, cause } = error {
+            return Self::from(*cause).hint(format!("Continue with --rev={revision}"));
+        }
         let kind = match &error {
             Error::BadToken => return Self::bad_args("--auth-jwt-token is not a valid token"),
             // In etcdctl, a refused login means that no client is created.
@@ -30,7 +33,7 @@ impl From<Error> for CliError {
             }
             Error::Tls(_) => Kind::BadArgs,
             Error::WatchCanceled(_) => Kind::Interrupted,
-            Error::Conflict(_) => Kind::Unmet,
+            Error::Conflict(_) | Error::TargetExists(_) | Error::TtlNeedsPath { .. } => Kind::Unmet,
             Error::Unsupported(_) => Kind::Unsupported,
             _ => Kind::General,
         };
@@ -73,6 +76,10 @@ fn hint(error: &Error) -> Option<String> {
         Error::ClusterChanged => "Check --endpoints.",
         Error::TreeForgotten => {
             "The directories and TTLs of that revision are no longer kept. Use a later revision."
+        }
+        Error::TargetExists(_) => "Use --overwrite to replace it.",
+        Error::TtlNeedsPath { .. } => {
+            "Choose a path such as /a/b as the new name, or use --permanent."
         }
         _ => return None,
     };

@@ -35,11 +35,8 @@ pub(crate) fn print_change(
         let mut row =
             row!["change" => Cell::Coloured(colour, change.into()), "key" => Cell::Key(key)];
         if !keys_only {
-            row.extend(
-                ["old", "new"]
-                    .into_iter()
-                    .zip(values.map(|value| value.map_or(Value::Null.into(), Cell::Value))),
-            );
+            let [old, new] = values.map(|value| value.map_or(Value::Null.into(), Cell::Value));
+            row.extend([("old", old), ("new", new)]);
         }
         return list.push(row);
     }
@@ -65,24 +62,24 @@ pub(crate) fn lines(old: &[u8], new: &[u8], decode: Decode, has_colour: bool) ->
     let diff = TextDiff::configure()
         .timeout(SEARCH_TIME_MAX)
         .diff_lines(&old, &new);
-    let groups = diff.grouped_ops(CONTEXT_LINES).into_iter().map(|group| {
-        let lines = group
-            .iter()
-            .flat_map(|op| diff.iter_changes(op))
-            .map(|change| {
-                let line = style(format!(
-                    "{}{}",
-                    change.tag(),
-                    change.value().trim_end_matches('\n')
-                ))
-                .force_styling(has_colour);
-                match change.tag() {
-                    ChangeTag::Delete => line.red().to_string(),
-                    ChangeTag::Insert => line.green().to_string(),
-                    ChangeTag::Equal => line.to_string(),
-                }
-            });
-        lines.collect::<Vec<_>>().join("\n")
-    });
-    groups.collect::<Vec<_>>().join("\n...\n")
+    let mut groups = Vec::new();
+    for group in diff.grouped_ops(CONTEXT_LINES) {
+        let changes = group.iter().flat_map(|op| diff.iter_changes(op));
+        let lines: Vec<_> = changes
+            .map(|change| line(change.tag(), change.value(), has_colour))
+            .collect();
+        groups.push(lines.join("\n"));
+    }
+    groups.join("\n...\n")
+}
+
+/// Returns one line of a diff, with its sign.
+fn line(tag: ChangeTag, text: &str, has_colour: bool) -> String {
+    let text = text.trim_end_matches('\n');
+    let line = style(format!("{tag}{text}")).force_styling(has_colour);
+    match tag {
+        ChangeTag::Delete => line.red().to_string(),
+        ChangeTag::Insert => line.green().to_string(),
+        ChangeTag::Equal => line.to_string(),
+    }
 }

@@ -28,9 +28,13 @@ use tracing_subscriber::{
 
 /// The log targets that follow `--log-level`: our crates, and the consensus library, which reports
 /// elections. Other crates are logged from level error upwards.
-const OWN_TARGETS: [&str; 6] = [
+const OWN_TARGETS: &[&str] = &[
     "quorate",
+    "quorate_backup",
+    "quorate_client",
     "quorate_core",
+    "quorate_net",
+    "quorate_proxy",
     "quorate_raft",
     "quorate_state",
     "quorate_storage",

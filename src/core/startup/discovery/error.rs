@@ -19,7 +19,8 @@ pub enum DiscoveryError {
     #[error("DNS has no SRV records of {tls} or {plain}")]
     NoRecords { tls: String, plain: String },
     #[error(
-        "no SRV record of {service} leads to this member's --initial-advertise-peer-urls={}; there are {}",
+        "no SRV record of {service} leads to this member's \
+         --initial-advertise-peer-urls={}; there are {}",
         .advertised.join(","), .found.join(",")
     )]
     OwnRecordMissing {
@@ -27,7 +28,11 @@ pub enum DiscoveryError {
         advertised: Vec<String>,
         found: Vec<String>,
     },
-    #[error("the SRV record {found} leads to this member, but --initial-advertise-peer-urls={} has another scheme", .advertised.join(","))]
+    #[error(
+        "the SRV record {found} leads to this member, but --initial-advertise-peer-urls={} has \
+         another scheme",
+        .advertised.join(",")
+    )]
     OtherScheme {
         found: String,
         advertised: Vec<String>,
@@ -47,7 +52,8 @@ pub enum DiscoveryError {
     #[error("the discovery service refuses to {what}: {reason}")]
     Refused { what: &'static str, reason: String },
     #[error(
-        "the discovery service has no size for the token {token}; make one with `quorate discovery new --size=N`"
+        "the discovery service has no size for the token {token}; make one with \
+         `quorate discovery new --size=N`"
     )]
     NoSize { token: String },
     #[error(
@@ -56,8 +62,8 @@ pub enum DiscoveryError {
     BadSize { token: String, value: String },
     /// Enough other members have registered under the token.
     #[error(
-        "the cluster of the discovery token {token} is full: its {size} members are {}. A further member joins with `quorate \
-         member add` and --initial-cluster-state=existing",
+        "the cluster of the discovery token {token} is full: its {size} members are {}. \
+         A further member joins with `quorate member add` and --initial-cluster-state=existing",
         .members.join(", ")
     )]
     Full {
@@ -66,11 +72,13 @@ pub enum DiscoveryError {
         members: Vec<String>,
     },
     #[error(
-        "another member ({id}) has registered with the name {name} under the discovery token; give each its own --name"
+        "another member ({id}) has registered with the name {name} under the discovery token; \
+         give each its own --name"
     )]
     NameTaken { name: String, id: String },
     #[error(
-        "this member's registration under the discovery token {token} was deleted while it waited for the others"
+        "this member's registration under the discovery token {token} was deleted while it \
+         waited for the others"
     )]
     RegistrationLost { token: String },
 }

@@ -2,32 +2,16 @@
 //!
 //! Every step can be repeated. A member that finds its own registration continues from there, so an
 //! interrupted start is repeated with the same flags. The wait for other members has no limit, but
-//! the service may be unreachable for at most [`UNREACHABLE_MAX`]. If it requires a login, each
-//! connection logs in, and again when its token has expired.
+//! the service may be unreachable for at most [`UNREACHABLE_MAX`].
 
-use std::{sync::Arc, time::Duration};
+use std::time::Duration;
 
-use bytes::Bytes;
-use quorate_net::{
-    http_limits::{
-        Windows, {self},
-    },
-    tls::{ClientTls, connect},
-};
+use backon::{ExponentialBuilder, Retryable};
+use quorate_client::{Client, Error, Options, Watch, Watcher, keys::requests, rpc_error};
+use quorate_net::tls::connect::{Connector, UrlRefused};
 use quorate_proto::etcdserverpb::{
-    AuthenticateRequest, DeleteRangeRequest, PutRequest, RangeRequest, RangeResponse,
-    WatchCreateRequest, WatchRequest,
-    auth_client::AuthClient,
-    kv_client::KvClient,
+    RangeRequest, RangeResponse,
     range_request::{SortOrder, SortTarget},
-    watch_client::WatchClient,
-    watch_request::RequestUnion,
-};
-use tonic::{
-    Code, Request, Status,
-    metadata::{Ascii, MetadataValue},
-    service::{Interceptor, interceptor::InterceptedService},
-    transport::Channel,
 };
 
 use super::{
@@ -49,13 +33,6 @@ const RETRY_PAUSE_MAX: Duration = Duration::from_secs(2);
 /// Longest time without an event on the watch. After it, the members are read again and missing
 /// ones logged.
 const WATCH_TIMEOUT: Duration = Duration::from_secs(10);
-/// Error texts that mean that the token is no longer valid, so a new login helps.
-const TOKEN_EXPIRED: [&str; 2] = [
-    "etcdserver: invalid auth token",
-    "etcdserver: revision of auth store is old",
-];
-/// etcd closes connections that send pings more often.
-const KEEPALIVE_TIME_MIN: Duration = Duration::from_secs(10);
 
 /// Registers `member` and waits until the cluster is complete. Returns its members in the order of
 /// their registration.
@@ -68,20 +45,16 @@ pub async fn join(
     id: u64,
     member: &InitialMember,
 ) -> Result<Vec<InitialMember>, DiscoveryError> {
-    let mut service = Service {
+    let service = Service {
         from,
-        tls: tls(from)?,
-        next: 0,
-        calls: None,
+        client: client(from)?,
     };
-    for url in &from.endpoints {
-        connect::Connector::new(url, service.tls.as_ref()).map_err(DiscoveryError::BadEndpoint)?;
-    }
     let size = service.size().await?;
     let registered = service.registered().await?;
     let is_new = position_of(&registered.members, id).is_none();
     check_capacity(from, size, &registered.members, id, member)?;
     service.register(id, member).await?;
+
     loop {
         let registered = service.registered().await?;
         if let Err(full) = check_capacity(from, size, &registered.members, id, member) {
@@ -97,6 +70,7 @@ pub async fn join(
                 token: from.token.clone(),
             });
         }
+
         let found = registered.members.len();
         if found >= size {
             let members: Vec<_> = registered
@@ -122,18 +96,33 @@ pub async fn join(
     }
 }
 
-/// Returns the TLS configuration, if an endpoint uses TLS.
-fn tls(from: &ServiceDiscovery) -> Result<Option<Arc<ClientTls>>, DiscoveryError> {
-    if !from
-        .endpoints
-        .iter()
-        .any(|url| url.starts_with("https:") || url.starts_with("unixs:"))
-    {
-        return Ok(None);
+/// Creates the client of the service.
+fn client(from: &ServiceDiscovery) -> Result<Client, DiscoveryError> {
+    // The client would treat a malformed URL like an unreachable one.
+    for url in &from.endpoints {
+        if let Err(malformed @ UrlRefused::Malformed(_)) = Connector::new(url, None) {
+            return Err(DiscoveryError::BadEndpoint(malformed));
+        }
     }
-    ClientTls::new(&from.tls)
-        .map(|tls| Some(Arc::new(tls)))
-        .map_err(|error| DiscoveryError::Tls(error.to_string()))
+    let mut options = Options {
+        tls: from.tls.clone(),
+        dial_timeout: from.dial_timeout,
+        // The client's time limit for a request includes the connection.
+        request_timeout: from.dial_timeout + from.request_timeout,
+        keepalive_time: from.keepalive_time,
+        keepalive_timeout: from.keepalive_timeout,
+        // `Service::repeat` logs the failure, and tries again.
+        fails_fast: true,
+        stays_in_cluster: false,
+        ..Options::new(&from.endpoints)
+    };
+    if let Some(user) = &from.user {
+        options = options.with_user(&user.name, &user.password);
+    }
+    Client::new(options).map_err(|error| match error {
+        Error::BadEndpoint(url) => DiscoveryError::BadEndpoint(UrlRefused::Malformed(url)),
+        error => DiscoveryError::Tls(error.to_string()),
+    })
 }
 
 fn position_of(registered: &[Registration], id: u64) -> Option<usize> {
@@ -152,7 +141,9 @@ fn check_capacity(
     id: u64,
     member: &InitialMember,
 ) -> Result<(), DiscoveryError> {
-    if position_of(registered, id).unwrap_or(registered.len()) >= size {
+    // A new member would get the place after the last one.
+    let position = position_of(registered, id).unwrap_or(registered.len());
+    if position >= size {
         let members = registered
             .iter()
             .take(size)
@@ -165,11 +156,8 @@ fn check_capacity(
         });
     }
     let own = format!("{id:x}");
-    match registered
-        .iter()
-        .take(size)
-        .find(|registration| registration.member.name == member.name && registration.id != own)
-    {
+    let has_same_name = |other: &&Registration| other.member.name == member.name && other.id != own;
+    match registered.iter().take(size).find(has_same_name) {
         Some(other) => Err(DiscoveryError::NameTaken {
             name: member.name.clone(),
             id: other.id.clone(),
@@ -184,42 +172,17 @@ struct Registered {
     revision: i64,
 }
 
-/// A client of the service that uses one endpoint at a time.
+/// The keys of one token in the service.
 struct Service<'c> {
     from: &'c ServiceDiscovery,
-    tls: Option<Arc<ClientTls>>,
-    /// Index of the next endpoint.
-    next: usize,
-    calls: Option<AuthenticatedChannel>,
-}
-
-/// A connection that adds the user's token to each request.
-type AuthenticatedChannel = InterceptedService<Channel, Token>;
-
-/// Adds the user's token to each request. It is `None` if no login is needed.
-#[derive(Clone)]
-struct Token(Option<MetadataValue<Ascii>>);
-
-impl Interceptor for Token {
-    fn call(&mut self, mut request: Request<()>) -> Result<Request<()>, Status> {
-        if let Some(token) = &self.0 {
-            request.metadata_mut().insert("token", token.clone());
-        }
-        Ok(request)
-    }
+    client: Client,
 }
 
 impl Service<'_> {
-    async fn size(&mut self) -> Result<usize, DiscoveryError> {
+    async fn size(&self) -> Result<usize, DiscoveryError> {
         let key = registry::size_key(&self.from.token);
         let answer = self
-            .range(
-                "read the size",
-                RangeRequest {
-                    key,
-                    ..RangeRequest::default()
-                },
-            )
+            .range("read the size", requests::with_key(&key))
             .await?;
         let token = &self.from.token;
         let kv = answer.kvs.first().ok_or_else(|| DiscoveryError::NoSize {
@@ -228,7 +191,7 @@ impl Service<'_> {
         registry::parse_size(token, &kv.value)
     }
 
-    async fn registered(&mut self) -> Result<Registered, DiscoveryError> {
+    async fn registered(&self) -> Result<Registered, DiscoveryError> {
         let prefix = registry::members_prefix(&self.from.token);
         let range_end = registry::range_end(&prefix);
         let request = RangeRequest {
@@ -247,7 +210,8 @@ impl Service<'_> {
             match registry::parse(&self.from.token, &kv.key, &kv.value, kv.create_revision) {
                 Some(registration) => members.push(registration),
                 None => {
-                    tracing::warn!(key = %String::from_utf8_lossy(&kv.key), "ignored an invalid member registration");
+                    let key = String::from_utf8_lossy(&kv.key);
+                    tracing::warn!(%key, "ignored an invalid member registration");
                 }
             }
         }
@@ -259,230 +223,92 @@ impl Service<'_> {
     }
 
     async fn range(
-        &mut self,
+        &self,
         what: &'static str,
         request: RangeRequest,
     ) -> Result<RangeResponse, DiscoveryError> {
-        self.call(what, async |mut kv| {
-            kv.range(request.clone())
-                .await
-                .map(tonic::Response::into_inner)
-        })
-        .await
+        self.repeat(what, || requests::range(&self.client, request.clone()))
+            .await
     }
 
-    async fn register(&mut self, id: u64, member: &InitialMember) -> Result<(), DiscoveryError> {
-        let key = registry::member_key(&self.from.token, id);
-        let value = registry::value(member);
-        let request = PutRequest {
-            key,
-            value,
-            ..PutRequest::default()
-        };
-        self.call("register this member", async |mut kv| {
-            kv.put(request.clone()).await.map(drop)
-        })
-        .await?;
-        tracing::info!(token = self.from.token, member_id = %format!("{id:x}"), "registered with the discovery service");
+    async fn register(&self, id: u64, member: &InitialMember) -> Result<(), DiscoveryError> {
+        let token = &self.from.token;
+        let key = registry::member_key(token, id);
+        let put = || self.client.put(key.clone(), registry::value(member));
+        self.repeat("register this member", put).await?;
+        let member_id = format!("{id:x}");
+        tracing::info!(token, member_id, "registered with the discovery service");
         Ok(())
     }
 
-    async fn withdraw(&mut self, id: u64) -> Result<(), DiscoveryError> {
-        let request = DeleteRangeRequest {
-            key: registry::member_key(&self.from.token, id),
-            ..DeleteRangeRequest::default()
-        };
-        self.call("withdraw this member", async |mut kv| {
-            kv.delete_range(request.clone()).await.map(drop)
-        })
-        .await
+    async fn withdraw(&self, id: u64) -> Result<(), DiscoveryError> {
+        let key = registry::member_key(&self.from.token, id);
+        let delete = || self.client.delete(key.clone());
+        self.repeat("withdraw this member", delete).await?;
+        Ok(())
     }
 
     /// Waits until the members may have changed after `revision`.
-    async fn wait_for_change(&mut self, revision: i64) {
-        let Some(calls) = self.calls.clone() else {
-            return;
-        };
-        let prefix = registry::members_prefix(&self.from.token);
-        let range_end = registry::range_end(&prefix);
-        let create = WatchCreateRequest {
-            key: Bytes::from(prefix),
-            range_end,
+    async fn wait_for_change(&self, revision: i64) {
+        let mut watcher = Watcher::new(&self.client);
+        watcher.add(Watch {
             start_revision: revision + 1,
-            ..Default::default()
-        };
-        let requests = vec![WatchRequest {
-            request_union: Some(RequestUnion::CreateRequest(create)),
-        }];
-        // The request stream stays open during the wait.
-        let requests =
-            tokio_stream::StreamExt::chain(tokio_stream::iter(requests), tokio_stream::pending());
-        let watching = async {
-            let mut answers = WatchClient::new(calls).watch(requests).await?.into_inner();
-            while let Some(answer) = answers.message().await? {
-                // A canceled watch, as after a compaction, is also a reason to read again.
-                if answer.canceled || !answer.events.is_empty() {
-                    break;
-                }
-            }
-            Ok::<(), Status>(())
-        };
-        // The cause does not matter, because the members are read again.
-        if let Ok(Err(status)) = tokio::time::timeout(WATCH_TIMEOUT, watching).await {
-            tracing::debug!(
-                reason = status.message(),
-                "the watch on the discovery service broke"
-            );
-            self.use_next_endpoint();
-        }
-        // Limits the rate of reads if watches end at once.
+            ..Watch::prefix(registry::members_prefix(&self.from.token))
+        });
+        // An event, a cancelled watch and the timeout are all reasons to read the members again.
+        let _ = tokio::time::timeout(WATCH_TIMEOUT, Box::pin(watcher.events())).await;
+        // This limits the rate of reads if watches end at once.
         tokio::time::sleep(RETRY_PAUSE_MIN).await;
     }
 
-    /// Sends a request until it is answered. It may be sent twice, so it must be idempotent.
-    async fn call<T>(
-        &mut self,
+    /// Repeats an idempotent request until it is answered or refused, or for [`UNREACHABLE_MAX`].
+    /// `what` describes it in messages.
+    async fn repeat<T, F: Future<Output = Result<T, Error>>>(
+        &self,
         what: &'static str,
-        rpc: impl AsyncFn(KvClient<AuthenticatedChannel>) -> Result<T, Status>,
+        request: impl FnMut() -> F,
     ) -> Result<T, DiscoveryError> {
         let since = clock::now();
-        let mut pause = RETRY_PAUSE_MIN;
-        loop {
-            let reason = match self.attempt(&rpc).await {
-                Ok(answer) => return Ok(answer),
-                Err(Failure::Permanent(reason)) => {
-                    return Err(DiscoveryError::Refused { what, reason });
-                }
-                Err(Failure::Temporary(reason)) => reason,
-            };
-            self.use_next_endpoint();
-            if since.elapsed() >= UNREACHABLE_MAX {
-                return Err(DiscoveryError::Unreachable {
-                    endpoints: self.from.endpoints.clone(),
+        let pauses = ExponentialBuilder::new()
+            .with_min_delay(RETRY_PAUSE_MIN)
+            .with_max_delay(RETRY_PAUSE_MAX)
+            .without_max_times();
+        request
+            .retry(pauses)
+            .when(|error| refusal(error).is_none() && since.elapsed() < UNREACHABLE_MAX)
+            .notify(|error, _| {
+                let reason = error.to_string();
+                tracing::warn!(
                     reason,
-                });
-            }
-            tracing::warn!(
-                reason,
-                "failed to {what} at the discovery service; trying again"
-            );
-            tokio::time::sleep(pause).await;
-            pause = (pause * 2).min(RETRY_PAUSE_MAX);
-        }
-    }
-
-    async fn attempt<T>(
-        &mut self,
-        rpc: &impl AsyncFn(KvClient<AuthenticatedChannel>) -> Result<T, Status>,
-    ) -> Result<T, Failure> {
-        let calls = self.calls().await?;
-        self.with_timeout(rpc(KvClient::new(calls))).await
-    }
-
-    async fn with_timeout<T>(
-        &self,
-        call: impl Future<Output = Result<T, Status>>,
-    ) -> Result<T, Failure> {
-        let limit = self.from.request_timeout;
-        match tokio::time::timeout(limit, call).await {
-            Ok(Ok(answer)) => Ok(answer),
-            Ok(Err(status)) => Err(Failure::of(&status)),
-            Err(_) => Err(Failure::Temporary(format!("no answer within {limit:?}"))),
-        }
-    }
-
-    async fn calls(&mut self) -> Result<AuthenticatedChannel, Failure> {
-        if let Some(calls) = &self.calls {
-            return Ok(calls.clone());
-        }
-        let channel = self.connect().await.map_err(Failure::Temporary)?;
-        let token = self.log_in(channel.clone()).await?;
-        Ok(self
-            .calls
-            .insert(InterceptedService::new(channel, token))
-            .clone())
-    }
-
-    async fn log_in(&self, channel: Channel) -> Result<Token, Failure> {
-        let Some(user) = &self.from.user else {
-            return Ok(Token(None));
-        };
-        let request = AuthenticateRequest {
-            name: user.name.clone(),
-            password: user.password.clone(),
-        };
-        match self
-            .with_timeout(AuthClient::new(channel).authenticate(request))
+                    "failed to {what} at the discovery service; trying again"
+                );
+                self.client.fail_over(&reason);
+            })
             .await
-        {
-            Ok(answer) => {
-                let token = answer.into_inner().token.parse::<MetadataValue<Ascii>>();
-                Ok(Token(Some(token.map_err(|_| {
-                    Failure::Permanent("the service's token cannot be sent".into())
-                })?)))
-            }
-            // Without authentication the credentials are not needed.
-            Err(Failure::Permanent(reason))
-                if reason == "etcdserver: authentication is not enabled" =>
-            {
-                Ok(Token(None))
-            }
-            Err(Failure::Permanent(reason)) => Err(Failure::Permanent(format!(
-                "the user {} can't log in: {reason}",
-                user.name
-            ))),
-            Err(temporary) => Err(temporary),
-        }
+            .map_err(|error| self.failure(what, &error))
     }
 
-    async fn connect(&self) -> Result<Channel, String> {
-        let url = &self.from.endpoints[self.next % self.from.endpoints.len()];
-        let failed = |reason: String| format!("{url}: {reason}");
-        let connector =
-            connect::Connector::new(url, self.tls.as_ref()).map_err(|error| error.to_string())?;
-        let endpoint = http_limits::endpoint(connector.uri(), Windows::CLIENT)
-            .http2_keep_alive_interval(self.from.keepalive_time.max(KEEPALIVE_TIME_MIN))
-            .keep_alive_timeout(self.from.keepalive_timeout);
-        let limit = self.from.dial_timeout;
-        match tokio::time::timeout(limit, endpoint.connect_with_connector(connector)).await {
-            Ok(connected) => {
-                connected.map_err(|error| failed(connect::root_cause(&error).to_string()))
-            }
-            Err(_) => Err(failed(format!("no connection within {limit:?}"))),
-        }
-    }
-
-    /// Switches to the next endpoint.
-    fn use_next_endpoint(&mut self) {
-        self.calls = None;
-        self.next += 1;
-    }
-}
-
-/// Why an attempt failed.
-enum Failure {
-    /// A new attempt may succeed.
-    Temporary(String),
-    Permanent(String),
-}
-
-impl Failure {
-    fn of(status: &Status) -> Self {
-        let reason = if status.message().is_empty() {
-            connect::root_cause(status).to_string()
-        } else {
-            status.message().to_owned()
+    fn failure(&self, what: &'static str, error: &Error) -> DiscoveryError {
+        let Some(message) = refusal(error) else {
+            return DiscoveryError::Unreachable {
+                endpoints: self.from.endpoints.clone(),
+                reason: error.to_string(),
+            };
         };
-        match status.code() {
-            _ if TOKEN_EXPIRED.contains(&reason.as_str()) => Self::Temporary(reason),
-            Code::InvalidArgument
-            | Code::FailedPrecondition
-            | Code::PermissionDenied
-            | Code::Unauthenticated
-            | Code::Unimplemented => Self::Permanent(reason),
-            _ => Self::Temporary(reason),
-        }
+        let reason = match &self.from.user {
+            Some(user) if matches!(error, Error::Login(_)) => {
+                format!("the user {} can't log in: {message}", user.name)
+            }
+            _ => message.to_owned(),
+        };
+        DiscoveryError::Refused { what, reason }
     }
+}
+
+/// Returns the service's message, if it would refuse the same request again.
+fn refusal(error: &Error) -> Option<&str> {
+    let status = error.status()?;
+    rpc_error::is_permanent(status).then(|| status.message())
 }
 
 #[cfg(test)]

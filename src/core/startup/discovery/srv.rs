@@ -48,19 +48,14 @@ pub(crate) fn in_order(
 ) -> Vec<SrvRecord> {
     records.retain(|record| !record.target.is_empty());
     // Records without weight come first, as RFC 2782 says; otherwise they would never be chosen.
-    records.sort_by(|left, right| {
-        (left.priority, left.weight, &left.target).cmp(&(
-            right.priority,
-            right.weight,
-            &right.target,
-        ))
-    });
+    records.sort_by_key(|record| (record.priority, record.weight, record.target.clone()));
     let mut ordered = Vec::with_capacity(records.len());
     while let Some(priority) = records.first().map(|record| record.priority) {
         let same = records
             .iter()
             .take_while(|record| record.priority == priority);
         let weights: Vec<u32> = same.map(|record| record.weight.into()).collect();
+        // The first record whose running sum of weights reaches the drawn number is next.
         let mut left = draw(weights.iter().sum());
         let mut at = 0;
         while at + 1 < weights.len() && weights[at] < left {
@@ -93,7 +88,7 @@ pub(crate) fn members(
             .collect::<Vec<_>>()
     };
     let mut own = Vec::new();
-    let mut members = Vec::new();
+    let mut others = Vec::new();
     for place in found {
         let is_own = |advertised: &UrlTarget| {
             advertised.is_same_as(place) || advertised.shares_address(place)
@@ -106,7 +101,7 @@ pub(crate) fn members(
                     advertised: urls(advertised),
                 });
             }
-            None => members.push(vec![place.url.clone()]),
+            None => others.push(place.url.clone()),
         }
     }
     if own.is_empty() {
@@ -116,21 +111,21 @@ pub(crate) fn members(
             found: urls(found),
         });
     }
-    let mut numbers = (0_usize..)
+
+    let numbers = (0_usize..)
         .map(|number| number.to_string())
         .filter(|number| number != name);
-    let numbered = members
-        .into_iter()
-        .map(|peer_urls| (numbers.next().expect("numbers do not end"), peer_urls));
-    let all =
-        std::iter::once((name.to_owned(), own))
-            .chain(numbered)
-            .map(|(name, mut peer_urls)| {
-                peer_urls.sort();
-                peer_urls.dedup();
-                InitialMember { name, peer_urls }
-            });
-    Ok(all.collect())
+    let mut members = vec![initial_member(name.to_owned(), own)];
+    for (number, url) in numbers.zip(others) {
+        members.push(initial_member(number, vec![url]));
+    }
+    Ok(members)
+}
+
+fn initial_member(name: String, mut peer_urls: Vec<String>) -> InitialMember {
+    peer_urls.sort();
+    peer_urls.dedup();
+    InitialMember { name, peer_urls }
 }
 
 #[cfg(test)]

@@ -8,6 +8,10 @@ use std::{collections::VecDeque, sync::Arc};
 
 use bytes::Bytes;
 use futures_util::{StreamExt, TryStreamExt, stream};
+use quorate_client::{
+    relay::{Member, RETRY_PAUSE},
+    rpc_error,
+};
 use quorate_proto::etcdserverpb::LeaseKeepAliveRequest;
 use tokio::{
     sync::mpsc,
@@ -18,10 +22,10 @@ use tonic::{Status, Streaming};
 
 use super::{
     proxy::Proxy,
-    upstream::{MemberConnections, RETRY_PAUSE, for_client},
+    upstream::for_client,
     wire::{Call, Responses, decode, encode},
 };
-use crate::cmd::support::{proxy::endpoints::DIAL_TIMEOUT, rpc_error};
+use crate::endpoints::DIAL_TIMEOUT;
 
 /// Limit of renewals without an answer. Further ones are not read from the client.
 const UNANSWERED_MAX: usize = 256;
@@ -40,8 +44,12 @@ pub(crate) fn serve(proxy: Arc<Proxy>, call: Call, requests: Streaming<Bytes>) -
     };
     tokio::spawn(async move {
         tokio::select! {
-            // Sending fails only if the client is gone.
-            ended = renewals.run(&proxy) => if let Err(status) = ended { drop(responses.send(Err(status)).await) },
+            ended = renewals.run(&proxy) => {
+                if let Err(status) = ended {
+                    // Sending fails only if the client is gone.
+                    let _ = responses.send(Err(status)).await;
+                }
+            }
             () = responses.closed() => {}
         }
     });
@@ -51,6 +59,7 @@ pub(crate) fn serve(proxy: Arc<Proxy>, call: Call, requests: Streaming<Bytes>) -
 struct Renewals {
     call: Call,
     requests: Streaming<Bytes>,
+    /// Whether the client's stream of requests is still open.
     client_sends: bool,
     responses: mpsc::Sender<Result<Bytes, Status>>,
     unanswered: VecDeque<LeaseKeepAliveRequest>,
@@ -63,8 +72,8 @@ impl Renewals {
     /// reached for [`DIAL_TIMEOUT`].
     async fn run(&mut self, proxy: &Proxy) -> Result<(), Status> {
         loop {
-            let mut switches = proxy.upstream.switches();
-            let member = proxy.upstream.current();
+            let mut switches = proxy.upstream.relay.switches();
+            let member = proxy.upstream.relay.current();
             let status = tokio::select! {
                 ended = self.forward(&member) => match ended {
                     Err(status) if rpc_error::is_connection_error(&status) => status,
@@ -72,7 +81,8 @@ impl Renewals {
                 },
                 _ = switches.changed() => continue,
             };
-            if self.lost_at.get_or_insert_with(Instant::now).elapsed() >= DIAL_TIMEOUT {
+            let lost_at = *self.lost_at.get_or_insert_with(Instant::now);
+            if lost_at.elapsed() >= DIAL_TIMEOUT {
                 return Err(for_client(status));
             }
             sleep(RETRY_PAUSE).await;
@@ -80,30 +90,36 @@ impl Renewals {
     }
 
     /// Forwards on one stream until the client has ended its own and has all answers. Cancel-safe.
-    async fn forward(&mut self, member: &MemberConnections) -> Result<(), Status> {
+    async fn forward(&mut self, member: &Member) -> Result<(), Status> {
         let (sender, receiver) = mpsc::channel(UNANSWERED_MAX);
         // The channel holds only unanswered renewals, so sending fails only if the stream has
         // ended. `answers` reports that.
         let send = |request: &LeaseKeepAliveRequest| drop(sender.try_send(encode(request)));
         self.unanswered.iter().for_each(send);
         // etcd sends its headers with the first answer, so requests are forwarded before.
-        let mut answers =
-            stream::once(member.open(&self.call, ReceiverStream::new(receiver).boxed()))
-                .try_flatten()
-                .boxed();
+        let forwarded = ReceiverStream::new(receiver).boxed();
+        let opening = member.open(&self.call.path, &self.call.metadata, forwarded);
+        let mut answers = stream::once(opening).try_flatten().boxed();
+
         while self.client_sends || !self.unanswered.is_empty() {
+            let may_read = self.client_sends && self.unanswered.len() < UNANSWERED_MAX;
             tokio::select! {
-                request = self.requests.message(), if self.client_sends && self.unanswered.len() < UNANSWERED_MAX => {
+                request = self.requests.message(), if may_read => {
                     // An error means that the client is gone.
                     let Ok(Some(request)) = request else {
                         self.client_sends = false;
                         continue;
                     };
-                    self.unanswered.push_back(decode(&request).inspect(send)?);
+                    let request = decode(&request)?;
+                    send(&request);
+                    self.unanswered.push_back(request);
                 }
                 answer = answers.next() => {
-                    let answer = answer.ok_or_else(|| Status::unavailable("the member has ended the stream"))??;
-                    self.responses.send(Ok(answer)).await.map_err(|_| Status::cancelled("the client is gone"))?;
+                    let Some(answer) = answer.transpose()? else {
+                        return Err(Status::unavailable("the member has ended the stream"));
+                    };
+                    let sent = self.responses.send(Ok(answer)).await;
+                    sent.map_err(|_| Status::cancelled("the client is gone"))?;
                     self.unanswered.pop_front();
                     self.lost_at = None;
                 }

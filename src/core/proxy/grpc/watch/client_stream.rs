@@ -7,7 +7,7 @@ use quorate_proto::etcdserverpb::WatchResponse;
 use tokio::sync::mpsc;
 use tonic::Status;
 
-use crate::cmd::grpc_proxy::{
+use crate::grpc::{
     proxy::Proxy,
     wire::{Call, encode},
 };

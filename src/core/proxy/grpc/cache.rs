@@ -17,7 +17,11 @@ const ENTRIES_MAX: usize = 2048;
 const BYTES_MAX: usize = 64 * 1024 * 1024;
 
 /// The key of a cache entry: the client's credentials and its encoded request.
-pub(crate) type Name = (CallerMetadata, Bytes);
+#[derive(Clone, PartialEq, Eq, Hash)]
+pub(crate) struct Name {
+    pub caller: CallerMetadata,
+    pub request: Bytes,
+}
 
 #[derive(Default)]
 pub(crate) struct Cache {
@@ -82,6 +86,8 @@ impl Cache {
         self.entries.len()
     }
 
+    /// Returns the cached response, or else reserves an entry. Concurrent reads share a
+    /// reservation.
     pub(crate) fn look_up(&mut self, name: &Name, keys: Keys, now: Instant) -> Lookup {
         let fresh = self
             .entries
@@ -101,13 +107,12 @@ impl Cache {
                 ticket: self.misses,
                 reserved_at: now,
                 response: None,
-                bytes: name.1.len(),
+                bytes: name.request.len(),
             };
             self.bytes += entry.bytes;
-            self.bytes -= self
-                .entries
-                .insert(name.clone(), entry)
-                .map_or(0, |expired| expired.bytes);
+            if let Some(expired) = self.entries.insert(name.clone(), entry) {
+                self.bytes -= expired.bytes;
+            }
             self.keep_limits();
         }
         Lookup::Miss(self.misses)
@@ -139,23 +144,17 @@ impl Cache {
     /// reads a search for the oldest entry.
     fn keep_limits(&mut self) {
         while self.entries.len() > ENTRIES_MAX || self.bytes > BYTES_MAX {
-            let middle = self
-                .entries
-                .values()
-                .map(|entry| entry.ticket)
-                .min()
-                .unwrap_or(0)
-                .midpoint(self.misses);
+            // Tickets count the misses, so the newest one is at most their number.
+            let oldest = self.entries.values().map(|entry| entry.ticket).min();
+            let middle = oldest.unwrap_or(0).midpoint(self.misses);
             self.remove(|entry| entry.ticket <= middle);
         }
     }
 
     fn remove(&mut self, matches: impl Fn(&Entry) -> bool) {
-        self.bytes -= self
-            .entries
-            .extract_if(|_, entry| matches(entry))
-            .map(|(_, entry)| entry.bytes)
-            .sum::<usize>();
+        for (_, removed) in self.entries.extract_if(|_, entry| matches(entry)) {
+            self.bytes -= removed.bytes;
+        }
     }
 }
 
@@ -166,11 +165,14 @@ mod tests {
     const LIFETIME: Duration = Duration::from_secs(1);
 
     fn name(key: usize) -> Name {
-        (CallerMetadata::default(), key.to_string().into())
+        Name {
+            caller: CallerMetadata::default(),
+            request: key.to_string().into(),
+        }
     }
 
     fn keys(key: usize) -> Keys {
-        Keys::new(&name(key).1, &Bytes::new())
+        Keys::new(&name(key).request, &Bytes::new())
     }
 
     fn miss(cache: &mut Cache, key: usize, now: Instant) -> u64 {

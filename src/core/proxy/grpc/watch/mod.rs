@@ -8,21 +8,20 @@
 //!
 //! 1. Each [`watcher`] begins with a separate feed. So the member checks the request and the
 //!    permission, and decides on the first revision.
-//! 2. [`feeds`] for equal requests are merged as soon as no watcher would miss a revision.
+//! 2. [Feeds](super::feeds) for equal requests are merged as soon as no watcher would miss a
+//!    revision.
 //! 3. A watcher loses its feed if its client is too slow or the member fails. It then opens a new
 //!    one at its next revision.
 //!
 //! This file reads the requests of a client's stream.
 
 mod client_stream;
-mod feeds;
 mod watcher;
 
 use std::{collections::HashMap, sync::Arc};
 
 use bytes::Bytes;
 use client_stream::{ClientStream, NO_WATCH};
-pub(crate) use feeds::Feeds;
 use futures_util::StreamExt;
 use quorate_proto::etcdserverpb::{
     WatchCreateRequest, WatchRequest, WatchResponse, watch_request::RequestUnion,
@@ -85,7 +84,9 @@ impl WatchSession {
         loop {
             tokio::select! {
                 Some(request) = requests.next() => self.handle(decode(&request?)?).await?,
-                Some(ended) = self.tasks.join_next() => self.finish(ended).await.map(drop)?,
+                Some(ended) = self.tasks.join_next() => {
+                    self.finish(ended).await?;
+                }
             }
         }
     }
@@ -95,15 +96,17 @@ impl WatchSession {
             Some(RequestUnion::CreateRequest(create)) => self.create(create).await?,
             Some(RequestUnion::CancelRequest(cancel)) => self.cancel(cancel.watch_id).await?,
             // If a channel is full, it already holds a request for progress.
-            Some(RequestUnion::ProgressRequest(_)) => self
-                .watches
-                .values()
-                .for_each(|watch| _ = watch.try_send(())),
+            Some(RequestUnion::ProgressRequest(_)) => {
+                for watch in self.watches.values() {
+                    let _ = watch.try_send(());
+                }
+            }
             None => {}
         }
         Ok(())
     }
 
+    /// Starts a watcher, and sends the confirmation or the refusal to the client.
     async fn create(&mut self, mut request: WatchCreateRequest) -> Result<(), Status> {
         let assigns_id = request.watch_id == 0;
         if assigns_id {
@@ -133,7 +136,9 @@ impl WatchSession {
                 let (sender, receiver) = mpsc::channel(1);
                 self.watches.insert(watch_id, sender);
                 self.tasks.spawn(watcher.run(subscription, receiver));
-                self.next_id += i64::from(assigns_id);
+                if assigns_id {
+                    self.next_id += 1;
+                }
                 return Ok(());
             }
         };
@@ -149,9 +154,16 @@ impl WatchSession {
 
     /// Cancels a watch and waits for its end, because the next request may use its id again.
     async fn cancel(&mut self, id: i64) -> Result<(), Status> {
-        let mut is_running = self.watches.remove(&id).is_some();
-        while is_running && let Some(ended) = self.tasks.join_next().await {
-            is_running = self.finish(ended).await? != id;
+        // Closing its channel ends the watcher.
+        let Some(control) = self.watches.remove(&id) else {
+            return Ok(());
+        };
+        drop(control);
+        while let Some(ended) = self.tasks.join_next().await {
+            let ended_id = self.finish(ended).await?;
+            if ended_id == id {
+                break;
+            }
         }
         Ok(())
     }

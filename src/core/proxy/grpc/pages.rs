@@ -4,6 +4,7 @@ use std::sync::atomic::Ordering;
 
 use http::{HeaderValue, Response, StatusCode, header::CONTENT_TYPE, request::Parts};
 use http_body_util::Full;
+use quorate_client::fetch_page;
 use quorate_core::client_port::{encode_page, redirect_to_clean, unescaped_path};
 use quorate_proto::etcdserverpb::RangeRequest;
 use serde_json::json;
@@ -13,11 +14,12 @@ use super::{
     proxy::Proxy,
     wire::{Call, RANGE, encode},
 };
-use crate::cmd::support::{client::fetch_page, proxy::endpoints::DIAL_TIMEOUT};
+use crate::endpoints::DIAL_TIMEOUT;
 
 const TEXT: &str = "text/plain; version=0.0.4; charset=utf-8";
 const JSON: &str = "application/json";
 
+/// Answers a request that is no gRPC call.
 pub(crate) async fn answer(proxy: &Proxy, request: &Parts) -> Response<Body> {
     if let Some(redirect) = redirect_to_clean(&request.uri, Body::empty()) {
         return redirect;
@@ -37,7 +39,13 @@ pub(crate) async fn answer(proxy: &Proxy, request: &Parts) -> Response<Body> {
             ),
         },
         "/metrics" => {
-            match fetch_page(&proxy.upstream.current().connector, path, DIAL_TIMEOUT).await {
+            match fetch_page(
+                &proxy.upstream.relay.current().connector,
+                path,
+                DIAL_TIMEOUT,
+            )
+            .await
+            {
                 Ok(page) => (StatusCode::OK, TEXT, page.into_body()),
                 Err(error) => (
                     StatusCode::INTERNAL_SERVER_ERROR,
@@ -72,12 +80,9 @@ async fn check_health(proxy: &Proxy) -> Result<(), String> {
         key: "health".into(),
         ..RangeRequest::default()
     });
-    match tokio::time::timeout(
-        DIAL_TIMEOUT,
-        proxy.upstream.unary(&Call::new(RANGE), request),
-    )
-    .await
-    {
+    let call = Call::new(RANGE);
+    let read = proxy.upstream.unary(&call, request);
+    match tokio::time::timeout(DIAL_TIMEOUT, read).await {
         Ok(Ok(_)) => Ok(()),
         Ok(Err(status))
             if matches!(
@@ -94,7 +99,7 @@ async fn check_health(proxy: &Proxy) -> Result<(), String> {
 
 /// Returns the proxy's metrics, with etcd's names and types.
 fn metrics(proxy: &Proxy) -> String {
-    let (watchers, events) = proxy.feeds.savings();
+    let savings = proxy.feeds.savings();
     let cache = proxy.cache.lock();
     let mut text = String::new();
     for (name, kind, help, value) in [
@@ -120,13 +125,13 @@ fn metrics(proxy: &Proxy) -> String {
             "events_coalescing",
             "counter",
             "Watch responses that merging has saved the cluster",
-            events,
+            savings.responses,
         ),
         (
             "watchers_coalescing",
             "gauge",
             "Watches that merging saves the cluster",
-            watchers,
+            savings.watches,
         ),
     ] {
         let name = format!("etcd_grpc_proxy_{name}_total");

@@ -1,4 +1,4 @@
-//! The directories and TTLs of the HTTP keys API, for `cp` and `mv`.
+//! The directories and TTLs of the HTTP keys API, for copies and renames.
 //!
 //! A directory is copied with its TTL. That is not possible if it lies above the source, or if the
 //! target exists: a new TTL would delete other keys there. Each copied node then inherits the TTL.
@@ -8,9 +8,11 @@ use quorate_proto::{
     etcdserverpb::Compare,
     mvccpb::KeyValue,
     storage::{TreeEntry, tree_entry::Action},
+    tree_path::is_entry_key,
 };
 
 use super::{
+    range::prefix_end,
     requests::{
         BATCH_KEYS_MAX, {self},
     },
@@ -18,12 +20,7 @@ use super::{
         ExpiringDirectories, Tree, {self},
     },
 };
-use crate::cmd::support::{
-    client::Client,
-    error::{CliError, Kind},
-    gotext::quote,
-    key,
-};
+use crate::{client::Client, error::Error, gotext::quote};
 
 /// The old and the new name of a key, or of a directory with its final slash.
 #[derive(Clone, Copy)]
@@ -59,28 +56,19 @@ impl TreeCopy {
         mut tree: Tree,
         names: Names<'_>,
         permanent: bool,
-    ) -> Result<Self, CliError> {
+    ) -> Result<Self, Error> {
         let mut plan = Self::default();
         for (source, ttl) in std::mem::take(&mut tree.directories) {
-            let ttl = ttl.filter(|_| !permanent);
-            match source
-                .strip_prefix(&names.source[..])
-                .filter(|_| names.is_recursive)
+            let ttl = if permanent { None } else { ttl };
+            if names.is_recursive
+                && let Some(rest) = source.strip_prefix(&names.source[..])
             {
-                Some(rest) => {
-                    plan.add_directory(
-                        client,
-                        &source,
-                        [&names.target[..], rest].concat().into(),
-                        ttl,
-                    )
-                    .await?
-                }
-                None if ttl.is_some() && !names.target.starts_with(&source) => {
-                    plan.from_above = plan.from_above.into_iter().chain(ttl).min();
-                    plan.inherited_from = Some(source);
-                }
-                None => {}
+                let target = [&names.target[..], rest].concat().into();
+                plan.add_directory(client, &source, target, ttl).await?;
+            } else if ttl.is_some() && !names.target.starts_with(&source) {
+                // The directory lies above the source, and the copy leaves it.
+                plan.from_above = earliest(plan.from_above, ttl);
+                plan.inherited_from = Some(source);
             }
         }
         if !permanent {
@@ -93,22 +81,22 @@ impl TreeCopy {
     ///
     /// # Errors
     /// If a new name cannot have the TTL that it needs.
-    pub(super) fn entries_for(
-        &self,
-        batch: &[(KeyValue, Bytes)],
-    ) -> Result<Vec<TreeEntry>, CliError> {
+    pub(super) fn entries_for(&self, batch: &[(KeyValue, Bytes)]) -> Result<Vec<TreeEntry>, Error> {
         let mut entries = self.expiring.guards(batch.iter().map(|(_, target)| target));
         for (kv, target) in batch {
             let ttl = self.ttl(target, self.tree.ttl(kv));
             if ttl.is_some() && !tree::is_path(target) {
-                return Err(no_path(&kv.key, target));
+                return Err(Error::TtlNeedsPath {
+                    from: kv.key.clone(),
+                    to: target.clone(),
+                });
             }
             entries.extend(tree::file_entry(target, ttl));
         }
         Ok(entries)
     }
 
-    pub(super) async fn create_targets(&self, client: &Client) -> Result<(), CliError> {
+    pub(super) async fn create_targets(&self, client: &Client) -> Result<(), Error> {
         for entries in self.targets.chunks(BATCH_KEYS_MAX) {
             tree::run_if(client, Vec::new(), Vec::new(), entries.to_vec()).await?;
         }
@@ -121,9 +109,9 @@ impl TreeCopy {
         &self,
         client: &Client,
         source: &Bytes,
-    ) -> Result<(), CliError> {
+    ) -> Result<(), Error> {
         let is_empty = Compare {
-            range_end: key::prefix_end(source),
+            range_end: prefix_end(source),
             ..requests::modified_at(source, 0)
         };
         for keys in self.sources.rchunks(BATCH_KEYS_MAX) {
@@ -131,31 +119,34 @@ impl TreeCopy {
                 .iter()
                 .map(|key| tree::entry(Action::Remove, key.clone(), None))
                 .collect();
-            if !tree::run_if(client, vec![is_empty.clone()], Vec::new(), entries)
-                .await?
-                .succeeded
-            {
-                return Err(CliError::new(
-                    Kind::Unmet,
-                    format!("another client has created a key below {}", quote(source)),
-                ));
+            let removal = tree::run_if(client, vec![is_empty.clone()], Vec::new(), entries).await?;
+            if !removal.succeeded {
+                return Err(Error::Conflict(format!(
+                    "another client has created a key below {}",
+                    quote(source)
+                )));
             }
         }
         Ok(())
     }
 
+    /// Plans the copy of a directory with the TTL `own`.
     async fn add_directory(
         &mut self,
         client: &Client,
         source: &Bytes,
         target: Bytes,
         own: Option<u64>,
-    ) -> Result<(), CliError> {
+    ) -> Result<(), Error> {
         self.sources.push(source.clone());
         let ttl = self.ttl(&target, own);
-        let is_path = quorate_core::is_entry_key(&target);
+        let is_path = is_entry_key(&target);
         self.loses_directories |= !is_path;
-        if ttl.is_some() && !(is_path && accepts_ttl(client, &target, ttl).await?) {
+        let can_have_ttl = match ttl {
+            Some(_) => is_path && accepts_ttl(client, &target, ttl).await?,
+            None => true,
+        };
+        if !can_have_ttl {
             self.expiring.add_inherited(&target, ttl);
             self.inherited_from.get_or_insert_with(|| source.clone());
         } else if is_path {
@@ -165,37 +156,22 @@ impl TreeCopy {
         Ok(())
     }
 
+    /// Returns the TTL of a copy: the earliest of its own and those that it inherits.
     fn ttl(&self, target: &Bytes, own: Option<u64>) -> Option<u64> {
-        self.expiring
-            .ttl(target, own)
-            .into_iter()
-            .chain(self.from_above)
-            .min()
+        earliest(self.expiring.ttl(target, own), self.from_above)
     }
 }
 
 /// Whether a directory is missing, or has this TTL already.
-async fn accepts_ttl(
-    client: &Client,
-    directory: &Bytes,
-    ttl: Option<u64>,
-) -> Result<bool, CliError> {
-    match Tree::of_keys(client, vec![directory.clone()], 0)
-        .await?
-        .directories
-        .get(directory)
-    {
+async fn accepts_ttl(client: &Client, directory: &Bytes, ttl: Option<u64>) -> Result<bool, Error> {
+    let tree = Tree::of_keys(client, vec![directory.clone()], 0).await?;
+    match tree.directories.get(directory) {
         Some(present) => Ok(*present == ttl),
         None => Ok(!tree::has_keys(client, directory).await?),
     }
 }
 
-fn no_path(source: &[u8], target: &[u8]) -> CliError {
-    let text = format!(
-        "{} expires, but {} cannot have a TTL of the HTTP keys API",
-        quote(source),
-        quote(target)
-    );
-    CliError::new(Kind::Unmet, text)
-        .hint("Choose a path such as /a/b as the new name, or use --permanent.")
+/// Returns the TTL that ends first. `None` means permanent.
+fn earliest(first: Option<u64>, second: Option<u64>) -> Option<u64> {
+    first.into_iter().chain(second).min()
 }

@@ -6,11 +6,8 @@ use prost::Message;
 use tonic::{Status, metadata::MetadataMap};
 
 pub(crate) const RANGE: &str = "/etcdserverpb.KV/Range";
-pub(crate) const MEMBER_LIST: &str = "/etcdserverpb.Cluster/MemberList";
-/// Metadata that may identify a user.
-const CREDENTIALS: [&str; 2] = ["token", "authorization"];
-/// Metadata with which a call fails while the member has no leader.
-pub(crate) const REQUIRE_LEADER: &str = "hasleader";
+/// The metadata that can change a response: two ways to name a user, and the demand for a leader.
+const CALLER_KEYS: [&str; 3] = ["token", "authorization", "hasleader"];
 
 /// The responses of a call.
 pub(crate) type Responses = BoxStream<'static, Result<Bytes, Status>>;
@@ -23,9 +20,9 @@ pub(crate) struct Call {
     pub metadata: MetadataMap,
 }
 
-/// The metadata that can change a response. Calls share responses only if this metadata is equal.
+/// The values of [`CALLER_KEYS`]. Calls share responses only if these are equal.
 #[derive(Clone, Default, PartialEq, Eq, Hash)]
-pub(crate) struct CallerMetadata([Option<Vec<u8>>; 3]);
+pub(crate) struct CallerMetadata([Option<Vec<u8>>; CALLER_KEYS.len()]);
 
 impl Call {
     /// Creates a call of the proxy itself.
@@ -42,10 +39,7 @@ impl Call {
     }
 
     pub(crate) fn caller(&self) -> CallerMetadata {
-        CallerMetadata(
-            [CREDENTIALS[0], CREDENTIALS[1], REQUIRE_LEADER]
-                .map(|name| Some(self.metadata.get(name)?.as_bytes().to_vec())),
-        )
+        CallerMetadata(CALLER_KEYS.map(|name| Some(self.metadata.get(name)?.as_bytes().to_vec())))
     }
 }
 

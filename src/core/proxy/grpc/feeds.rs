@@ -12,6 +12,7 @@ use std::{
 use bytes::Bytes;
 use parking_lot::Mutex;
 use prost::Message;
+use quorate_client::watcher::last_revision;
 use quorate_proto::etcdserverpb::{
     WatchProgressRequest, WatchRequest, WatchResponse, watch_request::RequestUnion,
 };
@@ -21,7 +22,7 @@ use tokio::{
 };
 use tonic::{Status, Streaming};
 
-use crate::cmd::grpc_proxy::{
+use super::{
     upstream::for_client,
     wire::{CallerMetadata, decode, encode},
 };
@@ -39,6 +40,14 @@ pub(crate) struct Feeds {
     topics: Mutex<HashMap<Topic, Vec<Feed>>>,
     next_id: AtomicU64,
     responses_saved: AtomicU64,
+}
+
+/// The work that merging saves the cluster.
+pub(crate) struct Savings {
+    /// The watches at present.
+    pub watches: u64,
+    /// The responses since the proxy's start.
+    pub responses: u64,
 }
 
 /// What a feed watches. Feeds with equal topics get the same events, and so can be merged.
@@ -92,6 +101,16 @@ struct Queue {
     free_bytes: Arc<Semaphore>,
 }
 
+impl Queue {
+    /// Queues a response of this size. Returns `false` if the queue is full or closed.
+    fn try_push(&self, received: &Received, bytes: usize) -> bool {
+        let Ok(space) = Arc::clone(&self.free_bytes).try_acquire_many_owned(bytes as u32) else {
+            return false;
+        };
+        self.sender.send((received.clone(), space)).is_ok()
+    }
+}
+
 /// A watcher's end of its queue. The feed ends with its last subscription.
 pub(crate) struct Subscription {
     feeds: Arc<Feeds>,
@@ -111,14 +130,11 @@ impl Feeds {
     ) -> Subscription {
         let id = self.next_id.fetch_add(1, Ordering::Relaxed);
         let (sender, receiver) = mpsc::unbounded_channel();
-        let queues = [(
-            id,
-            Queue {
-                sender,
-                free_bytes: Arc::new(Semaphore::new(QUEUE_BYTES_MAX)),
-            },
-        )]
-        .into();
+        let queue = Queue {
+            sender,
+            free_bytes: Arc::new(Semaphore::new(QUEUE_BYTES_MAX)),
+        };
+        let queues = HashMap::from([(id, queue)]);
         self.change(&topic, |feeds| {
             // The lock is held, so that the reader cannot publish a response before its feed is
             // registered.
@@ -151,9 +167,8 @@ impl Feeds {
         self.topics.lock().retain(|topic, _| topic.member == member);
     }
 
-    /// Returns the numbers of watches (now) and of responses (in total) that merging saves the
-    /// cluster.
-    pub(crate) fn savings(&self) -> (u64, u64) {
+    /// Counts what merging saves: each feed replaces the watches of all its watchers but one.
+    pub(crate) fn savings(&self) -> Savings {
         let watches = self
             .topics
             .lock()
@@ -161,9 +176,13 @@ impl Feeds {
             .flatten()
             .map(|feed| feed.queues.len() as u64 - 1)
             .sum();
-        (watches, self.responses_saved.load(Ordering::Relaxed))
+        Savings {
+            watches,
+            responses: self.responses_saved.load(Ordering::Relaxed),
+        }
     }
 
+    /// Publishes the member's responses until the watch fails or is cancelled.
     async fn read(self: Arc<Self>, topic: Topic, id: u64, mut responses: Streaming<Bytes>) {
         let mut is_open = true;
         while is_open {
@@ -177,6 +196,7 @@ impl Feeds {
         }
     }
 
+    /// Queues a response for each watcher of the feed `id`. Then it merges or ends the feed.
     fn publish(&self, feeds: &mut Vec<Feed>, id: u64, received: &Received) {
         let Some(at) = feeds.iter().position(|feed| feed.id == id) else {
             return;
@@ -184,16 +204,15 @@ impl Feeds {
         let feed = &mut feeds[at];
         self.responses_saved
             .fetch_add(feed.queues.len() as u64 - 1, Ordering::Relaxed);
-        let bytes = received
-            .as_ref()
-            .map_or(0, |response| {
-                response.encoded_len() + RESPONSE_OVERHEAD_BYTES
-            })
-            .min(QUEUE_BYTES_MAX);
-        feed.queues.retain(|_, queue| {
-            let space = Arc::clone(&queue.free_bytes).try_acquire_many_owned(bytes as u32);
-            space.is_ok_and(|space| queue.sender.send((received.clone(), space)).is_ok())
-        });
+
+        let bytes = match received {
+            Ok(response) => (response.encoded_len() + RESPONSE_OVERHEAD_BYTES).min(QUEUE_BYTES_MAX),
+            Err(_) => 0,
+        };
+        // A watcher whose queue is full leaves the feed, and resumes with a new one.
+        feed.queues
+            .retain(|_, queue| queue.try_push(received, bytes));
+
         match received {
             Ok(response) if !response.canceled => {
                 feed.position = Position::new(
@@ -202,7 +221,9 @@ impl Feeds {
                 );
                 merge(feeds, at);
             }
-            _ => drop(feeds.remove(at)),
+            _ => {
+                feeds.remove(at);
+            }
         }
     }
 
@@ -233,10 +254,10 @@ fn merge(feeds: &mut [Feed], from: usize) {
 impl Subscription {
     /// Returns the next response. Cancel-safe.
     pub(crate) async fn next(&mut self) -> Received {
-        self.receiver.recv().await.map_or_else(
-            || Err(Status::unavailable("the feed has ended")),
-            |(received, _)| received,
-        )
+        match self.receiver.recv().await {
+            Some((received, _space)) => received,
+            None => Err(Status::unavailable("the feed has ended")),
+        }
     }
 
     /// Asks the member for a progress notification.
@@ -247,9 +268,9 @@ impl Subscription {
         // Every feed of the topic asks, because the watcher may move to another one. If a channel
         // is full, it already holds such a request.
         self.feeds.change(&self.topic, |feeds| {
-            feeds
-                .iter()
-                .for_each(|feed| drop(feed.requests.try_send(request.clone())))
+            for feed in feeds {
+                let _ = feed.requests.try_send(request.clone());
+            }
         });
     }
 }
@@ -257,17 +278,9 @@ impl Subscription {
 impl Drop for Subscription {
     fn drop(&mut self) {
         self.feeds.change(&self.topic, |feeds| {
-            feeds
-                .iter_mut()
-                .for_each(|feed| drop(feed.queues.remove(&self.id)))
+            for feed in feeds {
+                feed.queues.remove(&self.id);
+            }
         });
     }
-}
-
-/// Returns the revision up to which this response has delivered all events.
-pub(crate) fn last_revision(response: &WatchResponse) -> i64 {
-    let last = response.events.last().and_then(|event| event.kv.as_ref());
-    last.map_or(response.header.unwrap_or_default().revision, |pair| {
-        pair.mod_revision
-    })
 }

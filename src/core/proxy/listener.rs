@@ -19,19 +19,20 @@ const RESERVED_FILES: u64 = 32;
 const FULL_INTERVAL: Duration = Duration::from_millis(100);
 
 /// The work of serving one connection.
-pub(crate) type Serving = BoxFuture<'static, anyhow::Result<()>>;
+pub type Serving = BoxFuture<'static, anyhow::Result<()>>;
 
 /// An open port.
-pub(crate) struct Listener {
+pub struct Listener {
     socket: TcpListener,
+    /// The address that the port is bound to.
     pub address: SocketAddr,
     /// Notified when the port has reached its limit of connections, so that idle ones can close.
-    pub is_full: Arc<Notify>,
+    pub(crate) is_full: Arc<Notify>,
 }
 
 impl Listener {
     /// Opens `host:port`, or `:port` on all interfaces.
-    pub(crate) async fn bind(address: &str) -> anyhow::Result<Self> {
+    pub async fn bind(address: &str) -> anyhow::Result<Self> {
         let complete = if address.starts_with(':') {
             format!("0.0.0.0{address}")
         } else {
@@ -48,7 +49,7 @@ impl Listener {
     }
 
     /// Serves each connection in a separate task.
-    pub(crate) async fn run(self, serve: &dyn Fn(Socket) -> Serving) -> anyhow::Result<()> {
+    pub async fn run(self, serve: &dyn Fn(Socket) -> Serving) -> anyhow::Result<()> {
         self.run_with_tls(None, &|accepted| serve(accepted.socket))
             .await
     }

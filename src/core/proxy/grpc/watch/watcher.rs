@@ -4,19 +4,22 @@ use std::sync::Arc;
 
 use futures_util::{StreamExt, stream};
 use prost::Message;
-use quorate_proto::etcdserverpb::{
-    ResponseHeader, WatchCreateRequest, WatchRequest, WatchResponse, watch_request::RequestUnion,
+use quorate_client::{relay::RETRY_PAUSE, watcher::last_revision};
+use quorate_proto::{
+    etcdserverpb::{
+        ResponseHeader, WatchCreateRequest, WatchRequest, WatchResponse,
+        watch_request::RequestUnion,
+    },
+    mvccpb::Event,
 };
 use tokio::sync::mpsc;
 use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Code, Status};
 
-use super::{
-    client_stream::{ClientStream, NO_WATCH},
-    feeds::{Position, Subscription, Topic, last_revision},
-};
-use crate::cmd::grpc_proxy::{
-    upstream::{RETRY_PAUSE, for_client},
+use super::client_stream::{ClientStream, NO_WATCH};
+use crate::grpc::{
+    feeds::{Position, Subscription, Topic},
+    upstream::for_client,
     wire::{decode, encode},
 };
 
@@ -59,6 +62,8 @@ impl ProxyWatcher {
         let first = encode(&WatchRequest {
             request_union: Some(RequestUnion::CreateRequest(create.clone())),
         });
+
+        // Each attempt needs a new stream of requests. The sender of the last one is kept.
         let mut requests = None;
         let mut new_stream = || {
             let (sender, receiver) = mpsc::channel(1);
@@ -67,13 +72,14 @@ impl ProxyWatcher {
                 .chain(ReceiverStream::new(receiver))
                 .boxed()
         };
-        let (link, mut responses) = proxy.upstream.open(call, &mut new_stream).await?;
+        let (member, mut responses) = proxy.upstream.open(call, &mut new_stream).await?;
         let created = responses.message().await.map_err(for_client)?;
         let created: WatchResponse =
             decode(&created.ok_or_else(|| Status::unavailable("the member has ended the watch"))?)?;
         if created.canceled {
             return Ok((created, None));
         }
+
         self.header = created.header;
         if self.request.start_revision == 0 {
             self.request.start_revision = last_revision(&created) + 1;
@@ -83,20 +89,14 @@ impl ProxyWatcher {
             ..create
         });
         let topic = Topic {
-            member: link.url.clone(),
+            member: member.url.clone(),
             caller: call.caller(),
             request,
         };
         let position = Position::new(self.request.start_revision, &created);
-        Ok((
-            created,
-            Some(proxy.feeds.add(
-                topic,
-                position,
-                requests.expect("an open call has requests"),
-                responses,
-            )),
-        ))
+        let requests = requests.expect("an open call has requests");
+        let subscription = proxy.feeds.add(topic, position, requests, responses);
+        Ok((created, Some(subscription)))
     }
 
     /// Delivers responses until the watch is cancelled. Returns the response that reports this.
@@ -111,7 +111,12 @@ impl ProxyWatcher {
                 received = subscription.next() => received,
                 asked = control.recv() => {
                     if asked.is_none() {
-                        return Ok(WatchResponse { header: self.header, watch_id, canceled: true, ..WatchResponse::default() });
+                        return Ok(WatchResponse {
+                            header: self.header,
+                            watch_id,
+                            canceled: true,
+                            ..WatchResponse::default()
+                        });
                     }
                     self.awaits_progress = true;
                     subscription.ask_progress();
@@ -140,6 +145,7 @@ impl ProxyWatcher {
         }
     }
 
+    /// Opens a new feed at the next revision, after the loss of the old one.
     async fn resume(&mut self) -> Result<Subscription, Status> {
         tokio::time::sleep(RETRY_PAUSE).await;
         let (created, subscription) = self.subscribe().await?;
@@ -152,6 +158,7 @@ impl ProxyWatcher {
         })
     }
 
+    /// Sends the client those parts of a feed's response that it has not seen yet.
     async fn deliver(&mut self, from: &WatchResponse) -> Result<(), Status> {
         let next = self.request.start_revision;
         let last = last_revision(from);
@@ -160,9 +167,17 @@ impl ProxyWatcher {
         } else {
             last < next
         };
-        if is_old || (from.watch_id == NO_WATCH && !std::mem::take(&mut self.awaits_progress)) {
+        if is_old {
             return Ok(());
         }
+        if from.watch_id == NO_WATCH {
+            // Another watcher of the feed may have asked for this progress notification.
+            if !self.awaits_progress {
+                return Ok(());
+            }
+            self.awaits_progress = false;
+        }
+
         self.header = from.header;
         self.request.start_revision = last + 1;
         let mut response = WatchResponse {
@@ -171,22 +186,15 @@ impl ProxyWatcher {
             ..WatchResponse::default()
         };
         let mut bytes = 0;
-        for mut event in from
-            .events
-            .iter()
-            .filter(|event| {
-                event
-                    .kv
-                    .as_ref()
-                    .is_some_and(|pair| pair.mod_revision >= next)
-            })
-            .cloned()
-        {
+        let is_new = |event: &&Event| event.kv.as_ref().is_some_and(|kv| kv.mod_revision >= next);
+        for mut event in from.events.iter().filter(is_new).cloned() {
             self.client
                 .proxy
                 .namespace
                 .remove_from(event.kv.iter_mut().chain(&mut event.prev_kv));
-            if self.request.fragment && bytes > 0 && bytes + event.encoded_len() > FRAGMENT_BYTES {
+            let event_bytes = event.encoded_len();
+            let is_full = bytes > 0 && bytes + event_bytes > FRAGMENT_BYTES;
+            if self.request.fragment && is_full {
                 let events = std::mem::take(&mut response.events);
                 self.client
                     .send(&WatchResponse {
@@ -197,7 +205,7 @@ impl ProxyWatcher {
                     .await?;
                 bytes = 0;
             }
-            bytes += event.encoded_len();
+            bytes += event_bytes;
             response.events.push(event);
         }
         self.client.send(&response).await

@@ -10,7 +10,7 @@ use quorate_proto::etcdserverpb::{
 use tonic::Status;
 
 use super::{
-    cache::{Keys, Lookup},
+    cache::{Keys, Lookup, Name},
     proxy::Proxy,
     wire::{Call, decode, encode},
 };
@@ -28,8 +28,11 @@ pub(crate) async fn range(proxy: &Proxy, call: &Call, request: Bytes) -> Result<
     if !range.serializable {
         return forward(proxy, call, request).await;
     }
-    let earlier = proxy.revision.load(Ordering::Relaxed);
-    let name = (call.caller(), request.clone());
+    let highest_seen = proxy.revision.load(Ordering::Relaxed);
+    let name = Name {
+        caller: call.caller(),
+        request: request.clone(),
+    };
     let lookup = proxy.cache.lock().look_up(
         &name,
         Keys::new(&range.key, &range.range_end),
@@ -43,19 +46,18 @@ pub(crate) async fn range(proxy: &Proxy, call: &Call, request: Bytes) -> Result<
             response
         }
     };
+    if !proxy.config.orders_reads {
+        return Ok(response);
+    }
+
     // After its start, the proxy does not know which revisions its clients have seen.
-    if proxy.flags.experimental_serializable_ordering
-        && (earlier == 0 || revision(&response)? < earlier)
-    {
-        return forward(
-            proxy,
-            call,
-            encode(&RangeRequest {
-                serializable: false,
-                ..range
-            }),
-        )
-        .await;
+    let may_be_stale = highest_seen == 0 || revision(&response)? < highest_seen;
+    if may_be_stale {
+        let linearizable = RangeRequest {
+            serializable: false,
+            ..range
+        };
+        return forward(proxy, call, encode(&linearizable)).await;
     }
     Ok(response)
 }
@@ -78,7 +80,7 @@ pub(crate) async fn write(proxy: &Proxy, call: &Call, mut request: Bytes) -> Res
         "DeleteRange" => Operation::RequestDeleteRange(decode::<DeleteRangeRequest>(&request)?),
         _ => Operation::RequestTxn(decode::<TxnRequest>(&request)?),
     };
-    if proxy.flags.experimental_serializable_ordering
+    if proxy.config.orders_reads
         && let Operation::RequestTxn(txn) = &mut operation
     {
         make_linearizable(txn);
@@ -97,37 +99,30 @@ fn make_linearizable(txn: &mut TxnRequest) {
     }
 }
 
+/// Removes the cached reads of all keys that an operation writes or compares.
 fn invalidate(proxy: &Proxy, operation: &Operation) {
+    let remove = |key: &Bytes, end: &Bytes| proxy.cache.lock().invalidate(&Keys::new(key, end));
     match operation {
         Operation::RequestRange(_) => {}
-        Operation::RequestPut(put) => proxy
-            .cache
-            .lock()
-            .invalidate(&Keys::new(&put.key, &Bytes::new())),
-        Operation::RequestDeleteRange(delete) => proxy
-            .cache
-            .lock()
-            .invalidate(&Keys::new(&delete.key, &delete.range_end)),
+        Operation::RequestPut(put) => remove(&put.key, &Bytes::new()),
+        Operation::RequestDeleteRange(delete) => remove(&delete.key, &delete.range_end),
         Operation::RequestTxn(txn) => {
             // After a failed comparison, the client reads the key again and needs the new value.
-            txn.compare.iter().for_each(|compare| {
-                proxy
-                    .cache
-                    .lock()
-                    .invalidate(&Keys::new(&compare.key, &compare.range_end))
-            });
-            txn.success
-                .iter()
-                .chain(&txn.failure)
-                .flat_map(|step| &step.request)
-                .for_each(|step| invalidate(proxy, step));
+            for compare in &txn.compare {
+                remove(&compare.key, &compare.range_end);
+            }
+            let steps = txn.success.iter().chain(&txn.failure);
+            for step in steps.flat_map(|step| &step.request) {
+                invalidate(proxy, step);
+            }
         }
     }
 }
 
+/// Sends a request to the member, and records the revision of its response if reads are ordered.
 async fn forward(proxy: &Proxy, call: &Call, request: Bytes) -> Result<Bytes, Status> {
     let response = proxy.upstream.unary(call, request).await?;
-    if proxy.flags.experimental_serializable_ordering {
+    if proxy.config.orders_reads {
         proxy
             .revision
             .fetch_max(revision(&response)?, Ordering::Relaxed);

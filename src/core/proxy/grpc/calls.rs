@@ -38,11 +38,12 @@ const NOT_FORWARDED: [&str; 3] = ["content-length", "grpc-encoding", "grpc-accep
 /// with the error that Go's clients expect.
 const OVERSIZE_BYTES: usize = 2 * 1024 * 1024;
 
+/// Answers a gRPC call. Every method is treated as a stream of bytes in both directions.
 pub(crate) async fn answer(
     proxy: Arc<Proxy>,
     mut request: http::Request<Body>,
 ) -> http::Response<Body> {
-    let (request_bytes_max, _) = proxy.flags.message_limits();
+    let request_bytes_max = proxy.config.upstream.request_bytes_max;
     let method = Method {
         proxy,
         path: request.uri().path().to_owned(),
@@ -81,9 +82,10 @@ impl StreamingService<Bytes> for Method {
         Box::pin(async move {
             let began = Instant::now();
             let responses = forward(&proxy, &call, requests).await;
-            if proxy.flags.experimental_enable_grpc_logging {
+            if proxy.config.logs_calls {
                 let error = responses.as_ref().err().map(Status::message);
-                tracing::info!(method = call.path, took = ?began.elapsed(), error, "forwarded a call");
+                let took = began.elapsed();
+                tracing::info!(method = call.path, ?took, error, "forwarded a call");
             }
             responses.map(Response::new)
         })
@@ -116,13 +118,11 @@ async fn forward(
                 .map_err(for_client)
                 .boxed()
         }
-        _ => stream::iter([Ok(unary(
-            proxy,
-            call,
-            only_request(proxy, call, requests).await?,
-        )
-        .await?)])
-        .boxed(),
+        _ => {
+            let request = only_request(proxy, call, requests).await?;
+            let response = unary(proxy, call, request).await?;
+            stream::iter([Ok(response)]).boxed()
+        }
     };
     let namespace = proxy.namespace.clone();
     let method = call.method().to_owned();
@@ -137,6 +137,7 @@ fn is_forwarded(path: &str) -> bool {
     !path.contains('%') && PACKAGES.iter().any(|package| path.starts_with(package))
 }
 
+/// Reads the one request of a call, adds the namespace and checks the size.
 async fn only_request(
     proxy: &Proxy,
     call: &Call,
@@ -146,7 +147,7 @@ async fn only_request(
         .namespace
         .request(call.method(), only_message(requests).await?)?;
     let bytes = request.len();
-    let (limit, _) = proxy.flags.message_limits();
+    let limit = proxy.config.upstream.request_bytes_max;
     if bytes > limit {
         return Err(Status::resource_exhausted(format!(
             "trying to send message larger than max ({bytes} vs. {limit})"
@@ -155,11 +156,12 @@ async fn only_request(
     Ok(request)
 }
 
+/// Forwards a call with one response, and keeps the cache valid.
 async fn unary(proxy: &Proxy, call: &Call, request: Bytes) -> Result<Bytes, Status> {
     match call.method() {
         "Range" => kv::range(proxy, call, request).await,
         "Put" | "DeleteRange" | "Txn" => kv::write(proxy, call, request).await,
-        "MemberList" if !proxy.flags.advertise_client_url.is_empty() => {
+        "MemberList" if !proxy.config.advertise_client_url.is_empty() => {
             registry::member_list(proxy, call).await
         }
         "Authenticate" | "Check" | "Leader" | "LeaseGrant" | "LeaseLeases" | "LeaseTimeToLive"

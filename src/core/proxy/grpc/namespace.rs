@@ -2,6 +2,7 @@
 
 use bytes::{Buf, Bytes};
 use prost::Message;
+use quorate_client::keys::range::prefix_end;
 use quorate_proto::{
     etcdserverpb::{
         DeleteRangeRequest, DeleteRangeResponse, LeaseTimeToLiveResponse, PutRequest, PutResponse,
@@ -22,13 +23,13 @@ use quorate_proto::{
 use tonic::Status;
 
 use super::wire::{decode, encode};
-use crate::cmd::support::key::prefix_end;
 
 /// The prefix. An empty one changes nothing.
 #[derive(Clone)]
 pub(crate) struct Namespace(pub Bytes);
 
 impl Namespace {
+    /// Adds the prefix to the keys in an encoded request.
     pub(crate) fn request(&self, method: &str, message: Bytes) -> Result<Bytes, Status> {
         match method {
             _ if self.0.is_empty() => Ok(message),
@@ -43,10 +44,10 @@ impl Namespace {
             }),
             "Txn" => edit(&message, |txn| self.add_to_txn(txn)),
             "ReadTree" => edit(&message, |read: &mut ReadTreeRequest| {
-                read.keys
-                    .iter_mut()
-                    .chain([&mut read.prefix])
-                    .for_each(|key| self.add(key));
+                self.add(&mut read.prefix);
+                for key in &mut read.keys {
+                    self.add(key);
+                }
             }),
             // Stored records would show all keys.
             "ReadTreeChanges" if decode::<TreeChangesRequest>(&message)?.as_stored => Err(
@@ -56,11 +57,12 @@ impl Namespace {
                 self.add(&mut read.prefix)
             }),
             "WriteTree" => edit(&message, |write: &mut WriteTreeRequest| {
-                write.txn.iter_mut().for_each(|txn| self.add_to_txn(txn));
-                write
-                    .entries
-                    .iter_mut()
-                    .for_each(|entry| self.add(&mut entry.key));
+                if let Some(txn) = &mut write.txn {
+                    self.add_to_txn(txn);
+                }
+                for entry in &mut write.entries {
+                    self.add(&mut entry.key);
+                }
             }),
             "Lock" => edit(&message, |lock: &mut LockRequest| self.add(&mut lock.name)),
             "Unlock" => edit(&message, |unlock: &mut UnlockRequest| {
@@ -82,6 +84,7 @@ impl Namespace {
         }
     }
 
+    /// Removes the prefix from the keys in an encoded response.
     pub(crate) fn response(&self, method: &str, message: Bytes) -> Result<Bytes, Status> {
         match method {
             _ if self.0.is_empty() => Ok(message),
@@ -106,13 +109,15 @@ impl Namespace {
                 self.remove_from_entries(&mut read.entries)
             }),
             "ReadTreeChanges" => edit(&message, |read: &mut TreeChangesResponse| {
-                read.revisions
-                    .iter_mut()
-                    .for_each(|changed| self.remove_from_entries(&mut changed.entries));
+                for changed in &mut read.revisions {
+                    self.remove_from_entries(&mut changed.entries);
+                }
             }),
             "LeaseTimeToLive" => edit(&message, |lease: &mut LeaseTimeToLiveResponse| {
                 lease.keys.retain(|key| key.starts_with(&self.0));
-                lease.keys.iter_mut().for_each(|key| self.remove(key));
+                for key in &mut lease.keys {
+                    self.remove(key);
+                }
             }),
             "Lock" => edit(&message, |lock: &mut LockResponse| {
                 self.remove(&mut lock.key)
@@ -138,9 +143,9 @@ impl Namespace {
     }
 
     pub(crate) fn remove_from<'p>(&self, pairs: impl IntoIterator<Item = &'p mut KeyValue>) {
-        pairs
-            .into_iter()
-            .for_each(|pair| self.remove(&mut pair.key));
+        for pair in pairs {
+            self.remove(&mut pair.key);
+        }
     }
 
     /// Leaves a missing key as it is, so that the member refuses the request.
@@ -168,9 +173,9 @@ impl Namespace {
                 .strip_prefix(&self.0[..])
                 .is_some_and(|key| !matches!(key, b"" | b"/"))
         });
-        entries
-            .iter_mut()
-            .for_each(|entry| self.remove(&mut entry.key));
+        for entry in entries {
+            self.remove(&mut entry.key);
+        }
     }
 
     fn in_leader(&self, leader: &mut Option<LeaderKey>, change: fn(&Self, &mut Bytes)) {
@@ -181,9 +186,9 @@ impl Namespace {
     }
 
     fn add_to_txn(&self, txn: &mut TxnRequest) {
-        txn.compare
-            .iter_mut()
-            .for_each(|compare| self.add_if_given(&mut compare.key, &mut compare.range_end));
+        for compare in &mut txn.compare {
+            self.add_if_given(&mut compare.key, &mut compare.range_end);
+        }
         for request in txn
             .success
             .iter_mut()
@@ -215,6 +220,7 @@ impl Namespace {
     }
 }
 
+/// Decodes a message, changes it, and encodes it again.
 fn edit<M: Message + Default>(
     message: &Bytes,
     change: impl FnOnce(&mut M),

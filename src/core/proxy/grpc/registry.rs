@@ -5,6 +5,7 @@
 use std::time::Duration;
 
 use bytes::Bytes;
+use quorate_client::keys::range::prefix_end;
 use quorate_proto::etcdserverpb::{
     LeaseGrantRequest, LeaseGrantResponse, LeaseKeepAliveRequest, LeaseKeepAliveResponse, Member,
     MemberListResponse, PutRequest, RangeRequest, RangeResponse,
@@ -17,14 +18,14 @@ use super::{
     proxy::Proxy,
     wire::{Call, RANGE, decode, encode},
 };
-use crate::cmd::support::{key::prefix_end, proxy::endpoints::DIAL_TIMEOUT};
+use crate::endpoints::DIAL_TIMEOUT;
 
 const REGISTER_AGAIN_AFTER: Duration = Duration::from_secs(1);
 
 /// Returns the registered proxies, or this one if there are none.
 pub(crate) async fn member_list(proxy: &Proxy, call: &Call) -> Result<Bytes, Status> {
     let mut members = Vec::new();
-    if !proxy.flags.resolver_prefix.is_empty() {
+    if !proxy.config.resolver_prefix.is_empty() {
         let key = entry_key(proxy, "");
         let request = RangeRequest {
             range_end: prefix_end(&key),
@@ -45,7 +46,7 @@ pub(crate) async fn member_list(proxy: &Proxy, call: &Call) -> Result<Bytes, Sta
         );
     }
     if members.is_empty() {
-        members.push(member(&host_name(), &proxy.flags.advertise_client_url));
+        members.push(member(&host_name(), &proxy.config.advertise_client_url));
     }
     Ok(encode(&MemberListResponse {
         header: None,
@@ -53,9 +54,12 @@ pub(crate) async fn member_list(proxy: &Proxy, call: &Call) -> Result<Bytes, Sta
     }))
 }
 
-/// Keeps this proxy registered, if the flags ask for it.
+/// Keeps this proxy registered, if the settings ask for it.
 pub(crate) async fn stay_registered(proxy: &Proxy) {
-    while !proxy.flags.resolver_prefix.is_empty() {
+    if proxy.config.resolver_prefix.is_empty() {
+        return;
+    }
+    loop {
         if let Err(error) = register_and_renew(proxy).await {
             tracing::warn!(%error, "the registration of the proxy has failed; trying again");
         }
@@ -63,23 +67,22 @@ pub(crate) async fn stay_registered(proxy: &Proxy) {
     }
 }
 
+/// Writes this proxy's entry with a new lease, and renews that until it fails.
 async fn register_and_renew(proxy: &Proxy) -> anyhow::Result<()> {
     let send = async |path, request| {
-        anyhow::Ok(
-            timeout(
-                DIAL_TIMEOUT,
-                proxy.upstream.unary(&Call::new(path), request),
-            )
-            .await??,
-        )
+        let call = Call::new(path);
+        let response = timeout(DIAL_TIMEOUT, proxy.upstream.unary(&call, request)).await??;
+        anyhow::Ok(response)
     };
+
     let grant = LeaseGrantRequest {
-        ttl: proxy.flags.resolver_ttl,
+        ttl: proxy.config.resolver_ttl,
         id: 0,
     };
     let LeaseGrantResponse { id, mut ttl, .. } =
         decode(&send("/etcdserverpb.Lease/LeaseGrant", encode(&grant)).await?)?;
-    let address = &proxy.flags.advertise_client_url;
+
+    let address = &proxy.config.advertise_client_url;
     let entry =
         json!({"Op": 0, "Addr": address, "Metadata": json!({"name": host_name()}).to_string()});
     let put = PutRequest {
@@ -90,6 +93,7 @@ async fn register_and_renew(proxy: &Proxy) -> anyhow::Result<()> {
     };
     send("/etcdserverpb.KV/Put", encode(&put)).await?;
     tracing::info!(address, "registered the proxy");
+
     while ttl > 0 {
         sleep(Duration::from_secs(ttl as u64) / 3).await;
         let renewed = send(
@@ -105,7 +109,7 @@ async fn register_and_renew(proxy: &Proxy) -> anyhow::Result<()> {
 fn entry_key(proxy: &Proxy, address: &str) -> Bytes {
     [
         &proxy.namespace.0[..],
-        proxy.flags.resolver_prefix.as_bytes(),
+        proxy.config.resolver_prefix.as_bytes(),
         b"/",
         address.as_bytes(),
     ]

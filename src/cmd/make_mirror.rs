@@ -1,19 +1,21 @@
 //! `make-mirror`: copies keys to another cluster, and then every change of them.
 
-mod mirror;
-
-use std::{cell::Cell, ffi::OsString};
+use std::{ffi::OsString, num::NonZeroUsize, time::Duration};
 
 use clap::ArgAction;
-use mirror::Mirror;
+use quorate_client::mirror::{Mirror, MirrorOptions};
 
 use super::support::{
     args::global::Global,
     context::Context,
     error::CliError,
     gotext::{flag_int, parse_bool},
-    key,
+    key, output,
 };
+
+/// Time between two reports of the number of copied changes.
+/// Source: etcd 3.7, `etcdctl/ctlv3/command/make_mirror_command.go`.
+const REPORT_INTERVAL: Duration = Duration::from_secs(30);
 
 /// Copy keys to another cluster, and keep copying their changes
 ///
@@ -69,8 +71,9 @@ pub(crate) struct Args {
     dest_cacert: Option<String>,
 
     /// Connect to the destination without TLS
-    #[arg(long, value_name = "BOOL", action = ArgAction::Set, num_args = 0..=1, require_equals = true, default_value = "true",
-          default_missing_value = "true", value_parser = parse_bool)]
+    #[arg(long, value_name = "BOOL", action = ArgAction::Set, num_args = 0..=1,
+          require_equals = true, default_value = "true", default_missing_value = "true",
+          value_parser = parse_bool)]
     dest_insecure_transport: bool,
 
     /// User at the destination, with or without the password: name[:password]
@@ -114,42 +117,35 @@ impl Args {
             fails_fast: false,
             ..context.global.clone()
         };
+        let destination = destination
+            .with_password("Destination Password: ")?
+            .client()?;
+
         let keeps_prefix = !self.no_dest_prefix && self.dest_prefix.is_empty();
-        let mirror = Mirror {
-            destination: destination
-                .with_password("Destination Password: ")?
-                .client()?,
-            source: context.session()?.client,
-            new_prefix: key::bytes(if keeps_prefix {
-                self.prefix.clone()
-            } else {
-                self.dest_prefix
-            }),
+        let new_prefix = if keeps_prefix {
+            self.prefix.clone()
+        } else {
+            self.dest_prefix
+        };
+        let options = MirrorOptions {
             prefix: key::bytes(self.prefix),
-            operations_max: if self.max_txn_ops == 0 {
-                usize::MAX
-            } else {
-                self.max_txn_ops
-            },
-            copied: Cell::new(0),
-            has_warned: Cell::new(false),
+            new_prefix: key::bytes(new_prefix),
+            operations_max: NonZeroUsize::new(self.max_txn_ops),
         };
-        let copying = async {
-            mirror
-                .destination
-                .connection(mirror.destination.deadline())
-                .await?;
-            mirror
-                .follow(if self.rev > 1 {
-                    self.rev
-                } else {
-                    mirror.copy_keys(&mirror.prefix, 0).await? + 1
-                })
-                .await
-        };
+        let mirror = Mirror::new(context.session()?.client, destination, options);
+        // Revision 1 is the empty store, so it asks for the first copy too.
+        let start_revision = (self.rev > 1).then_some(self.rev);
         tokio::select! {
-            failure = Box::pin(copying) => failure,
-            failure = mirror.report() => failure,
+            Err(error) = Box::pin(mirror.run(start_revision)) => Err(error.into()),
+            failure = report(&mirror) => failure,
         }
+    }
+}
+
+/// Prints the number of copied changes periodically, until the output fails.
+async fn report(mirror: &Mirror) -> Result<(), CliError> {
+    loop {
+        tokio::time::sleep(REPORT_INTERVAL).await;
+        output::line(&mirror.copied().to_string())?;
     }
 }

@@ -21,17 +21,53 @@ use quorate_net::{
 use tokio::{sync::Notify, time::timeout};
 use tonic::body::Body;
 
-use super::{calls, pages, proxy::Proxy};
-use crate::cmd::support::proxy::listener::Listener;
+use super::{calls, pages, proxy::Proxy, registry};
+use crate::listener::Listener;
+
+/// An open port, and its TLS configuration if it has one.
+pub struct Binding {
+    pub listener: Listener,
+    pub tls: Option<Arc<ServerTls>>,
+}
+
+impl Proxy {
+    /// Serves clients until the future is dropped. The port `metrics` serves only the HTTP pages.
+    pub async fn serve(self, clients: Binding, metrics: Option<Binding>) -> anyhow::Result<()> {
+        let proxy = Arc::new(self);
+        let metrics = async {
+            match metrics {
+                Some(metrics) => Port::run(&proxy, metrics, Services::Pages).await,
+                None => Ok(()),
+            }
+        };
+        let background = async {
+            let upstream = &proxy.upstream;
+            tokio::join!(
+                upstream
+                    .relay
+                    .supervise(|member| proxy.feeds.keep_only(member)),
+                upstream.follow_members(proxy.config.sync_interval),
+                registry::stay_registered(&proxy)
+            );
+            Ok(())
+        };
+        tokio::try_join!(
+            Port::run(&proxy, clients, Services::All),
+            metrics,
+            background
+        )?;
+        Ok(())
+    }
+}
 
 /// What a port serves.
 #[derive(Clone, Copy, PartialEq, Eq)]
-pub(crate) enum Services {
+enum Services {
     All,
     Pages,
 }
 
-pub(crate) struct Port {
+struct Port {
     proxy: Arc<Proxy>,
     is_full: Arc<Notify>,
     handshakes: Arc<Handshakes>,
@@ -40,10 +76,9 @@ pub(crate) struct Port {
 }
 
 impl Port {
-    pub(crate) async fn run(
+    async fn run(
         proxy: &Arc<Proxy>,
-        listener: Listener,
-        tls: Option<Arc<ServerTls>>,
+        Binding { listener, tls }: Binding,
         services: Services,
     ) -> anyhow::Result<()> {
         let port = Arc::new(Self {
@@ -58,10 +93,11 @@ impl Port {
             .await
     }
 
+    /// Serves one connection until it closes.
     async fn serve(self: Arc<Self>, accepted: Accepted) -> anyhow::Result<()> {
         let remote = remote_name(accepted.remote);
         let (protocol, stream) = self.open(accepted).await?;
-        let flags = &self.proxy.flags;
+        let config = &self.proxy.config;
         let port = Arc::clone(&self);
         let io = TokioIo::new(stream);
         let service = service_fn(move |request| port.answer(request));
@@ -83,20 +119,18 @@ impl Port {
                 }
             }
             Protocol::Http2 => {
-                let streams_max = Some(flags.max_concurrent_streams).filter(|limit| *limit > 0);
+                let streams_max = Some(config.max_concurrent_streams).filter(|limit| *limit > 0);
                 let http2 = http2_server(
                     TokioExecutor::new(),
                     streams_max,
-                    flags.grpc_keepalive_interval,
-                    flags.grpc_keepalive_timeout,
+                    config.keepalive_interval,
+                    config.keepalive_timeout,
                 );
                 http2.serve_connection(io, service).await
             }
         };
-        if let Some(violation) = ended
-            .as_ref()
-            .err()
-            .and_then(|error| protocol_violation(error))
+        if let Err(error) = &ended
+            && let Some(violation) = protocol_violation(error)
         {
             self.proxy.violations.fetch_add(1, Ordering::Relaxed);
             self.rejections.log_closed(&remote, &violation);
@@ -118,11 +152,12 @@ impl Port {
         request: Request<Incoming>,
     ) -> BoxFuture<'static, Result<Response<Body>, Infallible>> {
         let proxy = Arc::clone(&self.proxy);
-        let is_grpc = request
+        let has_grpc_type = request
             .headers()
             .get(CONTENT_TYPE)
             .is_some_and(|kind| kind.as_bytes().starts_with(b"application/grpc"));
-        if is_grpc && request.version() == Version::HTTP_2 && self.services == Services::All {
+        let is_grpc = has_grpc_type && request.version() == Version::HTTP_2;
+        if is_grpc && self.services == Services::All {
             Box::pin(async move { Ok(calls::answer(proxy, request.map(Body::new)).await) })
         } else {
             Box::pin(async move { Ok(pages::answer(&proxy, &request.into_parts().0).await) })
