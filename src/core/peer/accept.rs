@@ -36,7 +36,7 @@ use tracing::warn;
 
 use super::{
     keep_alive::{IdleTimeout, LongRequests},
-    limits::{AcceptLimits, KEEP_ALIVE_INTERVAL_SERVER, KEEP_ALIVE_TIMEOUT_BULK},
+    link_limits::{AcceptLimits, KEEP_ALIVE_INTERVAL_SERVER, KEEP_ALIVE_TIMEOUT_BULK},
 };
 
 /// Bytes that every HTTP/2 client sends at once: the preface, and the header of its SETTINGS frame.

@@ -29,7 +29,7 @@ use super::{
     inbound::Inbound,
     introduction::{Ids, Mismatch, check, dialled_url},
     keep_alive::PING_TIMEOUT,
-    limits::{
+    link_limits::{
         AcceptLimits, KEEP_ALIVE_INTERVAL_SERVER, RECEIVE_BYTES_MAX, SNAPSHOT_REPORTS_QUEUED_MAX,
         SNAPSHOT_RESUME_TIMEOUT, STOP_TIMEOUT,
     },

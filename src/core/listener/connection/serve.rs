@@ -120,7 +120,7 @@ where
         .serve_connection(TokioIo::new(io), service)
         .with_upgrades();
     let ended = run_until_closed(pin!(connection), stop, close, |connection| {
-        connection.graceful_shutdown()
+        connection.graceful_shutdown();
     })
     .await;
     match info.after_upgrade.take() {

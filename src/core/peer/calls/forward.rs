@@ -12,7 +12,7 @@ use tonic::{Response, Status};
 use super::traits::{HashLink, HashScope, LeaderFuture, LeaderLink};
 use crate::peer::{
     etcd::client::HttpPeer,
-    limits::{FORWARD_TIMEOUT, HASH_TIMEOUT},
+    link_limits::{FORWARD_TIMEOUT, HASH_TIMEOUT},
     links::{
         dial::{Client, causes},
         outbox::Outbox,

@@ -22,7 +22,7 @@ use tonic::Status;
 use crate::{
     peer::{
         introduction::{Ids, Introduction},
-        limits::{
+        link_limits::{
             ATTEMPT_TIMEOUT_MIN, CHUNK_BYTES, CHUNKS_QUEUED_MAX, FORWARD_TIMEOUT, HASH_TIMEOUT,
             RECEIVE_BYTES_MAX, SNAPSHOT_STALL_TIMEOUT,
         },

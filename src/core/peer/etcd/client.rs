@@ -17,7 +17,7 @@ use serde::Deserialize;
 use tokio::sync::Semaphore;
 use tonic::body::Body;
 
-use crate::peer::{limits::RECEIVE_BYTES_MAX, links::dial::causes};
+use crate::peer::{link_limits::RECEIVE_BYTES_MAX, links::dial::causes};
 
 /// The header with the cluster's id in hexadecimal.
 pub(in crate::peer) const CLUSTER_ID: &str = "x-etcd-cluster-id";

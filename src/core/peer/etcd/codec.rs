@@ -18,7 +18,7 @@ use quorate_state::etcd::{to_etcd_entry, to_log_entry};
 use quorate_storage::etcd_log::{EtcdEntry, snapshot};
 
 use crate::peer::{
-    limits::RECEIVE_BYTES_MAX,
+    link_limits::RECEIVE_BYTES_MAX,
     message_type::{APPEND, HEARTBEAT, PROPOSE, Route, SNAPSHOT, route},
 };
 

@@ -33,7 +33,7 @@ use crate::{
     config::etcd_releases::check_etcd_release,
     peer::{
         inbound::{Inbound, LinkEvent},
-        limits::RETRY_PAUSE_UNREACHABLE,
+        link_limits::RETRY_PAUSE_UNREACHABLE,
         links::{
             connectivity::Side,
             dial::{DialError, causes},

@@ -38,7 +38,7 @@ use crate::{
         inbound::{EtcdMode, Inbound},
         introduction::Ids,
         keep_alive::{LongRequest, LongRequests},
-        limits::RECEIVE_BYTES_MAX,
+        link_limits::RECEIVE_BYTES_MAX,
         links::outbox::Outbox,
     },
     runtime::clock,

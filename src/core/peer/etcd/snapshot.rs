@@ -44,7 +44,7 @@ use super::{
 };
 use crate::peer::{
     inbound::Inbound,
-    limits::{
+    link_limits::{
         CHUNK_BYTES, CHUNKS_QUEUED_MAX, RECEIVE_BYTES_MAX, SNAPSHOT_FINISH_TIMEOUT,
         SNAPSHOT_STALL_TIMEOUT,
     },

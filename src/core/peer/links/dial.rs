@@ -36,7 +36,7 @@ use crate::{
         directories::{CompareError, Directories, DirectoryMismatch},
         introduction::{Ids, Introduction, check_format},
         keep_alive::{IdleTimeout, PING_TIMEOUT},
-        limits::{KEEP_ALIVE_INTERVAL, RECEIVE_BYTES_MAX},
+        link_limits::{KEEP_ALIVE_INTERVAL, RECEIVE_BYTES_MAX},
     },
 };
 

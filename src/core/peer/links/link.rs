@@ -26,7 +26,7 @@ use crate::{
         },
         inbound::{Inbound, LinkEvent},
         introduction::OTHER_CLUSTER,
-        limits::{
+        link_limits::{
             KEEP_ALIVE_TIMEOUT, KEEP_ALIVE_TIMEOUT_BULK, LINK_STABLE_AFTER, RETRY_PAUSE_MAX,
             RETRY_PAUSE_MIN, RETRY_PAUSE_UNREACHABLE,
         },

@@ -9,7 +9,7 @@ use std::collections::BTreeMap;
 use parking_lot::Mutex;
 use quorate_proto::peer as wire;
 
-use crate::peer::limits::{MOVED_MEMBERS_MAX, REPORTED_URLS_MAX};
+use crate::peer::link_limits::{MOVED_MEMBERS_MAX, REPORTED_URLS_MAX};
 
 /// The newest report of each member that this one has called.
 #[derive(Default)]

@@ -26,7 +26,7 @@ use crate::peer::{
     etcd,
     inbound::{Inbound, LinkEvent},
     introduction::Ids,
-    limits::{ATTEMPT_TIMEOUT_MIN, UNKNOWN_CALLERS_MAX},
+    link_limits::{ATTEMPT_TIMEOUT_MIN, UNKNOWN_CALLERS_MAX},
     message_type::{Route, route},
     snapshot::{send, send::Report, traits::SnapshotSource},
     transport::Transport,

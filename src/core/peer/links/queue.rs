@@ -23,7 +23,9 @@ use quorate_proto::peer as wire;
 use tokio_stream::Stream;
 
 use crate::peer::{
-    limits::{BATCH_BYTES_MAX, BATCH_MESSAGES_MAX, MESSAGE_BYTES_MAX, RETURN_BACKLOG_BYTES_MAX},
+    link_limits::{
+        BATCH_BYTES_MAX, BATCH_MESSAGES_MAX, MESSAGE_BYTES_MAX, RETURN_BACKLOG_BYTES_MAX,
+    },
     message_type::weight,
 };
 

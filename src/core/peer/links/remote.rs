@@ -22,7 +22,7 @@ use super::{
 };
 use crate::peer::{
     etcd::{client::HttpPeer, streams::Streams},
-    limits::{
+    link_limits::{
         CONTROL_QUEUE_BYTES_MAX, CONTROL_QUEUE_MESSAGES_MAX, REPLICATE_QUEUE_BYTES_MAX,
         REPLICATE_QUEUE_MESSAGES_MAX, RETRY_PAUSE_MIN,
     },

@@ -16,7 +16,7 @@
 //! - `send` and `receive` do the network work. `sender` and `receiver` hold the state of a transfer
 //!   and know nothing of the network, so the simulator uses them too.
 //! - `receive_slot` holds the one snapshot that a member is receiving. An interrupted one is kept
-//!   for [`SNAPSHOT_RESUME_TIMEOUT`](super::limits::SNAPSHOT_RESUME_TIMEOUT).
+//!   for [`SNAPSHOT_RESUME_TIMEOUT`](super::link_limits::SNAPSHOT_RESUME_TIMEOUT).
 //! - `rows` defines the format and the checksums of chunks.
 
 pub(crate) mod receive;

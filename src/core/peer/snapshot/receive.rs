@@ -26,7 +26,7 @@ use crate::{
     peer::{
         inbound::Inbound,
         introduction::Ids,
-        limits::{CHUNKS_QUEUED_MAX, SNAPSHOT_STALL_TIMEOUT},
+        link_limits::{CHUNKS_QUEUED_MAX, SNAPSHOT_STALL_TIMEOUT},
         message_type,
     },
     runtime::background,

@@ -22,7 +22,7 @@ use tonic::Status;
 use tracing::info;
 
 use super::receiver::SnapshotReceiver;
-use crate::{peer::limits::SNAPSHOT_CANCEL_TIMEOUT, runtime::background};
+use crate::{peer::link_limits::SNAPSHOT_CANCEL_TIMEOUT, runtime::background};
 
 /// Holds the snapshot that is being received, or the stored part of an interrupted one.
 pub(crate) struct ReceiveSlot {

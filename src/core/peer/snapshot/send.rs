@@ -30,7 +30,7 @@ use super::{sender::SnapshotSender, traits::SnapshotSource, transfer_metrics::Tr
 use crate::{
     peer::{
         inbound::Inbound,
-        limits::{
+        link_limits::{
             CHUNK_BYTES, CHUNKS_QUEUED_MAX, KEEP_ALIVE_TIMEOUT_BULK, RETRY_PAUSE_MAX,
             RETRY_PAUSE_MIN, SNAPSHOT_FINISH_TIMEOUT, SNAPSHOT_RESUME_TIMEOUT,
             SNAPSHOT_STALL_TIMEOUT,

@@ -11,7 +11,7 @@ use tonic::Code;
 use super::*;
 use crate::peer::{
     LeaderLink as _,
-    limits::{KEEP_ALIVE_TIMEOUT, REPLICATE_QUEUE_MESSAGES_MAX},
+    link_limits::{KEEP_ALIVE_TIMEOUT, REPLICATE_QUEUE_MESSAGES_MAX},
     links::dial::{DialError, Dialled, dial},
 };
 

@@ -351,7 +351,7 @@ impl SnapshotReader for Reader {
 fn caller(ids: Ids) -> Dialer {
     Dialer {
         ids,
-        attempt_timeout: super::limits::ATTEMPT_TIMEOUT_MIN,
+        attempt_timeout: super::link_limits::ATTEMPT_TIMEOUT_MIN,
         tls: None,
         source_address: None,
         directories: Arc::new(Directories::unknown()),

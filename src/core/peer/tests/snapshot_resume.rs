@@ -17,7 +17,7 @@ use super::{
 };
 use crate::peer::{
     SnapshotReceiver, SnapshotSender,
-    limits::{CHUNK_BYTES, CHUNKS_QUEUED_MAX, KEEP_ALIVE_TIMEOUT, SNAPSHOT_RESUME_TIMEOUT},
+    link_limits::{CHUNK_BYTES, CHUNKS_QUEUED_MAX, KEEP_ALIVE_TIMEOUT, SNAPSHOT_RESUME_TIMEOUT},
     links::dial::{Dialled, dial},
 };
 

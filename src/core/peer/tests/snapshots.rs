@@ -7,7 +7,7 @@ use tonic::{Code, Status};
 
 use super::*;
 use crate::peer::{
-    limits::{CHUNK_BYTES, KEEP_ALIVE_TIMEOUT},
+    link_limits::{CHUNK_BYTES, KEEP_ALIVE_TIMEOUT},
     links::{
         dial::{Dialled, dial},
         remote::Peer,
