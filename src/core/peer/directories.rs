@@ -8,10 +8,12 @@
 //! Therefore each data directory has a random id. Whenever two members connect, each sends the ids
 //! that it knows, including its own:
 //!
-//! ```text
-//! both agree, or they meet for the first time   each saves the id of the other; messages may follow
-//! one has another directory than before         no messages; `Inbound::directories_compared` decides whether this member stops
-//! ```
+//! - If both agree, or meet for the first time, each saves the id of the other. Messages may
+//!   follow.
+//! - If one has another directory than before, no messages follow.
+//!   `Inbound::directories_compared` decides whether this member stops.
+//!
+//! Three rules make this safe:
 //!
 //! - An id is durable before the first message. So a member knows the directory of every member
 //!   that may rely on its promises.

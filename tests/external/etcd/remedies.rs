@@ -10,7 +10,10 @@ use quorate_proto::{
     },
 };
 use quorate_state::membership::Membership;
-use quorate_storage::{backend::Table, data_dir::DataDir};
+use quorate_storage::{
+    backend::{Durable, Table},
+    data_dir::DataDir,
+};
 
 use super::runbooks::{FLAGS, as_root, change, start, state};
 use crate::{
