@@ -2,11 +2,9 @@
 
 use std::{
     env, fs, io,
-    os::{fd::BorrowedFd, unix::process::CommandExt},
+    os::{fd::RawFd, unix::process::CommandExt},
     process::Command,
 };
-
-use rustix::io::{FdFlags, fcntl_setfd};
 
 /// Executes the program again in this process, with the same arguments. Returns only if that fails.
 pub(crate) fn restart() -> io::Error {
@@ -29,12 +27,18 @@ pub(crate) fn restart() -> io::Error {
 /// deleted files could never be freed.
 fn close_files_on_exec() -> io::Result<()> {
     for entry in fs::read_dir("/dev/fd")? {
-        if let Ok(number @ 3..) = entry?.file_name().to_string_lossy().parse() {
-            // SAFETY: only a flag is set, which every descriptor of this process may have.
+        let number = entry?.file_name().to_string_lossy().parse::<RawFd>();
+        if let Ok(number) = number
+            && number > libc::STDERR_FILENO
+        {
+            // Another thread may close the descriptor at any time, so it cannot be borrowed.
             #[expect(unsafe_code, reason = "the descriptors belong to libraries")]
-            let file = unsafe { BorrowedFd::borrow_raw(number) };
-            // An error means that it was closed meanwhile.
-            let _ = fcntl_setfd(file, FdFlags::CLOEXEC);
+            // SAFETY: `F_SETFD` accesses no memory, and is defined for every number. It fails for a
+            // closed descriptor, which needs no flag. If the number was reused, the new file needs
+            // the flag too. The flag has no effect on the owner before `exec`.
+            unsafe {
+                libc::fcntl(number, libc::F_SETFD, libc::FD_CLOEXEC);
+            }
         }
     }
     Ok(())
