@@ -3,6 +3,9 @@
 //! `quorate` refuses such input before it changes anything. Under the names of etcd's programs the
 //! command warns and runs, because scripts that work with etcd must keep working.
 //!
+//! Connection flags without effect cause only a warning under every name, because scripts and
+//! aliases pass the same ones to all commands.
+//!
 //! [`check`] applies the rules of this file to a command line. A command that finds such input
 //! elsewhere, such as on standard input, calls [`report`].
 
@@ -102,6 +105,17 @@ const RULES: &[(&str, Rule)] = &[
         ),
     ),
 ];
+
+/// The flags that choose a server, or log in to it.
+const CONNECTION_FLAGS: &[&str] = &[
+    "endpoints",
+    "discovery-srv",
+    "user",
+    "password",
+    "auth-jwt-token",
+];
+/// The flags that configure TLS.
+const TLS_FLAGS: &[&str] = &["cacert", "cert", "key", "insecure-skip-tls-verify"];
 
 /// Flags of `get` that have no effect in a transaction.
 const NOT_IN_TRANSACTIONS: [&str; 2] = ["print-value-only", "stream"];
@@ -214,55 +228,99 @@ impl Checker<'_> {
         let own_rules = RULES
             .iter()
             .filter(|(group, _)| format!("{} ", self.name).starts_with(&format!("{group} ")));
-        own_rules
-            .map(|(_, rule)| rule)
-            .chain(COMMON_RULES)
-            .try_for_each(|rule| self.apply(rule))?;
-        self.check_repeated_flags()
+        for rule in own_rules.map(|(_, rule)| rule).chain(COMMON_RULES) {
+            self.apply(rule)?;
+        }
+        self.check_repeated_flags()?;
+        self.warn_of_connection_flags();
+        Ok(())
+    }
+
+    /// Warns of connection flags without a connection, and of TLS flags without TLS.
+    fn warn_of_connection_flags(&self) {
+        if self.is_offline() {
+            // Even the default endpoint suggests that the user expects a server to be involved.
+            for flag in CONNECTION_FLAGS.iter().chain(TLS_FLAGS) {
+                if self.given.has(flag) {
+                    note(format_args!(
+                        "Warning: --{flag} has no effect: this command connects to no member"
+                    ));
+                }
+            }
+        } else if self.has_only_http_endpoints() {
+            for (flag, _) in self.given_among(TLS_FLAGS) {
+                note(format_args!(
+                    "Warning: --{flag} has no effect on http:// endpoints. Use https:// for TLS"
+                ));
+            }
+        }
+    }
+
+    /// Whether the command works only on files or a backup store.
+    fn is_offline(&self) -> bool {
+        match self.name {
+            "snapshot status" | "snapshot hashkv" | "snapshot restore" => true,
+            "backup list" | "backup verify" | "backup remove" => true,
+            "backup restore" => {
+                !self.is_set("into-cluster") && !self.is_set("kubernetes-namespace")
+            }
+            "migrate import" => true,
+            "migrate export" => !self.given.args.is_empty(),
+            "defrag" => self.is_set("data-dir"),
+            _ => false,
+        }
+    }
+
+    /// Whether each endpoint, from any source, rules out TLS by its scheme.
+    fn has_only_http_endpoints(&self) -> bool {
+        if !self.complete.has("endpoints") || self.is_set("discovery-srv") {
+            return false;
+        }
+        let mut lists = self
+            .complete
+            .flags
+            .iter()
+            .filter(|(name, _)| name == "endpoints");
+        lists.all(|(_, list)| {
+            list.to_string_lossy()
+                .split(',')
+                .all(|url| url.starts_with("http://"))
+        })
     }
 
     fn apply(&self, rule: &Rule) -> Result<(), CliError> {
         match *rule {
-            ArgumentsMax(max) => self.check_arguments(self.name, max),
+            ArgumentsMax(max) => self.check_arguments(self.name, max)?,
             ArgumentsMaxWith(flag, max) if self.is_set(flag) => {
-                self.check_arguments(&format!("{} --{flag}", self.name), max)
+                self.check_arguments(&format!("{} --{flag}", self.name), max)?;
             }
             Needs(flags, other) if !self.is_set(other) => {
-                self.given_among(flags).try_for_each(|(flag, _)| {
+                for (flag, _) in self.given_among(flags) {
                     let problem = format!("--{flag} has no effect without --{other}");
-                    report(
-                        self.personality,
-                        &problem,
-                        &format!("Add --{other}, or leave out --{flag}"),
-                    )
-                })
+                    let remedy = format!("Add --{other}, or leave out --{flag}");
+                    report(self.personality, &problem, &remedy)?;
+                }
             }
             OverriddenBy(flags, other) if self.is_set(other) => {
-                self.given_among(flags).try_for_each(|(flag, _)| {
-                    report(
-                        self.personality,
-                        &format!("--{flag} has no effect with --{other}"),
-                        "Leave out one of them",
-                    )
-                })
+                for (flag, _) in self.given_among(flags) {
+                    let problem = format!("--{flag} has no effect with --{other}");
+                    report(self.personality, &problem, "Leave out one of them")?;
+                }
             }
             NotNegative(flags) => {
-                let mut negative = self
-                    .given_among(flags)
-                    .filter(|(_, value)| value.as_encoded_bytes().starts_with(b"-"));
-                negative.try_for_each(|(flag, _)| {
-                    report(
-                        self.personality,
-                        &format!("a negative --{flag} has no meaning"),
-                        "Give a positive number",
-                    )
-                })
+                for (flag, value) in self.given_among(flags) {
+                    if value.as_encoded_bytes().starts_with(b"-") {
+                        let problem = format!("a negative --{flag} has no meaning");
+                        report(self.personality, &problem, "Give a positive number")?;
+                    }
+                }
             }
-            ArgumentsMaxWith(..) | Needs(..) | OverriddenBy(..) => Ok(()),
+            ArgumentsMaxWith(..) | Needs(..) | OverriddenBy(..) => {}
         }
+        Ok(())
     }
 
-    /// The text has no arguments, because they may be parts of a secret.
+    /// Reports more than `max` arguments. It does not print them, because they may be secret.
     fn check_arguments(&self, name: &str, max: usize) -> Result<(), CliError> {
         match self.given.args.len() {
             count if count <= max => Ok(()),
@@ -296,11 +354,8 @@ impl Checker<'_> {
                 .iter()
                 .filter(|(name, _)| name == flag)
                 .map(|(_, value)| value);
-            if !may_repeat
-                && values
-                    .next()
-                    .is_some_and(|first| values.any(|value| value != first))
-            {
+            let Some(first) = values.next() else { continue };
+            if !may_repeat && values.any(|value| value != first) {
                 report(
                     self.personality,
                     &format!("--{flag} has several values, and only the last one counts"),
