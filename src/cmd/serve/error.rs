@@ -3,10 +3,10 @@
 use std::path::PathBuf;
 
 use quorate_core::config::BootstrapError;
+use quorate_net::tls::TlsError;
 use thiserror::Error;
 
-use super::{discovery::DiscoveryFlagError, tls::TlsFlagError, users::UserFlagError};
-use crate::cmd::support::urls::UrlError;
+use crate::cmd::support::{name_server::NameServerError, urls::UrlError};
 
 /// An error in the configuration: one log line, and exit code 1.
 #[derive(Clone, Debug, Error, PartialEq, Eq)]
@@ -86,3 +86,74 @@ pub(crate) enum ConfigError {
     #[error("--log-rotation-config-json is malformed: {0}")]
     RotationJson(String),
 }
+
+#[derive(Clone, Debug, Error, PartialEq, Eq)]
+pub(crate) enum DiscoveryFlagError {
+    #[error("--{first} and --{second} both define the initial members; give one of them")]
+    TwoWays {
+        first: &'static str,
+        second: &'static str,
+    },
+    #[error("--{given} needs --{missing} too")]
+    Incomplete {
+        given: &'static str,
+        missing: &'static str,
+    },
+    #[error("--discovery-token={0:?} can't be a part of a key; choose letters, digits and dashes")]
+    Token(String),
+    #[error(
+        "--discovery-endpoints: {0:?} is not an address such as 127.0.0.1:2379 or http://127.0.0.1:2379"
+    )]
+    Endpoint(String),
+    #[error(transparent)]
+    Tls(#[from] TlsFlagError),
+    #[error("--{0} must be greater than 0")]
+    NotPositive(&'static str),
+    #[error(transparent)]
+    NameServer(#[from] NameServerError),
+}
+
+#[derive(Clone, Debug, Error, PartialEq, Eq)]
+pub(crate) enum TlsFlagError {
+    #[error("--{given} needs --{missing} too")]
+    Incomplete {
+        given: &'static str,
+        missing: &'static str,
+    },
+    #[error("--{auth} needs --{ca} to verify client certificates")]
+    NoAuthority {
+        auth: &'static str,
+        ca: &'static str,
+    },
+    #[error(
+        "--peer-auto-tls creates a self-signed certificate, but --peer-client-cert-auth, --peer-trusted-ca-file and \
+         --peer-crl-file require certificates signed by a CA; remove these flags or --peer-auto-tls"
+    )]
+    AutoAndAuthority,
+    #[error("--{cn} and --{hostname} exclude each other; leave one out")]
+    TwoKindsOfNames {
+        cn: &'static str,
+        hostname: &'static str,
+    },
+    #[error("--self-signed-cert-validity must be from 1 to {YEARS_MAX}")]
+    Validity,
+    #[error(transparent)]
+    Protocols(#[from] TlsError),
+}
+
+#[derive(Clone, Debug, Error, PartialEq, Eq)]
+pub(crate) enum UserFlagError {
+    #[error("--auth-token={0:?} must be simple or jwt,OPTION=VALUE,...")]
+    Kind(String),
+    #[error(
+        "--auth-token: {0:?} must have the form OPTION=VALUE; the options are sign-method, pub-key, priv-key and ttl, each once"
+    )]
+    Option(String),
+    #[error("--auth-token: jwt needs {0}")]
+    Missing(&'static str),
+    #[error("--auth-token: ttl={0} must be a positive duration, such as 10m")]
+    Ttl(String),
+}
+
+/// Longest validity of a generated certificate. Dates after the year 9999 cannot be encoded.
+pub(super) const YEARS_MAX: u64 = 1000;

@@ -5,8 +5,8 @@ use std::fmt::Write;
 use clap::{Arg, Command};
 
 use super::{
-    flag::{Flag, Support, Syntax},
-    flags, former_flags,
+    flags,
+    flags::{Flag, Support, Syntax, former},
 };
 
 const INTRODUCTION: &str = "\
@@ -71,7 +71,7 @@ pub(crate) fn command() -> Command {
 
 /// Returns [`command`] with the hidden flags added, for reading the command line.
 pub(crate) fn parser() -> Command {
-    command().args(former_flags::ALL.iter().chain(flags::IGNORED).map(arg))
+    command().args(former::ALL.iter().chain(flags::IGNORED).map(arg))
 }
 
 fn arg(flag: &Flag) -> Arg {

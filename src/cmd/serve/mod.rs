@@ -1,42 +1,33 @@
 //! `quorate serve`: starts a server from flags, environment variables or a configuration file.
 //!
 //! ```text
-//! settings   command line ─┐
-//! env        variables ────┼─► Settings ─► config ─► ServerConfig ─► startup::run
-//! file       YAML ─────────┘                 └─────► LogConfig ────► logging
+//! command line ─┐
+//! variables ────┼─► Settings ─► config ─► ServerConfig ─► startup::run
+//! YAML file ────┘                 └─────► LogConfig ────► logging
 //! ```
 //!
-//! - [`mod@flags`] defines every flag once, with its type. [`flag`] has the parts of a definition,
-//!   and [`help`] prints them. [`former_flags`] has the flags of earlier releases of etcd.
-//! - [`config`] checks the values together, with [`tls`], [`users`], [`discovery`] and
-//!   [`gates`] for their groups of flags.
+//! - [`flags`] defines every flag once, with its type. [`help`] prints them.
+//! - [`settings`] holds their values, and reads the command line.
+//! - [`sources`] adds the environment or the configuration file.
+//! - [`config`] checks the values together, and converts them.
 //! - [`signals`] stops the server, and [`restart`] starts it again for a repair.
 //!
 //! Exit codes: 0 after a normal stop, for help and for the version; 2 for a mistake on the command
 //! line, with the usage; 1 for everything else, with one line on stderr and in the log.
 
 mod config;
-mod discovery;
-mod env;
 mod error;
-mod file;
-mod flag;
 mod flags;
-mod former_flags;
-mod gates;
 mod help;
 mod restart;
 mod settings;
 mod signals;
-mod tls;
-mod users;
+mod sources;
 mod version;
-mod yaml;
 
 use std::{
     ffi::OsString,
     io::{IsTerminal, Write},
-    path::Path,
     process::ExitCode,
     sync::Arc,
 };
@@ -88,27 +79,25 @@ pub(crate) fn run(program: Program, args: &[OsString]) -> ExitCode {
     }
 }
 
+/// Completes the settings, installs the logger, and runs the server until it stops.
 fn start(program: Program, mut settings: Settings) -> anyhow::Result<()> {
-    let read = add_other_sources(&mut settings)
-        .map(|warnings| [warnings, former_flags::pass_on(&mut settings)].concat());
-    // An error in the settings is logged too, with the default log configuration.
-    let log = if read.is_ok() {
-        config::log_config(&settings)
-    } else {
-        Ok(LogConfig::default())
+    let completed = sources::complete(&mut settings);
+    let configured = completed.and_then(|warnings| Ok((config::log_config(&settings)?, warnings)));
+    // An error in the settings is logged too, so the logger is installed before it is returned.
+    let mut log = match &configured {
+        Ok((log, _)) => log.clone(),
+        Err(_) => LogConfig::default(),
     };
-    let mut in_effect = log.clone().unwrap_or_default();
-    if program == Program::Quorate
+    let is_for_person = program == Program::Quorate
         && settings.source(flags::LOG_FORMAT).is_none()
-        && in_effect.outputs.iter().all(is_terminal)
-    {
-        in_effect.format = LogFormat::Terminal {
-            colour: std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty()),
-        };
+        && log.outputs.iter().all(is_terminal);
+    if is_for_person {
+        let colour = std::env::var_os("NO_COLOR").is_none_or(|value| value.is_empty());
+        log.format = LogFormat::Terminal { colour };
     }
-    let set_log_level = Arc::new(super::support::logging::install(&in_effect)?);
-    let mut warnings = read?;
-    log?;
+    let set_log_level = Arc::new(super::support::logging::install(&log)?);
+    let (_, mut warnings) = configured?;
+
     let server = config::server_config(&settings, &mut warnings);
     for warning in &warnings {
         tracing::warn!("{warning}");
@@ -136,10 +125,9 @@ fn start(program: Program, mut settings: Settings) -> anyhow::Result<()> {
         },
     ) {
         Err(startup::ServeError::Damaged(reason)) if !signalled.is_cancelled() => {
-            anyhow::bail!(
-                "{reason}; start this member again to repair it ({})",
-                restart::restart()
-            )
+            // This call returns only if the restart has failed.
+            let error = restart::restart();
+            anyhow::bail!("{reason}; start this member again to repair it ({error})")
         }
         ended => Ok(ended?),
     }
@@ -150,40 +138,6 @@ fn is_terminal(output: &LogOutput) -> bool {
         LogOutput::Stderr => std::io::stderr().is_terminal(),
         LogOutput::Stdout => std::io::stdout().is_terminal(),
         LogOutput::File(_) => false,
-    }
-}
-
-/// Reads the configuration file, if one is given, or else the environment. Returns warnings.
-fn add_other_sources(settings: &mut Settings) -> Result<Vec<String>, error::ConfigError> {
-    let from_environment = || std::env::vars_os();
-    let path = match settings.get(flags::CONFIG_FILE) {
-        path if path.is_empty() => from_environment()
-            .find(|(name, _)| name == "ETCD_CONFIG_FILE")
-            .map(|(_, path)| path),
-        path => Some(path.into()),
-    };
-    match path.filter(|path| !path.is_empty()) {
-        None => env::apply(settings, from_environment()),
-        Some(path) => {
-            let (read, mut warnings) = file::read(Path::new(&path))?;
-            let given = std::mem::replace(settings, read);
-            for flag in flags::settable()
-                .filter(|flag| ![flags::CONFIG_FILE.name, flags::VERSION.name].contains(&flag.name))
-            {
-                let on_command_line = given.source(flag).map(|_| format!("--{}", flag.name));
-                let variable = Some(flag.env_name())
-                    .filter(|name| std::env::var_os(name).is_some_and(|value| !value.is_empty()));
-                let ignored = on_command_line.into_iter().chain(variable);
-                warnings.extend(ignored.map(|name| {
-                    format!(
-                        "{name} is ignored, because all settings come from the configuration file"
-                    )
-                }));
-            }
-            settings.leftover = given.leftover;
-            settings.command_line = given.command_line;
-            Ok(warnings)
-        }
     }
 }
 

@@ -5,8 +5,9 @@
 use std::{collections::BTreeMap, ffi::OsString};
 
 use super::{
-    flag::{Flag, FlagType, Syntax, TypedFlag, Value},
-    flags, help,
+    flags,
+    flags::{Flag, FlagType, Syntax, TypedFlag, Value},
+    help,
 };
 use crate::cmd::support::{
     args::command_line,
@@ -80,14 +81,12 @@ impl Settings {
             })?;
             settings.set(flag, value, Origin::CommandLine);
         }
-        Ok((
-            settings,
-            if line.help.is_some() {
-                Action::Help
-            } else {
-                Action::Run
-            },
-        ))
+        let action = if line.help.is_some() {
+            Action::Help
+        } else {
+            Action::Run
+        };
+        Ok((settings, action))
     }
 
     /// Sets a value and replaces an older one.
@@ -121,22 +120,22 @@ impl Settings {
 /// Replaces the values of secret flags.
 fn without_secrets(args: &[String]) -> Vec<String> {
     const SECRET: &str = flags::DISCOVERY_PASSWORD.0.name;
-    let mut hide_next = false;
-    let hide = |arg: &String| {
-        if std::mem::take(&mut hide_next) {
-            return "***".to_owned();
+    let mut shown = Vec::new();
+    let mut args = args.iter();
+    while let Some(arg) = args.next() {
+        match arg.trim_start_matches('-').strip_prefix(SECRET) {
+            Some("") => {
+                shown.push(arg.clone());
+                let value = args.next();
+                if value.is_some() {
+                    shown.push("***".to_owned());
+                }
+            }
+            Some(rest) if rest.starts_with('=') => shown.push(format!("--{SECRET}=***")),
+            _ => shown.push(arg.clone()),
         }
-        let Some(rest) = arg.trim_start_matches('-').strip_prefix(SECRET) else {
-            return arg.clone();
-        };
-        hide_next = rest.is_empty();
-        if rest.starts_with('=') {
-            format!("--{SECRET}=***")
-        } else {
-            arg.clone()
-        }
-    };
-    args.iter().map(hide).collect()
+    }
+    shown
 }
 
 #[cfg(test)]

@@ -21,13 +21,10 @@ pub(crate) fn watch(stop: CancellationToken) -> io::Result<CancellationToken> {
     let signalled = CancellationToken::new();
     let on_signal = signalled.clone();
     let runtime = runtime::Builder::new_current_thread().enable_io().build()?;
-    let (mut terminate, mut interrupt) = {
-        let _entered = runtime.enter();
-        (
-            signal(SignalKind::terminate())?,
-            signal(SignalKind::interrupt())?,
-        )
-    };
+    let entered = runtime.enter();
+    let mut terminate = signal(SignalKind::terminate())?;
+    let mut interrupt = signal(SignalKind::interrupt())?;
+    drop(entered);
     thread::Builder::new()
         .name("signals".to_owned())
         .spawn(move || {
@@ -47,7 +44,7 @@ pub(crate) fn watch(stop: CancellationToken) -> io::Result<CancellationToken> {
                     signal = name,
                     "received a second signal; exiting immediately"
                 );
-                #[expect(clippy::exit, reason = "who asks twice wants no tidy end")]
+                #[expect(clippy::exit, reason = "a second signal skips the clean shutdown")]
                 std::process::exit(SIGNAL_EXIT_BASE + kind.as_raw_value());
             });
         })?;

@@ -7,46 +7,17 @@ use quorate_core::{
     config::{ClusterSource, ServiceDiscovery, SrvDiscovery, UserPassword},
     startup::discovery::registry,
 };
-use thiserror::Error;
 
-use super::{
-    flag::{Flag, TypedFlag},
-    flags,
-    settings::Settings,
-    tls::{
-        TlsFlagError, {self},
+use crate::cmd::{
+    serve::{
+        config::tls,
+        error::DiscoveryFlagError,
+        flags,
+        flags::{Flag, TypedFlag},
+        settings::Settings,
     },
+    support::{client::address, name_server::name_server},
 };
-use crate::cmd::support::{
-    client::address,
-    name_server::{NameServerError, name_server},
-};
-
-#[derive(Clone, Debug, Error, PartialEq, Eq)]
-pub(crate) enum DiscoveryFlagError {
-    #[error("--{first} and --{second} both define the initial members; give one of them")]
-    TwoWays {
-        first: &'static str,
-        second: &'static str,
-    },
-    #[error("--{given} needs --{missing} too")]
-    Incomplete {
-        given: &'static str,
-        missing: &'static str,
-    },
-    #[error("--discovery-token={0:?} can't be a part of a key; choose letters, digits and dashes")]
-    Token(String),
-    #[error(
-        "--discovery-endpoints: {0:?} is not an address such as 127.0.0.1:2379 or http://127.0.0.1:2379"
-    )]
-    Endpoint(String),
-    #[error(transparent)]
-    Tls(#[from] TlsFlagError),
-    #[error("--{0} must be greater than 0")]
-    NotPositive(&'static str),
-    #[error(transparent)]
-    NameServer(#[from] NameServerError),
-}
 
 /// The source of the initial member list.
 pub(crate) fn cluster_source(settings: &Settings) -> Result<ClusterSource, DiscoveryFlagError> {

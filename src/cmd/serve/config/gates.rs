@@ -2,8 +2,7 @@
 
 use std::collections::BTreeMap;
 
-use super::error::ConfigError;
-use crate::cmd::support::gotext::parse_bool;
+use crate::cmd::{serve::error::ConfigError, support::gotext::parse_bool};
 
 /// All gates of etcd 3.6 and 3.7. Those that [`Gates`] lacks have no effect here.
 const GATES: [&str; 11] = [
@@ -59,14 +58,16 @@ pub(crate) fn parse(text: &str) -> Result<Gates, ConfigError> {
     if is_on("LeaseCheckpointPersist", false) && !is_on("LeaseCheckpoint", true) {
         return Err(ConfigError::CheckpointPersistAlone);
     }
+    let all_alpha = is_on("AllAlpha", false);
+    let lease_checkpoint = match given.get("LeaseCheckpoint") {
+        None if all_alpha => Some(true),
+        explicit => explicit.copied(),
+    };
     Ok(Gates {
-        lease_checkpoint: given
-            .get("LeaseCheckpoint")
-            .copied()
-            .or(is_on("AllAlpha", false).then_some(true)),
-        initial_corrupt_check: is_on("InitialCorruptCheck", is_on("AllAlpha", false)),
+        lease_checkpoint,
+        initial_corrupt_check: is_on("InitialCorruptCheck", all_alpha),
         compact_hash_check: is_on("CompactHashCheck", true),
-        set_member_local_addr: is_on("SetMemberLocalAddr", is_on("AllAlpha", false)),
+        set_member_local_addr: is_on("SetMemberLocalAddr", all_alpha),
     })
 }
 

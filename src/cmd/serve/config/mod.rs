@@ -1,26 +1,30 @@
 //! Checks the settings together, and makes the configurations of the server and of the logger from
 //! them.
+//!
+//! Each submodule converts one group of flags. This file converts all other flags.
+
+mod discovery;
+mod gates;
+mod logging;
+mod tls;
+mod users;
 
 use std::{net::IpAddr, path::PathBuf, time::Duration};
 
+pub(super) use logging::log_config;
 use quorate_core::config::{
-    AutoCompaction, BootstrapError, ClusterSource, InitialMember, ListenUrl, LogLevel,
-    ServerConfig, TracingConfig, UrlAddress,
+    AutoCompaction, BootstrapError, ClusterSource, InitialMember, ListenUrl, ServerConfig,
+    TracingConfig, UrlAddress,
 };
 use quorate_net::tls::TlsSettings;
-use serde::Deserialize;
 
 use super::{
-    discovery,
     error::ConfigError,
-    flag::{Flag, List, Support, TypedFlag},
-    flags, former_flags, gates,
+    flags::{self, Flag, List, Support, TypedFlag, former},
     settings::{Origin, Settings},
-    tls, users,
 };
 use crate::cmd::support::{
     gotext::{from_nanos, parse_nanos},
-    logging::{LogConfig, LogFormat, LogOutput, Rotation},
     urls,
 };
 
@@ -38,51 +42,6 @@ const HEARTBEATS_PER_ELECTION_MIN: u64 = 5;
 /// Shortest time between two progress notifications.
 const PROGRESS_INTERVAL_MIN: Duration = Duration::from_millis(100);
 
-/// etcd's name for the journal of systemd.
-const JOURNAL: &str = "systemd/journal";
-
-/// The configuration of the log. It is made first, so that all other errors reach the right
-/// outputs.
-pub(crate) fn log_config(settings: &Settings) -> Result<LogConfig, ConfigError> {
-    let mut outputs: Vec<LogOutput> = Vec::new();
-    for name in settings.get(flags::LOG_OUTPUTS) {
-        let output = match name.as_str() {
-            "" => continue,
-            "default" | "stderr" | JOURNAL => LogOutput::Stderr,
-            "stdout" => LogOutput::Stdout,
-            path => LogOutput::File(path.into()),
-        };
-        if !outputs.contains(&output) {
-            outputs.push(output);
-        }
-    }
-    let files = outputs
-        .iter()
-        .filter(|output| matches!(output, LogOutput::File(_)))
-        .count();
-    let rotation = if settings.get(flags::ENABLE_LOG_ROTATION) {
-        if files != 1 {
-            return Err(ConfigError::RotationNeedsOneFile);
-        }
-        Some(rotation(&settings.get(flags::LOG_ROTATION_CONFIG_JSON))?)
-    } else {
-        None
-    };
-    // The flag takes only the names of levels, and the empty text.
-    let level = LogLevel::parse(&settings.get(flags::LOG_LEVEL)).unwrap_or(LogLevel::Info);
-    let format = if settings.get(flags::LOG_FORMAT) == "console" {
-        LogFormat::Console
-    } else {
-        LogFormat::Json
-    };
-    Ok(LogConfig {
-        level,
-        format,
-        outputs,
-        rotation,
-    })
-}
-
 /// Checks all other settings and makes the server's configuration. `warnings` must be logged, even
 /// after an error.
 pub(crate) fn server_config(
@@ -90,7 +49,7 @@ pub(crate) fn server_config(
     warnings: &mut Vec<String>,
 ) -> Result<ServerConfig, ConfigError> {
     refuse_leftover(settings)?;
-    refuse_unbuilt(settings, warnings)?;
+    refuse_unsupported(settings, warnings)?;
     let mut server = config_without_tls(settings, warnings)?;
     add_initial_cluster(settings, &mut server, warnings)?;
     if gates::parse(&settings.get(flags::FEATURE_GATES))?.set_member_local_addr {
@@ -124,12 +83,12 @@ fn add_initial_cluster(
         Err(error) => return Err(error),
     }
     // A member that joins need not advertise its URLs: the cluster knows them. RKE2 relies on that.
-    if let Some(own) = server
-        .initial_cluster
-        .iter()
-        .find(|member| member.name == server.name)
-        && server.join_existing
-        && server.initial_advertise_peer_urls == [flags::INITIAL_ADVERTISE_PEER_URLS.default]
+    let has_default_urls =
+        server.initial_advertise_peer_urls == [flags::INITIAL_ADVERTISE_PEER_URLS.default];
+    let mut members = server.initial_cluster.iter();
+    if server.join_existing
+        && has_default_urls
+        && let Some(own) = members.find(|member| member.name == server.name)
     {
         server
             .initial_advertise_peer_urls
@@ -154,20 +113,18 @@ fn source_address(urls: &[String]) -> Option<IpAddr> {
 /// Refuses the former flags for the v2 API where clients would otherwise find an empty store.
 fn refuse_v2_features(settings: &Settings, server: &ServerConfig) -> Result<(), ConfigError> {
     let is_set = |flag: &Flag| settings.value(flag) != flag.default_value();
-    if is_set(&former_flags::DISCOVERY) && !server.has_data() {
+    if is_set(&former::DISCOVERY) && !server.has_data() {
         let why = "there is no v2 discovery; use --discovery-endpoints or --initial-cluster";
         return Err(ConfigError::Refused {
-            flag: former_flags::DISCOVERY.name,
+            flag: former::DISCOVERY.name,
             why,
         });
     }
-    if is_set(&former_flags::V2_PREFIX)
-        && settings.source(flags::ENABLE_V2).is_some()
-        && server.http_keys
-    {
+    let asks_for_v2 = settings.source(flags::ENABLE_V2).is_some() && server.http_keys;
+    if asks_for_v2 && is_set(&former::V2_PREFIX) {
         let why = "/v2/ would not show the keys that etcd has stored with this prefix";
         return Err(ConfigError::Refused {
-            flag: former_flags::V2_PREFIX.name,
+            flag: former::V2_PREFIX.name,
             why,
         });
     }
@@ -285,11 +242,11 @@ fn refuse_missing(settings: &Settings) -> Result<(), ConfigError> {
             flags::COMPACT_HASH_CHECK_TIME.name,
         ));
     }
-    if settings
-        .source(flags::LISTEN_CLIENT_URLS)
-        .is_some_and(|source| source != Origin::File)
-        && settings.source(flags::ADVERTISE_CLIENT_URLS).is_none()
-    {
+    let listens_by_flag_or_variable = matches!(
+        settings.source(flags::LISTEN_CLIENT_URLS),
+        Some(Origin::CommandLine | Origin::Environment)
+    );
+    if listens_by_flag_or_variable && settings.source(flags::ADVERTISE_CLIENT_URLS).is_none() {
         return Err(ConfigError::AdvertiseMissing);
     }
     if settings.get(flags::NAME).is_empty() {
@@ -322,7 +279,7 @@ fn refuse_leftover(settings: &Settings) -> Result<(), ConfigError> {
 }
 
 /// Refuses flags that are not supported, and warns of flags without effect.
-fn refuse_unbuilt(settings: &Settings, warnings: &mut Vec<String>) -> Result<(), ConfigError> {
+fn refuse_unsupported(settings: &Settings, warnings: &mut Vec<String>) -> Result<(), ConfigError> {
     for (flag, value) in settings.given() {
         if *value == flag.default_value() {
             continue;
@@ -340,28 +297,12 @@ fn refuse_unbuilt(settings: &Settings, warnings: &mut Vec<String>) -> Result<(),
             }
         }
     }
-    if settings
-        .get(flags::LOG_OUTPUTS)
-        .iter()
-        .any(|output| output == JOURNAL)
-    {
-        warnings.push(format!(
-            "--log-outputs={JOURNAL} writes to stderr, which systemd forwards to the journal"
-        ));
+    logging::warn_of_differences(settings, warnings);
+    for (flag, _) in settings.given() {
+        if let Some(warning) = flag.deprecation {
+            warnings.push(format!("--{} {warning}", flag.name));
+        }
     }
-    if settings.get(flags::ENABLE_LOG_ROTATION)
-        && compresses(&settings.get(flags::LOG_ROTATION_CONFIG_JSON))
-    {
-        warnings.push(
-            "--log-rotation-config-json: compress has no effect: compressing logs is not built yet"
-                .into(),
-        );
-    }
-    warnings.extend(
-        settings
-            .given()
-            .filter_map(|(flag, _)| Some(format!("--{} {}", flag.name, flag.deprecation?))),
-    );
     Ok(())
 }
 
@@ -373,6 +314,7 @@ fn names_or_all(settings: &Settings, flag: &TypedFlag<List>) -> Vec<String> {
     }
 }
 
+/// Returns the heartbeat interval and the election timeout, after checking their relation.
 fn timing(settings: &Settings) -> Result<(Duration, Duration), ConfigError> {
     let heartbeat = settings.get(flags::HEARTBEAT_INTERVAL);
     let election = settings.get(flags::ELECTION_TIMEOUT);
@@ -427,6 +369,7 @@ fn space_quota(settings: &Settings, warnings: &mut Vec<String>) -> i64 {
     value
 }
 
+/// Reads a flag that is signed in etcd, but must not be negative.
 fn count(settings: &Settings, flag: &TypedFlag<i64>) -> Result<usize, ConfigError> {
     let value = settings.get(flag);
     usize::try_from(value).map_err(|_| ConfigError::Negative {
@@ -493,6 +436,7 @@ fn check_bootstrap(server: &ServerConfig) -> Result<(), ConfigError> {
     }
 }
 
+/// Reads how much history is kept. Returns `None` for a retention of 0, which keeps all of it.
 fn auto_compaction(settings: &Settings) -> Result<Option<AutoCompaction>, ConfigError> {
     let text = settings.get(flags::AUTO_COMPACTION_RETENTION);
     let number = if text.is_empty() {
@@ -525,361 +469,8 @@ fn auto_compaction(settings: &Settings) -> Result<Option<AutoCompaction>, Config
         retention,
         AutoCompaction::Periodic(Duration::ZERO) | AutoCompaction::Revision(0)
     );
-    Ok(Some(retention).filter(|_| !is_off))
-}
-
-/// Size limit of a log file if none is given.
-const ROTATION_MEGABYTES_DEFAULT: u64 = 100;
-
-#[derive(Deserialize)]
-#[serde(default, rename_all = "lowercase")]
-#[derive(Default)]
-struct RotationJson {
-    maxsize: u64,
-    maxage: u64,
-    maxbackups: usize,
-    localtime: bool,
-    compress: bool,
-}
-
-/// Whether rotated files should be compressed.
-fn compresses(json: &str) -> bool {
-    serde_json::from_str(json).is_ok_and(|json: RotationJson| json.compress)
-}
-
-fn rotation(json: &str) -> Result<Rotation, ConfigError> {
-    let json: RotationJson =
-        serde_json::from_str(json).map_err(|error| ConfigError::RotationJson(error.to_string()))?;
-    let megabytes = if json.maxsize == 0 {
-        ROTATION_MEGABYTES_DEFAULT
-    } else {
-        json.maxsize
-    };
-    Ok(Rotation {
-        file_bytes_max: megabytes.saturating_mul(1024 * 1024),
-        age_days_max: json.maxage,
-        backups_max: json.maxbackups,
-        local_time: json.localtime,
-    })
+    Ok(if is_off { None } else { Some(retention) })
 }
 
 #[cfg(test)]
-mod tests {
-    use std::ffi::OsString;
-
-    use quorate_core::config::ListenAddress;
-
-    use super::*;
-
-    struct Plan {
-        server: ServerConfig,
-        warnings: Vec<String>,
-    }
-
-    fn plan(settings: &Settings) -> Result<Plan, ConfigError> {
-        let mut warnings = Vec::new();
-        let server = server_config(settings, &mut warnings)?;
-        Ok(Plan { server, warnings })
-    }
-
-    fn plan_of(args: &[&str]) -> Result<Plan, ConfigError> {
-        let mut args: Vec<OsString> = args.iter().map(OsString::from).collect();
-        args.insert(0, "--data-dir=/nonexistent/data".into());
-        plan(&Settings::from_args(&args).unwrap().0)
-    }
-
-    fn refusal(args: &[&str]) -> String {
-        plan_of(args).err().expect("a refusal").to_string()
-    }
-
-    #[test]
-    fn no_flags_give_default_config() {
-        let plan = plan(&Settings::default()).unwrap();
-        assert_eq!(
-            format!("{:?}", plan.server),
-            format!("{:?}", ServerConfig::default())
-        );
-        assert!(plan.warnings.is_empty());
-    }
-
-    #[test]
-    fn explicit_defaults_give_default_config() {
-        let args: Vec<OsString> = flags::shown()
-            .map(|flag| format!("--{}={}", flag.name, flag.default).into())
-            .collect();
-        let mut plan = plan(&Settings::from_args(&args).unwrap().0).unwrap();
-        assert_eq!(std::mem::take(&mut plan.server.command_line).len(), 120);
-        assert_eq!(
-            format!("{:?}", plan.server),
-            format!("{:?}", ServerConfig::default())
-        );
-        assert!(
-            plan.warnings.len() == 2
-                && plan
-                    .warnings
-                    .iter()
-                    .all(|warning| warning.contains(" is deprecated "))
-        );
-    }
-
-    #[test]
-    fn name_sets_data_dir_and_initial_cluster() {
-        let args = [
-            "--name=m 1",
-            "--initial-advertise-peer-urls=http://10.0.0.1:2380",
-        ]
-        .map(OsString::from);
-        let server = plan(&Settings::from_args(&args).unwrap().0).unwrap().server;
-        assert_eq!(server.data_dir, PathBuf::from("m 1.etcd"));
-        let peer_urls = vec!["http://10.0.0.1:2380".to_owned()];
-        assert_eq!(
-            server.initial_cluster,
-            [InitialMember {
-                name: "m 1".to_owned(),
-                peer_urls
-            }]
-        );
-    }
-
-    #[test]
-    fn source_address_is_the_first_that_other_hosts_can_reach() {
-        let urls = "--initial-advertise-peer-urls=http://0.0.0.0:1,http://127.0.0.1:1,http://[fd00::1]:1,http://a:1";
-        let address = |gate| plan_of(&[urls, gate]).unwrap().server.peer_source_address;
-        assert_eq!(
-            address("--feature-gates=SetMemberLocalAddr=true"),
-            Some("fd00::1".parse().unwrap())
-        );
-        assert_eq!(address("--feature-gates=SetMemberLocalAddr=false"), None);
-    }
-
-    #[test]
-    fn flags_that_cannot_affect_data_are_never_refused() {
-        for (flag, why) in [
-            ("--enable-pprof", "profiling over HTTP is not built yet"),
-            (
-                "--unsafe-no-fsync",
-                "an acknowledged write is always on disk",
-            ),
-            ("--memory-mlock", "locking memory is not built yet"),
-            (
-                "--snapshot-count=500",
-                "the log makes writes durable, and the state is written later in large batches",
-            ),
-            (
-                "--compaction-batch-limit=5",
-                "compaction always works in small steps beside the requests",
-            ),
-            (
-                "--grpc-keepalive-min-time=1s",
-                "clients may ping as often as they like",
-            ),
-            (
-                "--socket-reuse-address",
-                "listeners always set SO_REUSEADDR",
-            ),
-        ] {
-            let name = flag.split('=').next().unwrap();
-            assert_eq!(
-                plan_of(&[flag]).unwrap().warnings,
-                [format!("{name} has no effect: {why}")]
-            );
-        }
-        let journal = plan_of(&["--log-outputs=systemd/journal"])
-            .unwrap()
-            .warnings;
-        assert_eq!(
-            journal,
-            [
-                "--log-outputs=systemd/journal writes to stderr, which systemd forwards to the journal"
-            ]
-        );
-        let compress = plan_of(&[
-            "--enable-log-rotation",
-            r#"--log-rotation-config-json={"compress":true}"#,
-        ])
-        .unwrap()
-        .warnings;
-        assert_eq!(compress.len(), 1, "{compress:?}");
-    }
-
-    #[test]
-    fn timing_rules_name_both_values() {
-        assert_eq!(
-            refusal(&["--election-timeout=499"]),
-            "--election-timeout=499 must be at least 5 times --heartbeat-interval=100"
-        );
-        assert_eq!(
-            refusal(&["--election-timeout=50001"]),
-            "--election-timeout=50001 is too long; the maximum is 50000 (milliseconds)"
-        );
-        assert_eq!(
-            refusal(&["--heartbeat-interval=0"]),
-            "--heartbeat-interval must be greater than 0"
-        );
-        assert!(plan_of(&["--heartbeat-interval=10", "--election-timeout=50"]).is_ok());
-    }
-
-    #[test]
-    fn listen_client_urls_needs_advertise_client_urls() {
-        let listen = "--listen-client-urls=http://127.0.0.1:1";
-        assert_eq!(
-            refusal(&[listen]),
-            "--advertise-client-urls is needed when --listen-client-urls is set"
-        );
-        let server = plan_of(&[listen, "--advertise-client-urls=http://db:1,http://a:1"])
-            .unwrap()
-            .server;
-        assert_eq!(server.advertise_client_urls, ["http://a:1", "http://db:1"]);
-        assert_eq!(
-            server.listen_client[0].address,
-            ListenAddress::Tcp("127.0.0.1:1".parse().unwrap())
-        );
-    }
-
-    #[test]
-    fn a_new_cluster_must_list_this_member_with_its_advertised_urls() {
-        let advertise = "--initial-advertise-peer-urls=http://127.0.0.1:9";
-        assert_eq!(
-            refusal(&["--initial-cluster=a=http://127.0.0.1:9", advertise]),
-            "--initial-cluster does not list this member, --name=default"
-        );
-        assert_eq!(
-            refusal(&["--initial-cluster=default=http://127.0.0.1:8", advertise]),
-            "--initial-cluster gives this member the URLs http://127.0.0.1:8, but --initial-advertise-peer-urls is http://127.0.0.1:9"
-        );
-        assert_eq!(
-            refusal(&[
-                "--initial-cluster=default=http://127.0.0.1:9,b=http://127.0.0.1:9",
-                advertise
-            ]),
-            "--initial-cluster lists the URL http://127.0.0.1:9 twice"
-        );
-        assert_eq!(
-            refusal(&["--initial-cluster=default"]),
-            "--initial-cluster must have the form NAME=URL,NAME=URL,...; \"default\" has no URL"
-        );
-        assert!(plan_of(&["--initial-cluster=default=http://localhost:9", advertise]).is_ok());
-    }
-
-    #[test]
-    fn a_member_may_have_several_urls() {
-        let server = plan_of(&[
-            "--initial-cluster=b=http://h:3,default=http://h:2,default=http://h:1",
-            "--initial-advertise-peer-urls=http://h:1,http://h:2",
-        ]);
-        assert_eq!(
-            server.unwrap().server.initial_cluster[1].peer_urls,
-            ["http://h:1", "http://h:2"]
-        );
-    }
-
-    #[test]
-    fn retention_is_hours_a_duration_or_revisions() {
-        let compaction = |args: &[&str]| plan_of(args).unwrap().server.auto_compaction;
-        let hours = |hours: u64| Some(AutoCompaction::Periodic(Duration::from_secs(hours * 3600)));
-        assert_eq!(compaction(&["--auto-compaction-retention=0"]), None);
-        assert_eq!(compaction(&["--auto-compaction-retention=2"]), hours(2));
-        assert_eq!(compaction(&["--auto-compaction-retention=180m"]), hours(3));
-        let revision = "--auto-compaction-mode=revision";
-        assert_eq!(
-            compaction(&[revision, "--auto-compaction-retention=1000"]),
-            Some(AutoCompaction::Revision(1000))
-        );
-        assert_eq!(compaction(&[revision]), None);
-        assert_eq!(
-            compaction(&[revision, "--auto-compaction-retention=5m"]),
-            Some(AutoCompaction::Revision(300_000_000_000))
-        );
-        assert!(plan_of(&["--auto-compaction-retention=-1"]).is_err());
-        assert!(plan_of(&["--auto-compaction-retention=9999999999999"]).is_err());
-    }
-
-    #[test]
-    fn zero_duration_means_default() {
-        let server = plan_of(&[
-            "--warning-unary-request-duration=0",
-            "--watch-progress-notify-interval=1ms",
-        ])
-        .unwrap()
-        .server;
-        assert_eq!(
-            server.warning_unary_request_duration,
-            Duration::from_millis(300)
-        );
-        assert_eq!(
-            server.watch_progress_notify_interval,
-            Duration::from_millis(100)
-        );
-    }
-
-    #[test]
-    fn extreme_values_cause_warnings() {
-        let plan = plan_of(&[
-            "--max-request-bytes=10485761",
-            "--quota-backend-bytes=8589934593",
-            "--max-wals=7",
-        ])
-        .unwrap();
-        assert_eq!(plan.warnings.len(), 3, "{:?}", plan.warnings);
-        assert_eq!(
-            plan_of(&["--quota-backend-bytes=53248"])
-                .unwrap()
-                .server
-                .quota_backend_bytes,
-            53248
-        );
-    }
-
-    #[test]
-    fn unexpected_arguments_are_refused() {
-        assert_eq!(
-            refusal(&["start"]),
-            "\"start\" is not a flag: flags begin with --, and a server takes nothing else"
-        );
-    }
-
-    #[test]
-    fn rotation_needs_exactly_one_file() {
-        let logs = |args: &[&str]| {
-            log_config(
-                &Settings::from_args(&args.iter().map(OsString::from).collect::<Vec<_>>())
-                    .unwrap()
-                    .0,
-            )
-        };
-        let rotate = "--enable-log-rotation";
-        assert_eq!(logs(&[rotate]), Err(ConfigError::RotationNeedsOneFile));
-        assert_eq!(
-            logs(&[rotate, "--log-outputs=/a,/b"]),
-            Err(ConfigError::RotationNeedsOneFile)
-        );
-        let json = r#"--log-rotation-config-json={"maxsize":1,"maxbackups":2}"#;
-        let config = logs(&[rotate, "--log-outputs=/a,stderr", json]).unwrap();
-        let rotation = Rotation {
-            file_bytes_max: 1024 * 1024,
-            age_days_max: 0,
-            backups_max: 2,
-            local_time: false,
-        };
-        assert_eq!(config.rotation, Some(rotation));
-        assert!(matches!(
-            logs(&[rotate, "--log-outputs=/a", "--log-rotation-config-json={"]),
-            Err(ConfigError::RotationJson(_))
-        ));
-        assert_eq!(
-            logs(&["--log-outputs=systemd/journal"]).unwrap().outputs,
-            [LogOutput::Stderr]
-        );
-    }
-
-    #[test]
-    fn mangled_rotation_always_has_a_file_size() {
-        let good = r#"{"maxsize": 100, "maxage": 0, "maxbackups": 0, "localtime": false, "compress": false}"#;
-        quorate_testing::mangle::never_panics_on_text(&[good, "{}"], |json| {
-            assert!(
-                rotation(json).map_or(true, |rotation| rotation.file_bytes_max > 0),
-                "{json}"
-            );
-        });
-    }
-}
+mod tests;

@@ -2,16 +2,18 @@
 
 use quorate_core::config::{ListenAddress, ListenUrl, ServerConfig, UrlAddress};
 use quorate_net::tls::{
-    AutoTls, ClientTlsSettings, IdentityFiles, Protocols, TlsError, TlsSettings, TlsVersion,
+    AutoTls, ClientTlsSettings, IdentityFiles, Protocols, TlsSettings, TlsVersion,
 };
-use thiserror::Error;
 
-use super::{
-    flag::{List, OptionalPath, TypedFlag},
-    flags,
-    settings::Settings,
+use crate::cmd::{
+    serve::{
+        error::{TlsFlagError, YEARS_MAX},
+        flags,
+        flags::{List, OptionalPath, TypedFlag},
+        settings::Settings,
+    },
+    support::urls,
 };
-use crate::cmd::support::urls;
 
 /// The flags that exist both for the client port and for the peer port.
 struct PortFlags {
@@ -57,37 +59,6 @@ const PEER_PORT: PortFlags = PortFlags {
     auto_dir: "fixtures/peer",
 };
 
-#[derive(Clone, Debug, Error, PartialEq, Eq)]
-pub(crate) enum TlsFlagError {
-    #[error("--{given} needs --{missing} too")]
-    Incomplete {
-        given: &'static str,
-        missing: &'static str,
-    },
-    #[error("--{auth} needs --{ca} to verify client certificates")]
-    NoAuthority {
-        auth: &'static str,
-        ca: &'static str,
-    },
-    #[error(
-        "--peer-auto-tls creates a self-signed certificate, but --peer-client-cert-auth, --peer-trusted-ca-file and \
-         --peer-crl-file require certificates signed by a CA; remove these flags or --peer-auto-tls"
-    )]
-    AutoAndAuthority,
-    #[error("--{cn} and --{hostname} exclude each other; leave one out")]
-    TwoKindsOfNames {
-        cn: &'static str,
-        hostname: &'static str,
-    },
-    #[error("--self-signed-cert-validity must be from 1 to {YEARS_MAX}")]
-    Validity,
-    #[error(transparent)]
-    Protocols(#[from] TlsError),
-}
-
-/// Longest validity of a generated certificate. Dates after the year 9999 cannot be encoded.
-const YEARS_MAX: u64 = 1000;
-
 /// The TLS settings of the client port and the peer port.
 pub(crate) fn settings(
     settings: &Settings,
@@ -130,7 +101,8 @@ pub(crate) fn settings(
         (&CLIENT_PORT, &client_urls, &client),
         (&PEER_PORT, &peer_urls, &peer),
     ] {
-        if urls.iter().any(|url| url.tls) && tls.client_cert_auth && tls.ca.is_none() {
+        let serves_tls = urls.iter().any(|url| url.tls);
+        if serves_tls && tls.client_cert_auth && tls.ca.is_none() {
             return Err(TlsFlagError::NoAuthority {
                 auth: port.client_cert_auth.name,
                 ca: port.ca.name,
@@ -195,12 +167,15 @@ fn port_settings(
         })?;
         allowed_hostnames.clear();
     }
-    let shown = match identity(settings, port.cert, port.key) {
-        Err(half) => warn_if_plain(half).map(|()| None)?,
+    let server_identity = match identity(settings, port.cert, port.key) {
+        Err(incomplete) => {
+            warn_if_plain(incomplete)?;
+            None
+        }
         Ok(identity) => identity,
     };
     Ok(TlsSettings {
-        identity: shown,
+        identity: server_identity,
         client_identity: identity(settings, port.client_cert, port.client_key)?,
         ca: settings.get(port.ca),
         crl: settings.get(port.crl),
@@ -212,6 +187,7 @@ fn port_settings(
     })
 }
 
+/// Reads the flags of a certificate and its key, which must be given together.
 fn identity(
     settings: &Settings,
     cert: &TypedFlag<OptionalPath>,
@@ -231,6 +207,7 @@ fn identity(
     }
 }
 
+/// Returns the settings of a self-signed certificate, if the port is to generate one.
 fn auto(
     settings: &Settings,
     port: &PortFlags,
@@ -251,10 +228,10 @@ fn auto(
         return Ok(None);
     }
     let years = settings.get(flags::SELF_SIGNED_CERT_VALIDITY);
-    let validity_years = u32::try_from(years)
-        .ok()
-        .filter(|_| (1..=YEARS_MAX).contains(&years))
-        .ok_or(TlsFlagError::Validity)?;
+    if !(1..=YEARS_MAX).contains(&years) {
+        return Err(TlsFlagError::Validity);
+    }
+    let validity_years = years as u32;
     let mut hosts = vec!["localhost".to_owned()];
     hosts.extend(listening.iter().filter_map(|url| match &url.address {
         ListenAddress::Tcp(address) => Some(address.ip().to_string()),

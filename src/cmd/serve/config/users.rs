@@ -3,30 +3,17 @@
 use std::{path::PathBuf, time::Duration};
 
 use quorate_core::security::users::{AuditTarget, AuthConfig, JwtConfig, TokenConfig};
-use thiserror::Error;
 
-use super::{flags, settings::Settings};
-use crate::cmd::support::gotext::{from_nanos, parse_nanos};
+use crate::cmd::{
+    serve::{error::UserFlagError, flags, settings::Settings},
+    support::gotext::{from_nanos, parse_nanos},
+};
 
 /// The costs that bcrypt supports. Other values mean the default.
 /// Source: etcd 3.7, `server/auth/store.go`.
 const BCRYPT_COSTS: std::ops::RangeInclusive<u64> = 4..=31;
 /// Default validity of a JWT. Source: etcd 3.7, `server/auth/options.go`.
 const JWT_TTL: Duration = Duration::from_secs(300);
-
-#[derive(Clone, Debug, Error, PartialEq, Eq)]
-pub(crate) enum UserFlagError {
-    #[error("--auth-token={0:?} must be simple or jwt,OPTION=VALUE,...")]
-    Kind(String),
-    #[error(
-        "--auth-token: {0:?} must have the form OPTION=VALUE; the options are sign-method, pub-key, priv-key and ttl, each once"
-    )]
-    Option(String),
-    #[error("--auth-token: jwt needs {0}")]
-    Missing(&'static str),
-    #[error("--auth-token: ttl={0} must be a positive duration, such as 10m")]
-    Ttl(String),
-}
 
 /// The settings for authentication and audit.
 pub(crate) fn auth_config(

@@ -1,6 +1,6 @@
 //! The definition of a flag: its name, type, default, key in the configuration file, and support.
 //!
-//! [`mod@super::flags`] lists all flags. Parsing, environment variables, the configuration file,
+//! [`super::table`] lists all flags. Parsing, environment variables, the configuration file,
 //! the help text and the clap command are made from that one list.
 
 use std::{marker::PhantomData, ops::Deref, path::PathBuf, time::Duration};
@@ -17,11 +17,11 @@ macro_rules! flags {
     })*) => {
         $($(
             #[doc = $help]
-            pub(crate) const $constant: &super::flag::TypedFlag<$type> = &{
-                const NAME: [u8; stringify!($constant).len()] = super::flag::kebab_case(stringify!($constant));
+            pub(crate) const $constant: &super::definition::TypedFlag<$type> = &{
+                const NAME: [u8; stringify!($constant).len()] = super::definition::kebab_case(stringify!($constant));
                 let Ok(name) = str::from_utf8(&NAME) else { panic!("the name of a flag is ASCII") };
-                let flag = Flag::new(name, <$type as super::flag::FlagType>::SYNTAX, $default, $help);
-                super::flag::TypedFlag(flag$(.$method($($argument)?))*, std::marker::PhantomData)
+                let flag = Flag::new(name, <$type as super::definition::FlagType>::SYNTAX, $default, $help);
+                super::definition::TypedFlag(flag$(.$method($($argument)?))*, std::marker::PhantomData)
             };
         )*)*
 
@@ -60,7 +60,7 @@ pub(crate) struct Flag {
     pub support: Support,
     /// etcd's warning about a deprecated flag, after the name of the flag.
     pub deprecation: Option<&'static str>,
-    /// Set only in [`super::former_flags`].
+    /// Set only in [`super::former`].
     pub successor: Option<Successor>,
     /// An imperative sentence without a full stop.
     pub help: &'static str,

@@ -6,9 +6,8 @@
 //! Source: `etcdmain/config.go` of etcd 3.4 and 3.5, `server/embed/config.go` of etcd 3.6.
 
 use super::{
-    flag::{Flag, Successor, Syntax, Value},
-    flags,
-    settings::Settings,
+    definition::{Flag, Successor, Syntax},
+    table,
 };
 
 const NO_V2_PROXY: &str = "there is no v2 proxy; use `gateway` or `grpc-proxy`";
@@ -24,75 +23,75 @@ pub(crate) const V2_PREFIX: Flag = unused(
 pub(crate) const ALL: &[Flag] = &[
     renamed(
         "experimental-backend-bbolt-freelist-type",
-        &flags::BACKEND_BBOLT_FREELIST_TYPE.0,
+        &table::BACKEND_BBOLT_FREELIST_TYPE.0,
     ),
     renamed(
         "experimental-bootstrap-defrag-threshold-megabytes",
-        &flags::BOOTSTRAP_DEFRAG_THRESHOLD_MEGABYTES.0,
+        &table::BOOTSTRAP_DEFRAG_THRESHOLD_MEGABYTES.0,
     ),
     renamed(
         "experimental-compact-hash-check-time",
-        &flags::COMPACT_HASH_CHECK_TIME.0,
+        &table::COMPACT_HASH_CHECK_TIME.0,
     ),
     renamed(
         "experimental-compaction-batch-limit",
-        &flags::COMPACTION_BATCH_LIMIT.0,
+        &table::COMPACTION_BATCH_LIMIT.0,
     ),
     renamed(
         "experimental-compaction-sleep-interval",
-        &flags::COMPACTION_SLEEP_INTERVAL.0,
+        &table::COMPACTION_SLEEP_INTERVAL.0,
     ),
     renamed(
         "experimental-corrupt-check-time",
-        &flags::CORRUPT_CHECK_TIME.0,
+        &table::CORRUPT_CHECK_TIME.0,
     ),
     renamed(
         "experimental-distributed-tracing-address",
-        &flags::DISTRIBUTED_TRACING_ADDRESS.0,
+        &table::DISTRIBUTED_TRACING_ADDRESS.0,
     ),
     renamed(
         "experimental-distributed-tracing-instance-id",
-        &flags::DISTRIBUTED_TRACING_INSTANCE_ID.0,
+        &table::DISTRIBUTED_TRACING_INSTANCE_ID.0,
     ),
     renamed(
         "experimental-distributed-tracing-sampling-rate",
-        &flags::DISTRIBUTED_TRACING_SAMPLING_RATE.0,
+        &table::DISTRIBUTED_TRACING_SAMPLING_RATE.0,
     ),
     renamed(
         "experimental-distributed-tracing-service-name",
-        &flags::DISTRIBUTED_TRACING_SERVICE_NAME.0,
+        &table::DISTRIBUTED_TRACING_SERVICE_NAME.0,
     ),
     renamed(
         "experimental-downgrade-check-time",
-        &flags::DOWNGRADE_CHECK_TIME.0,
+        &table::DOWNGRADE_CHECK_TIME.0,
     ),
     renamed(
         "experimental-enable-distributed-tracing",
-        &flags::ENABLE_DISTRIBUTED_TRACING.0,
+        &table::ENABLE_DISTRIBUTED_TRACING.0,
     ),
-    renamed("experimental-memory-mlock", &flags::MEMORY_MLOCK.0),
+    renamed("experimental-memory-mlock", &table::MEMORY_MLOCK.0),
     renamed(
         "experimental-peer-skip-client-san-verification",
-        &flags::PEER_SKIP_CLIENT_SAN_VERIFICATION.0,
+        &table::PEER_SKIP_CLIENT_SAN_VERIFICATION.0,
     ),
     renamed(
         "experimental-snapshot-catchup-entries",
-        &flags::SNAPSHOT_CATCHUP_ENTRIES.0,
+        &table::SNAPSHOT_CATCHUP_ENTRIES.0,
     )
     .file_key("experimental-snapshot-catch-up-entries"),
     renamed(
         "experimental-warning-apply-duration",
-        &flags::WARNING_APPLY_DURATION.0,
+        &table::WARNING_APPLY_DURATION.0,
     ),
     renamed(
         "experimental-warning-unary-request-duration",
-        &flags::WARNING_UNARY_REQUEST_DURATION.0,
+        &table::WARNING_UNARY_REQUEST_DURATION.0,
     ),
     renamed(
         "experimental-watch-progress-notify-interval",
-        &flags::WATCH_PROGRESS_NOTIFY_INTERVAL.0,
+        &table::WATCH_PROGRESS_NOTIFY_INTERVAL.0,
     ),
-    renamed("log-output", &flags::LOG_OUTPUTS.0),
+    renamed("log-output", &table::LOG_OUTPUTS.0),
     switch(
         "experimental-compact-hash-check-enabled",
         Successor::Gate("CompactHashCheck"),
@@ -141,49 +140,6 @@ pub(crate) const ALL: &[Flag] = &[
 /// Returns whether `flag` is one of [`ALL`].
 pub(crate) fn contains(flag: &Flag) -> bool {
     ALL.iter().any(|former| former.name == flag.name)
-}
-
-/// Passes the values of former flags on to their successors. Returns a warning for each, in the
-/// words of etcd 3.6.
-pub(crate) fn pass_on(settings: &mut Settings) -> Vec<String> {
-    let mut warnings = Vec::new();
-    for flag in ALL {
-        let (Some(successor), Some(source)) = (flag.successor, settings.source(flag)) else {
-            continue;
-        };
-        let value = settings.value(flag);
-        let is_on = settings.value(flag) == Value::Bool(true);
-        let instead = match successor {
-            Successor::Flag(new) => {
-                if settings.source(new).is_none() {
-                    settings.set(new, value, source);
-                }
-                new.name.to_owned()
-            }
-            Successor::Gate(gate) => {
-                // The last mention of a gate counts.
-                let gates = format!("{gate}={is_on},{}", settings.get(flags::FEATURE_GATES));
-                settings.set(flags::FEATURE_GATES, Value::Text(gates), source);
-                format!("feature-gates={gate}={is_on}")
-            }
-            Successor::DebugLevel => {
-                if is_on && settings.source(flags::LOG_LEVEL).is_none() {
-                    settings.set(flags::LOG_LEVEL, Value::Text("debug".to_owned()), source);
-                }
-                "log-level=debug".to_owned()
-            }
-        };
-        let when = if flag.name.starts_with("experimental-") {
-            " in v3.6 and will be decommissioned in v3.7"
-        } else {
-            ""
-        };
-        warnings.push(format!(
-            "--{} is deprecated{when}. Use '--{instead}' instead.",
-            flag.name
-        ));
-    }
-    warnings
 }
 
 const fn renamed(name: &'static str, new: &'static Flag) -> Flag {

@@ -1,6 +1,6 @@
 //! All flags of the server: the 113 of etcd 3.7, seven of our own (such as `audit-log`,
 //! `enable-v2`, `client-cert-allowed-cn`, `max-unread-bytes`), and the names that etcd accepts and
-//! ignores. [`former_flags`] has those of earlier releases.
+//! ignores. [`super::former`] has those of earlier releases.
 //!
 //! To add a flag, add one entry to the table:
 //!
@@ -17,25 +17,7 @@
 
 use std::time::Duration;
 
-use super::{
-    flag::{Flag, List, OptionalPath, Section, Syntax, flags},
-    former_flags,
-};
-
-/// Returns all flags, first those in [`SECTIONS`].
-pub(crate) fn all() -> impl Iterator<Item = &'static Flag> {
-    settable().chain(IGNORED)
-}
-
-/// Returns the flags that the environment and the configuration file can set.
-pub(crate) fn settable() -> impl Iterator<Item = &'static Flag> {
-    shown().chain(former_flags::ALL)
-}
-
-/// Returns the flags that the help text shows.
-pub(crate) fn shown() -> impl Iterator<Item = &'static Flag> {
-    SECTIONS.iter().flat_map(|section| section.flags).copied()
-}
+use super::definition::{Flag, List, OptionalPath, Section, Syntax, flags};
 
 // Reasons why several flags have no effect.
 const LOG_IS_TRUNCATED: &str = "the raft log is truncated automatically";
@@ -262,54 +244,4 @@ const fn ignored(name: &'static str) -> Flag {
     Flag::new(name, Syntax::Anything, "", "Do nothing")
         .not_in_file()
         .no_effect(IGNORED_BY_ETCD)
-}
-
-#[cfg(test)]
-mod tests {
-    use std::collections::BTreeSet;
-
-    use super::*;
-
-    #[test]
-    fn flag_counts_match_etcd() {
-        assert_eq!(shown().count(), 113 + 7);
-        assert_eq!(IGNORED.len(), 15);
-        assert_eq!(
-            all().map(|flag| flag.name).collect::<BTreeSet<_>>().len(),
-            128 + 7 + former_flags::ALL.len()
-        );
-    }
-
-    #[test]
-    fn name_variable_and_file_key_come_from_the_constant() {
-        let flag = MAX_TXN_OPS;
-        assert_eq!(
-            (flag.name, flag.env_name().as_str(), flag.file_key),
-            ("max-txn-ops", "ETCD_MAX_TXN_OPS", Some("max-txn-ops"))
-        );
-    }
-
-    #[test]
-    fn every_default_is_valid() {
-        for flag in all() {
-            assert_eq!(
-                flag.syntax.parse(flag.default).err(),
-                None,
-                "--{}",
-                flag.name
-            );
-        }
-    }
-
-    #[test]
-    fn help_lines_are_imperative_sentences_without_a_full_stop() {
-        for flag in shown() {
-            assert!(
-                flag.help.starts_with(|c: char| c.is_ascii_uppercase()),
-                "--{}",
-                flag.name
-            );
-            assert!(!flag.help.ends_with('.'), "--{}", flag.name);
-        }
-    }
 }

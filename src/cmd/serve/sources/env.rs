@@ -8,9 +8,10 @@
 
 use std::ffi::OsString;
 
-use super::{
+use crate::cmd::serve::{
     error::ConfigError,
-    flags, former_flags,
+    flags,
+    flags::former,
     settings::{Origin, Settings},
 };
 
@@ -45,7 +46,7 @@ pub(crate) fn apply(
         match flag.syntax.parse(&value) {
             Ok(value) => settings.set(flag, value, Origin::Environment),
             // etcd 3.7 does not know the variable, so it starts with any value.
-            Err(expected) if former_flags::contains(flag) => {
+            Err(expected) if former::contains(flag) => {
                 warnings.push(format!("{name} is ignored: {expected}"))
             }
             Err(expected) => {

@@ -9,16 +9,18 @@
 
 use std::path::Path;
 
-use super::{
-    error::ConfigError,
-    flag::{Flag, Syntax, Value},
-    flags, former_flags,
-    settings::{Origin, Settings},
-    yaml::{
-        Node, {self},
+use crate::cmd::{
+    serve::{
+        error::ConfigError,
+        flags,
+        flags::{Flag, Syntax, Value, former},
+        settings::{Origin, Settings},
+        sources::yaml::{
+            Node, {self},
+        },
     },
+    support::gotext::{parse_int, parse_uint},
 };
-use crate::cmd::support::gotext::{parse_int, parse_uint};
 
 /// Largest configuration file, in bytes. Real ones have a few thousand.
 const FILE_BYTES_MAX: u64 = 1024 * 1024;
@@ -93,22 +95,23 @@ fn read_section(
     for (name, value) in mapping {
         let key = format!("{prefix}{}", name.to_ascii_lowercase());
         let heading = format!("{key}.");
-        let known = || {
-            flags::settable()
-                .filter(|_| !name.contains('.'))
-                .filter_map(|flag| Some((flag, flag.file_key?)))
-        };
-        if let Some((flag, _)) = known().find(|(_, known)| *known == key) {
+        // A name with a dot is unknown. It is no short form for a key below a heading.
+        let is_plain = !name.contains('.');
+        let flag = flags::settable().find(|flag| flag.file_key == Some(key.as_str()));
+        let is_heading = flags::settable()
+            .filter_map(|flag| flag.file_key)
+            .any(|known| known.starts_with(&heading));
+        if is_plain && let Some(flag) = flag {
             match convert(flag, value) {
                 Ok(Some(value)) => settings.set(flag, value, Origin::File),
                 Ok(None) => {}
                 // etcd 3.7 does not know the key, so it starts with any value.
-                Err(expected) if former_flags::contains(flag) => {
+                Err(expected) if former::contains(flag) => {
                     warnings.push(format!("{key} is ignored: {expected}"))
                 }
                 Err(expected) => return Err(Problem::Value { key, expected }),
             }
-        } else if known().any(|(_, known)| known.starts_with(&heading)) {
+        } else if is_plain && is_heading {
             read_section(value, &heading, settings, warnings)?;
         } else {
             warnings.push(format!(
@@ -139,17 +142,17 @@ fn convert(flag: &Flag, node: &Node) -> Result<Option<Value>, String> {
         _ => scalar(node).map(str::to_owned),
     };
     let text = text.ok_or_else(|| "expected a single value".to_owned())?;
-    let in_flag_syntax = match (
-        flag.syntax,
-        text.to_ascii_lowercase().as_str(),
-        number(&text),
-    ) {
-        (Syntax::Urls | Syntax::List | Syntax::Choice(_), "", _) => return Ok(None),
-        (_, "0", _) if flag.name == flags::SELF_SIGNED_CERT_VALIDITY.name => return Ok(None),
-        (Syntax::Bool, "y" | "yes" | "on", _) => "true".to_owned(),
-        (Syntax::Bool, "n" | "no" | "off", _) => "false".to_owned(),
-        (Syntax::Number { .. }, _, Some(number)) => number,
-        (Syntax::Duration, _, Some(nanos)) => nanos + "ns",
+    if flag.name == flags::SELF_SIGNED_CERT_VALIDITY.name && text == "0" {
+        return Ok(None);
+    }
+
+    let word = text.to_ascii_lowercase();
+    let in_flag_syntax = match flag.syntax {
+        Syntax::Urls | Syntax::List | Syntax::Choice(_) if text.is_empty() => return Ok(None),
+        Syntax::Bool if matches!(&*word, "y" | "yes" | "on") => "true".to_owned(),
+        Syntax::Bool if matches!(&*word, "n" | "no" | "off") => "false".to_owned(),
+        Syntax::Number { .. } if let Some(number) = number(&text) => number,
+        Syntax::Duration if let Some(nanos) = number(&text) => nanos + "ns",
         _ => text.clone(),
     };
     flag.syntax
@@ -161,13 +164,13 @@ fn convert(flag: &Flag, node: &Node) -> Result<Option<Value>, String> {
 /// Converts a number of YAML 1.1, such as `1_000`, `0755` or `8e+9`, to decimal digits.
 fn number(text: &str) -> Option<String> {
     let text = text.replace('_', "");
-    let integer = parse_int(&text, 0)
-        .map(i128::from)
-        .or_else(|_| parse_uint(&text, 0).map(i128::from));
-    integer
-        .map(|integer| integer.to_string())
-        .or_else(|_| text.parse().map(|float: f64| float.to_string()))
-        .ok()
+    if let Ok(signed) = parse_int(&text, 0) {
+        return Some(signed.to_string());
+    }
+    if let Ok(unsigned) = parse_uint(&text, 0) {
+        return Some(unsigned.to_string());
+    }
+    Some(text.parse::<f64>().ok()?.to_string())
 }
 
 fn scalar(node: &Node) -> Option<&str> {

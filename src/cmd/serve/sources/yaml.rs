@@ -81,15 +81,12 @@ impl<'de> Visitor<'de> for NodeVisitor {
                 mapping.insert(key, value);
                 continue;
             }
+            let merges = match value {
+                Node::List(list) => list,
+                single => vec![single],
+            };
             // In a list of merges the first counts.
-            for merged in (if let Node::List(list) = value {
-                list
-            } else {
-                vec![value]
-            })
-            .into_iter()
-            .rev()
-            {
+            for merged in merges.into_iter().rev() {
                 let Node::Mapping(merged) = merged else {
                     return Err(serde::de::Error::custom("<< needs a mapping"));
                 };
