@@ -1,4 +1,4 @@
-//! The command line: every command of the binary, and how the right one is found.
+//! The command line: finds the command that the arguments name, and runs it.
 //!
 //! ```text
 //! program name and arguments
@@ -16,7 +16,7 @@
 //!   Parsing, environment variables, help, completions and manual pages are made from that.
 //! - Each command has a file or folder of its name. [`etcdutl`] and [`benchmark`] are programs of
 //!   etcd that this binary also replaces. What commands share is in [`support`].
-//! - The [`shell`] is the only command that uses this module, because it runs the other commands.
+//! - [`catalog`] lists the commands, and explains how to add one.
 //! - A failure is a [`CliError`]. Its kind is the exit code.
 
 #![expect(
@@ -30,6 +30,7 @@ mod backup;
 mod bench;
 mod benchmark;
 mod cas;
+mod catalog;
 mod cert;
 mod check;
 mod compaction;
@@ -87,19 +88,13 @@ use std::{
     process::ExitCode,
 };
 
-use clap::{Arg, Command, CommandFactory, Parser, Subcommand};
-use futures_util::future::{LocalBoxFuture, ready};
+use catalog::{
+    Cli, TOOLS, Verb, definitions, dispatch, help_definitions, parser_definitions, print_help,
+    run_help,
+};
+use clap::Parser;
 use support::{
-    args::{
-        command_line::{
-            Line, {self},
-        },
-        extensions,
-        global::{
-            Global, {self},
-        },
-        ignored,
-    },
+    args::{command_line, global, ignored},
     client,
     context::Context,
     error::{CliError, Kind, note},
@@ -108,105 +103,11 @@ use support::{
     runtime::runtime,
 };
 
-/// The client's commands.
-#[derive(Debug, Parser)]
-#[command(
-    name = "quorate",
-    about = "Run, use and manage a replicated key-value store that speaks the etcd v3 protocol",
-    disable_help_subcommand = true,
-    subcommand_required = false
-)]
-struct Cli {
-    #[command(flatten)]
-    global: Global,
-    #[command(subcommand)]
-    verb: Verb,
-}
-
-#[derive(Debug, Subcommand)]
-enum Verb {
-    Put(put::Args),
-    Get(get::Args),
-    Del(del::Args),
-    Txn(txn::Args),
-    Watch(watch::Args),
-    #[command(flatten)]
-    Keys(KeyVerb),
-    Shell(shell::Args),
-    Compaction(compaction::Args),
-    #[command(subcommand)]
-    Lease(lease::Verb),
-    #[command(subcommand)]
-    Member(member::Verb),
-    #[command(subcommand)]
-    Discovery(discovery::Verb),
-    Endpoint(endpoint::Args),
-    MoveLeader(move_leader::Args),
-    #[command(subcommand)]
-    Alarm(alarm::Verb),
-    Defrag(defrag::Args),
-    Du(du::Args),
-    Top(top::Args),
-    #[command(subcommand)]
-    Quota(quota::Verb),
-    #[command(subcommand)]
-    Snapshot(snapshot::Verb),
-    #[command(subcommand)]
-    Backup(backup::Verb),
-    #[command(subcommand)]
-    Migrate(migrate::Verb),
-    #[command(subcommand)]
-    Auth(auth::Verb),
-    #[command(subcommand)]
-    User(user::Verb),
-    #[command(subcommand)]
-    Role(role::Verb),
-    #[command(subcommand)]
-    Downgrade(downgrade::Verb),
-    MakeMirror(make_mirror::Args),
-    Doctor(doctor::Args),
-    Status(status::Args),
-    Lock(lock::Args),
-    Elect(elect::Args),
-    #[command(subcommand)]
-    Check(check::Verb),
-    Version(version::Args),
-    Options(options::Args),
-    Completion(completion::Args),
-}
-
-// The commands for keys that etcdctl does not have. A doc comment here would replace the help text.
-#[derive(Debug, Subcommand)]
-enum KeyVerb {
-    Ls(ls::Args),
-    Tree(tree::Args),
-    Edit(edit::Args),
-    Cas(cas::Args),
-    Cp(cp::Args),
-    Mv(mv::Args),
-    Log(log::Args),
-    Diff(diff::Args),
-    Wait(wait::Args),
-    Export(export::Args),
-    Import(import::Args),
-}
-
-/// The commands that have their own flags instead of the global ones.
-const TOOLS: [&str; 7] = [
-    "serve",
-    "gateway",
-    "grpc-proxy",
-    "bench",
-    "recover",
-    "cert",
-    "generate",
-];
 /// Commands that connect to no server, and so ignore the `ETCDCTL_` variables.
 const LOCAL: [&str; 3] = ["version", "options", "completion"];
 
 /// Runs a command line; the first argument is the program's name.
-pub(crate) fn run(args: impl Iterator<Item = OsString>) -> ExitCode {
-    let mut args = args.collect::<Vec<_>>().into_iter();
+pub(crate) fn run(mut args: impl Iterator<Item = OsString>) -> ExitCode {
     let program = args.next().unwrap_or_default();
     let program = Path::new(&program)
         .file_name()
@@ -254,6 +155,7 @@ fn as_etcd_tool(code: ExitCode) -> ExitCode {
     }
 }
 
+/// Runs a command line of the program `quorate`. Its first word may name one of etcd's programs.
 fn quorate(args: &[OsString]) -> ExitCode {
     let Some((name, rest)) = args.split_first() else {
         return run_client(Personality::Quorate, args);
@@ -318,15 +220,19 @@ fn read_tool<C: Parser>(
         command.render_long_help()
     };
     output::line(text.to_string().trim_end())?;
-    Ok(line
-        .help
-        .map_or(ExitCode::from(Kind::Usage.code()), |_| ExitCode::SUCCESS))
+    let lacks_subcommand = line.help.is_none();
+    Ok(if lacks_subcommand {
+        ExitCode::from(Kind::Usage.code())
+    } else {
+        ExitCode::SUCCESS
+    })
 }
 
 fn run_client(personality: Personality, args: &[OsString]) -> ExitCode {
     try_client(personality, args).unwrap_or_else(|error| error.report())
 }
 
+/// Reads the line of a client command and runs it, or prints help or completions.
 fn try_client(personality: Personality, args: &[OsString]) -> Result<ExitCode, CliError> {
     if let [request, text] = args
         && request == completion::REQUEST
@@ -342,21 +248,15 @@ fn try_client(personality: Personality, args: &[OsString]) -> Result<ExitCode, C
             .unwrap_or(error)
     })?;
     if line.path == ["help"] {
-        if let Some((_, text)) = help::TOPICS
-            .iter()
-            .find(|(name, _)| line.args == [*name] && personality == Personality::Quorate)
-        {
-            return output::line(text.trim_end()).map(|()| ExitCode::SUCCESS);
-        }
-        line = Line {
-            help: Some(true),
-            ..command_line::read(&help_definitions(personality), personality, &line.args)?
-        };
+        run_help(personality, &line.args)?;
+        return Ok(ExitCode::SUCCESS);
     }
     ignored::check_lock(personality, &line)?;
     let first = line.path.first().map(String::as_str).unwrap_or_default();
     if line.help.is_some() || command_line::command_at(&root, &line.path).has_subcommands() {
-        if let (None, Some(word)) = (line.help, line.args.first()) {
+        if line.help.is_none()
+            && let Some(word) = line.args.first()
+        {
             ignored::report(
                 personality,
                 &format!("\"{}\" was not run as a command", word.display()),
@@ -383,110 +283,6 @@ fn try_client(personality: Personality, args: &[OsString]) -> Result<ExitCode, C
     Ok(ExitCode::SUCCESS)
 }
 
-/// Prints the help of the command at `path`.
-fn print_help(personality: Personality, path: &[String], is_long: bool) -> Result<(), CliError> {
-    let root = match personality {
-        Personality::Quorate => definitions(personality).mut_args(|arg| arg.hide(true)),
-        _ => full_definitions(personality),
-    };
-    let is_client = !path
-        .first()
-        .is_some_and(|name| TOOLS.contains(&name.as_str()));
-    help::print(root, is_client, personality, path, is_long)
-}
-
-/// The client commands under a program's name. etcdctl lacks our additions.
-fn commands(personality: Personality) -> Command {
-    let root = Cli::command()
-        .name(personality.program())
-        .mut_args(|arg| arg.global(true).hide_short_help(true));
-    if personality == Personality::Quorate {
-        return root;
-    }
-    let root = extensions::without_commands(&root, |name| {
-        ["shell", "doctor", "status", "du", "top", "quota", "backup"].contains(&name)
-            || KeyVerb::has_subcommand(name)
-    });
-    let root = root
-        .mut_args(|arg| global::for_program(personality, arg))
-        .mut_subcommand("del", extensions::hide_flags);
-    root.mut_subcommand("member", |command| {
-        extensions::as_etcdctl(&command, &["replace", "repair"])
-    })
-    .mut_subcommand("move-leader", extensions::hide_flags)
-    .mut_subcommand("check", |command| {
-        command.mut_subcommands(extensions::hide_flags)
-    })
-    .mut_subcommand("lock", extensions::hide_flags)
-    .mut_subcommand("put", extensions::hide_flags)
-}
-
-/// All commands that a program shows: the client commands, and for quorate also [`TOOLS`]. The
-/// global flags are attached to the root only, because the latter do not take them.
-fn definitions(personality: Personality) -> Command {
-    let root = commands(personality).mut_args(|arg| arg.global(false));
-    if personality == Personality::Quorate {
-        let root = root.subcommands([
-            serve::command(),
-            gateway::Cli::command(),
-            grpc_proxy::Cli::command(),
-            bench::Cli::command(),
-            recover::Cli::command(),
-            cert::Cli::command(),
-            generate::Cli::command(),
-        ]);
-        return help::with_examples(root, "quorate");
-    }
-    // These commands are accepted under this name too, but not shown.
-    root.about("A simple command line client for etcd")
-        .mut_subcommand("discovery", |command| command.hide(true))
-        .mut_subcommand("migrate", |command| command.hide(true))
-}
-
-/// The same definitions, with the global flags repeated at each client command.
-fn full_definitions(personality: Personality) -> Command {
-    let globals: Vec<Arg> = global::definitions()
-        .into_iter()
-        .map(|arg| global::for_program(personality, arg))
-        .collect();
-    definitions(personality).mut_subcommands(|command| {
-        if TOOLS.contains(&command.get_name()) {
-            command
-        } else {
-            with_args(command, &globals)
-        }
-    })
-}
-
-/// The full definitions with `help`, ready for reading lines that are not run.
-fn help_definitions(personality: Personality) -> Command {
-    let mut root = full_definitions(personality).subcommand(Command::new("help"));
-    root.build();
-    root
-}
-
-fn with_args(command: Command, args: &[Arg]) -> Command {
-    command
-        .args(args)
-        .mut_subcommands(|sub| with_args(sub, args))
-}
-
-/// The definitions for parsing. Commands of which only the name is known here are hidden.
-fn parser_definitions(personality: Personality) -> Command {
-    let tools = if personality == Personality::Quorate {
-        &TOOLS[..]
-    } else {
-        &[]
-    };
-    let hidden = tools
-        .iter()
-        .chain(&["help"])
-        .map(|name| Command::new(name).hide(true));
-    let mut root = commands(personality).subcommands(hidden);
-    root.build();
-    root
-}
-
 fn run_verb(verb: Verb, mut context: Context) -> Result<(), CliError> {
     let runtime = runtime()?;
     let result = runtime.block_on(async {
@@ -496,148 +292,12 @@ fn run_verb(verb: Verb, mut context: Context) -> Result<(), CliError> {
         ) {
             client::discover_endpoints(&mut context.global).await?;
         }
-        dispatch(verb, &context).await
+        match verb {
+            Verb::Shell(args) => Box::pin(shell::run(args.file.as_deref(), &context)).await,
+            verb => dispatch(verb, &context).await,
+        }
     });
     // A read from standard input may still be waiting for a line.
     runtime.shutdown_background();
     result
-}
-
-/// Runs a client command. Each command has its own boxed future, so the compiler does not merge
-/// them into one huge function.
-fn dispatch(verb: Verb, context: &Context) -> LocalBoxFuture<'_, Result<(), CliError>> {
-    match verb {
-        Verb::Put(args) => Box::pin(args.run(context)),
-        Verb::Get(args) => Box::pin(args.run(context)),
-        Verb::Del(args) => Box::pin(args.run(context)),
-        Verb::Txn(args) => Box::pin(args.run(context)),
-        Verb::Watch(args) => Box::pin(args.run(context)),
-        Verb::Keys(verb) => Box::pin(verb.run(context)),
-        Verb::Shell(args) => Box::pin(args.run(context)),
-        Verb::Compaction(args) => Box::pin(args.run(context)),
-        Verb::Lease(verb) => Box::pin(verb.run(context)),
-        Verb::Member(verb) => Box::pin(verb.run(context)),
-        Verb::Discovery(verb) => Box::pin(verb.run(context)),
-        Verb::Endpoint(args) => Box::pin(args.run(context)),
-        Verb::MoveLeader(args) => Box::pin(args.run(context)),
-        Verb::Alarm(verb) => Box::pin(verb.run(context)),
-        Verb::Defrag(args) => Box::pin(args.run(context)),
-        Verb::Du(args) => Box::pin(args.run(context)),
-        Verb::Top(args) => Box::pin(args.run(context)),
-        Verb::Quota(verb) => Box::pin(verb.run(context)),
-        Verb::Snapshot(verb) => Box::pin(verb.run(context)),
-        Verb::Backup(verb) => Box::pin(verb.run(context)),
-        Verb::Migrate(verb) => Box::pin(verb.run(context)),
-        Verb::Auth(verb) => Box::pin(verb.run(context)),
-        Verb::User(verb) => Box::pin(verb.run(context)),
-        Verb::Role(verb) => Box::pin(verb.run(context)),
-        Verb::Downgrade(verb) => Box::pin(verb.run(context)),
-        Verb::MakeMirror(args) => Box::pin(args.run(context)),
-        Verb::Doctor(args) => Box::pin(args.run(context)),
-        Verb::Status(args) => Box::pin(args.run(context)),
-        Verb::Lock(args) => Box::pin(args.run(context)),
-        Verb::Elect(args) => Box::pin(args.run(context)),
-        Verb::Check(verb) => Box::pin(verb.run(context)),
-        Verb::Version(_) => Box::pin(ready(version::print(context))),
-        Verb::Options(_) => Box::pin(ready(options::print(context.personality))),
-        Verb::Completion(args) => Box::pin(ready(args.run(context.personality.program()))),
-    }
-}
-
-impl KeyVerb {
-    async fn run(self, context: &Context) -> Result<(), CliError> {
-        let session = &context.session()?;
-        session.output.check_rows()?;
-        match self {
-            Self::Ls(args) => args.run(session).await,
-            Self::Tree(args) => args.run(session).await,
-            Self::Edit(args) => args.run(session, &context.global.endpoints).await,
-            Self::Cas(args) => args.run(session).await,
-            Self::Cp(args) => args.run(session).await,
-            Self::Mv(args) => args.run(session).await,
-            Self::Log(args) => args.run(session).await,
-            Self::Diff(args) => args.run(session, &context.global).await,
-            Self::Wait(args) => args.run(session).await,
-            Self::Export(args) => args.run(session).await,
-            Self::Import(args) => args.run(session).await,
-        }
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn clap_accepts_the_definitions() {
-        parser_definitions(Personality::Quorate).debug_assert();
-        parser_definitions(Personality::Etcdctl).debug_assert();
-        full_definitions(Personality::Quorate).debug_assert();
-    }
-
-    #[test]
-    fn files_are_named_after_the_commands() {
-        let root = help_definitions(Personality::Quorate);
-        let commands = root
-            .get_subcommands()
-            .map(Command::get_name)
-            .chain(["benchmark", "etcdutl"]);
-        let mut expected: Vec<_> = commands
-            .chain(["mod", "support"])
-            .map(|name| name.replace('-', "_"))
-            .collect();
-        let entries = std::fs::read_dir(concat!(env!("CARGO_MANIFEST_DIR"), "/src/cmd")).unwrap();
-        let mut found: Vec<_> = entries
-            .map(|entry| {
-                entry
-                    .unwrap()
-                    .path()
-                    .file_stem()
-                    .unwrap()
-                    .display()
-                    .to_string()
-            })
-            .collect();
-        expected.sort();
-        found.sort();
-        assert_eq!(
-            found, expected,
-            "code that commands share belongs in support/"
-        );
-    }
-
-    #[test]
-    fn every_flag_and_command_has_a_help_text() {
-        fn check(command: &Command, path: &str) {
-            let path = format!("{path} {}", command.get_name());
-            assert!(
-                command.is_hide_set() || command.get_about().is_some(),
-                "{path}"
-            );
-            for arg in command.get_arguments() {
-                assert!(arg.get_help().is_some(), "{path}: {}", arg.get_id());
-            }
-            command.get_subcommands().for_each(|sub| check(sub, &path));
-        }
-        check(&Cli::command(), "");
-        check(&definitions(Personality::Etcdctl), "");
-    }
-
-    #[test]
-    fn tools_can_be_abbreviated_and_get_all_arguments() {
-        let args = ["-w", "json", "ben", "put", "--nosuch"].map(OsString::from);
-        let line = command_line::read(
-            &parser_definitions(Personality::Quorate),
-            Personality::Quorate,
-            &args,
-        )
-        .unwrap();
-        assert_eq!(
-            (line.path, line.args),
-            (
-                vec!["bench".to_owned()],
-                ["-w", "json", "put", "--nosuch"].map(Into::into).into()
-            )
-        );
-    }
 }

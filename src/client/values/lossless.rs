@@ -5,10 +5,10 @@ use serde_json::{Value, json};
 
 /// Returns UTF-8 as a string, and other bytes as `{"base64": "…"}`.
 pub fn lossless(bytes: &[u8]) -> Value {
-    str::from_utf8(bytes).map_or_else(
-        |_| json!({"base64": BASE64_STANDARD.encode(bytes)}),
-        Value::from,
-    )
+    match str::from_utf8(bytes) {
+        Ok(text) => text.into(),
+        Err(_) => json!({"base64": BASE64_STANDARD.encode(bytes)}),
+    }
 }
 
 /// Reverses [`lossless`].

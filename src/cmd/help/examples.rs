@@ -69,7 +69,7 @@ fn examples_of(command: &Command) -> Vec<String> {
 mod tests {
     use super::*;
     use crate::cmd::{
-        definitions, full_definitions,
+        catalog::{definitions, full_definitions},
         support::{args::command_line, personality::Personality},
     };
 

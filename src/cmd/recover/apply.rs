@@ -140,6 +140,6 @@ fn result_row(wanted: &Rebuild, rebuilt: &Rebuilt, dry_run: bool) -> Row<'static
         "neededBytes" => rebuilt.needed_bytes,
         "dryRun" => dry_run,
         "already" => rebuilt.already,
-        "serve" => text::serve_made(wanted, rebuilt),
+        "serve" => text::serve_rebuilt_command(wanted, rebuilt),
     ]
 }

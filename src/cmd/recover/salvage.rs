@@ -38,10 +38,9 @@ impl Args {
             &self.file,
         )
         .map_err(failure)?;
-        saved
-            .losses
-            .iter()
-            .try_for_each(|loss| output::line(loss))?;
+        for loss in &saved.losses {
+            output::line(loss)?;
+        }
         let (verdict, code) = if saved.losses.is_empty() {
             ("Nothing is lost.", ExitCode::SUCCESS)
         } else {

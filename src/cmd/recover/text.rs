@@ -31,7 +31,10 @@ pub(crate) fn plan(plan: &Plan) -> String {
             + "None of these directories can be used for recovery. Look for others, or for a backup.\n";
     };
     text += &quorum_line(quorum);
-    let facts = plan.found[best].facts.as_ref().expect("the best is whole");
+    let facts = plan.found[best]
+        .facts
+        .as_ref()
+        .expect("the chosen directory is readable");
     if !quorum.is_lost() {
         return text + &not_lost(facts, quorum);
     }
@@ -55,10 +58,12 @@ pub(crate) fn plan(plan: &Plan) -> String {
 pub(crate) fn rebuilt(wanted: &Rebuild, rebuilt: &Rebuilt, dry_run: bool) -> String {
     let mut text = facts_of(&rebuilt.facts);
     text.insert_str(0, &format!("{}\n", wanted.from.data_dir.display()));
-    let what = match (dry_run, rebuilt.already) {
-        (_, true) => "holds this new cluster already",
-        (true, false) => "would hold a new cluster",
-        (false, false) => "holds the new cluster",
+    let what = if rebuilt.already {
+        "holds this new cluster already"
+    } else if dry_run {
+        "would hold a new cluster"
+    } else {
+        "holds the new cluster"
     };
     text += &format!("\n{} {what}\n", wanted.to.data_dir.display());
     text += &format!(
@@ -79,7 +84,7 @@ pub(crate) fn rebuilt(wanted: &Rebuild, rebuilt: &Rebuilt, dry_run: bool) -> Str
     }
     text +=
         "\nStart it, with its other flags unchanged (addresses to listen on, TLS and so on):\n\n";
-    text += &format!("  {}\n\n", serve_made(wanted, rebuilt));
+    text += &format!("  {}\n\n", serve_rebuilt_command(wanted, rebuilt));
     if wanted.initial_cluster.len() > 1 {
         return text
             + "The other members of --initial-cluster each need a directory that was made from a copy of the same survivor by the same \
@@ -88,6 +93,7 @@ pub(crate) fn rebuilt(wanted: &Rebuild, rebuilt: &Rebuilt, dry_run: bool) -> Str
     text + &rejoin()
 }
 
+/// Explains how the other members join the new cluster.
 fn rejoin() -> String {
     "When it serves, let the others join one by one, each with an empty data directory (never with the old one):\n\n  \
      quorate member add NAME --peer-urls=URLS\n  \
@@ -163,6 +169,7 @@ fn quorum_line(quorum: &Quorum) -> String {
     )
 }
 
+/// Explains what to do instead of a recovery.
 fn not_lost(facts: &Facts, quorum: &Quorum) -> String {
     let mut text =
         "The quorum is NOT lost: do not recover. Start these members as they are; they continue without recovery.\n".to_owned();
@@ -175,12 +182,12 @@ fn not_lost(facts: &Facts, quorum: &Quorum) -> String {
         .collect();
     if !dead.is_empty() {
         text += "Then remove the members that are permanently lost, and add new ones:\n\n";
-        dead.iter().for_each(|member| {
+        for member in dead {
             text += &format!(
                 "  quorate member remove {:x}    # {}\n",
                 member.id, member.name
-            )
-        });
+            );
+        }
     }
     text
 }
@@ -194,15 +201,17 @@ fn note_on_longer_log(plan: &Plan, best: usize) -> String {
     let longer = (0..plan.found.len())
         .filter_map(of)
         .find(|other| other.last.index > chosen.last.index);
-    longer.map_or_else(String::new, |other| {
-        format!(
-            "The log of member {:x} is longer, but ends in the older term {}: its extra entries cannot have been \
+    let Some(other) = longer else {
+        return String::new();
+    };
+    format!(
+        "The log of member {:x} is longer, but ends in the older term {}: its extra entries cannot have been \
              acknowledged, since term {} began without it.\n",
-            other.identity.member_id, other.last.term, chosen.last.term
-        )
-    })
+        other.identity.member_id, other.last.term, chosen.last.term
+    )
 }
 
+/// Returns the member's name and its peer URLs, or a placeholder if it has none.
 fn name_and_urls(facts: &Facts) -> (String, String) {
     let own = facts
         .members
@@ -217,6 +226,7 @@ fn name_and_urls(facts: &Facts) -> (String, String) {
     )
 }
 
+/// Returns the entries of `--initial-cluster` for one member.
 fn list_of(name: &str, urls: &str) -> String {
     urls.split(',')
         .map(|url| format!("{name}={url}"))
@@ -258,7 +268,7 @@ fn apply_words(place: &DataPaths, name: &str, urls: &str) -> String {
 }
 
 /// The command that starts the new member.
-pub(crate) fn serve_made(wanted: &Rebuild, rebuilt: &Rebuilt) -> String {
+pub(crate) fn serve_rebuilt_command(wanted: &Rebuild, rebuilt: &Rebuilt) -> String {
     let urls_of = |member: &InitialMember| list_of(&member.name, &member.peer_urls.join(","));
     let list: Vec<String> = wanted.initial_cluster.iter().map(urls_of).collect();
     serve_command(

@@ -67,6 +67,7 @@ impl Helper {
         }
     }
 
+    /// Returns the completions of `word`, which follows the tokens `before`.
     fn candidates(&self, before: &[Token<'_>], word: &str) -> Vec<String> {
         let known = |names: &[&str]| {
             names
@@ -104,6 +105,7 @@ impl Helper {
         }
     }
 
+    /// Completes a word of a client command, as on the command line.
     fn arguments(&self, before: &[&str], word: &str) -> Vec<String> {
         match candidates::find(
             &self.commands,
@@ -115,6 +117,7 @@ impl Helper {
         }
     }
 
+    /// Asks the cluster for names that begin with `word`, and quotes them if necessary.
     fn look_up(&self, operand: Operand, word: &str) -> Vec<String> {
         let base = if word.starts_with('/') {
             &[]
@@ -138,6 +141,7 @@ impl Helper {
             .collect()
     }
 
+    /// Chooses the colour of a token. An unknown command is red.
     fn style_of(&self, before: &[Token<'_>], text: &str) -> Style {
         let mut names = self
             .commands

@@ -20,7 +20,8 @@ use super::{
     transaction,
 };
 use crate::cmd::{
-    Cli, TOOLS, Verb, dispatch, help, print_help,
+    catalog::{Cli, TOOLS, Verb, dispatch, print_help, run_help},
+    help,
     support::{
         args::{
             command_line::{
@@ -43,7 +44,6 @@ use crate::cmd::{
         },
         personality::Personality,
     },
-    try_client,
 };
 
 /// The commands that only the shell has, with their usage.
@@ -112,12 +112,16 @@ impl Interpreter {
             ));
         }
         // Without a result, a variable must not keep its old value.
-        let result = self.result.lock().take().filter(|_| done.is_ok());
+        let result = if done.is_ok() {
+            self.result.lock().take()
+        } else {
+            None
+        };
         for name in name.into_iter().chain(["_"]) {
-            self.scope.variables.remove(name);
-            self.scope
-                .variables
-                .extend(result.clone().map(|row| (name.to_owned(), row)));
+            match &result {
+                Some(row) => self.scope.variables.insert(name.to_owned(), row.clone()),
+                None => self.scope.variables.remove(name),
+            };
         }
         done.inspect_err(|error| self.client.reconnect(&error.to_string()))?;
         match name {
@@ -174,15 +178,15 @@ impl Interpreter {
             {
                 output::line(help::SCRIPTING.trim_end())?;
             }
-            ref words @ ["help", ..] => {
-                try_client(
-                    Personality::Quorate,
-                    &words.iter().map(OsString::from).collect::<Vec<_>>(),
-                )?;
+            ["help", ref words @ ..] => {
+                let words: Vec<_> = words.iter().map(OsString::from).collect();
+                run_help(Personality::Quorate, &words)?;
             }
             [name, ..] => {
-                return usage(name)
-                    .map_or(Ok(false), |usage| Err(invalid(format!("usage: {usage}"))));
+                return match usage(name) {
+                    Some(usage) => Err(invalid(format!("usage: {usage}"))),
+                    None => Ok(false),
+                };
             }
         }
         Ok(true)
@@ -195,6 +199,7 @@ impl Interpreter {
             .extend(layout.map(|layout| ("output".into(), layout.into())));
     }
 
+    /// Runs a transaction or a client command.
     async fn run_request(&mut self, tokens: &[Token<'_>]) -> Result<(), CliError> {
         if let [Token { text: "if", .. }, rest @ ..] = tokens {
             let request = transaction::parse(&self.scope, rest)?;
@@ -203,12 +208,8 @@ impl Interpreter {
                 &until_signal(async { Ok(self.client.txn(request).await?) }).await?,
             ));
         }
-        if tokens
-            .iter()
-            .rev()
-            .skip(1)
-            .any(|token| token.text.ends_with(';'))
-        {
+        let mut before_last = tokens.iter().rev().skip(1);
+        if before_last.any(|token| token.text.ends_with(';')) {
             return Err(invalid(
                 "write one command on each line, or put the word with ; in quotes",
             ));
@@ -230,14 +231,18 @@ impl Interpreter {
         }
     }
 
+    /// Runs a client command. Watches and the renewal of leases continue as background jobs.
     async fn run_command(&mut self, mut line: Line) -> Result<(), CliError> {
-        let is_renewed = line.path == ["lease", "grant"]
-            || line.path == ["lease", "keep-alive"] && !line.has("once");
+        let keeps_alive = line.path == ["lease", "keep-alive"] && !line.has("once");
+        let is_renewed = keeps_alive || line.path == ["lease", "grant"];
         if is_renewed {
             self.jobs.check_capacity()?;
-            line.flags
-                .extend((line.path[1] == "keep-alive").then(|| ("once".into(), "true".into())));
         }
+        if keeps_alive {
+            // The command does the first renewal, and a job does the others.
+            line.flags.push(("once".into(), "true".into()));
+        }
+
         let verb = line.fill::<Cli>(&self.scope.commands)?.verb;
         let mut context = self.context(line.clone())?;
         ignored::check(
@@ -267,16 +272,19 @@ impl Interpreter {
             verb => dispatch(verb, &context).await?,
         }
         if is_renewed {
-            let id = self
-                .result
-                .lock()
-                .as_ref()
-                .and_then(|row| parse_int(&row.first()?.1.text(Decode::Auto), 16).ok());
+            let id = self.printed_lease();
             let id = id.ok_or_else(|| invalid("the server has not named the lease"))?;
             self.jobs.stop_renewing(id);
             self.jobs.start(Job::Lease(id), &context)?;
         }
         Ok(())
+    }
+
+    /// Returns the lease id in the first cell of the last command's result.
+    fn printed_lease(&self) -> Option<i64> {
+        let row = self.result.lock();
+        let (_, id) = row.as_ref()?.first()?;
+        parse_int(&id.text(Decode::Auto), 16).ok()
     }
 
     /// Adds the shell's flags to a command. It shares the connection unless its own flags affect

@@ -66,12 +66,10 @@ impl Jobs {
 
     /// Fails if a job has failed since the first call. Scripts call it between their statements.
     pub(crate) fn check_failures(&mut self) -> Result<(), CliError> {
-        self.failure
-            .get_or_insert_default()
-            .get()
-            .map_or(Ok(()), |text| {
-                Err(CliError::new(Kind::General, text.clone()))
-            })
+        match self.failure.get_or_insert_default().get() {
+            Some(text) => Err(CliError::new(Kind::General, text.clone())),
+            None => Ok(()),
+        }
     }
 
     /// Fails if no further job can be started.
@@ -193,6 +191,7 @@ impl Job {
     }
 }
 
+/// Formats the events of a response for the job with this number.
 fn events(number: u64, output: &Output, reply: &WatchResponse) -> Result<String, CliError> {
     if output.has_layout() {
         let mut text = Vec::new();

@@ -20,10 +20,12 @@ impl Token<'_> {
 pub(crate) fn tokens(line: &str) -> Vec<Token<'_>> {
     let mut tokens = Vec::new();
     let mut rest = line.trim_ascii_start();
+    // The characters that are separate tokens in the current part of the statement.
     let mut signs = "";
     while !rest.is_empty() && !rest.starts_with('#') {
         let (text, tail) = rest.split_at(token_length(rest, signs));
-        if text != "\\" || !tail.starts_with(['\r', '\n']) {
+        let continues_line = text == "\\" && tail.starts_with(['\r', '\n']);
+        if !continues_line {
             tokens.push(Token {
                 start: line.len() - rest.len(),
                 text,
@@ -64,9 +66,10 @@ pub(crate) fn is_continued(text: &str) -> bool {
 /// The position of the opening quote in the word at the start of `text`.
 pub(crate) fn opening_quote(text: &str) -> Option<usize> {
     let flag_end = text.find(|c: char| !c.is_ascii_alphanumeric() && c != '-');
-    let at = flag_end
-        .filter(|at| text.starts_with('-') && text[*at..].starts_with('='))
-        .map_or(0, |at| at + 1);
+    let at = match flag_end {
+        Some(end) if text.starts_with('-') && text[end..].starts_with('=') => end + 1,
+        _ => 0,
+    };
     text[at..].starts_with(['"', '\'']).then_some(at)
 }
 
@@ -75,15 +78,13 @@ pub(crate) fn closing_quote(text: &str, opening: usize) -> Option<usize> {
     let bytes = text.as_bytes();
     let mut at = opening + 1;
     while *bytes.get(at)? != bytes[opening] {
-        at += if bytes[at] == b'\\' && bytes[opening] == b'"' {
-            2
-        } else {
-            1
-        };
+        let is_escape = bytes[at] == b'\\' && bytes[opening] == b'"';
+        at += if is_escape { 2 } else { 1 };
     }
     Some(at)
 }
 
+/// The length in bytes of the first token: an operator, or a word up to a space or one of `signs`.
 fn token_length(text: &str, signs: &str) -> usize {
     if text.starts_with(|c| signs.contains(c)) {
         return if text.starts_with(['!', '<', '>', '=']) && text[1..].starts_with('=') {

@@ -23,7 +23,7 @@ use std::{
     io::{
         IsTerminal, {self},
     },
-    path::PathBuf,
+    path::Path,
 };
 
 use error::invalid;
@@ -41,46 +41,35 @@ use super::support::{
 /// Longest accepted statement in a script.
 const STATEMENT_BYTES_MAX: usize = 16 << 20;
 
-/// Run commands interactively, or from a script
-///
-/// The shell has history, completion of keys, variables, transactions as text, and watches in the
-/// background. A script stops at its first error. `quorate help scripting` describes the language.
-#[derive(Debug, clap::Args)]
-pub(crate) struct Args {
-    /// Script to run instead of standard input
-    file: Option<PathBuf>,
-}
-
-impl Args {
-    pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
-        let mut context = context.clone();
-        if context.global.asks_for_password() {
-            if self.file.is_none() && !io::stdin().is_terminal() {
-                return Err(CliError::bad_args(
-                    "standard input is the script, so the password must be given by --password",
-                ));
-            }
-            context.global.password = terminal::ask_password("Password: ")?;
-            context
-                .line
-                .flags
-                .push(("password".into(), context.global.password.clone().into()));
+/// Runs the script in `file`, or else reads standard input.
+pub(crate) async fn run(file: Option<&Path>, context: &Context) -> Result<(), CliError> {
+    let mut context = context.clone();
+    if context.global.asks_for_password() {
+        if file.is_none() && !io::stdin().is_terminal() {
+            return Err(CliError::bad_args(
+                "standard input is the script, so the password must be given by --password",
+            ));
         }
-        let script: Box<dyn AsyncRead + Unpin> = match &self.file {
-            Some(path) => Box::new(
-                tokio::fs::File::open(path)
-                    .await
-                    .map_err(CliError::of_file(path))?,
-            ),
-            None if io::stdin().is_terminal() => return prompt::run(context).await,
-            None => Box::new(tokio::io::stdin()),
-        };
-        run_script(
-            Interpreter::new(context, Box::new(print))?,
-            BufReader::new(script),
-        )
-        .await
+        context.global.password = terminal::ask_password("Password: ")?;
+        context
+            .line
+            .flags
+            .push(("password".into(), context.global.password.clone().into()));
     }
+    let script: Box<dyn AsyncRead + Unpin> = match file {
+        Some(path) => Box::new(
+            tokio::fs::File::open(path)
+                .await
+                .map_err(CliError::of_file(path))?,
+        ),
+        None if io::stdin().is_terminal() => return prompt::run(context).await,
+        None => Box::new(tokio::io::stdin()),
+    };
+    run_script(
+        Interpreter::new(context, Box::new(print))?,
+        BufReader::new(script),
+    )
+    .await
 }
 
 async fn run_script(
@@ -94,15 +83,9 @@ async fn run_script(
     while !shell.has_ended {
         let first_line = lines + 1;
         let at_line = |error: CliError| {
-            error.wrapped(|text| {
-                format!(
-                    "line {first_line}: {}",
-                    if text.is_empty() {
-                        "the command failed"
-                    } else {
-                        text
-                    }
-                )
+            error.wrapped(|text| match text {
+                "" => format!("line {first_line}: the command failed"),
+                _ => format!("line {first_line}: {text}"),
             })
         };
         let statement = tokio::select! {
@@ -127,17 +110,16 @@ async fn read_statement(
     let mut text = String::new();
     let mut script = script.take(STATEMENT_BYTES_MAX as u64);
     while text.is_empty() || lexer::is_continued(&text) {
-        match script
-            .read_line(&mut text)
-            .await
-            .map_err(|error| invalid(error.to_string()))?
-        {
-            _ if text.len() == STATEMENT_BYTES_MAX => {
-                return Err(invalid(format!("longer than {STATEMENT_BYTES_MAX} bytes")));
-            }
-            0 if text.is_empty() => break,
-            0 => return Err(invalid("the script ends after a \\")),
-            _ => {}
+        let read = script.read_line(&mut text).await;
+        let is_end = read.map_err(|error| invalid(error.to_string()))? == 0;
+        if text.len() == STATEMENT_BYTES_MAX {
+            return Err(invalid(format!("longer than {STATEMENT_BYTES_MAX} bytes")));
+        }
+        if is_end && text.is_empty() {
+            break;
+        }
+        if is_end {
+            return Err(invalid("the script ends after a \\"));
         }
     }
     Ok(text)

@@ -51,26 +51,14 @@ pub(crate) async fn run(context: Context) -> Result<(), CliError> {
         .completion_type(CompletionType::List)
         .build();
     let editor = Arc::new(Mutex::new(Editor::with_config(config).map_err(failure)?));
-    let printer: JobPrinter = match editor.lock().create_external_printer() {
-        Ok(mut printer) => {
-            let editor = Arc::downgrade(&editor);
-            SHELL_EDITOR.get_or_init(|| {
-                Box::new(move |prompt| {
-                    Some(read_password(&mut *editor.upgrade()?.try_lock()?, prompt))
-                })
-            });
-            Box::new(move |text| printer.print(text).map_err(io::Error::other))
-        }
-        // The output is not a terminal that can redraw the prompt.
-        Err(_) => Box::new(super::jobs::print),
-    };
+    let printer = share_terminal(&editor);
     let mut shell = Interpreter::new(context.clone(), printer)?;
     editor
         .lock()
         .set_helper(Some(Helper::new(&context, &shell.scope)?));
     shell.client.check_reachable().await?;
-    let mut history =
-        history_file().filter(|path| is_usable(path, load_history(&mut editor.lock(), path)));
+    let mut history = history_file();
+    use_history(&mut history, |path| load_history(&mut editor.lock(), path));
     note(format_args!(
         "Using {}. Type help for help, Ctrl-D to leave.",
         context.global.endpoints.join(", ")
@@ -106,8 +94,11 @@ pub(crate) async fn run(context: Context) -> Result<(), CliError> {
             Err(ReadlineError::Eof) => break,
             line => line.map_err(failure)?,
         };
-        if !has_credentials(&text) && editor.lock().add_history_entry(&text).map_err(failure)? {
-            history = history.filter(|path| is_usable(path, editor.lock().append_history(path)));
+        if !has_credentials(&text) {
+            let is_new = editor.lock().add_history_entry(&text).map_err(failure)?;
+            if is_new {
+                use_history(&mut history, |path| editor.lock().append_history(path));
+            }
         }
         // Pasted text can have several statements. They stop at the first error.
         match run_lines(&mut shell, &text).await {
@@ -122,6 +113,23 @@ pub(crate) async fn run(context: Context) -> Result<(), CliError> {
         }
     }
     Ok(())
+}
+
+/// Lets commands ask for passwords through the editor. Returns the printer for background jobs.
+fn share_terminal(editor: &Arc<Mutex<Editor>>) -> JobPrinter {
+    let Ok(mut printer) = editor.lock().create_external_printer() else {
+        // The output is not a terminal that can redraw the prompt.
+        return Box::new(super::jobs::print);
+    };
+    let editor = Arc::downgrade(editor);
+    SHELL_EDITOR.get_or_init(|| {
+        Box::new(move |prompt| {
+            let editor = editor.upgrade()?;
+            let mut editor = editor.try_lock()?;
+            Some(read_password(&mut editor, prompt))
+        })
+    });
+    Box::new(move |text| printer.print(text).map_err(io::Error::other))
 }
 
 /// Reads a line without showing it. Ctrl-C raises SIGINT, as it does outside the editor.
@@ -162,6 +170,7 @@ async fn run_lines(shell: &mut Interpreter, text: &str) -> Result<(), CliError> 
     Ok(())
 }
 
+/// Whether a line may hold a secret: in a flag, or as `user add NAME:PASSWORD`, even abbreviated.
 fn has_credentials(text: &str) -> bool {
     let adds_user =
         text.contains(':') && text.split_whitespace().any(|word| "user".starts_with(word));
@@ -188,17 +197,18 @@ fn load_history(editor: &mut Editor, path: &Path) -> rustyline::Result<()> {
     }
 }
 
-fn is_usable(path: &Path, access: rustyline::Result<()>) -> bool {
-    access
-        .inspect_err(|error| {
-            note(format_args!(
-                "Warning: the history is not saved: {}: {error}",
-                path.display()
-            ))
-        })
-        .is_ok()
-}
-
 fn failure(error: ReadlineError) -> CliError {
     CliError::new(Kind::Io, format!("cannot use the terminal: {error}"))
+}
+
+/// Reads or writes the history file. After an error it warns, and forgets the file.
+fn use_history(file: &mut Option<PathBuf>, access: impl FnOnce(&Path) -> rustyline::Result<()>) {
+    let Some(path) = file else { return };
+    if let Err(error) = access(path) {
+        note(format_args!(
+            "Warning: the history is not saved: {}: {error}",
+            path.display()
+        ));
+        *file = None;
+    }
 }

@@ -16,7 +16,7 @@ use super::{
     },
 };
 use crate::cmd::{
-    parser_definitions,
+    catalog::parser_definitions,
     support::{
         args::{
             command_line::{
@@ -61,31 +61,14 @@ impl Scope {
             .any(|token| matches!(token.text, "del" | "mv" | "cp"));
         let mut words = Vec::new();
         for token in tokens {
-            let mut word = self.word(token)?;
+            words.push(self.marked_word(token)?);
             if changes_ranges {
                 self.refuse_empty_variables(token)?;
             }
-            if self.begins_with_key(token) {
-                word.insert(0, ABSOLUTE_MARK);
-                word.insert(0, DATA_MARK);
-            } else if matches!(word.first(), Some(&(b'-' | DATA_MARK)))
-                && !token.text.starts_with('-')
-            {
-                word.insert(0, DATA_MARK);
-            }
-            // One leading mark is removed from every value after parsing. So a value in
-            // `--flag=value` that begins with this byte gets a second one.
-            let value_at = word
-                .iter()
-                .position(|byte| *byte == b'=')
-                .filter(|_| token.text.starts_with('-'))
-                .map(|at| at + 1);
-            if let Some(at) = value_at.filter(|at| word.get(*at) == Some(&DATA_MARK)) {
-                word.insert(at, DATA_MARK);
-            }
-            words.push(OsString::from_vec(word));
         }
         let mut line = command_line::read(&self.commands, Personality::Quorate, &words)?;
+
+        // The marks have done their work, and are removed.
         let is_absolute: Vec<bool> = line
             .args
             .iter()
@@ -101,6 +84,33 @@ impl Scope {
                 *word = OsString::from_vec(data.to_vec());
             }
         }
+        self.add_prefix(&mut line, &is_absolute)?;
+        Ok(line)
+    }
+
+    /// Returns the word of a token, with [`DATA_MARK`] and [`ABSOLUTE_MARK`] where it needs them.
+    fn marked_word(&self, token: &Token<'_>) -> Result<OsString, CliError> {
+        let mut word = self.word(token)?;
+        let is_flag = token.text.starts_with('-');
+        if self.begins_with_key(token) {
+            word.insert(0, DATA_MARK);
+            word.insert(1, ABSOLUTE_MARK);
+        } else if !is_flag && matches!(word.first(), Some(&(b'-' | DATA_MARK))) {
+            word.insert(0, DATA_MARK);
+        }
+        // One leading mark is removed from every value after parsing. So a value in
+        // `--flag=value` that begins with this byte gets a second one.
+        if is_flag
+            && let Some(equals) = word.iter().position(|byte| *byte == b'=')
+            && word.get(equals + 1) == Some(&DATA_MARK)
+        {
+            word.insert(equals + 1, DATA_MARK);
+        }
+        Ok(OsString::from_vec(word))
+    }
+
+    /// Adds the prefix of `cd` to the arguments that are keys, except those that are absolute.
+    fn add_prefix(&self, line: &mut Line, is_absolute: &[bool]) -> Result<(), CliError> {
         if line.has("from-key") && !self.prefix.is_empty() {
             return Err(invalid(
                 "--from-key would reach beyond the prefix; leave it with cd first",
@@ -109,20 +119,21 @@ impl Scope {
         if line.args.is_empty() && operand(&line.path, 0) == Some(Operand::Prefix) {
             line.args.push(OsString::new());
         }
-        let operands = line
-            .before_dashes
-            .filter(|_| line.path == ["watch"])
-            .unwrap_or(usize::MAX);
+        let operands = match line.before_dashes {
+            // The words after `--` are a program that the watch runs.
+            Some(count) if line.path == ["watch"] => count,
+            _ => line.args.len(),
+        };
         for (at, arg) in line.args.iter_mut().enumerate().take(operands) {
-            if matches!(
+            let is_key = matches!(
                 operand(&line.path, at),
                 Some(Operand::Key | Operand::Prefix)
-            ) && is_absolute.get(at) != Some(&true)
-            {
+            );
+            if is_key && is_absolute.get(at) != Some(&true) {
                 *arg = OsString::from_vec(self.key(arg.as_bytes()));
             }
         }
-        Ok(line)
+        Ok(())
     }
 
     /// Returns the absolute key that a token stands for.
@@ -170,10 +181,8 @@ impl Scope {
             match first {
                 b"." | b"./" => {}
                 b".." | b"../" => {
-                    base = &base[..parent
-                        .iter()
-                        .rposition(|byte| *byte == b'/')
-                        .map_or(0, |at| at + 1)]
+                    let slash = parent.iter().rposition(|byte| *byte == b'/');
+                    base = &base[..slash.map_or(0, |at| at + 1)];
                 }
                 _ => break,
             }
@@ -183,7 +192,9 @@ impl Scope {
     }
 
     pub(crate) fn change_directory(&mut self, name: &Token<'_>) -> Result<(), CliError> {
-        if !self.prefix.is_empty() || !matches!(self.word(name)?.as_slice(), b"." | b"..") {
+        let stays_at_top =
+            self.prefix.is_empty() && matches!(self.word(name)?.as_slice(), b"." | b"..");
+        if !stays_at_top {
             self.prefix = directory(&self.key_of(name)?);
         }
         Ok(())
@@ -214,24 +225,24 @@ impl Scope {
         Ok([&text.as_bytes()[..opening], &inner].concat())
     }
 
+    /// Replaces variables by their values. With `has_escapes`, also resolves `\n`, `\$` and so on.
     fn expand(&self, mut text: &str, has_escapes: bool) -> Result<Vec<u8>, CliError> {
         let mut word = Vec::new();
         loop {
-            let (literal, rest) = text
-                .split_once('$')
-                .map_or((text, None), |(literal, rest)| (literal, Some(rest)));
-            let is_escaped =
-                has_escapes && (literal.len() - literal.trim_end_matches('\\').len()) % 2 == 1;
+            let (literal, rest) = split_optional(text, '$');
+            let backslashes = literal.len() - literal.trim_end_matches('\\').len();
+            let is_escaped = has_escapes && backslashes % 2 == 1;
             if has_escapes {
-                let quoted = format!(
-                    "\"{}\"",
-                    &literal[..literal.len() - usize::from(is_escaped)]
-                );
-                word.extend(
-                    unquote(quoted.as_bytes())
-                        .ok_or_else(|| invalid(format!("invalid escape in {quoted}")))?
-                        .0,
-                );
+                // The backslash of `\$` is dropped here, because `unquote` does not know it.
+                let literal = if is_escaped {
+                    &literal[..literal.len() - 1]
+                } else {
+                    literal
+                };
+                let quoted = format!("\"{literal}\"");
+                let (bytes, _) = unquote(quoted.as_bytes())
+                    .ok_or_else(|| invalid(format!("invalid escape in {quoted}")))?;
+                word.extend(bytes);
             } else {
                 word.extend(literal.bytes());
             }
@@ -259,18 +270,18 @@ impl Scope {
         }
     }
 
+    /// Looks up `name.field`. A name alone means the field `value`, or else the first field.
     fn cell(&self, path: &str) -> Result<&Cell, CliError> {
-        let (name, field) = path
-            .split_once('.')
-            .map_or((path, None), |(name, field)| (name, Some(field)));
+        let (name, field) = split_optional(path, '.');
         let row = self
             .variables
             .get(name)
             .ok_or_else(|| invalid(format!("${name} is not set")))?;
-        let cell = row
-            .iter()
-            .find(|(name, _)| name == field.unwrap_or("value"))
-            .or(row.first().filter(|_| field.is_none()));
+        let named = |wanted: &str| row.iter().find(|(name, _)| name == wanted);
+        let cell = match field {
+            Some(field) => named(field),
+            None => named("value").or(row.first()),
+        };
         match cell {
             Some((_, cell)) => Ok(cell),
             None => {
@@ -298,4 +309,12 @@ fn split_name(text: &str) -> (&str, &str) {
                 .unwrap_or(text.len());
             text.split_at(text[..end].trim_end_matches('.').len())
         })
+}
+
+/// Returns the text before the separator, and the text after it if there is a separator.
+fn split_optional(text: &str, separator: char) -> (&str, Option<&str>) {
+    match text.split_once(separator) {
+        Some((before, after)) => (before, Some(after)),
+        None => (text, None),
+    }
 }

@@ -4,7 +4,7 @@ use quorate_proto::etcdserverpb::{Compare, RequestOp, TxnRequest, request_op::Re
 
 use super::{error::invalid, lexer::Token, scope::Scope};
 use crate::cmd::{
-    Cli, Verb,
+    catalog::{Cli, Verb},
     support::{
         args::{global, ignored},
         error::CliError,
@@ -65,6 +65,7 @@ fn compare(scope: &Scope, tokens: &[Token<'_>]) -> Result<Compare, CliError> {
     )
 }
 
+/// Parses the operations after `then` or `else`. Like the server, it refuses two writes of a key.
 fn branch(scope: &Scope, tokens: &[Token<'_>]) -> Result<Vec<RequestOp>, CliError> {
     let operations = split(tokens, ";")
         .into_iter()
@@ -76,13 +77,11 @@ fn branch(scope: &Scope, tokens: &[Token<'_>]) -> Result<Vec<RequestOp>, CliErro
         return Err(invalid("an operation must follow \"then\" and \"else\"").hint(EXAMPLE));
     }
     for request in &requests {
-        if let Request::RequestPut(put) = request
-            && requests
-                .iter()
-                .filter(|other| writes(other, &put.key))
-                .count()
-                > 1
-        {
+        let Request::RequestPut(put) = request else {
+            continue;
+        };
+        let writers = requests.iter().filter(|other| writes(other, &put.key));
+        if writers.count() > 1 {
             return Err(invalid(format!(
                 "{} is written twice in one branch",
                 quote(&put.key)
@@ -128,12 +127,14 @@ fn operation(scope: &Scope, tokens: &[Token<'_>]) -> Result<Request, CliError> {
     })
 }
 
+/// Whether a request puts or deletes the key.
 fn writes(request: &Request, key: &[u8]) -> bool {
     match request {
         Request::RequestPut(put) => put.key == key,
         Request::RequestDeleteRange(del) => match &del.range_end[..] {
             [] => del.key == key,
-            end => del.key[..] <= *key && (end == [0] || key < end),
+            [0] => del.key[..] <= *key,
+            end => del.key[..] <= *key && key < end,
         },
         _ => false,
     }

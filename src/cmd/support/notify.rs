@@ -1,4 +1,6 @@
 //! Notifies systemd that the server is ready, if `NOTIFY_SOCKET` is set.
+//!
+//! The crate `sd-notify` is not used, because its version 0.5 cannot reach abstract sockets.
 
 use std::{
     env,

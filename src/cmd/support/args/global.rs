@@ -351,11 +351,11 @@ pub(crate) fn add_environment(
         if WATCH_VARIABLES.contains(&&*name) {
             continue;
         }
-        if !definitions
+        let names_flag = definitions
             .iter()
-            .any(|arg| arg.get_long() == Some(flag.as_str()))
-            || rest.chars().any(|c| c.is_ascii_lowercase())
-        {
+            .any(|arg| arg.get_long() == Some(flag.as_str()));
+        let has_lowercase = rest.chars().any(|c| c.is_ascii_lowercase());
+        if !names_flag || has_lowercase {
             unknown.push(name.into_owned());
         } else if line.has(&flag) {
             return Err(CliError::new(

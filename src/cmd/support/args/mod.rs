@@ -8,7 +8,8 @@
 //! - [`operands`] knows which arguments are keys, members, leases, users or roles.
 //! - [`unused_args`] lets clap accept extra arguments, which etcdctl tolerates.
 //!
-//! Each command declares its flags in its own file. The table of server flags is `serve/flags.rs`.
+//! Each command declares its flags in its own file. The table of server flags is
+//! `serve/flags/table.rs`.
 
 pub(crate) mod command_line;
 pub(crate) mod extensions;

@@ -66,11 +66,13 @@ pub(crate) fn split_once(text: &[u8], is_separator: fn(&u8) -> bool) -> Option<(
 /// Whether the double quote at the start of `text` has a closing quote.
 fn has_closing_quote(text: &[u8]) -> bool {
     let mut escaped = false;
-    text[1..].iter().any(|&byte| {
-        let closing = byte == b'"' && !escaped;
+    for &byte in &text[1..] {
+        if byte == b'"' && !escaped {
+            return true;
+        }
         escaped = byte == b'\\' && !escaped;
-        closing
-    })
+    }
+    false
 }
 
 #[cfg(test)]

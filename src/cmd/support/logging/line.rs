@@ -249,28 +249,7 @@ fn push(text: &mut String, arguments: fmt::Arguments<'_>) {
 
 /// Appends a JSON string.
 fn push_quoted(text: &mut String, value: &str) {
-    text.push('"');
-    let mut plain_from = 0;
-    for (index, byte) in value.bytes().enumerate() {
-        let escape = match byte {
-            b'"' => "\\\"",
-            b'\\' => "\\\\",
-            b'\n' => "\\n",
-            b'\r' => "\\r",
-            b'\t' => "\\t",
-            0..0x20 => "",
-            _ => continue,
-        };
-        text.push_str(&value[plain_from..index]);
-        plain_from = index + 1;
-        if escape.is_empty() {
-            push(text, format_args!("\\u{byte:04x}"));
-        } else {
-            text.push_str(escape);
-        }
-    }
-    text.push_str(&value[plain_from..]);
-    text.push('"');
+    push(text, format_args!("{}", serde_json::Value::from(value)));
 }
 
 #[cfg(test)]

@@ -77,6 +77,7 @@ impl LogLayer {
         })
     }
 
+    /// Whether events of this level and origin are logged.
     fn shows(&self, metadata: &Metadata<'_>) -> bool {
         if !metadata.is_event() {
             return false;
@@ -93,9 +94,11 @@ impl LogLayer {
         // Most warnings of libraries are about data from a connection, one for each frame. So a
         // client could fill the disk with them.
         let is_own = OWN_TARGETS.iter().any(|own| is_below(own));
-        *metadata.level() <= self.filter()
-            && *self.level.read() != Level::Fatal
-            && (is_own || *metadata.level() <= tracing::Level::ERROR)
+        if !is_own && *metadata.level() != tracing::Level::ERROR {
+            return false;
+        }
+        let shows_only_exits = *self.level.read() == Level::Fatal;
+        !shows_only_exits && *metadata.level() <= self.filter()
     }
 
     fn filter(&self) -> LevelFilter {

@@ -63,15 +63,17 @@ impl Queue {
         let (written, done) = bounded(1);
         if self.lines.try_send((line.to_vec(), written)).is_err() {
             self.state.lines_lost.fetch_add(1, Relaxed);
-        } else if (is_last || !self.state.is_stalled.load(Relaxed))
-            && done
-                .recv_timeout(if is_last {
-                    LAST_LINE_WITHIN
-                } else {
-                    STALLED_AFTER
-                })
-                .is_err()
-        {
+            return;
+        }
+        if !is_last && self.state.is_stalled.load(Relaxed) {
+            return;
+        }
+        let limit = if is_last {
+            LAST_LINE_WITHIN
+        } else {
+            STALLED_AFTER
+        };
+        if done.recv_timeout(limit).is_err() {
             self.state.is_stalled.store(true, Relaxed);
         }
     }

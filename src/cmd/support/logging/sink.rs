@@ -209,7 +209,8 @@ impl LogFile {
             let age = now
                 .duration_since(fs::metadata(path)?.modified()?)
                 .unwrap_or_default();
-            if is_surplus || (rotation.age_days_max > 0 && age > age_max) {
+            let is_too_old = rotation.age_days_max > 0 && age > age_max;
+            if is_surplus || is_too_old {
                 fs::remove_file(path)?;
             }
         }
@@ -233,8 +234,8 @@ fn is_stamp(text: &str) -> bool {
         .chars()
         .map(|c| if c.is_ascii_digit() { '0' } else { c })
         .collect();
-    shape.starts_with("0000-00-00T00-00-00.000")
-        && shape[23..].trim_start_matches(['_', '0']).is_empty()
+    let counter = shape.strip_prefix("0000-00-00T00-00-00.000");
+    counter.is_some_and(|counter| counter.trim_start_matches(['_', '0']).is_empty())
 }
 
 #[cfg(test)]

@@ -44,6 +44,7 @@ impl Decode {
         printable(text.as_bytes())
     }
 
+    /// Returns `None` if the bytes are not of this kind.
     fn decoded(self, bytes: &[u8]) -> Option<Value> {
         match self {
             Self::Auto => kubernetes::decode(bytes),
@@ -55,9 +56,11 @@ impl Decode {
                     .into(),
             ),
             Self::Base64 => Some(BASE64_STANDARD.encode(bytes).into()),
-            Self::Json => serde_json::from_slice::<Value>(bytes)
-                .ok()
-                .filter(|value| outline(value.to_string().as_bytes()) == outline(bytes)),
+            Self::Json => {
+                let value: Value = serde_json::from_slice(bytes).ok()?;
+                let is_exact = outline(value.to_string().as_bytes()) == outline(bytes);
+                is_exact.then_some(value)
+            }
             // Kubernetes stores custom resources as JSON.
             Self::K8s => kubernetes::decode(bytes)
                 .or_else(|| Self::Json.decoded(bytes).filter(Value::is_object)),
@@ -90,12 +93,9 @@ fn outline(json: &[u8]) -> (usize, Vec<String>) {
 
 /// Returns text unchanged. Binary data and text with control characters is quoted and escaped.
 pub(crate) fn printable(bytes: &[u8]) -> String {
-    let is_safe = |text: &&str| {
-        text.chars()
-            .all(|c| !c.is_control() || c == '\n' || c == '\t')
-    };
-    str::from_utf8(bytes)
-        .ok()
-        .filter(is_safe)
-        .map_or_else(|| quote(bytes), str::to_owned)
+    let is_safe = |c: char| !c.is_control() || c == '\n' || c == '\t';
+    match str::from_utf8(bytes) {
+        Ok(text) if text.chars().all(is_safe) => text.to_owned(),
+        _ => quote(bytes),
+    }
 }

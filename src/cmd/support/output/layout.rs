@@ -60,12 +60,8 @@ impl RowWriter {
             let cells = row.iter().map(|(_, cell)| cell);
             match layout {
                 Layout::Json => {
-                    write!(
-                        out,
-                        "{}\n  {}",
-                        if self.is_list_open { ',' } else { '[' },
-                        serde_json::to_string(&object)?
-                    )?;
+                    let opening = if self.is_list_open { ',' } else { '[' };
+                    write!(out, "{opening}\n  {}", serde_json::to_string(&object)?)?;
                 }
                 Layout::Ndjson => writeln!(out, "{}", serde_json::to_string(&object)?)?,
                 Layout::Yaml => write!(out, "{}", yaml::to_string(&[object]))?,
@@ -74,14 +70,9 @@ impl RowWriter {
                     &cells.map(|cell| cell.text(decode)).collect::<Vec<_>>(),
                 )?,
                 Layout::Plain | Layout::Table => {
-                    writeln!(
-                        out,
-                        "{}",
-                        cells
-                            .map(|cell| one_field(cell.display(decode)))
-                            .collect::<Vec<_>>()
-                            .join("\t")
-                    )?;
+                    let fields: Vec<_> =
+                        cells.map(|cell| one_field(cell.display(decode))).collect();
+                    writeln!(out, "{}", fields.join("\t"))?;
                 }
             }
             self.is_list_open = true;
@@ -108,6 +99,7 @@ impl Serialize for Object<'_> {
     }
 }
 
+/// Quotes text that would otherwise look like several fields or rows.
 fn one_field(text: String) -> String {
     if text.contains(['\t', '\n']) {
         quote(text.as_bytes())

@@ -2,7 +2,7 @@
 
 use console::Color;
 use quorate_proto::{
-    etcdserverpb::{Member, ResponseHeader, TxnResponse, response_op::Response},
+    etcdserverpb::{Member, ResponseHeader, StatusResponse, TxnResponse, response_op::Response},
     mvccpb::{Event, KeyValue, event::EventType},
 };
 use serde_json::Value;
@@ -78,38 +78,12 @@ pub(crate) fn rows(reply: Reply<'_>) -> Vec<Row<'static>> {
         Reply::MemberList(reply) => each(&reply.members, member),
         Reply::Health(list) => each(
             list,
-            |of| row!["endpoint" => &*of.endpoint, "health" => health_cell(of.error.is_none()), "took" => &*of.took, "error" => of.error.clone()],
+            |item| row!["endpoint" => &*item.endpoint, "health" => health_cell(item.error.is_none()), "took" => &*item.took, "error" => item.error.clone()],
         ),
-        Reply::Status(list) => each(list, |(endpoint, status)| {
-            let id = status.header.unwrap_or_default().member_id;
-            let role = match status.leader {
-                0 => Cell::Coloured(Color::Red, "no leader".into()),
-                leader if leader == id => Cell::Coloured(Color::Green, "leader".into()),
-                _ if status.is_learner => "learner".into(),
-                _ => "follower".into(),
-            };
-            // Before 3.6, etcd does not report its space quota.
-            let quota = if status.db_size_quota == 0 {
-                Cell::NULL
-            } else {
-                Cell::Size(status.db_size_quota)
-            };
-            let downgrade = status
-                .downgrade_info
-                .clone()
-                .filter(|info| info.enabled)
-                .map(|info| info.target_version);
-            row![
-                "endpoint" => endpoint.as_str(), "id" => Cell::member(id), "role" => role, "version" => &*status.version,
-                "storage" => &*status.storage_version, "db_size" => Cell::Size(status.db_size),
-                "in_use" => Cell::Size(status.db_size_in_use), "quota" => quota,
-                "revision" => revision(&status.header), "term" => status.raft_term, "index" => status.raft_index,
-                "applied" => status.raft_applied_index, "downgrade" => downgrade, "errors" => status.errors.clone(),
-            ]
-        }),
+        Reply::Status(list) => each(list, |(endpoint, status)| status_row(endpoint, status)),
         Reply::HashKv(list) => each(
             list,
-            |(endpoint, of)| row!["endpoint" => endpoint.as_str(), "hash" => of.hash, "revision" => Some(of.hash_revision).filter(|known| *known != 0)],
+            |(endpoint, item)| row!["endpoint" => endpoint.as_str(), "hash" => item.hash, "revision" => Some(item.hash_revision).filter(|known| *known != 0)],
         ),
         Reply::Downgrade { step, reply } => {
             vec![row!["step" => step, "cluster_version" => reply.version.as_str()]]
@@ -119,15 +93,15 @@ pub(crate) fn rows(reply: Reply<'_>) -> Vec<Row<'static>> {
         }
         Reply::Alarm(reply) => each(
             &reply.alarms,
-            |of| row!["member" => Cell::member(of.member_id), "alarm" => Cell::Coloured(Color::Red, of.alarm().as_str_name().into())],
+            |item| row!["member" => Cell::member(item.member_id), "alarm" => Cell::Coloured(Color::Red, item.alarm().as_str_name().into())],
         ),
-        Reply::FileStatus(of) => vec![row![
-            "hash" => format!("{:x}", of.hash), "revision" => of.revision, "keys" => of.keys,
-            "size" => Cell::Size(of.bytes as i64), "version" => &*of.version,
+        Reply::FileStatus(item) => vec![row![
+            "hash" => format!("{:x}", item.hash), "revision" => item.revision, "keys" => item.keys,
+            "size" => Cell::Size(item.bytes as i64), "version" => &*item.version,
         ]],
-        Reply::FileHash(of) => {
+        Reply::FileHash(item) => {
             vec![
-                row!["hash" => of.hash, "revision" => of.revision, "compact_revision" => of.compact_revision],
+                row!["hash" => item.hash, "revision" => item.revision, "compact_revision" => item.compact_revision],
             ]
         }
         Reply::Auth(reply) => auth(reply),
@@ -229,7 +203,12 @@ fn transaction(reply: &TxnResponse) -> Vec<Row<'static>> {
                 continue;
             }
         };
-        rows.extend((0..kvs.len().max(1)).map(|at| row(Some(operation), count, kvs.get(at))));
+        if kvs.is_empty() {
+            rows.push(row(Some(operation), count, None));
+        }
+        for kv in kvs {
+            rows.push(row(Some(operation), count, Some(kv)));
+        }
     }
     if rows.is_empty() {
         vec![row(None, 0, None)]
@@ -259,4 +238,32 @@ fn auth(reply: AuthReply<'_>) -> Vec<Row<'static>> {
             vec![row!["enabled" => reply.enabled, "auth_revision" => reply.auth_revision]]
         }
     }
+}
+
+fn status_row(endpoint: &str, status: &StatusResponse) -> Row<'static> {
+    let id = status.header.unwrap_or_default().member_id;
+    let role = match status.leader {
+        0 => Cell::Coloured(Color::Red, "no leader".into()),
+        leader if leader == id => Cell::Coloured(Color::Green, "leader".into()),
+        _ if status.is_learner => "learner".into(),
+        _ => "follower".into(),
+    };
+    // Before 3.6, etcd does not report its space quota.
+    let quota = if status.db_size_quota == 0 {
+        Cell::NULL
+    } else {
+        Cell::Size(status.db_size_quota)
+    };
+    let downgrade = status
+        .downgrade_info
+        .clone()
+        .filter(|info| info.enabled)
+        .map(|info| info.target_version);
+    row![
+        "endpoint" => endpoint, "id" => Cell::member(id), "role" => role, "version" => &*status.version,
+        "storage" => &*status.storage_version, "db_size" => Cell::Size(status.db_size),
+        "in_use" => Cell::Size(status.db_size_in_use), "quota" => quota,
+        "revision" => revision(&status.header), "term" => status.raft_term, "index" => status.raft_index,
+        "applied" => status.raft_applied_index, "downgrade" => downgrade, "errors" => status.errors.clone(),
+    ]
 }

@@ -32,6 +32,7 @@ fn mark_ambiguous(value: Value, prefix: &str) -> Value {
     }
 }
 
+/// Whether YAML 1.1 could read the text without quotes as something other than a string.
 fn is_ambiguous(text: &str) -> bool {
     let is_number_or_time = text.contains(['_', ':', '-'])
         && text

@@ -437,9 +437,6 @@ mod tests {
     }
 
     #[test]
-    fn details_and_plans_are_rows() {}
-
-    #[test]
     fn endpoints_are_rows() {
         assert_eq!(
             simple(Reply::Status(&statuses())),
