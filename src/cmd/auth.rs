@@ -70,10 +70,11 @@ async fn enable(session: &Session) -> Result<(), CliError> {
     const ROLE_MISSING: &str = "etcdserver: root user does not have root role";
     const ROLE_EXISTS: &str = "etcdserver: role name already exists";
     let client = &session.client;
-    let try_it = || call!(client, AtMostOnce, auth.auth_enable(AuthEnableRequest {}));
-    match try_it().await {
+    let request_enable = || call!(client, AtMostOnce, auth.auth_enable(AuthEnableRequest {}));
+    match request_enable().await {
         Err(error) if error.to_string() == ROLE_MISSING => {}
-        done => return Ok(done.map(drop)?),
+        Err(error) => return Err(error.into()),
+        Ok(_) => return Ok(()),
     }
     let add = AuthRoleAddRequest {
         name: "root".into(),
@@ -87,6 +88,6 @@ async fn enable(session: &Session) -> Result<(), CliError> {
         role: "root".into(),
     };
     call!(client, AtMostOnce, auth.user_grant_role(grant)).await?;
-    try_it().await?;
+    request_enable().await?;
     Ok(())
 }

@@ -21,7 +21,8 @@ use super::support::{
 /// exit code is 7.
 #[derive(Debug, clap::Args)]
 #[command(
-    override_usage = "quorate cas <key> <value> --if-value <text> | --if-mod-rev <revision> | --if-absent"
+    override_usage = "quorate cas <key> <value> --if-value <text> | --if-mod-rev <revision> \
+                      | --if-absent"
 )]
 #[command(group = clap::ArgGroup::new("condition").required(true))]
 pub(crate) struct Args {
@@ -61,12 +62,13 @@ impl Args {
             Some(path) => fs::read(path).map_err(CliError::of_file(path))?.into(),
             None => key::bytes(self.value.unwrap_or_default()),
         };
-        let compare = match self.if_value.map(key::bytes).map(TargetUnion::Value) {
+        let compare = match self.if_value {
+            // A key that is absent has the revision 0.
             None => requests::modified_at(&key, self.if_mod_rev.unwrap_or(0)),
-            target_union => Compare {
+            Some(expected) => Compare {
                 key: key.clone(),
                 target: CompareTarget::Value.into(),
-                target_union,
+                target_union: Some(TargetUnion::Value(key::bytes(expected))),
                 ..Default::default()
             },
         };
@@ -84,6 +86,12 @@ impl Args {
         } else {
             "OK"
         };
-        output.result(text, row!["revision" => reply.header.unwrap_or_default().revision, "written" => !self.dry_run])
+        output.result(
+            text,
+            row![
+                "revision" => reply.header.unwrap_or_default().revision,
+                "written" => !self.dry_run,
+            ],
+        )
     }
 }

@@ -49,7 +49,11 @@ impl Args {
             )
             .await;
             let took = format_duration(start.elapsed());
-            rows.push(row!["endpoint" => endpoint.as_str(), "took" => took.as_str(), "error" => result.as_ref().err().map(ToString::to_string)]);
+            rows.push(row![
+                "endpoint" => endpoint.as_str(),
+                "took" => took.as_str(),
+                "error" => result.as_ref().err().map(ToString::to_string),
+            ]);
             match result {
                 Ok(_) => output.remark(&format!(
                     "Finished defragmenting etcd member[{endpoint}]. took {took}"
@@ -95,6 +99,9 @@ impl Offline {
             human_bytes(before),
             human_bytes(after)
         ));
-        output.row_on_request(row!["size_before" => Cell::Size(before.cast_signed()), "size" => Cell::Size(after.cast_signed())])
+        output.row_on_request(row![
+            "size_before" => Cell::Size(before.cast_signed()),
+            "size" => Cell::Size(after.cast_signed()),
+        ])
     }
 }

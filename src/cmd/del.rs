@@ -58,7 +58,7 @@ pub(crate) struct Args {
 
 impl Args {
     pub(crate) async fn run(mut self, context: &Context) -> Result<(), CliError> {
-        let ask = self.args.len() == 2 && !self.range;
+        let is_unconfirmed_range = self.args.len() == 2 && !self.range;
         let condition = self.if_mod_rev.take();
         let dry_run = std::mem::take(&mut self.dry_run);
         let request = self.request()?;
@@ -68,9 +68,10 @@ impl Args {
         if dry_run {
             return list_keys(&context.session()?, request).await;
         }
-        if ask {
+        if is_unconfirmed_range {
             note(format_args!(
-                "Warning: the keys from {} up to {} will be deleted in 2 seconds; interrupt to keep them, or use --range to skip the delay",
+                "Warning: the keys from {} up to {} will be deleted in 2 seconds; interrupt to \
+                 keep them, or use --range to skip the delay",
                 quote(&request.key),
                 quote(&request.range_end)
             ));
@@ -100,6 +101,7 @@ impl Args {
     }
 }
 
+/// Deletes one key if it was last changed at `revision`. A dry run only checks that.
 async fn delete_if(
     session: &Session,
     request: DeleteRangeRequest,
@@ -136,6 +138,7 @@ async fn delete_if(
     }
 }
 
+/// Prints the keys that the request would delete.
 async fn list_keys(
     session: &Session,
     DeleteRangeRequest { key, range_end, .. }: DeleteRangeRequest,

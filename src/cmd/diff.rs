@@ -25,7 +25,12 @@ pub(crate) struct Args {
     prefix: Option<OsString>,
 
     /// Revision of the old side
-    #[arg(long, value_name = "REVISION", group = "from", value_parser = clap::value_parser!(i64).range(1..))]
+    #[arg(
+        long,
+        value_name = "REVISION",
+        group = "from",
+        value_parser = clap::value_parser!(i64).range(1..),
+    )]
     from_rev: Option<i64>,
 
     /// Cluster of the old side; it gets the same user and certificates
@@ -33,7 +38,12 @@ pub(crate) struct Args {
     from_endpoints: Vec<String>,
 
     /// Snapshot that is the old side
-    #[arg(long, value_name = "FILE", group = "from", conflicts_with_all = ["from_rev", "from_endpoints"])]
+    #[arg(
+        long,
+        value_name = "FILE",
+        group = "from",
+        conflicts_with_all = ["from_rev", "from_endpoints"],
+    )]
     from_snapshot: Option<PathBuf>,
 
     /// Revision of the new side, 0 for the newest
@@ -76,14 +86,15 @@ impl Args {
         let mut differs = false;
         let mut next_old = old_side.next().await?;
         let mut next_new = new_side.next().await?;
+        // Both sides are sorted. Each round takes the smallest key from the sides that have it.
         while let Some(key) = next_old
             .iter()
             .chain(&next_new)
             .map(|kv| kv.key.clone())
             .min()
         {
-            let [old, new] = [&mut next_old, &mut next_new]
-                .map(|next| next.take_if(|kv| kv.key == key).map(|kv| kv.value));
+            let old = next_old.take_if(|kv| kv.key == key).map(|kv| kv.value);
+            let new = next_new.take_if(|kv| kv.key == key).map(|kv| kv.value);
             if old.is_some() {
                 next_old = old_side.next().await?;
             }

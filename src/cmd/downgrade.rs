@@ -32,25 +32,18 @@ pub(crate) struct VersionArg {
 
 impl Verb {
     pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
-        let (step, action, version, retry) = match self {
-            Self::Validate(target) => (
-                "validate",
-                DowngradeAction::Validate,
-                target.version()?,
-                Retry::Idempotent,
-            ),
-            Self::Enable(target) => (
-                "enable",
-                DowngradeAction::Enable,
-                target.version()?,
-                Retry::AtMostOnce,
-            ),
-            Self::Cancel(_) => (
-                "cancel",
-                DowngradeAction::Cancel,
-                String::new(),
-                Retry::AtMostOnce,
-            ),
+        let (step, action) = match self {
+            Self::Validate(_) => ("validate", DowngradeAction::Validate),
+            Self::Enable(_) => ("enable", DowngradeAction::Enable),
+            Self::Cancel(_) => ("cancel", DowngradeAction::Cancel),
+        };
+        let version = match &self {
+            Self::Validate(target) | Self::Enable(target) => target.version()?,
+            Self::Cancel(_) => String::new(),
+        };
+        let retry = match self {
+            Self::Validate(_) => Retry::Idempotent,
+            Self::Enable(_) | Self::Cancel(_) => Retry::AtMostOnce,
         };
         let session = context.session()?;
         let request = DowngradeRequest {

@@ -86,11 +86,13 @@ impl Args {
     }
 }
 
+/// Keeps the file with the user's text after a failure, and names it in the error.
 fn keep(file: &mut tempfile::TempPath, error: CliError) -> CliError {
     file.disable_cleanup(true);
     error.wrapped(|text| format!("{text}; your text is in {}", file.display()))
 }
 
+/// Lets the user edit `old` in `file`, and returns the new value.
 async fn run_editor(file: &Path, old: &[u8]) -> Result<Bytes, CliError> {
     fs::write(file, old).map_err(CliError::of_file(file))?;
     let editor = ["VISUAL", "EDITOR"]
@@ -111,7 +113,9 @@ async fn run_editor(file: &Path, old: &[u8]) -> Result<Bytes, CliError> {
         ));
     }
     let mut new = fs::read(file).map_err(CliError::of_file(file))?;
-    if !old.ends_with(b"\n") && new.pop_if(|byte| *byte == b'\n').is_some() {
+    if !old.ends_with(b"\n") && new.ends_with(b"\n") {
+        // Most editors add a final newline.
+        new.pop();
         fs::write(file, &new).map_err(CliError::of_file(file))?;
     }
     Ok(new.into())
@@ -134,6 +138,11 @@ async fn save(
         .await?
         .0
         .unwrap_or_default();
+    Err(explain_conflict(old, &now, file, endpoints))
+}
+
+/// Prints the change of another client. Returns an error with the command that saves `file`.
+fn explain_conflict(old: &KeyValue, now: &KeyValue, file: &Path, endpoints: &[String]) -> CliError {
     let change = text_diff::lines(
         &old.value,
         &now.value,
@@ -166,11 +175,8 @@ async fn save(
         file.display(),
         shell_word(&old.key)
     );
-    Err(
-        CliError::new(Kind::Unmet, format!("{key} was {verb} while you edited it")).hint(format!(
-            "Merge the other change into that file, then run:\n  {command}"
-        )),
-    )
+    let remedy = format!("Merge the other change into that file, then run:\n  {command}");
+    CliError::new(Kind::Unmet, format!("{key} was {verb} while you edited it")).hint(remedy)
 }
 
 /// Quotes a key for a shell. In double quotes, the shell would run a `$(command)` in the key.

@@ -43,12 +43,13 @@ pub(crate) struct Args {
 
 impl Args {
     pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
-        let mut args = self.args.into_iter().map(key::bytes);
-        let (Some(name), proposal, None) = (args.next(), args.next(), args.next()) else {
+        if !matches!(self.args.len(), 1 | 2) {
             return Err(CliError::bad_args(
                 "elect takes one election name argument and an optional proposal argument",
             ));
-        };
+        }
+        let name = key::bytes(self.args[0].clone());
+        let proposal = self.args.get(1).cloned().map(key::bytes);
         match (proposal, self.listen) {
             (None, true) => observe(context, name).await,
             (None, false) => Err(CliError::bad_args("no proposal argument but -l not set")),
@@ -76,7 +77,9 @@ async fn campaign(context: &Context, name: Bytes, value: Bytes) -> Result<(), Cl
         })?;
         tokio::select! {
             () = signals.wait() => Ok(()),
-            () = leadership.lease.until_lost() => Err(CliError::new(Kind::General, SESSION_EXPIRED)),
+            () = leadership.lease.until_lost() => {
+                Err(CliError::new(Kind::General, SESSION_EXPIRED))
+            }
         }
     };
     let led = lead.await;

@@ -12,7 +12,7 @@ use quorate_proto::{
 use tonic::{Code, Request, Response, Status};
 
 use super::support::{
-    client::{Connection, Retry, call},
+    client::{Client, Connection, Retry, call},
     context::Context,
     error::{CliError, Kind},
     gotext::{flag_int, quote},
@@ -116,9 +116,12 @@ impl Args {
                 "--print-value-only cannot be combined with --output",
             ));
         }
-        let has_rows = context.global.output.is_some()
-            || output.is_for_person() && !request.range_end.is_empty() && !values_only;
-        let is_ours = context.personality == Personality::Quorate
+
+        let is_range = !request.range_end.is_empty();
+        let prefers_table = output.is_for_person() && is_range && !values_only;
+        let has_rows = context.global.output.is_some() || prefers_table;
+        // The other formats print the whole response with its header, so they cannot use pages.
+        let omits_header = context.personality == Personality::Quorate
             && (has_rows || output.format() == Some(Format::Simple));
         let keys_only = request.keys_only;
         let mut list = output.list();
@@ -137,30 +140,21 @@ impl Args {
                 values_only,
             })
         };
-        if is_ours && !stream && can_be_paged(&request) {
+        if omits_header && !stream && can_be_paged(&request) {
             let mut scan = Scan::start(&session.client, request).await?;
             while let Some(kvs) = scan.page().await? {
                 print(kvs)?;
             }
             return list.end();
         }
-        let reply = if stream {
-            session
-                .client
-                .call(Retry::Idempotent, request, streamed)
-                .await
-                .map_err(|error| match error.code() {
-                    Code::Unimplemented => CliError::from(error).hint("Leave out --stream"),
-                    _ => error.into(),
-                })?
-        } else {
-            call!(session.client, Idempotent, kv.range(request)).await?
-        };
-        if is_ours && count_only {
+
+        let reply = read_at_once(&session.client, request, stream).await?;
+        if omits_header && count_only {
             return output.result(&reply.count.to_string(), row!["count" => reply.count]);
         }
-        if is_ours {
-            return print(reply.kvs).and_then(|()| list.end());
+        if omits_header {
+            print(reply.kvs)?;
+            return list.end();
         }
         if count_only && session.output.format() != Some(Format::Fields) {
             return Err(CliError::bad_args(
@@ -183,11 +177,9 @@ impl Args {
     /// # Errors
     /// Wrong arguments: exit code 128. An unknown order, target or consistency: 4.
     pub(crate) fn request(self) -> Result<RangeRequest, CliError> {
-        if self.keys_only
-            && self.count_only
-            && !self.args.is_empty()
-            && !(self.prefix && self.from_key)
-        {
+        // etcdctl reports these mistakes first. `key::range` finds them below.
+        let has_range_mistake = self.args.is_empty() || (self.prefix && self.from_key);
+        if self.keys_only && self.count_only && !has_range_mistake {
             let text =
                 "`--keys-only` and `--count-only` cannot be set at the same time, choose one";
             return Err(CliError::bad_args(text));
@@ -226,28 +218,20 @@ impl Args {
 /// Whether reading in pages is cheap. To sort or filter, servers read the whole range for each
 /// page.
 fn can_be_paged(request: &RangeRequest) -> bool {
-    let RangeRequest {
-        key,
-        range_end,
-        limit,
-        revision,
-        serializable,
-        keys_only,
-        ..
-    } = request.clone();
-    !range_end.is_empty()
-        && *request
-            == RangeRequest {
-                key,
-                range_end,
-                limit,
-                revision,
-                serializable,
-                keys_only,
-                ..Default::default()
-            }
+    let is_range = !request.range_end.is_empty();
+    let is_sorted =
+        request.sort_order() != SortOrder::None || request.sort_target() != SortTarget::Key;
+    let filters = [
+        request.min_mod_revision,
+        request.max_mod_revision,
+        request.min_create_revision,
+        request.max_create_revision,
+    ];
+    let is_filtered = filters.iter().any(|revision| *revision != 0);
+    is_range && !is_sorted && !is_filtered && !request.count_only
 }
 
+/// Returns the row of a key. A brief row has only the key, its value and its revision.
 fn columns(kv: &KeyValue, keys_only: bool, is_brief: bool) -> Row<'static> {
     let mut row = key_row(kv);
     row.retain(|(name, _)| match *name {
@@ -297,6 +281,22 @@ fn sort_target(name: &str) -> Result<SortTarget, CliError> {
             format!("bad sort target {name}"),
         )),
     }
+}
+
+/// Reads the whole range with one call, whose response may be a stream.
+async fn read_at_once(
+    client: &Client,
+    request: RangeRequest,
+    stream: bool,
+) -> Result<RangeResponse, CliError> {
+    if !stream {
+        return Ok(call!(client, Idempotent, kv.range(request)).await?);
+    }
+    let reply = client.call(Retry::Idempotent, request, streamed).await;
+    reply.map_err(|error| match error.code() {
+        Code::Unimplemented => CliError::from(error).hint("Leave out --stream"),
+        _ => error.into(),
+    })
 }
 
 /// Joins the parts of a streamed response. The last part has the header, `more` and `count`.

@@ -45,7 +45,10 @@ printed after the key and value.";
 /// held. The command gets ETCD_LOCK_KEY and ETCD_LOCK_REV in its environment. Its exit status is
 /// passed on. Under the name quorate, losing the lock meanwhile is an error.
 #[derive(Clone, Debug, clap::Args)]
-#[command(override_usage = "quorate lock [options] <lockname> [--] [exec-command arg1 arg2 ...]", after_long_help = FENCED)]
+#[command(
+    override_usage = "quorate lock [options] <lockname> [--] [exec-command arg1 arg2 ...]",
+    after_long_help = FENCED,
+)]
 pub(crate) struct Args {
     /// Name of the lock, and a command
     #[arg(value_name = "NAME [COMMAND]", num_args = 0..)]
@@ -127,9 +130,10 @@ impl Args {
             variables.extend(guard.iter().flat_map(Guard::variables));
             run(program, args, variables, &mut lock.lease).await?;
             let fails_on_loss = self.fenced || personality == Personality::Quorate;
-            if fails_on_loss
-                && (lock.lease.is_lost() || !is_held(&session.client, lock, guard.as_ref()).await?)
-            {
+            if !fails_on_loss {
+                return Ok(());
+            }
+            if lock.lease.is_lost() || !is_held(&session.client, lock, guard.as_ref()).await? {
                 return Err(CliError::new(
                     Kind::General,
                     "the lock was lost while the command ran",
@@ -137,7 +141,9 @@ impl Args {
             }
             return Ok(());
         }
-        if let Some(guard) = guard.filter(|_| session.output.format() == Some(Format::Simple)) {
+        if let Some(guard) = guard
+            && session.output.format() == Some(Format::Simple)
+        {
             output::line(&guard.compare())?;
         }
         tokio::select! {
@@ -169,6 +175,7 @@ impl Guard {
     }
 }
 
+/// Asks the cluster whether the lock's key still exists, with the guard's revision if there is one.
 async fn is_held(client: &Client, lock: &Lock, guard: Option<&Guard>) -> Result<bool, CliError> {
     let reply = requests::range(client, requests::with_key(&lock.key)).await?;
     Ok(reply
@@ -198,9 +205,10 @@ async fn run(
             child.wait().await?
         }
     };
-    outcome(status).map_or(Ok(()), |(text, code)| {
-        Err(CliError::new(Kind::Command(code), text))
-    })
+    match outcome(status) {
+        None => Ok(()),
+        Some((text, code)) => Err(CliError::new(Kind::Command(code), text)),
+    }
 }
 
 /// Why a program could not be started, with the texts of etcdctl.
@@ -249,12 +257,7 @@ fn outcome(status: ExitStatus) -> Option<(String, u8)> {
         13 => "broken pipe",
         14 => "alarm clock",
         15 => "terminated",
-        _ => "",
-    };
-    let name = if name.is_empty() {
-        format!("signal {signal}")
-    } else {
-        name.to_owned()
+        _ => &format!("signal {signal}"),
     };
     let dumped = if status.core_dumped() {
         " (core dumped)"

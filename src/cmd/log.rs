@@ -7,7 +7,6 @@ use std::{ffi::OsString, time::Duration};
 
 use jiff::Timestamp;
 use quorate_proto::mvccpb::{KeyValue, event::EventType};
-use serde_json::Value;
 use tokio::time::timeout;
 
 use super::support::{
@@ -46,7 +45,9 @@ impl Args {
         let end = present.as_ref().map_or(now, |kv| kv.mod_revision);
         let mut watcher = Watcher::of_key(client, &key, 1);
         let mut list = output.list();
+        // The version that was printed last. Its `version` is 0 while the key does not exist.
         let mut last = KeyValue::default();
+        // The history is complete up to this revision.
         let mut reached = 1;
         let mut silences = 0;
         while reached < end {
@@ -78,6 +79,7 @@ impl Args {
             } else if reply.canceled {
                 return Err(watcher::cancellation(&reply).into());
             } else if versions.is_empty() && last.version == 0 {
+                // A response without events is a progress notification.
                 reached = reply.header.unwrap_or_default().revision;
             }
             for kv in versions {
@@ -102,12 +104,19 @@ impl Args {
 /// Returns the row for one version of the key. A deletion has version 0.
 fn version_row(kv: &KeyValue) -> Row<'static> {
     let (event, value) = match kv.version {
-        0 => (EventType::Delete, Value::Null.into()),
+        0 => (EventType::Delete, Cell::NULL),
         _ => (EventType::Put, Cell::Value(kv.value.clone())),
     };
-    row!["revision" => kv.mod_revision, "event" => event_cell(event), "version" => kv.version, "time" => time(kv), "value" => value]
+    row![
+        "revision" => kv.mod_revision,
+        "event" => event_cell(event),
+        "version" => kv.version,
+        "time" => time(kv),
+        "value" => value,
+    ]
 }
 
+/// Returns the latest time of change that a Kubernetes object names, or `None` for other values.
 fn time(kv: &KeyValue) -> Option<String> {
     let object = Decode::K8s.data(&kv.value);
     let changes = object["metadata"]["managedFields"]

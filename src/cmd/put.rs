@@ -52,7 +52,13 @@ pub(crate) struct Args {
     ignore_lease: bool,
 
     /// Delete the key after this many seconds, using a new lease whose id is printed
-    #[arg(long, help_heading = extensions::HEADING, value_name = "SECONDS", value_parser = flag_int, conflicts_with_all = ["lease", "ignore_lease"])]
+    #[arg(
+        long,
+        help_heading = extensions::HEADING,
+        value_name = "SECONDS",
+        value_parser = flag_int,
+        conflicts_with_all = ["lease", "ignore_lease"],
+    )]
     ttl: Option<i64>,
 
     /// Read the value from a file
@@ -93,11 +99,13 @@ impl Args {
         let lease = request.lease;
         match call!(session.client, AtMostOnce, kv.put(request)).await {
             Ok(reply) if ttl.is_some() && context.global.output.is_some() => {
-                let previous = reply
-                    .prev_kv
-                    .map_or(serde_json::Value::Null.into(), |kv| Cell::Value(kv.value));
+                let previous = reply.prev_kv.map_or(Cell::NULL, |kv| Cell::Value(kv.value));
                 let revision = reply.header.unwrap_or_default().revision;
-                session.output.rows(&[row!["id" => Cell::lease(lease), "revision" => revision, "previous" => previous]])
+                session.output.rows(&[row![
+                    "id" => Cell::lease(lease),
+                    "revision" => revision,
+                    "previous" => previous,
+                ]])
             }
             Ok(reply) => session.output.print(Reply::Put(&reply)),
             Err(error) => {
@@ -120,7 +128,8 @@ impl Args {
     ) -> Result<PutRequest, CliError> {
         if self.ttl.is_some() {
             return Err(CliError::bad_args(
-                "put --ttl grants a lease, which a transaction cannot do: grant the lease first, and use --lease",
+                "put --ttl grants a lease, which a transaction cannot do: grant the lease first, \
+                 and use --lease",
             ));
         }
         if self.dry_run {
@@ -153,27 +162,25 @@ impl Args {
         let lease = parse_int(&self.lease, 16).map_err(|error| {
             CliError::bad_args(format!("bad lease ID ({error}), expecting ID in Hex"))
         })?;
-        let prev_kv = self.prev_kv;
-        let ignore_value = self.ignore_value;
-        let ignore_lease = self.ignore_lease;
         Ok(PutRequest {
             key,
             value,
             lease,
-            prev_kv,
-            ignore_value,
-            ignore_lease,
+            prev_kv: self.prev_kv,
+            ignore_value: self.ignore_value,
+            ignore_lease: self.ignore_lease,
         })
     }
 }
 
+/// Prints what the put would change, for a dry run.
 async fn show_change(session: &Session, put: PutRequest) -> Result<(), CliError> {
     let (action, old) = match requests::get(&session.client, &put.key, 0).await?.0 {
         Some(kv) => ("would replace", Cell::Value(kv.value)),
         None if put.ignore_value || put.ignore_lease => {
             return Err(requests::conflict(&session.client, &put.key).await.into());
         }
-        None => ("would create", serde_json::Value::Null.into()),
+        None => ("would create", Cell::NULL),
     };
     let new = if put.ignore_value {
         old.clone()
@@ -188,12 +195,6 @@ async fn show_change(session: &Session, put: PutRequest) -> Result<(), CliError>
 /// Revokes the lease of a failed put. If that fails too, the lease expires. So does the key, if the
 /// put succeeded and only its response was lost.
 async fn revoke_lease(client: &Client, id: i64) {
-    drop(
-        call!(
-            client,
-            Idempotent,
-            lease.lease_revoke(LeaseRevokeRequest { id })
-        )
-        .await,
-    );
+    let request = LeaseRevokeRequest { id };
+    let _ = call!(client, Idempotent, lease.lease_revoke(request)).await;
 }

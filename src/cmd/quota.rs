@@ -21,7 +21,12 @@ pub(crate) enum Verb {
         /// Prefix of existing keys
         prefix: OsString,
         /// Limit for the names and current values of the keys, such as 500MB or 1GiB
-        #[arg(long, value_name = "SIZE", value_parser = parse_size, required_unless_present = "keys")]
+        #[arg(
+            long,
+            value_name = "SIZE",
+            value_parser = parse_size,
+            required_unless_present = "keys",
+        )]
         bytes: Option<i64>,
         /// Limit for the number of keys
         #[arg(long, value_name = "COUNT", value_parser = clap::value_parser!(i64).range(1..))]
@@ -65,14 +70,9 @@ impl Verb {
                 .await
             }
         };
-        session.output.rows(
-            &reply
-                .map_err(own_call_error)?
-                .quotas
-                .into_iter()
-                .map(to_row)
-                .collect::<Vec<_>>(),
-        )
+        let quotas = reply.map_err(own_call_error)?.quotas;
+        let rows: Vec<_> = quotas.into_iter().map(to_row).collect();
+        session.output.rows(&rows)
     }
 }
 
@@ -91,6 +91,6 @@ fn to_row(quota: Quota) -> Row<'static> {
         "keys" => quota.keys,
         "keys_max" => (quota.keys_max != 0).then_some(quota.keys_max),
         "bytes" => Cell::Size(quota.bytes),
-        "bytes_max" => if quota.bytes_max == 0 { ().into() } else { Cell::Size(quota.bytes_max) },
+        "bytes_max" => if quota.bytes_max == 0 { Cell::NULL } else { Cell::Size(quota.bytes_max) },
     ]
 }

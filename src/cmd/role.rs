@@ -56,7 +56,8 @@ pub(crate) enum Verb {
     },
     /// Grant reading or writing of keys to a role
     #[command(
-        override_usage = "quorate role grant-permission <role name> <permission type> <key> [endkey] [options]"
+        override_usage = "quorate role grant-permission <role name> <permission type> <key> \
+            [endkey] [options]"
     )]
     GrantPermission {
         /// Role, then read, write or readwrite, then a key, and optionally the end of the range
@@ -97,6 +98,7 @@ impl Reach {
         personality: Personality,
         words: &[OsString],
     ) -> Result<(Bytes, Bytes), CliError> {
+        // The byte 0 is the lowest key. As the end of a range it means that there is no end.
         let open = || Bytes::from_static(&[0]);
         let key = words
             .first()
@@ -117,14 +119,9 @@ impl Reach {
                     remedy,
                 )?;
             }
-            return Ok((
-                open(),
-                if self.prefix || self.from_key {
-                    open()
-                } else {
-                    Bytes::new()
-                },
-            ));
+            let is_range = self.prefix || self.from_key;
+            let range_end = if is_range { open() } else { Bytes::new() };
+            return Ok((open(), range_end));
         }
         let range_end = match words.get(1) {
             Some(_) if self.prefix => {
@@ -149,68 +146,77 @@ impl Reach {
 impl Verb {
     pub(crate) async fn run(self, context: &Context) -> Result<(), CliError> {
         match self {
-            Self::Add { args } => {
-                let [name] = texts(&args, "role add command requires role name as its argument")?;
-                let session = context.session()?;
-                let request = AuthRoleAddRequest { name: name.clone() };
-                let header = call!(session.client, AtMostOnce, auth.role_add(request))
-                    .await?
-                    .header;
-                session.output.print(Reply::Auth(AuthReply::Done {
-                    text: &format!("Role {name} created"),
-                    header: &header,
-                }))
-            }
-            Self::Delete { args } => {
-                let [name] = texts(
-                    &args,
-                    "role delete command requires role name as its argument",
-                )?;
-                let session = context.session()?;
-                let request = AuthRoleDeleteRequest { role: name.clone() };
-                let header = call!(session.client, AtMostOnce, auth.role_delete(request))
-                    .await?
-                    .header;
-                session.output.print(Reply::Auth(AuthReply::Done {
-                    text: &format!("Role {name} deleted"),
-                    header: &header,
-                }))
-            }
-            Self::Get { args } => {
-                let [name] = texts(&args, "role get command requires role name as its argument")?;
-                let session = context.session()?;
-                let request = AuthRoleGetRequest { role: name.clone() };
-                let reply = call!(session.client, Idempotent, auth.role_get(request)).await?;
-                session.output.print(Reply::Auth(AuthReply::Role {
-                    name: &name,
-                    reply: &reply,
-                }))
-            }
-            Self::List { args } => {
-                if !args.is_empty() {
-                    return Err(CliError::bad_args(
-                        "role list command requires no arguments",
-                    ));
-                }
-                let session = context.session()?;
-                let reply = call!(
-                    session.client,
-                    Idempotent,
-                    auth.role_list(AuthRoleListRequest {})
-                )
-                .await?;
-                session.output.print(Reply::Auth(AuthReply::Roles(&reply)))
-            }
+            Self::Add { args } => add(context, &args).await,
+            Self::Delete { args } => delete(context, &args).await,
+            Self::Get { args } => get(context, &args).await,
+            Self::List { args } => list(context, &args).await,
             Self::GrantPermission { args, reach } => grant(context, &args, reach).await,
             Self::RevokePermission { args, reach } => revoke(context, &args, reach).await,
         }
     }
 }
 
+async fn add(context: &Context, args: &[OsString]) -> Result<(), CliError> {
+    let [name] = texts(args, "role add command requires role name as its argument")?;
+    let session = context.session()?;
+    let request = AuthRoleAddRequest { name: name.clone() };
+    let header = call!(session.client, AtMostOnce, auth.role_add(request))
+        .await?
+        .header;
+    session.output.print(Reply::Auth(AuthReply::Done {
+        text: &format!("Role {name} created"),
+        header: &header,
+    }))
+}
+
+async fn delete(context: &Context, args: &[OsString]) -> Result<(), CliError> {
+    let [name] = texts(
+        args,
+        "role delete command requires role name as its argument",
+    )?;
+    let session = context.session()?;
+    let request = AuthRoleDeleteRequest { role: name.clone() };
+    let header = call!(session.client, AtMostOnce, auth.role_delete(request))
+        .await?
+        .header;
+    session.output.print(Reply::Auth(AuthReply::Done {
+        text: &format!("Role {name} deleted"),
+        header: &header,
+    }))
+}
+
+async fn get(context: &Context, args: &[OsString]) -> Result<(), CliError> {
+    let [name] = texts(args, "role get command requires role name as its argument")?;
+    let session = context.session()?;
+    let request = AuthRoleGetRequest { role: name.clone() };
+    let reply = call!(session.client, Idempotent, auth.role_get(request)).await?;
+    session.output.print(Reply::Auth(AuthReply::Role {
+        name: &name,
+        reply: &reply,
+    }))
+}
+
+async fn list(context: &Context, args: &[OsString]) -> Result<(), CliError> {
+    if !args.is_empty() {
+        return Err(CliError::bad_args(
+            "role list command requires no arguments",
+        ));
+    }
+    let session = context.session()?;
+    let reply = call!(
+        session.client,
+        Idempotent,
+        auth.role_list(AuthRoleListRequest {})
+    )
+    .await?;
+    session.output.print(Reply::Auth(AuthReply::Roles(&reply)))
+}
+
 async fn grant(context: &Context, args: &[OsString], reach: Reach) -> Result<(), CliError> {
     let [name, kind, _, ..] = args else {
         return Err(CliError::bad_args(
-            "role grant command requires role name, permission type, and key [endkey] as its argument",
+            "role grant command requires role name, permission type, and key [endkey] as its \
+             argument",
         ));
     };
     let name = key::name(name)?;

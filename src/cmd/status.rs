@@ -8,7 +8,6 @@ use std::{
 };
 
 use console::{Color, style};
-use serde_json::Value;
 
 use super::support::{
     cluster::{
@@ -71,6 +70,7 @@ impl Args {
         }
     }
 
+    /// Prints the page after each interval. Returns only if the output fails.
     async fn follow(
         &self,
         context: &Context,
@@ -110,6 +110,7 @@ impl Args {
     }
 }
 
+/// The highest revision that a member reports.
 fn revision(view: &View) -> Option<i64> {
     view.members
         .iter()
@@ -140,10 +141,12 @@ fn print_page(
         .map(|(kind, member)| format!("alarm {kind} of member {member}"));
     let problems: Vec<_> = problems.chain(alarms).collect();
     let tally = view.tally();
-    let verdict = match (overview::has_quorum(view), problems.is_empty()) {
-        (false, _) => style("No quorum").red(),
-        (true, false) => style("Degraded").yellow(),
-        (true, true) => style("Healthy").green(),
+    let verdict = if !overview::has_quorum(view) {
+        style("No quorum").red()
+    } else if problems.is_empty() {
+        style("Healthy").green()
+    } else {
+        style("Degraded").yellow()
     };
     let revision = revision(view)
         .map(|revision| format!("; revision {revision}"))
@@ -153,7 +156,9 @@ fn print_page(
         .unwrap_or_default();
     output::line(&format!("{}: {tally}{revision}{rate}\n", verdict.bold()))?;
     output.rows(&rows)?;
-    overview::etcd_mode(view).map_or(Ok(()), |mode| output::line(&format!("\nIn {mode}.")))?;
+    if let Some(mode) = overview::etcd_mode(view) {
+        output::line(&format!("\nIn {mode}."))?;
+    }
     if problems.is_empty() {
         Ok(())
     } else {
@@ -164,15 +169,20 @@ fn print_page(
     }
 }
 
-/// Without details, a row fits 80 columns.
+/// Describes a member. Without details, the row fits 80 columns.
 fn member_row(view: &View, member: &MemberView, with_details: bool) -> Row<'static> {
     let status = member.status();
     let role = view.role(member);
-    let size = |bytes: Option<i64>| bytes.map_or(Value::Null.into(), Cell::Size);
+    let colour = if view.is_healthy(member) {
+        Color::Green
+    } else {
+        Color::Red
+    };
+    let size = |bytes: Option<i64>| bytes.map_or(Cell::NULL, Cell::Size);
     let mut row = row![
         "name" => member.name.as_str(),
         "id" => Cell::member(member.id),
-        "role" => Cell::Coloured(if view.is_healthy(member) { Color::Green } else { Color::Red }, role.to_owned()),
+        "role" => Cell::Coloured(colour, role.to_owned()),
         "version" => status.map(|status| status.version.as_str()),
         "term" => status.map(|status| status.term),
         "lag" => view.lag(member),

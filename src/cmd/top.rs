@@ -55,6 +55,7 @@ impl Args {
             for (endpoint, reply) in endpoints.iter().zip(join_all(calls).await) {
                 match reply {
                     Ok(reply) => replies.push(reply),
+                    // All endpoints have failed.
                     Err(error) if errors.len() + 1 == endpoints.len() => {
                         return Err(own_call_error(error));
                     }
@@ -65,25 +66,21 @@ impl Args {
             rows.extend(self.busiest("client", replies.iter().flat_map(|reply| &reply.clients)));
             if Term::stdout().is_term() && !output.has_layout() {
                 clear_screen()?;
-                // Two lines of titles, and one for the cursor.
-                rows.truncate(
-                    usize::from(Term::stdout().size().0)
-                        .saturating_sub(3 + errors.len())
-                        .max(1),
-                );
-                note(format_args!(
-                    "{} in the last second. Ctrl-C ends.",
-                    if rows.is_empty() {
-                        "No requests"
-                    } else {
-                        "Requests"
-                    }
-                ));
+                let (height, _) = Term::stdout().size();
+                // Two lines are for titles, and one is for the cursor.
+                let other_lines = 3 + errors.len();
+                rows.truncate(usize::from(height).saturating_sub(other_lines).max(1));
+                let title = if rows.is_empty() {
+                    "No requests"
+                } else {
+                    "Requests"
+                };
+                note(format_args!("{title} in the last second. Ctrl-C ends."));
             }
             output.rows(&rows)?;
-            errors
-                .iter()
-                .for_each(|error| note(format_args!("{error}")));
+            for error in &errors {
+                note(error);
+            }
             is_complete &= errors.is_empty();
         }
         if is_complete {
@@ -93,6 +90,7 @@ impl Args {
         }
     }
 
+    /// Adds up the traffic of all members by name. Returns those with the most operations.
     fn busiest<'a>(
         &self,
         kind: &str,
@@ -109,9 +107,14 @@ impl Args {
         let mut sums: Vec<_> = sums.into_iter().collect();
         sums.sort_by_key(|(_, sum)| Reverse(sum.reads + sum.writes));
         let rows = sums.into_iter().take(self.limit).map(|(name, sum)| {
+            let name = if name.is_empty() {
+                "(no prefix)".into()
+            } else {
+                name.clone()
+            };
             row![
                 "kind" => kind,
-                "name" => Cell::Key(if name.is_empty() { "(no prefix)".into() } else { name.clone() }),
+                "name" => Cell::Key(name),
                 "reads" => sum.reads,
                 "writes" => sum.writes,
                 "read_bytes" => Cell::Size(sum.read_bytes.cast_signed()),

@@ -21,7 +21,13 @@ pub(crate) struct Args {
     prefix: Option<OsString>,
 
     /// Number of levels to show
-    #[arg(short = 'L', long, value_name = "N", default_value = "32", value_parser = clap::value_parser!(u8).range(1..))]
+    #[arg(
+        short = 'L',
+        long,
+        value_name = "N",
+        default_value = "32",
+        value_parser = clap::value_parser!(u8).range(1..),
+    )]
     depth: u8,
 
     /// Revision to read at, 0 for the newest
@@ -52,6 +58,7 @@ impl Args {
         }
         let revision = root.scan.revision();
         let mut list = output.list();
+        // The directories from the root to the current one, each with the indentation of its lines.
         let mut levels = vec![(root, String::new())];
         while let Some((level, indent)) = levels.last_mut() {
             let Some(child) = level.next().await? else {

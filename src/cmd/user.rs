@@ -37,8 +37,16 @@ pub(crate) enum Verb {
         #[arg(value_name = "USER", num_args = 0..)]
         args: Vec<OsString>,
         /// Ask for the password at the terminal; otherwise it is read from standard input
-        #[arg(long, value_name = "BOOL", action = clap::ArgAction::Set, num_args = 0..=1, require_equals = true,
-              default_value = "true", default_missing_value = "true", value_parser = super::support::gotext::parse_bool)]
+        #[arg(
+            long,
+            value_name = "BOOL",
+            action = clap::ArgAction::Set,
+            num_args = 0..=1,
+            require_equals = true,
+            default_value = "true",
+            default_missing_value = "true",
+            value_parser = super::support::gotext::parse_bool,
+        )]
         interactive: bool,
         /// Password of the new user
         #[arg(
@@ -83,8 +91,16 @@ pub(crate) enum Verb {
         #[arg(value_name = "USER", num_args = 0..)]
         args: Vec<OsString>,
         /// Ask for the password at the terminal; otherwise it is read from standard input
-        #[arg(long, value_name = "BOOL", action = clap::ArgAction::Set, num_args = 0..=1, require_equals = true,
-              default_value = "true", default_missing_value = "true", value_parser = super::support::gotext::parse_bool)]
+        #[arg(
+            long,
+            value_name = "BOOL",
+            action = clap::ArgAction::Set,
+            num_args = 0..=1,
+            require_equals = true,
+            default_value = "true",
+            default_missing_value = "true",
+            value_parser = super::support::gotext::parse_bool,
+        )]
         interactive: bool,
     },
     /// Grant a role to a user
@@ -113,93 +129,11 @@ impl Verb {
                 no_password,
             } => add(context, &args, interactive, new_user_password, no_password).await,
             Self::Get { args, detail } => get(context, &args, detail).await,
-            Self::Delete { args } => {
-                let [name] = texts(
-                    &args,
-                    "user delete command requires user name as its argument",
-                )?;
-                let session = context.session()?;
-                let request = AuthUserDeleteRequest { name: name.clone() };
-                let header = call!(session.client, AtMostOnce, auth.user_delete(request))
-                    .await?
-                    .header;
-                done(&session.output, &format!("User {name} deleted"), &header)
-            }
-            Self::List { args } => {
-                if !args.is_empty() {
-                    return Err(CliError::bad_args(
-                        "user list command requires no arguments",
-                    ));
-                }
-                let session = context.session()?;
-                let reply = call!(
-                    session.client,
-                    Idempotent,
-                    auth.user_list(AuthUserListRequest {})
-                )
-                .await?;
-                session.output.print(Reply::Auth(AuthReply::Users(&reply)))
-            }
-            Self::Passwd { args, interactive } => {
-                let [name] = texts(
-                    &args,
-                    "user passwd command requires user name as its argument",
-                )?;
-                // The new password is asked for before that of the logged-in user, as in etcdctl.
-                // Scripts rely on that order.
-                let password = new_password(context, &name, interactive)?;
-                let session = context.session()?;
-                let request = AuthUserChangePasswordRequest {
-                    name,
-                    password,
-                    hashed_password: String::new(),
-                };
-                let reply = call!(
-                    session.client,
-                    AtMostOnce,
-                    auth.user_change_password(request)
-                )
-                .await?;
-                done(&session.output, "Password updated", &reply.header)
-            }
-            Self::GrantRole { args } => {
-                let [user, role] = texts(
-                    &args,
-                    "user grant command requires user name and role name as its argument",
-                )?;
-                let session = context.session()?;
-                let request = AuthUserGrantRoleRequest {
-                    user: user.clone(),
-                    role: role.clone(),
-                };
-                let header = call!(session.client, AtMostOnce, auth.user_grant_role(request))
-                    .await?
-                    .header;
-                done(
-                    &session.output,
-                    &format!("Role {role} is granted to user {user}"),
-                    &header,
-                )
-            }
-            Self::RevokeRole { args } => {
-                let [user, role] = texts(
-                    &args,
-                    "user revoke-role requires user name and role name as its argument",
-                )?;
-                let session = context.session()?;
-                let request = AuthUserRevokeRoleRequest {
-                    name: user.clone(),
-                    role: role.clone(),
-                };
-                let header = call!(session.client, AtMostOnce, auth.user_revoke_role(request))
-                    .await?
-                    .header;
-                done(
-                    &session.output,
-                    &format!("Role {role} is revoked from user {user}"),
-                    &header,
-                )
-            }
+            Self::Delete { args } => delete(context, &args).await,
+            Self::List { args } => list(context, &args).await,
+            Self::Passwd { args, interactive } => passwd(context, &args, interactive).await,
+            Self::GrantRole { args } => grant_role(context, &args).await,
+            Self::RevokeRole { args } => revoke_role(context, &args).await,
         }
     }
 }
@@ -266,6 +200,98 @@ async fn get(context: &Context, args: &[OsString], detail: bool) -> Result<(), C
         }))?;
     }
     Ok(())
+}
+
+async fn delete(context: &Context, args: &[OsString]) -> Result<(), CliError> {
+    let [name] = texts(
+        args,
+        "user delete command requires user name as its argument",
+    )?;
+    let session = context.session()?;
+    let request = AuthUserDeleteRequest { name: name.clone() };
+    let header = call!(session.client, AtMostOnce, auth.user_delete(request))
+        .await?
+        .header;
+    done(&session.output, &format!("User {name} deleted"), &header)
+}
+
+async fn list(context: &Context, args: &[OsString]) -> Result<(), CliError> {
+    if !args.is_empty() {
+        return Err(CliError::bad_args(
+            "user list command requires no arguments",
+        ));
+    }
+    let session = context.session()?;
+    let reply = call!(
+        session.client,
+        Idempotent,
+        auth.user_list(AuthUserListRequest {})
+    )
+    .await?;
+    session.output.print(Reply::Auth(AuthReply::Users(&reply)))
+}
+
+async fn passwd(context: &Context, args: &[OsString], interactive: bool) -> Result<(), CliError> {
+    let [name] = texts(
+        args,
+        "user passwd command requires user name as its argument",
+    )?;
+    // The new password is asked for before that of the logged-in user, as in etcdctl.
+    // Scripts rely on that order.
+    let password = new_password(context, &name, interactive)?;
+    let session = context.session()?;
+    let request = AuthUserChangePasswordRequest {
+        name,
+        password,
+        hashed_password: String::new(),
+    };
+    let reply = call!(
+        session.client,
+        AtMostOnce,
+        auth.user_change_password(request)
+    )
+    .await?;
+    done(&session.output, "Password updated", &reply.header)
+}
+
+async fn grant_role(context: &Context, args: &[OsString]) -> Result<(), CliError> {
+    let [user, role] = texts(
+        args,
+        "user grant command requires user name and role name as its argument",
+    )?;
+    let session = context.session()?;
+    let request = AuthUserGrantRoleRequest {
+        user: user.clone(),
+        role: role.clone(),
+    };
+    let header = call!(session.client, AtMostOnce, auth.user_grant_role(request))
+        .await?
+        .header;
+    done(
+        &session.output,
+        &format!("Role {role} is granted to user {user}"),
+        &header,
+    )
+}
+
+async fn revoke_role(context: &Context, args: &[OsString]) -> Result<(), CliError> {
+    let [user, role] = texts(
+        args,
+        "user revoke-role requires user name and role name as its argument",
+    )?;
+    let session = context.session()?;
+    let request = AuthUserRevokeRoleRequest {
+        name: user.clone(),
+        role: role.clone(),
+    };
+    let header = call!(session.client, AtMostOnce, auth.user_revoke_role(request))
+        .await?
+        .header;
+    done(
+        &session.output,
+        &format!("Role {role} is revoked from user {user}"),
+        &header,
+    )
 }
 
 /// Asks twice for a new password, or reads it from standard input.

@@ -29,7 +29,12 @@ pub(crate) struct Args {
     name: OsString,
 
     /// One of exists, deleted, changed, value=TEXT, value!=TEXT and contains=TEXT
-    #[arg(long, value_name = "CONDITION", default_value = "exists", value_parser = Condition::parse)]
+    #[arg(
+        long,
+        value_name = "CONDITION",
+        default_value = "exists",
+        value_parser = Condition::parse,
+    )]
     until: Condition,
 
     /// Fail with exit code 7 after this time
@@ -42,9 +47,8 @@ impl Args {
         let key = key::bytes(self.name);
         let (first, revision) = read(client, &key).await?;
         let limit = self.timeout.unwrap_or(Duration::MAX);
-        let kv = match tokio::time::timeout(limit, self.until.wait(client, first.clone(), revision))
-            .await
-        {
+        let waiting = self.until.wait(client, first.clone(), revision);
+        let kv = match tokio::time::timeout(limit, waiting).await {
             Ok(met) => met?,
             // The key is read once more, because the watch may have been at a member that stopped
             // answering.
@@ -104,6 +108,7 @@ impl Condition {
         })
     }
 
+    /// Whether the version `kv` meets the condition. `first` is the version when the wait began.
     fn holds(&self, kv: &KeyValue, first: &KeyValue) -> bool {
         match self {
             Self::Deleted => kv.version == 0,
@@ -116,6 +121,7 @@ impl Condition {
         }
     }
 
+    /// Returns the earliest version that meets the condition. `first` was read at `revision`.
     async fn wait(
         &self,
         client: &Client,

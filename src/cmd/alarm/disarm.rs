@@ -2,7 +2,7 @@
 
 use quorate_proto::etcdserverpb::{AlarmRequest, AlarmResponse, alarm_request::AlarmAction};
 
-use super::alarms;
+use super::list::alarms;
 use crate::cmd::support::{
     args::unused_args::UnusedArgs, client::call, context::Context, error::CliError, output::Reply,
 };

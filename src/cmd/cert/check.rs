@@ -165,7 +165,13 @@ fn report_row(report: &Report, now: i64) -> Row<'static> {
     let expiries: Vec<Value> = report
         .expiries
         .iter()
-        .map(|expiry| json!({"file": expiry.path.display().to_string(), "kind": expiry.kind.name(), "until": date(expiry.until)}))
+        .map(|expiry| {
+            json!({
+                "file": expiry.path.display().to_string(),
+                "kind": expiry.kind.name(),
+                "until": date(expiry.until),
+            })
+        })
         .collect();
     let findings: Vec<Value> = report
         .findings
@@ -175,5 +181,10 @@ fn report_row(report: &Report, now: i64) -> Row<'static> {
             json!({"level": level, "problem": finding.problem, "text": finding.text})
         })
         .collect();
-    row!["ok" => report.is_ok(), "certificates" => certificates, "expiries" => expiries, "findings" => findings]
+    row![
+        "ok" => report.is_ok(),
+        "certificates" => certificates,
+        "expiries" => expiries,
+        "findings" => findings,
+    ]
 }

@@ -47,24 +47,27 @@ pub(crate) fn find(root: &Command, before: &[OsString], word: &str) -> Candidate
         )
     };
     let read = |words| command_line::read(root, Personality::Quorate, words).ok();
-    if let Some((_, path)) = before.split_first().filter(|(first, _)| *first == "help") {
-        let topics = help::TOPICS
-            .iter()
-            .filter(|_| path.is_empty())
-            .map(|(name, _)| (*name).to_owned());
-        let commands =
-            read(path).map(|line| subcommands(command_line::command_at(root, &line.path)));
-        return known(commands.into_iter().flatten().chain(topics).collect());
+    if let [first, path @ ..] = before
+        && first == "help"
+    {
+        let mut names = match read(path) {
+            Some(line) => subcommands(command_line::command_at(root, &line.path)),
+            None => Vec::new(),
+        };
+        if path.is_empty() {
+            names.extend(help::TOPICS.map(|(name, _)| name.to_owned()));
+        }
+        return known(names);
     }
     let Some(line) = read(before) else {
         // The last word may be a flag that lacks its value.
-        let values = before.split_last().and_then(|(flag, rest)| {
-            Some(values(
-                command_line::command_at(root, &read(rest)?.path),
-                flag.to_str()?,
-            ))
-        });
-        return known(values.unwrap_or_default());
+        if let [rest @ .., flag] = before
+            && let Some(line) = read(rest)
+        {
+            let command = command_line::command_at(root, &line.path);
+            return known(values(command, &flag.to_string_lossy()));
+        }
+        return known(Vec::new());
     };
     let command = command_line::command_at(root, &line.path);
     if word.starts_with('-') && line.before_dashes.is_none() {
@@ -104,8 +107,11 @@ pub(crate) async fn look_up(
         Box::pin(names(client, operand, base, word)),
     )
     .await;
-    let names = names.into_iter().flatten().flatten();
+    let Ok(Ok(names)) = names else {
+        return Vec::new();
+    };
     names
+        .into_iter()
         .filter(|name| name.starts_with(word) && !name.contains(char::is_control))
         .collect()
 }
@@ -128,7 +134,9 @@ async fn names(
                     names.push(word.to_owned());
                     break;
                 }
-                names.extend(String::from_utf8(child.path[base.len()..].to_vec()));
+                if let Ok(name) = str::from_utf8(&child.path[base.len()..]) {
+                    names.push(name.to_owned());
+                }
             }
             names
         }
@@ -181,6 +189,7 @@ fn flags(command: &Command) -> impl Iterator<Item = &Arg> {
     command.get_arguments().filter(|arg| !arg.is_hide_set())
 }
 
+/// Returns the values that a flag accepts, if they are a fixed list.
 fn values(command: &Command, flag: &str) -> Vec<String> {
     let name = flag.trim_start_matches('-');
     let arg = flags(command).find(|arg| {

@@ -39,7 +39,10 @@ impl Args {
         )
         .await?
         .responses;
-        let was_there = |response| matches!(response, Some(Response::ResponseDeleteRange(range)) if range.deleted > 0);
+        let was_there = |response| match response {
+            Some(Response::ResponseDeleteRange(range)) => range.deleted > 0,
+            _ => false,
+        };
         if !answers.into_iter().any(|answer| was_there(answer.response)) {
             return Err(opened.unknown());
         }

@@ -69,16 +69,17 @@ impl Args {
             value: self.size.to_string().into(),
             ..PutRequest::default()
         };
-        if !run_if(
-            &session.client,
-            vec![is_unused],
-            vec![request_op::Request::RequestPut(put)],
-        )
-        .await?
-        .succeeded
-        {
-            return Err(CliError::new(Kind::General, format!("the discovery token {token} is in use already"))
-                .hint(format!("Inspect it with quorate discovery show {token}, or leave out --token to get a new one")));
+        let writes = vec![request_op::Request::RequestPut(put)];
+        let reply = run_if(&session.client, vec![is_unused], writes).await?;
+        if !reply.succeeded {
+            return Err(CliError::new(
+                Kind::General,
+                format!("the discovery token {token} is in use already"),
+            )
+            .hint(format!(
+                "Inspect it with quorate discovery show {token}, or leave out \
+                    --token to get a new one"
+            )));
         }
         let endpoints = &context.global.endpoints;
         let text = format!(

@@ -48,10 +48,13 @@ impl Args {
             .filter_map(|kv| registry::parse(token, &kv.key, &kv.value, kv.create_revision));
         let registered = registry::in_order(registered.collect());
         if session.output.has_layout() {
-            let rows = registered.iter().enumerate().map(|(at, of)| {
+            let rows = registered.iter().enumerate().map(|(at, registration)| {
                 output::row![
-                    "id" => of.id.clone(), "name" => &*of.member.name, "peer_urls" => of.member.peer_urls.clone(),
-                    "is_member" => at < size, "cluster_size" => size,
+                    "id" => registration.id.clone(),
+                    "name" => &*registration.member.name,
+                    "peer_urls" => registration.member.peer_urls.clone(),
+                    "is_member" => at < size,
+                    "cluster_size" => size,
                 ]
             });
             return session.output.rows(&rows.collect::<Vec<_>>());

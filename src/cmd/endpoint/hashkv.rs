@@ -43,6 +43,9 @@ impl Args {
             }
         }
         output.print(Reply::HashKv(&list))?;
-        failure.map_or(Ok(()), |error| Err(error.into()))
+        match failure {
+            Some(error) => Err(error.into()),
+            None => Ok(()),
+        }
     }
 }

@@ -52,21 +52,17 @@ impl Args {
                 format!("cannot create migration plan: version {version:?} is not supported"),
             ));
         }
-        note(
-            match set_storage_version(
-                &self.data_dir,
-                (target > OLDEST).then_some(&*version),
-                self.force,
-            )
-            .map_err(failure)?
-            {
-                VersionChange::Changed => "updated storage version",
-                VersionChange::UpToDate => "storage version up-to-date",
-                VersionChange::NotNeeded => {
-                    "nothing to change in a directory of quorate; `quorate migrate export` makes one for etcd"
-                }
-            },
-        );
+        // etcd 3.5 stores no version.
+        let stored = (target > OLDEST).then_some(&*version);
+        let change = set_storage_version(&self.data_dir, stored, self.force).map_err(failure)?;
+        note(match change {
+            VersionChange::Changed => "updated storage version",
+            VersionChange::UpToDate => "storage version up-to-date",
+            VersionChange::NotNeeded => {
+                "nothing to change in a directory of quorate; `quorate migrate export` makes one \
+                 for etcd"
+            }
+        });
         Ok(())
     }
 }

@@ -39,7 +39,13 @@ pub(crate) struct Cli {
     write_out: String,
 
     /// How long to wait for an etcd to release its database; 0 for no limit
-    #[arg(long, global = true, value_name = "DURATION", default_value = "10s", value_parser = parse_duration)]
+    #[arg(
+        long,
+        global = true,
+        value_name = "DURATION",
+        default_value = "10s",
+        value_parser = parse_duration,
+    )]
     timeout: Duration,
 
     #[command(subcommand)]
@@ -72,24 +78,22 @@ impl Cli {
         let format =
             format.ok_or_else(|| CliError::new(Kind::Unsupported, "unsupported output format"))?;
         let output = Output::new(Mode::Etcdctl(format), Default::default());
-        match &self.verb {
-            Verb::Hashkv(args) => args
-                .args
-                .iter()
-                .for_each(|path| wait_until_released(path.as_ref(), self.timeout)),
-            Verb::Migrate(args) => {
-                wait_until_released(&args.data_dir.join("member/snap/db"), self.timeout)
-            }
-            _ => {}
-        }
         match self.verb {
             Verb::Snapshot(SnapshotVerb::Status(args)) => runtime()?.block_on(args.run(&output))?,
             Verb::Snapshot(SnapshotVerb::Restore(args)) => {
                 runtime()?.block_on(args.run(&output))?
             }
-            Verb::Hashkv(args) => runtime()?.block_on(args.run(&output))?,
+            Verb::Hashkv(args) => {
+                for path in &args.args {
+                    wait_until_released(path.as_ref(), self.timeout);
+                }
+                runtime()?.block_on(args.run(&output))?;
+            }
             Verb::Defrag(args) => args.run(&output)?,
-            Verb::Migrate(args) => args.run()?,
+            Verb::Migrate(args) => {
+                wait_until_released(&args.data_dir.join("member/snap/db"), self.timeout);
+                args.run()?;
+            }
             Verb::Completion(args) => args.run("etcdutl")?,
             Verb::Version => version::print_etcd_program("etcdutl")?,
         }
@@ -107,12 +111,12 @@ pub(crate) fn complete(text: &str) -> Result<(), CliError> {
 /// Waits for an etcd that is stopping. The command itself reports a missing or locked file.
 fn wait_until_released(path: &Path, limit: Duration) {
     const POLL: Duration = Duration::from_millis(50);
-    let (Ok(file), began) = (File::open(path), Instant::now()) else {
-        return;
-    };
-    while matches!(file.try_lock_shared(), Err(TryLockError::WouldBlock))
-        && (limit.is_zero() || began.elapsed() < limit)
-    {
+    let Ok(file) = File::open(path) else { return };
+    let began = Instant::now();
+    while let Err(TryLockError::WouldBlock) = file.try_lock_shared() {
+        if !limit.is_zero() && began.elapsed() >= limit {
+            return;
+        }
         std::thread::sleep(POLL);
     }
 }

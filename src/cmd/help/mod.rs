@@ -43,7 +43,8 @@ pub(crate) fn print(
         text.replace("Usage: quorate ", &format!("Usage: {program} "))
             .trim_end(),
     )?;
-    if (is_quorate || !is_long) && is_client {
+    let shows_global_flags = is_long && !is_quorate;
+    if is_client && !shows_global_flags {
         output::line(&format!(
             "\nUse \"{program} options\" for the global options"
         ))?;

@@ -7,7 +7,8 @@ use super::{examples::closing_text, topics::TOPICS};
 /// Returns the page. `root` must have been built.
 pub(crate) fn markdown(root: &Command) -> String {
     let mut page = String::from(
-        "# The command line\n\n`cargo run -- generate all .` writes this page from the help texts.\n\n",
+        "# The command line\n\n`cargo run -- generate all .` writes this page from the help \
+         texts.\n\n",
     );
     for title in TOPICS
         .iter()
@@ -30,7 +31,9 @@ pub(crate) fn markdown(root: &Command) -> String {
             command.get_about().cloned().unwrap_or_default()
         );
     }
-    visible(root).for_each(|command| section(command, "quorate", &mut page));
+    for command in visible(root) {
+        section(command, "quorate", &mut page);
+    }
     page
 }
 
@@ -40,6 +43,7 @@ fn visible(command: &Command) -> impl Iterator<Item = &Command> {
         .filter(|sub| !sub.is_hide_set() && sub.get_name() != "help")
 }
 
+/// Appends the section of a command, and those of its subcommands.
 fn section(command: &Command, parent: &str, page: &mut String) {
     let path = format!("{parent} {}", command.get_name());
     let about = command
@@ -49,7 +53,10 @@ fn section(command: &Command, parent: &str, page: &mut String) {
         .unwrap_or_default();
     *page += &format!("\n### {path}\n\n{}\n", escape(&about.to_string()));
     if command.has_subcommands() {
-        return visible(command).for_each(|sub| section(sub, &path, page));
+        for sub in visible(command) {
+            section(sub, &path, page);
+        }
+        return;
     }
     let closing = closing_text(command);
     let (notes, examples) = closing.split_at(closing.find("Example").unwrap_or(closing.len()));
@@ -63,6 +70,7 @@ fn section(command: &Command, parent: &str, page: &mut String) {
     );
 }
 
+/// Returns the table of a command's arguments, or an empty text if it has none.
 fn arguments(command: &Command) -> String {
     let rows: String = command
         .get_arguments()

@@ -107,9 +107,10 @@ fn parse(line: &[u8]) -> Result<Line, String> {
             ttl,
         });
     }
-    let key = Some(field("key")?)
-        .filter(|key| !key.is_empty())
-        .ok_or("the key is empty")?;
+    let key = field("key")?;
+    if key.is_empty() {
+        return Err("the key is empty".into());
+    }
     let lease = match &record["lease"] {
         Value::Null => 0,
         id => id

@@ -129,6 +129,25 @@ impl Args {
             ));
         }
         done?;
+        self.warn_of_skipped(&counts);
+
+        let verb = if self.dry_run { "Would write" } else { "Wrote" };
+        let skipped = counts.existing + counts.leased + counts.expiring;
+        let what = progress::keys_and_directories(written, counts.written_directories);
+        let row = row![
+            "written" => written,
+            "directories" => counts.written_directories,
+            "unchanged" => unchanged,
+            "skipped" => skipped,
+            "dry_run" => self.dry_run,
+        ];
+        output.result(
+            &format!("{verb} {what}; {unchanged} unchanged, {skipped} skipped"),
+            row,
+        )
+    }
+
+    fn warn_of_skipped(&self, counts: &Counts) {
         if counts.leased > 0 {
             note(format_args!(
                 "Warning: skipped {} with a lease; see --leased",
@@ -148,26 +167,14 @@ impl Args {
         }
         if counts.unsupported_directories > 0 {
             note(
-                "Warning: etcd and a cluster in etcd mode have no directories, so empty ones are left out",
+                "Warning: etcd and a cluster in etcd mode have no directories, so empty ones are \
+                 left out",
             );
         }
-        let verb = if self.dry_run { "Would write" } else { "Wrote" };
-        let skipped = counts.existing + counts.leased + counts.expiring;
-        let what = progress::keys_and_directories(written, counts.written_directories);
-        let row = row![
-            "written" => written,
-            "directories" => counts.written_directories,
-            "unchanged" => unchanged,
-            "skipped" => skipped,
-            "dry_run" => self.dry_run,
-        ];
-        output.result(
-            &format!("{verb} {what}; {unchanged} unchanged, {skipped} skipped"),
-            row,
-        )
     }
 }
 
+/// An import in progress.
 struct Import<'a> {
     args: &'a Args,
     client: &'a Client,
@@ -191,15 +198,16 @@ impl Import<'_> {
             if self.args.leased == Leased::Permanent {
                 line.put.lease = 0;
             }
+            // The key is sent twice: in the compare and in the put.
             let size = 2 * line.put.key.len() + line.put.value.len();
             let is_full =
                 batch.len() == BATCH_KEYS_MAX.min(limit.step()) || bytes + size > BATCH_BYTES_MAX;
             // A transaction cannot write a key twice.
-            if is_full
-                || batch.iter().any(|earlier| {
-                    earlier.put.key == line.put.key || earlier.is_directory != line.is_directory
-                })
-            {
+            let repeats_key = batch.iter().any(|earlier| earlier.put.key == line.put.key);
+            let changes_kind = batch
+                .last()
+                .is_some_and(|last| last.is_directory != line.is_directory);
+            if is_full || repeats_key || changes_kind {
                 limit.admit(batch.len()).await;
                 self.write(std::mem::take(&mut batch)).await?;
                 bytes = 0;
@@ -264,6 +272,8 @@ impl Import<'_> {
         }
     }
 
+    /// Creates directories or sets their TTLs. Where a directory is left as it is, its keys inherit
+    /// the TTL from the input.
     async fn write_directories(&mut self, batch: Vec<Line>) -> Result<(), CliError> {
         let present = Tree::of_keys(
             self.client,
@@ -304,12 +314,10 @@ impl Import<'_> {
                 Existing::Skip if differs => self.directories.add_inherited(&key, ttl),
                 _ => {
                     self.directories.add_copied(&key, ttl);
-                    if differs || now.is_none() {
-                        entries.push(tree::entry(
-                            if differs { Action::Set } else { Action::Keep },
-                            key,
-                            ttl,
-                        ));
+                    if differs {
+                        entries.push(tree::entry(Action::Set, key, ttl));
+                    } else if now.is_none() {
+                        entries.push(tree::entry(Action::Keep, key, ttl));
                     }
                 }
             }
@@ -322,6 +330,7 @@ impl Import<'_> {
         Ok(())
     }
 
+    /// Writes the keys that differ from the cluster's, unless another client changes one meanwhile.
     async fn write_keys(&mut self, batch: Vec<Line>) -> Result<(), CliError> {
         let read = |line: &Line| {
             Request::RequestRange(RangeRequest {
@@ -349,56 +358,49 @@ impl Import<'_> {
                     "the server did not respond to a read in a transaction",
                 ));
             };
-            match (present.kvs.first(), self.args.existing) {
-                (Some(kv), _)
-                    if kv.value == put.value
-                        && kv.lease == put.lease
-                        && present_ttls.ttl(kv) == ttl =>
-                {
+            let present = present.kvs.first();
+            if let Some(kv) = present {
+                let is_unchanged =
+                    kv.value == put.value && kv.lease == put.lease && present_ttls.ttl(kv) == ttl;
+                if is_unchanged {
                     self.counts.unchanged += 1;
+                    continue;
                 }
-                (Some(_), Existing::Skip) => self.counts.existing += 1,
-                (Some(_), Existing::Fail) => {
-                    return Err(exists(format!(
-                        "{} exists with another value, lease or TTL",
-                        quote(&put.key)
-                    )));
-                }
-                _ if ttl.is_some() && present_ttls.is_unsupported => {
-                    return Err(unsupported(&put.key));
-                }
-                _ if ttl.is_some() && !tree::is_path(&put.key) => {
-                    let text = format!(
-                        "{} is no path, so it cannot get the TTL of its directory",
-                        quote(&put.key)
-                    );
-                    return Err(CliError::new(Kind::Unmet, text).hint(EXPIRING_HINT));
-                }
-                (kv, _) => {
-                    compares.push(requests::modified_at(
-                        &put.key,
-                        kv.map_or(0, |kv| kv.mod_revision),
-                    ));
-                    entries.extend(tree::file_entry(&put.key, ttl));
-                    writes.push(Request::RequestPut(put));
+                match self.args.existing {
+                    Existing::Overwrite => {}
+                    Existing::Skip => {
+                        self.counts.existing += 1;
+                        continue;
+                    }
+                    Existing::Fail => {
+                        let key = quote(&put.key);
+                        return Err(exists(format!(
+                            "{key} exists with another value, lease or TTL"
+                        )));
+                    }
                 }
             }
+            if ttl.is_some() {
+                check_can_expire(&put.key, &present_ttls)?;
+            }
+            let revision = present.map_or(0, |kv| kv.mod_revision);
+            compares.push(requests::modified_at(&put.key, revision));
+            entries.extend(tree::file_entry(&put.key, ttl));
+            writes.push(Request::RequestPut(put));
         }
         entries.extend(
             self.directories
                 .guards(compares.iter().map(|compare| &compare.key)),
         );
         let count = writes.len() as u64;
-        if count > 0
-            && !self.args.dry_run
-            && !tree::run_if(self.client, compares, writes, entries)
-                .await?
-                .succeeded
-        {
-            return Err(CliError::new(
-                Kind::Unmet,
-                "another client has changed one of the keys",
-            ));
+        if count > 0 && !self.args.dry_run {
+            let reply = tree::run_if(self.client, compares, writes, entries).await?;
+            if !reply.succeeded {
+                return Err(CliError::new(
+                    Kind::Unmet,
+                    "another client has changed one of the keys",
+                ));
+            }
         }
         self.counts.written += count;
         Ok(())
@@ -411,4 +413,19 @@ fn exists(text: String) -> CliError {
 
 fn unsupported(key: &[u8]) -> CliError {
     CliError::from(tree::unsupported(key)).hint(EXPIRING_HINT)
+}
+
+/// Fails if the cluster cannot give this key a TTL.
+fn check_can_expire(key: &[u8], present: &Tree) -> Result<(), CliError> {
+    if present.is_unsupported {
+        return Err(unsupported(key));
+    }
+    if !tree::is_path(key) {
+        let text = format!(
+            "{} is no path, so it cannot get the TTL of its directory",
+            quote(key)
+        );
+        return Err(CliError::new(Kind::Unmet, text).hint(EXPIRING_HINT));
+    }
+    Ok(())
 }

@@ -59,7 +59,12 @@ pub(crate) struct Args {
     initial_cluster_token: Option<String>,
     /// Raise the revision by this amount, to exceed all revisions of the old cluster; 0 keeps the
     /// revision
-    #[arg(long, value_name = "COUNT", default_value_t = 1_000_000_000, value_parser = clap::value_parser!(i64).range(0..))]
+    #[arg(
+        long,
+        value_name = "COUNT",
+        default_value_t = 1_000_000_000,
+        value_parser = clap::value_parser!(i64).range(0..),
+    )]
     bump_revision: i64,
     /// Mark all history as compacted, so that clients with an old revision get an error
     #[arg(

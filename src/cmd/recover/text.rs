@@ -28,7 +28,8 @@ pub(crate) fn plan(plan: &Plan) -> String {
     }
     let (Some(quorum), Some(best)) = (&plan.quorum, plan.best) else {
         return text
-            + "None of these directories can be used for recovery. Look for others, or for a backup.\n";
+            + "None of these directories can be used for recovery. Look for others, or for a \
+                backup.\n";
     };
     text += &quorum_line(quorum);
     let facts = plan.found[best]
@@ -39,14 +40,14 @@ pub(crate) fn plan(plan: &Plan) -> String {
         return text + &not_lost(facts, quorum);
     }
     text += &note_on_longer_log(plan, best);
-    text += "The quorum is lost: these members cannot commit writes. If the others are permanently lost, recover from the directory that \
-             has the newest data:\n\n";
+    text += "The quorum is lost: these members cannot commit writes. If the others are \
+        permanently lost, recover from the directory that has the newest data:\n\n";
     text += &format!("  {}\n\n", apply_command(&plan.found[best].place, facts));
     let place = recovered_place(&plan.found[best].place);
     let token = plan.token.clone().unwrap_or_default();
     let (name, urls) = name_and_urls(facts);
-    text += "That directory is not changed. Then start the new member, with its other flags unchanged (addresses to listen on, \
-             TLS and so on):\n\n";
+    text += "That directory is not changed. Then start the new member, with its other flags \
+        unchanged (addresses to listen on, TLS and so on):\n\n";
     text += &format!(
         "  {}\n\n",
         serve_command(&place, &name, &urls, &list_of(&name, &urls), &token)
@@ -87,19 +88,21 @@ pub(crate) fn rebuilt(wanted: &Rebuild, rebuilt: &Rebuilt, dry_run: bool) -> Str
     text += &format!("  {}\n\n", serve_rebuilt_command(wanted, rebuilt));
     if wanted.initial_cluster.len() > 1 {
         return text
-            + "The other members of --initial-cluster each need a directory that was made from a copy of the same survivor by the same \
-               command, with --name, --initial-advertise-peer-urls and --data-dir of their own. Start none of them with an empty one.\n";
+            + "The other members of --initial-cluster each need a directory that was made from a \
+                copy of the same survivor by the same command, with --name, \
+                --initial-advertise-peer-urls and --data-dir of their own. Start none of them \
+                with an empty one.\n";
     }
     text + &rejoin()
 }
 
 /// Explains how the other members join the new cluster.
 fn rejoin() -> String {
-    "When it serves, let the others join one by one, each with an empty data directory (never with the old one):\n\n  \
-     quorate member add NAME --peer-urls=URLS\n  \
-     quorate serve --name NAME --data-dir EMPTY --initial-advertise-peer-urls URLS --initial-cluster LIST \
-     --initial-cluster-state existing\n\n\
-     `member add` prints the LIST. Keep the old directories until the new cluster works.\n"
+    "When it serves, let the others join one by one, each with an empty data directory (never \
+     with the old one):\n\n  quorate member add NAME --peer-urls=URLS\n  quorate serve --name \
+     NAME --data-dir EMPTY --initial-advertise-peer-urls URLS --initial-cluster LIST \
+     --initial-cluster-state existing\n\n`member add` prints the LIST. Keep the old directories \
+     until the new cluster works.\n"
         .into()
 }
 
@@ -172,7 +175,9 @@ fn quorum_line(quorum: &Quorum) -> String {
 /// Explains what to do instead of a recovery.
 fn not_lost(facts: &Facts, quorum: &Quorum) -> String {
     let mut text =
-        "The quorum is NOT lost: do not recover. Start these members as they are; they continue without recovery.\n".to_owned();
+        "The quorum is NOT lost: do not recover. Start these members as they are; they continue \
+         without recovery.\n"
+            .to_owned();
     let dead: Vec<_> = facts
         .members
         .iter()
@@ -205,8 +210,8 @@ fn note_on_longer_log(plan: &Plan, best: usize) -> String {
         return String::new();
     };
     format!(
-        "The log of member {:x} is longer, but ends in the older term {}: its extra entries cannot have been \
-             acknowledged, since term {} began without it.\n",
+        "The log of member {:x} is longer, but ends in the older term {}: its extra entries \
+         cannot have been acknowledged, since term {} began without it.\n",
         other.identity.member_id, other.last.term, chosen.last.term
     )
 }

@@ -44,7 +44,8 @@ pub(crate) enum ConfigError {
     #[error("--{flag}={value} must not be negative")]
     Negative { flag: &'static str, value: i64 },
     #[error(
-        "--election-timeout={election} must be at least {factor} times --heartbeat-interval={heartbeat}"
+        "--election-timeout={election} must be at least {factor} times \
+         --heartbeat-interval={heartbeat}"
     )]
     ElectionTooShort {
         election: u64,
@@ -102,7 +103,8 @@ pub(crate) enum DiscoveryFlagError {
     #[error("--discovery-token={0:?} can't be a part of a key; choose letters, digits and dashes")]
     Token(String),
     #[error(
-        "--discovery-endpoints: {0:?} is not an address such as 127.0.0.1:2379 or http://127.0.0.1:2379"
+        "--discovery-endpoints: {0:?} is not an address such as 127.0.0.1:2379 or \
+         http://127.0.0.1:2379"
     )]
     Endpoint(String),
     #[error(transparent)]
@@ -126,8 +128,9 @@ pub(crate) enum TlsFlagError {
         ca: &'static str,
     },
     #[error(
-        "--peer-auto-tls creates a self-signed certificate, but --peer-client-cert-auth, --peer-trusted-ca-file and \
-         --peer-crl-file require certificates signed by a CA; remove these flags or --peer-auto-tls"
+        "--peer-auto-tls creates a self-signed certificate, but --peer-client-cert-auth, \
+         --peer-trusted-ca-file and --peer-crl-file require certificates signed by a CA; remove \
+         these flags or --peer-auto-tls"
     )]
     AutoAndAuthority,
     #[error("--{cn} and --{hostname} exclude each other; leave one out")]
@@ -146,7 +149,8 @@ pub(crate) enum UserFlagError {
     #[error("--auth-token={0:?} must be simple or jwt,OPTION=VALUE,...")]
     Kind(String),
     #[error(
-        "--auth-token: {0:?} must have the form OPTION=VALUE; the options are sign-method, pub-key, priv-key and ttl, each once"
+        "--auth-token: {0:?} must have the form OPTION=VALUE; the options are sign-method, \
+         pub-key, priv-key and ttl, each once"
     )]
     Option(String),
     #[error("--auth-token: jwt needs {0}")]

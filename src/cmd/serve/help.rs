@@ -9,8 +9,7 @@ use super::{
     flags::{Flag, Support, Syntax, former},
 };
 
-const INTRODUCTION: &str = "\
-Run a server
+const INTRODUCTION: &str = "Run a server
 
 Usage:
   quorate serve [FLAGS]
@@ -127,7 +126,8 @@ mod tests {
             );
         }
         assert!(text.contains(
-            "--heartbeat-interval NUMBER\n      Set the milliseconds between two heartbeats of the leader [default: 100]\n"
+            "--heartbeat-interval NUMBER\n      Set the milliseconds between two heartbeats of \
+             the leader [default: 100]\n"
         ));
         assert!(text.contains("(no effect here)"));
     }

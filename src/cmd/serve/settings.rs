@@ -236,7 +236,8 @@ mod tests {
             (&["--name"][..], "--name needs a value"),
             (
                 &["--election-timeout=soon"],
-                "invalid value \"soon\" for --election-timeout: expected a whole number from 0 to 18446744073709551615",
+                "invalid value \"soon\" for --election-timeout: expected a whole number from 0 \
+                 to 18446744073709551615",
             ),
             (
                 &["--pre-vote=maybe"],
@@ -284,7 +285,8 @@ mod tests {
 
     #[test]
     fn no_arguments_panic() {
-        let good = "--name=a\n-name\nb\n--auto-tls\n--election-timeout=1000\n--log-outputs=a,b\n--grpc-keepalive-interval=1h2m\n--\nrest";
+        let good = "--name=a\n-name\nb\n--auto-tls\n--election-timeout=1000\n--log-outputs=a,b\n\
+            --grpc-keepalive-interval=1h2m\n--\nrest";
         let good = [
             good.into(),
             "--initial-cluster=a=http://b:1,c=unix://d".into(),

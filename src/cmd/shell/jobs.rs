@@ -107,7 +107,9 @@ impl Jobs {
                     biased;
                     _ = stopped => {}
                     Err(error) = job.run(number, &context, client, &printer) => match failure {
-                        Some(first) => _ = first.get_or_init(|| format!("job {number} has ended: {error}")),
+                        Some(first) => {
+                            first.get_or_init(|| format!("job {number} has ended: {error}"));
+                        }
                         // If the output is closed, the next command reports that.
                         None => _ = printer.lock()(format!("[{number}] ended: {error}\n")),
                     }

@@ -8,7 +8,7 @@ use quorate_core::offline::{
     restore::{Restore, Restored, restore},
 };
 
-use super::NewMemberArgs;
+use super::new_member::NewMemberArgs;
 use crate::cmd::support::{
     backup::{failure, one_path, progress_bar, with_file},
     error::{CliError, note},
@@ -77,7 +77,13 @@ pub(crate) struct RestoreTarget {
     wal_dir: OsString,
 
     /// Raise the revision by this amount; needs --mark-compacted
-    #[arg(long, alias = "revision-bump", value_name = "COUNT", default_value = "0", value_parser = flag_int)]
+    #[arg(
+        long,
+        alias = "revision-bump",
+        value_name = "COUNT",
+        default_value = "0",
+        value_parser = flag_int,
+    )]
     bump_revision: i64,
 
     /// Mark all history as compacted, so that watches from an old revision end with an error; needs
@@ -94,17 +100,20 @@ pub(crate) struct RestoreTarget {
 impl RestoreTarget {
     /// Checks the flags before a moment of a continuous backup is read, which can take long.
     pub(crate) fn check_for_moment(&self) -> Result<(), CliError> {
-        if (self.bump_revision != 0) != self.mark_compacted {
+        let is_bumped = self.bump_revision != 0;
+        if is_bumped != self.mark_compacted {
             return Err(failure(OfflineError::BumpAlone));
         }
         let has_several_members = self.member.cluster()?.members.len() > 1;
-        if has_several_members && self.bump_revision == 0 && !self.keep_revision {
+        let chooses_own_revision = !is_bumped && !self.keep_revision;
+        if has_several_members && chooses_own_revision {
             let error = CliError::bad_args(
                 "members that are restored separately would begin at different revisions",
             );
-            return Err(
-                error.hint("Make one file with --snapshot-file. Then run `quorate snapshot restore` with it for each member.")
-            );
+            return Err(error.hint(
+                "Make one file with --snapshot-file. Then run `quorate snapshot \
+                    restore` with it for each member.",
+            ));
         }
         Ok(())
     }
@@ -139,20 +148,22 @@ impl RestoreTarget {
             "wrote revision {revision} to {path}, for member {:x} of cluster {:x}",
             cluster.own, cluster.cluster_id
         ));
-        output.row_on_request(row!["data_dir" => path.to_string(), "revision" => revision, "member" => Cell::member(cluster.own)])
+        output.row_on_request(row![
+            "data_dir" => path.to_string(),
+            "revision" => revision,
+            "member" => Cell::member(cluster.own),
+        ])
     }
 }
 
 /// Reports what the restore has changed by itself, and what clients may not notice.
-fn explain(
-    wanted: &Restore,
-    Restored {
+fn explain(wanted: &Restore, restored: &Restored) {
+    let Restored {
         data_revision,
         revision,
         seen_revision,
         alarms,
-    }: &Restored,
-) {
+    } = restored;
     for (kind, member) in alarms {
         if let Some(alarm) = kind.public_type() {
             note(format_args!(
@@ -163,17 +174,22 @@ fn explain(
     }
     let is_raised = revision > data_revision;
     let is_snapshot = matches!(wanted.from, Source::Backup { .. });
+    if wanted.keeps_revision {
+        return;
+    }
     match seen_revision {
-        _ if wanted.keeps_revision => {}
         Some(seen) if revision <= seen => note(format_args!(
-            "Warning: clients have seen revision {seen}, which --bump-revision does not pass; their watches may miss changes"
+            "Warning: clients have seen revision {seen}, which --bump-revision does not pass; \
+             their watches may miss changes"
         )),
         _ if is_raised && wanted.bump_revision == 0 => note(format_args!(
-            "raised revision {data_revision} above all that clients have seen, and compacted the history; --keep-revision prevents that"
+            "raised revision {data_revision} above all that clients have seen, and compacted the \
+             history; --keep-revision prevents that"
         )),
         _ if is_snapshot && !is_raised => note(format_args!(
-            "Warning: clients that have seen later revisions will not notice this restore; for Kubernetes and other \
-             watchers, give --bump-revision {} --mark-compacted, with the same number for each member",
+            "Warning: clients that have seen later revisions will not notice this restore; for \
+             Kubernetes and other watchers, give --bump-revision {} --mark-compacted, with the \
+             same number for each member",
             quorate_backup::revision_above(*revision) - revision
         )),
         _ => {}

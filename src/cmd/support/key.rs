@@ -53,11 +53,11 @@ pub(crate) fn range(
     from_key: bool,
     needs: &str,
 ) -> Result<(Bytes, Bytes), CliError> {
-    let count = args.len();
-    let mut args = args.into_iter().map(bytes);
-    let Some(key) = args.next().filter(|_| count <= args_max) else {
+    if args.len() > args_max {
         return Err(CliError::bad_args(needs));
-    };
+    }
+    let mut args = args.into_iter().map(bytes);
+    let key = args.next().ok_or_else(|| CliError::bad_args(needs))?;
     if prefix && from_key {
         return Err(CliError::bad_args(
             "`--prefix` and `--from-key` cannot be set at the same time, choose one",
@@ -74,13 +74,16 @@ pub(crate) fn range(
 
 /// The range of one key, of all keys with that prefix, or of all keys from it on.
 pub(crate) fn open_range(key: Bytes, prefix: bool, from_key: bool) -> (Bytes, Bytes) {
-    let every = Bytes::from_static(&[0]);
-    match (prefix, from_key) {
-        (true, _) | (_, true) if key.is_empty() => (every.clone(), every),
-        (true, _) => (key.clone(), prefix_end(&key)),
-        (_, true) => (key, every),
-        (false, false) => (key, Bytes::new()),
+    if !prefix && !from_key {
+        return (key, Bytes::new());
     }
+    // The byte 0 is the lowest key. As the end of a range it means that there is no end.
+    let zero = Bytes::from_static(&[0]);
+    if key.is_empty() {
+        return (zero.clone(), zero);
+    }
+    let end = if prefix { prefix_end(&key) } else { zero };
+    (key, end)
 }
 
 #[cfg(test)]

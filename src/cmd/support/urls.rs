@@ -74,11 +74,15 @@ fn resolve(text: &str) -> String {
     else {
         return text.to_owned();
     };
-    let first: Option<SocketAddr> = (host.as_str(), port)
+    let found: Vec<SocketAddr> = (host.as_str(), port)
         .to_socket_addrs()
-        .ok()
-        .and_then(|found| found.min_by_key(|a| !a.is_ipv4()));
-    first.map_or_else(|| text.to_owned(), |address| format!("{tls} {address}"))
+        .unwrap_or_default()
+        .collect();
+    let ipv4 = found.iter().find(|address| address.is_ipv4());
+    match ipv4.or(found.first()) {
+        Some(address) => format!("{tls} {address}"),
+        None => text.to_owned(),
+    }
 }
 
 #[cfg(test)]

@@ -110,13 +110,13 @@ fn read(
 
 /// Whether the input has anything but white space.
 fn has_text(input: impl BufRead) -> Result<bool, CliError> {
-    let first = input
-        .bytes()
-        .find(|byte| !byte.as_ref().is_ok_and(u8::is_ascii_whitespace));
-    Ok(first
-        .transpose()
-        .map_err(|error| CliError::caused(Kind::InvalidInput, error))?
-        .is_some())
+    for byte in input.bytes() {
+        let byte = byte.map_err(|error| CliError::caused(Kind::InvalidInput, error))?;
+        if !byte.is_ascii_whitespace() {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }
 
 /// Like [`has_text`], but input that arrives after [`END_WAIT`] does not count.

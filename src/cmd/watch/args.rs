@@ -106,6 +106,8 @@ fn split(
     }
 }
 
+/// Builds the watch. As in etcdctl, an outer error ends an interactive session, and an inner error
+/// does not.
 fn watch(
     args: Vec<OsString>,
     command: Vec<OsString>,

@@ -31,7 +31,8 @@ use super::support::{
 /// ETCDCTL_WATCH_RANGE_END can replace the arguments.
 #[derive(Clone, Debug, clap::Args)]
 #[command(
-    override_usage = "quorate watch [options] [key or prefix] [range_end] [--] [exec-command arg1 arg2 ...]"
+    override_usage = "quorate watch [options] [key or prefix] [range_end] [--] \
+                      [exec-command arg1 arg2 ...]"
 )]
 pub(crate) struct Args {
     /// Key, the end of the range (exclusive), and a command after --
@@ -103,7 +104,8 @@ async fn interactive(
             line = lines.next_segment() => {
                 let line = line.map_err(|error| CliError::caused(Kind::InvalidInput, error))?;
                 let Some(line) = line else {
-                    return Err(CliError::new(Kind::InvalidInput, "error reading watch request line: EOF"));
+                    let text = "error reading watch request line: EOF";
+                    return Err(CliError::new(Kind::InvalidInput, text));
                 };
                 command(&line, &mut watcher, &mut commands, environment, personality)?;
             }
@@ -164,12 +166,9 @@ async fn show(
         note(format_args!("watch was canceled ({})", reason(reply)));
     }
     let revision = reply.header.unwrap_or_default().revision;
-    if reply.events.is_empty()
-        && !reply.canceled
-        && !reply.created
-        && reply.compact_revision == 0
-        && revision != 0
-    {
+    let changes_state = reply.canceled || reply.created || reply.compact_revision != 0;
+    let is_progress = reply.events.is_empty() && !changes_state && revision != 0;
+    if is_progress {
         session
             .output
             .remark(&format!("progress notify: {revision}"))?;

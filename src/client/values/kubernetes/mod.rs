@@ -49,6 +49,7 @@ static FIELDS: LazyLock<HashMap<(&str, u32), [&str; 3]>> = LazyLock::new(|| {
 
 /// Decodes a stored object. Returns `None` for all other values.
 pub fn decode(value: &[u8]) -> Option<Value> {
+    // Field 1 of the envelope has the API version and the kind. Field 2 has the object.
     let envelope = Fields::read(value.strip_prefix(b"k8s\0")?)?;
     let names = Fields::read(envelope.bytes(1))?;
     let api_version = names.text(1)?;
@@ -120,6 +121,7 @@ impl<'b> Fields<'b> {
     }
 }
 
+/// Converts a message of the named type to JSON. Returns `None` if it is malformed.
 fn object(message: &str, fields: &Fields<'_>, depth: usize) -> Option<Map<String, Value>> {
     let mut object = Map::new();
     for &(number, wire) in &fields.0 {
@@ -128,7 +130,9 @@ fn object(message: &str, fields: &Fields<'_>, depth: usize) -> Option<Map<String
             .get(&(message, number))
             .copied()
             .unwrap_or([&unknown, "list", "string"]);
-        if let ("map", Wire::Bytes(entry)) = (shape, wire) {
+        if shape == "map"
+            && let Wire::Bytes(entry) = wire
+        {
             let entry = Fields::read(entry)?;
             let map = object
                 .entry(name)
@@ -150,19 +154,23 @@ fn object(message: &str, fields: &Fields<'_>, depth: usize) -> Option<Map<String
             value
                 if shape == "nonzero"
                     && [json!(null), json!(""), json!(0), json!(false)].contains(&value) => {}
-            value => drop(object.insert(name.into(), value)),
+            value => {
+                object.insert(name.into(), value);
+            }
         }
     }
     Some(object)
 }
 
+/// Converts one value of the type `kind` to JSON. `depth` counts the messages around it.
 fn value(kind: &str, wire: Wire<'_>, depth: usize) -> Option<Value> {
     let fields = match (kind, wire) {
         ("bool", Wire::Number(number)) => return Some((number != 0).into()),
         (_, Wire::Number(number)) => return Some(number.into()),
         ("string", Wire::Bytes(bytes)) => return Some(lossless(bytes)),
         ("bytes", Wire::Bytes(bytes)) => return Some(BASE64_STANDARD.encode(bytes).into()),
-        (_, Wire::Bytes(bytes)) => Fields::read(bytes).filter(|_| depth < DEPTH_MAX)?,
+        _ if depth >= DEPTH_MAX => return None,
+        (_, Wire::Bytes(bytes)) => Fields::read(bytes)?,
     };
     let time = || Timestamp::new(fields.number(1), fields.number(2).try_into().ok()?).ok();
     // These types have their own JSON form.

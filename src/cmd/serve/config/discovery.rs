@@ -167,7 +167,8 @@ mod tests {
         let service = ["--discovery-endpoints=h:1", "--discovery-token=t"];
         assert_eq!(
             refusal(&[cluster, srv]),
-            "--initial-cluster and --discovery-srv both define the initial members; give one of them"
+            "--initial-cluster and --discovery-srv both define the initial members; give one of \
+             them"
         );
         assert!(
             refusal(&[cluster, service[0], service[1]])

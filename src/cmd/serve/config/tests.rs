@@ -179,7 +179,8 @@ fn a_new_cluster_must_list_this_member_with_its_advertised_urls() {
     );
     assert_eq!(
         refusal(&["--initial-cluster=default=http://127.0.0.1:8", advertise]),
-        "--initial-cluster gives this member the URLs http://127.0.0.1:8, but --initial-advertise-peer-urls is http://127.0.0.1:9"
+        "--initial-cluster gives this member the URLs http://127.0.0.1:8, but \
+         --initial-advertise-peer-urls is http://127.0.0.1:9"
     );
     assert_eq!(
         refusal(&[

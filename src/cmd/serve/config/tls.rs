@@ -266,7 +266,10 @@ fn warn_of_plain_urls(
             let url = &url.text;
             let cert = port.cert.name;
             let auto = port.auto.name;
-            warnings.push(format!("{url} is served without TLS, though --{cert} or --{auto} is set; https:// would use it"));
+            warnings.push(format!(
+                "{url} is served without TLS, though --{cert} or --{auto} is \
+                set; https:// would use it"
+            ));
         }
         if tls.demands_certificates() {
             let url = &url.text;

@@ -13,20 +13,28 @@ use crate::cmd::support::{
 /// Defines a [`TypedFlag`] constant for each entry, and `SECTIONS`, which lists them all.
 macro_rules! flags {
     ($($title:literal {
-        $($constant:ident: $type:ty = $default:literal, $help:literal $(, $method:ident($($argument:expr)?))*;)*
+        $(
+            $constant:ident: $type:ty = $default:literal,
+            $help:literal
+            $(, $method:ident($($argument:expr)?))*;
+        )*
     })*) => {
         $($(
             #[doc = $help]
             pub(crate) const $constant: &super::definition::TypedFlag<$type> = &{
-                const NAME: [u8; stringify!($constant).len()] = super::definition::kebab_case(stringify!($constant));
+                use super::definition::{FlagType, TypedFlag, kebab_case};
+
+                const NAME: [u8; stringify!($constant).len()] = kebab_case(stringify!($constant));
                 let Ok(name) = str::from_utf8(&NAME) else { panic!("the name of a flag is ASCII") };
-                let flag = Flag::new(name, <$type as super::definition::FlagType>::SYNTAX, $default, $help);
-                super::definition::TypedFlag(flag$(.$method($($argument)?))*, std::marker::PhantomData)
+                let flag = Flag::new(name, <$type as FlagType>::SYNTAX, $default, $help);
+                TypedFlag(flag$(.$method($($argument)?))*, std::marker::PhantomData)
             };
         )*)*
 
         /// The flags in the order of the help text.
-        pub(crate) static SECTIONS: &[Section] = &[$(Section { title: $title, flags: &[$(&$constant.0),*] }),*];
+        pub(crate) static SECTIONS: &[Section] = &[
+            $(Section { title: $title, flags: &[$(&$constant.0),*] }),*
+        ];
     };
 }
 pub(crate) use flags;
@@ -139,7 +147,9 @@ macro_rules! flag_types {
             const SYNTAX: Syntax = $syntax;
 
             fn from_value(value: Value) -> Self {
-                let Value::$variant($value) = value else { unreachable!("the type of a flag decides its syntax") };
+                let Value::$variant($value) = value else {
+                    unreachable!("the type of a flag decides its syntax")
+                };
                 $converted
             }
         }
@@ -152,7 +162,8 @@ flag_types! {
     u32: Syntax::Number { min: 0, max: u32::MAX as i128 }, Number(number) => number as u32;
     u64: Syntax::Number { min: 0, max: u64::MAX as i128 }, Number(number) => number as u64;
     usize: Syntax::Number { min: 0, max: usize::MAX as i128 }, Number(number) => number as usize;
-    i64: Syntax::Number { min: i64::MIN as i128, max: i64::MAX as i128 }, Number(number) => number as i64;
+    i64: Syntax::Number { min: i64::MIN as i128, max: i64::MAX as i128 },
+        Number(number) => number as i64;
     Duration: Syntax::Duration, Duration(nanos) => from_nanos(nanos);
     String: Syntax::Text, Text(text) => text;
     OptionalPath: Syntax::Text, Text(text) => (!text.is_empty()).then(|| text.into());

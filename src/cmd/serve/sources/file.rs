@@ -67,7 +67,11 @@ fn parse(text: &str) -> Result<(Settings, Vec<String>), Problem> {
     let root = yaml::parse(text).map_err(|error| Problem::Syntax(error.to_string()))?;
     read_section(&root, "", &mut settings, &mut warnings)?;
     if yaml::has_second_document(text) {
-        warnings.push("only the first document of the configuration file is read; remove the line --- after it".to_owned());
+        warnings.push(
+            "only the first document of the configuration file is read; remove the \
+            line --- after it"
+                .to_owned(),
+        );
     }
     Ok((settings, warnings))
 }
@@ -316,10 +320,12 @@ feature-gates: {LeaseCheckpoint: true}
     #[test]
     fn mangled_files_set_only_flags_with_a_key() {
         let good = [
-            "name: m1\nlisten-client-urls: http://localhost:2379\nquota-backend-bytes: 8589934592\n",
+            "name: m1\nlisten-client-urls: http://localhost:2379\nquota-backend-bytes: \
+             8589934592\n",
             "client-transport-security:\n  cert-file: a\n  client-cert-auth: true\nlogger: zap\n",
             "a: &a [*a, {b: !!binary aGVsbG8=}]\n? x\n: - y\n",
-            "auto-compaction-retention: \"1h\"\nlog-outputs: [stderr, \"x\"]\nelection-timeout: 1000\n",
+            "auto-compaction-retention: \"1h\"\nlog-outputs: [stderr, \"x\"]\nelection-timeout: \
+             1000\n",
         ];
         quorate_testing::mangle::never_panics_on_text(&good, |text| {
             if let Ok((settings, _)) = parse(text) {

@@ -54,7 +54,8 @@ impl<'de> Visitor<'de> for NodeVisitor {
         formatter.write_str("a value of YAML")
     }
 
-    visit_scalars!(visit_bool: bool, visit_i64: i64, visit_u64: u64, visit_i128: i128, visit_u128: u128, visit_f64: f64, visit_str: &str);
+    visit_scalars!(visit_bool: bool, visit_f64: f64, visit_str: &str);
+    visit_scalars!(visit_i64: i64, visit_u64: u64, visit_i128: i128, visit_u128: u128);
 
     fn visit_unit<E>(self) -> Result<Node, E> {
         Ok(Node::Null)

@@ -28,7 +28,13 @@ const RESPONSE_BYTES_MAX: usize = i32::MAX as usize;
 pub(crate) struct Global {
     /// Addresses of the members, separated by commas; the next one is tried when one does not
     /// answer
-    #[arg(long, value_name = "LIST", action = ArgAction::Append, value_delimiter = ',', default_value = "127.0.0.1:2379")]
+    #[arg(
+        long,
+        value_name = "LIST",
+        action = ArgAction::Append,
+        value_delimiter = ',',
+        default_value = "127.0.0.1:2379",
+    )]
     pub endpoints: Vec<String>,
 
     /// Set the output format: fields, json, protobuf, simple or table
@@ -76,13 +82,29 @@ pub(crate) struct Global {
     pub max_recv_bytes: i64,
 
     /// Connect without TLS
-    #[arg(long, value_name = "BOOL", action = ArgAction::Set, num_args = 0..=1, require_equals = true, default_value = "true",
-          default_missing_value = "true", value_parser = parse_bool)]
+    #[arg(
+        long,
+        value_name = "BOOL",
+        action = ArgAction::Set,
+        num_args = 0..=1,
+        require_equals = true,
+        default_value = "true",
+        default_missing_value = "true",
+        value_parser = parse_bool,
+    )]
     pub insecure_transport: bool,
 
     /// Accept insecure records when discovering endpoints by DNS
-    #[arg(long, value_name = "BOOL", action = ArgAction::Set, num_args = 0..=1, require_equals = true, default_value = "true",
-          default_missing_value = "true", value_parser = parse_bool)]
+    #[arg(
+        long,
+        value_name = "BOOL",
+        action = ArgAction::Set,
+        num_args = 0..=1,
+        require_equals = true,
+        default_value = "true",
+        default_missing_value = "true",
+        value_parser = parse_bool,
+    )]
     pub insecure_discovery: bool,
 
     /// Do not verify the server's certificate

@@ -208,7 +208,8 @@ macro_rules! record_unquoted {
 }
 
 impl Visit for Fields {
-    record_unquoted!(record_i64: i64, record_u64: u64, record_i128: i128, record_u128: u128, record_bool: bool);
+    record_unquoted!(record_i64: i64, record_u64: u64, record_i128: i128, record_u128: u128);
+    record_unquoted!(record_bool: bool);
 
     fn record_f64(&mut self, field: &Field, value: f64) {
         if value.is_finite() {

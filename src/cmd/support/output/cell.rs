@@ -26,7 +26,9 @@ pub(crate) enum Cell {
 
 /// Builds a [`Row`]: `row!["name" => "a", "size" => Cell::Size(3)]`.
 macro_rules! row {
-    ($($name:literal => $cell:expr),* $(,)?) => { vec![$(($name, $crate::cmd::support::output::Cell::from($cell))),*] };
+    ($($name:literal => $cell:expr),* $(,)?) => {
+        vec![$(($name, $crate::cmd::support::output::Cell::from($cell))),*]
+    };
 }
 pub(crate) use row;
 

@@ -43,7 +43,9 @@ pub(crate) fn rows(reply: Reply<'_>) -> Vec<Row<'static>> {
             vec![row!["id" => Cell::lease(id), "revision" => revision(&reply.header)]]
         }
         Reply::LeaseTimeToLive { reply, keys } => vec![row![
-            "id" => Cell::lease(reply.id), "ttl" => reply.ttl, "granted_ttl" => reply.granted_ttl,
+            "id" => Cell::lease(reply.id),
+            "ttl" => reply.ttl,
+            "granted_ttl" => reply.granted_ttl,
             "keys" => keys.then(|| reply.keys.iter().map(|key| lossless(key)).collect::<Value>()),
         ]],
         Reply::LeaseList(reply) => each(&reply.leases, |lease| row!["id" => Cell::lease(lease.id)]),
@@ -59,9 +61,12 @@ pub(crate) fn rows(reply: Reply<'_>) -> Vec<Row<'static>> {
         } => {
             let id = reply.member.as_ref().map_or(0, |member| member.id);
             let cluster = initial_cluster(name, reply);
-            vec![
-                row!["id" => Cell::member(id), "name" => name, "peer_urls" => peer_urls, "initial_cluster" => cluster],
-            ]
+            vec![row![
+                "id" => Cell::member(id),
+                "name" => name,
+                "peer_urls" => peer_urls,
+                "initial_cluster" => cluster,
+            ]]
         }
         Reply::MemberUnchanged { id, .. } => {
             vec![row!["id" => Cell::member(id), "result" => "unchanged"]]
@@ -76,33 +81,47 @@ pub(crate) fn rows(reply: Reply<'_>) -> Vec<Row<'static>> {
             vec![row!["id" => Cell::member(id), "result" => "promoted"]]
         }
         Reply::MemberList(reply) => each(&reply.members, member),
-        Reply::Health(list) => each(
-            list,
-            |item| row!["endpoint" => &*item.endpoint, "health" => health_cell(item.error.is_none()), "took" => &*item.took, "error" => item.error.clone()],
-        ),
+        Reply::Health(list) => each(list, |item| {
+            row![
+                "endpoint" => &*item.endpoint,
+                "health" => health_cell(item.error.is_none()),
+                "took" => &*item.took,
+                "error" => item.error.clone(),
+            ]
+        }),
         Reply::Status(list) => each(list, |(endpoint, status)| status_row(endpoint, status)),
-        Reply::HashKv(list) => each(
-            list,
-            |(endpoint, item)| row!["endpoint" => endpoint.as_str(), "hash" => item.hash, "revision" => Some(item.hash_revision).filter(|known| *known != 0)],
-        ),
+        Reply::HashKv(list) => each(list, |(endpoint, item)| {
+            row![
+                "endpoint" => endpoint.as_str(),
+                "hash" => item.hash,
+                "revision" => Some(item.hash_revision).filter(|known| *known != 0),
+            ]
+        }),
         Reply::Downgrade { step, reply } => {
             vec![row!["step" => step, "cluster_version" => reply.version.as_str()]]
         }
         Reply::MoveLeader { from, to, .. } => {
             vec![row!["from" => Cell::member(from), "to" => Cell::member(to)]]
         }
-        Reply::Alarm(reply) => each(
-            &reply.alarms,
-            |item| row!["member" => Cell::member(item.member_id), "alarm" => Cell::Coloured(Color::Red, item.alarm().as_str_name().into())],
-        ),
+        Reply::Alarm(reply) => each(&reply.alarms, |item| {
+            row![
+                "member" => Cell::member(item.member_id),
+                "alarm" => Cell::Coloured(Color::Red, item.alarm().as_str_name().into()),
+            ]
+        }),
         Reply::FileStatus(item) => vec![row![
-            "hash" => format!("{:x}", item.hash), "revision" => item.revision, "keys" => item.keys,
-            "size" => Cell::Size(item.bytes as i64), "version" => &*item.version,
+            "hash" => format!("{:x}", item.hash),
+            "revision" => item.revision,
+            "keys" => item.keys,
+            "size" => Cell::Size(item.bytes as i64),
+            "version" => &*item.version,
         ]],
         Reply::FileHash(item) => {
-            vec![
-                row!["hash" => item.hash, "revision" => item.revision, "compact_revision" => item.compact_revision],
-            ]
+            vec![row![
+                "hash" => item.hash,
+                "revision" => item.revision,
+                "compact_revision" => item.compact_revision,
+            ]]
         }
         Reply::Auth(reply) => auth(reply),
     }
@@ -111,8 +130,12 @@ pub(crate) fn rows(reply: Reply<'_>) -> Vec<Row<'static>> {
 /// A key with all its fields.
 pub(crate) fn key_row(kv: &KeyValue) -> Row<'static> {
     row![
-        "key" => Cell::Key(kv.key.clone()), "value" => Cell::Value(kv.value.clone()), "version" => kv.version,
-        "create_revision" => kv.create_revision, "mod_revision" => kv.mod_revision, "lease" => Cell::lease(kv.lease),
+        "key" => Cell::Key(kv.key.clone()),
+        "value" => Cell::Value(kv.value.clone()),
+        "version" => kv.version,
+        "create_revision" => kv.create_revision,
+        "mod_revision" => kv.mod_revision,
+        "lease" => Cell::lease(kv.lease),
     ]
 }
 
@@ -167,8 +190,11 @@ fn with_keys(result: Row<'static>, previous: &[KeyValue]) -> Vec<Row<'static>> {
 fn event(event: &Event) -> Row<'static> {
     let kv = event.kv.clone().unwrap_or_default();
     row![
-        "revision" => kv.mod_revision, "event" => event_cell(event.r#type()), "key" => Cell::Key(kv.key.clone()),
-        "value" => value((event.r#type() == EventType::Put).then_some(&kv)), "previous" => value(event.prev_kv.as_ref()),
+        "revision" => kv.mod_revision,
+        "event" => event_cell(event.r#type()),
+        "key" => Cell::Key(kv.key.clone()),
+        "value" => value((event.r#type() == EventType::Put).then_some(&kv)),
+        "previous" => value(event.prev_kv.as_ref()),
     ]
 }
 
@@ -179,8 +205,11 @@ fn member(member: &Member) -> Row<'static> {
         _ => "voter".into(),
     };
     row![
-        "id" => Cell::member(member.id), "name" => &*member.name, "status" => status,
-        "peer_urls" => member.peer_ur_ls.clone(), "client_urls" => member.client_ur_ls.clone(),
+        "id" => Cell::member(member.id),
+        "name" => &*member.name,
+        "status" => status,
+        "peer_urls" => member.peer_ur_ls.clone(),
+        "client_urls" => member.client_ur_ls.clone(),
     ]
 }
 
@@ -188,8 +217,12 @@ fn member(member: &Member) -> Row<'static> {
 fn transaction(reply: &TxnResponse) -> Vec<Row<'static>> {
     let row = |operation: Option<&str>, count: i64, kv: Option<&KeyValue>| {
         row![
-            "succeeded" => reply.succeeded, "revision" => revision(&reply.header), "operation" => operation, "count" => count,
-            "key" => kv.map_or(Cell::NULL, |kv| Cell::Key(kv.key.clone())), "value" => value(kv),
+            "succeeded" => reply.succeeded,
+            "revision" => revision(&reply.header),
+            "operation" => operation,
+            "count" => count,
+            "key" => kv.map_or(Cell::NULL, |kv| Cell::Key(kv.key.clone())),
+            "value" => value(kv),
         ]
     };
     let mut rows = Vec::new();
@@ -223,8 +256,10 @@ fn auth(reply: AuthReply<'_>) -> Vec<Row<'static>> {
         AuthReply::Role { name, reply } => {
             let rows = reply.perm.iter().map(|held| {
                 row![
-                    "role" => name, "permission" => held.perm_type().as_str_name().to_lowercase(),
-                    "key" => Cell::Key(held.key.clone()), "range_end" => Cell::Key(held.range_end.clone()),
+                    "role" => name,
+                    "permission" => held.perm_type().as_str_name().to_lowercase(),
+                    "key" => Cell::Key(held.key.clone()),
+                    "range_end" => Cell::Key(held.range_end.clone()),
                 ]
             });
             rows.collect()
@@ -260,10 +295,19 @@ fn status_row(endpoint: &str, status: &StatusResponse) -> Row<'static> {
         .filter(|info| info.enabled)
         .map(|info| info.target_version);
     row![
-        "endpoint" => endpoint, "id" => Cell::member(id), "role" => role, "version" => &*status.version,
-        "storage" => &*status.storage_version, "db_size" => Cell::Size(status.db_size),
-        "in_use" => Cell::Size(status.db_size_in_use), "quota" => quota,
-        "revision" => revision(&status.header), "term" => status.raft_term, "index" => status.raft_index,
-        "applied" => status.raft_applied_index, "downgrade" => downgrade, "errors" => status.errors.clone(),
+        "endpoint" => endpoint,
+        "id" => Cell::member(id),
+        "role" => role,
+        "version" => &*status.version,
+        "storage" => &*status.storage_version,
+        "db_size" => Cell::Size(status.db_size),
+        "in_use" => Cell::Size(status.db_size_in_use),
+        "quota" => quota,
+        "revision" => revision(&status.header),
+        "term" => status.raft_term,
+        "index" => status.raft_index,
+        "applied" => status.raft_applied_index,
+        "downgrade" => downgrade,
+        "errors" => status.errors.clone(),
     ]
 }

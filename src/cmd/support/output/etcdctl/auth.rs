@@ -61,10 +61,9 @@ pub(crate) fn simple(out: &mut dyn Write, reply: AuthReply<'_>) -> io::Result<()
             .try_for_each(|role| writeln!(out, "{role}")),
         AuthReply::User { name, reply } => {
             write!(out, "User: {name}\nRoles:")?;
-            reply
-                .roles
-                .iter()
-                .try_for_each(|role| write!(out, " {role}"))?;
+            for role in &reply.roles {
+                write!(out, " {role}")?;
+            }
             writeln!(out)
         }
         AuthReply::Users(reply) => reply
@@ -148,7 +147,8 @@ mod tests {
         .unwrap();
         assert_eq!(
             String::from_utf8(out).unwrap(),
-            "Role r\nKV Read:\n\ta\n\t[b/, b0) (prefix b/)\nKV Write:\n\t[b/, b0) (prefix b/)\n\t[k, <open ended>\n\t[x, z)\n"
+            "Role r\nKV Read:\n\ta\n\t[b/, b0) (prefix b/)\nKV Write:\n\t[b/, b0) (prefix b/)\n\
+             \t[k, <open ended>\n\t[x, z)\n"
         );
     }
 }

@@ -45,14 +45,15 @@ impl Printer for Fields {
             Reply::LeaseTimeToLive { reply, .. } => {
                 to.lease(&reply.header, reply.id, reply.ttl)?;
                 to.field("GrantedTTL", reply.granted_ttl)?;
-                reply.keys.iter().try_for_each(|key| to.text("Key", key))?;
+                for key in &reply.keys {
+                    to.text("Key", key)?;
+                }
             }
             Reply::LeaseList(reply) => {
                 to.header(&reply.header)?;
-                reply
-                    .leases
-                    .iter()
-                    .try_for_each(|lease| to.lease_id("ID", lease.id))?;
+                for lease in &reply.leases {
+                    to.lease_id("ID", lease.id)?;
+                }
             }
             Reply::MemberList(reply) => to.members(reply)?,
             Reply::Health(list) => {
@@ -116,10 +117,9 @@ impl Printer for Fields {
             Reply::Auth(AuthReply::Roles(reply)) => {
                 to.header(&reply.header)?;
                 write!(to.out, "\"Roles\" :")?;
-                reply
-                    .roles
-                    .iter()
-                    .try_for_each(|role| write!(to.out, " {}", quote(role.as_bytes())))?;
+                for role in &reply.roles {
+                    write!(to.out, " {}", quote(role.as_bytes()))?;
+                }
                 to.blank()?;
             }
             Reply::MemberAdd { .. }
@@ -196,7 +196,9 @@ impl Writer<'_> {
 
     fn get(&mut self, reply: &RangeResponse) -> io::Result<()> {
         self.header(&reply.header)?;
-        reply.kvs.iter().try_for_each(|kv| self.kv("", kv))?;
+        for kv in &reply.kvs {
+            self.kv("", kv)?;
+        }
         self.field("More", reply.more)?;
         self.field("Count", reply.count)
     }
@@ -229,11 +231,12 @@ impl Writer<'_> {
                 "Type",
                 EventType::try_from(event.r#type).map_or("UNKNOWN", |kind| kind.as_str_name()),
             )?;
-            event
-                .prev_kv
-                .iter()
-                .try_for_each(|kv| self.kv("Prev", kv))?;
-            event.kv.iter().try_for_each(|kv| self.kv("", kv))?;
+            if let Some(kv) = &event.prev_kv {
+                self.kv("Prev", kv)?;
+            }
+            if let Some(kv) = &event.kv {
+                self.kv("", kv)?;
+            }
         }
         Ok(())
     }
@@ -249,14 +252,12 @@ impl Writer<'_> {
         for member in &reply.members {
             self.id("ID", member.id)?;
             self.text("Name", member.name.as_bytes())?;
-            member
-                .peer_ur_ls
-                .iter()
-                .try_for_each(|url| self.text("PeerURL", url.as_bytes()))?;
-            member
-                .client_ur_ls
-                .iter()
-                .try_for_each(|url| self.text("ClientURL", url.as_bytes()))?;
+            for url in &member.peer_ur_ls {
+                self.text("PeerURL", url.as_bytes())?;
+            }
+            for url in &member.client_ur_ls {
+                self.text("ClientURL", url.as_bytes())?;
+            }
             self.field("IsLearner", member.is_learner)?;
             self.blank()?;
         }
@@ -293,8 +294,8 @@ mod tests {
 
     const HEADER: &str =
         "\"ClusterID\" : 1\n\"MemberID\" : 42\n\"Revision\" : 7\n\"RaftTerm\" : 2\n";
-    const KV: &str = "\"Key\" : \"foo\"\n\"CreateRevision\" : 2\n\"ModRevision\" : 3\n\"Version\" : 2\n\"Value\" : \"bar\"\n\
-                      \"Lease\" : 255\n";
+    const KV: &str = "\"Key\" : \"foo\"\n\"CreateRevision\" : 2\n\"ModRevision\" : 3\n\
+        \"Version\" : 2\n\"Value\" : \"bar\"\n\"Lease\" : 255\n";
 
     fn fields(reply: Reply<'_>) -> String {
         printed(&Fields { hex: false }, reply)
@@ -329,7 +330,8 @@ mod tests {
     fn nested_headers_omit_only_zero_revisions() {
         let text = fields(Reply::Txn(&txn()));
         let start = format!(
-            "{HEADER}\"Succeeded\" : true\n\"ClusterID\" : 0\n\"MemberID\" : 0\n\"Revision\" : 7\n\"RaftTerm\" : 0\n"
+            "{HEADER}\"Succeeded\" : true\n\"ClusterID\" : 0\n\"MemberID\" : 0\n\"Revision\" : \
+             7\n\"RaftTerm\" : 0\n"
         );
         assert!(text.starts_with(&start), "{text}");
         assert!(
@@ -342,7 +344,8 @@ mod tests {
     #[test]
     fn events_have_their_type() {
         let text = fields(Reply::Watch(&watch()));
-        let last = "\"Key\" : \"foo\"\n\"CreateRevision\" : 0\n\"ModRevision\" : 4\n\"Version\" : 0\n\"Value\" : \"\"\n\"Lease\" : 0\n";
+        let last = "\"Key\" : \"foo\"\n\"CreateRevision\" : 0\n\"ModRevision\" : 4\n\"Version\" \
+            : 0\n\"Value\" : \"\"\n\"Lease\" : 0\n";
         assert_eq!(
             text,
             format!(
@@ -357,14 +360,21 @@ mod tests {
         let text = printed(&Fields { hex: true }, Reply::LeaseGrant(&grant()));
         assert_eq!(
             text,
-            "\"ClusterID\" : 1\n\"MemberID\" : 2a\n\"Revision\" : 7\n\"RaftTerm\" : 2\n\"ID\" : 00000000000000ff\n\"TTL\" : 60\n"
+            "\"ClusterID\" : 1\n\"MemberID\" : 2a\n\"Revision\" : 7\n\"RaftTerm\" : 2\n\"ID\" : \
+             00000000000000ff\n\"TTL\" : 60\n"
         );
     }
 
     #[test]
     fn endpoints_end_in_an_empty_line() {
         let status = fields(Reply::Status(&statuses()));
-        assert!(status.ends_with("\"Errors\" : [e1 e2]\n\"Endpoint\" : \"a:2\"\n\"DowngradeTargetVersion\" : \"3.6\"\n\"DowngradeEnabled\" : true\n\n"), "{status}");
+        assert!(
+            status.ends_with(
+                "\"Errors\" : [e1 e2]\n\"Endpoint\" : \"a:2\"\n\
+            \"DowngradeTargetVersion\" : \"3.6\"\n\"DowngradeEnabled\" : true\n\n"
+            ),
+            "{status}"
+        );
         assert_eq!(
             fields(Reply::HashKv(&hashes())),
             format!(

@@ -406,9 +406,11 @@ mod tests {
                 peer_urls: "http://c:1",
                 reply: &reply
             }),
-            "Member               2b added as learner to cluster                1\n\nETCD_NAME=\"m2\"\n\
+            "Member               2b added as learner to cluster                1\n\n\
+             ETCD_NAME=\"m2\"\n\
              ETCD_INITIAL_CLUSTER=\"m1=http://a:1,m1=http://b:1,m2=http://c:1\"\n\
-             ETCD_INITIAL_ADVERTISE_PEER_URLS=\"http://c:1\"\nETCD_INITIAL_CLUSTER_STATE=\"existing\"\n"
+             ETCD_INITIAL_ADVERTISE_PEER_URLS=\"http://c:1\"\n\
+             ETCD_INITIAL_CLUSTER_STATE=\"existing\"\n"
         );
     }
 
@@ -421,7 +423,10 @@ mod tests {
             reply: &reply,
         });
         assert!(
-            text.starts_with("Member               2b has been added to cluster                1\n\nETCD_NAME=\"m2\"\n"),
+            text.starts_with(
+                "Member               2b has been added to cluster                \
+                1\n\nETCD_NAME=\"m2\"\n"
+            ),
             "{text}"
         );
         let list = members();
@@ -440,7 +445,8 @@ mod tests {
     fn endpoints_are_rows() {
         assert_eq!(
             simple(Reply::Status(&statuses())),
-            "a:2, 2a, 3.7.1, 3.7.0, 20 kB, 16 kB, 20%, 2.1 GB, true, false, 2, 43, 43, e1, e2, 3.6, true\n"
+            "a:2, 2a, 3.7.1, 3.7.0, 20 kB, 16 kB, 20%, 2.1 GB, true, false, 2, 43, 43, e1, e2, \
+             3.6, true\n"
         );
         assert_eq!(simple(Reply::HashKv(&hashes())), "a:2, 1084519789, 7\n");
         assert_eq!(

@@ -6,6 +6,9 @@
 //! The directories of the HTTP keys API come first, so that `import` knows their TTLs when it reads
 //! their keys.
 
+mod lines;
+mod resume;
+
 use std::{
     ffi::OsString,
     fs::{
@@ -15,20 +18,18 @@ use std::{
         IsTerminal, Write, {self},
     },
     num::NonZeroU32,
-    os::unix::fs::{MetadataExt, OpenOptionsExt},
     path::{Path, PathBuf},
 };
 
 use bytes::Bytes;
+use lines::{directory_lines, lines};
 use quorate_proto::{etcdserverpb::RangeRequest, mvccpb::KeyValue};
-use rustix::{fs::OFlags, process::geteuid};
-use serde_json::{Value, json};
+use resume::{Checkpoint, open_partial};
 
 use super::support::{
     client::Client,
     context::Session,
     error::{CliError, Kind},
-    gotext::Hex16,
     key,
     keys::{
         progress::{
@@ -40,7 +41,7 @@ use super::support::{
         },
         tree::Tree,
     },
-    output::{Decode, Layout, lossless, row},
+    output::{Decode, Layout, row},
     rpc_error::REQUIRED_COMPACTED,
 };
 
@@ -71,22 +72,12 @@ pub(crate) struct Args {
     rate: Option<NonZeroU32>,
 }
 
-/// The state of an export to a file.
-#[derive(Default, serde::Serialize, serde::Deserialize)]
-struct Checkpoint {
-    cluster_id: u64,
-    prefix: Vec<u8>,
-    revision: i64,
-    next_key: Vec<u8>,
-    keys: u64,
-    bytes: u64,
-}
-
 impl Args {
     pub(crate) async fn run(self, Session { client, output }: &Session) -> Result<(), CliError> {
-        if output.decode() != Decode::Auto
-            || self.file.is_none() && output.has_layout() && output.layout() != Layout::Ndjson
-        {
+        // With --file, the layout is that of the summary, so any layout is allowed.
+        let wants_other_layout =
+            self.file.is_none() && output.has_layout() && output.layout() != Layout::Ndjson;
+        if wants_other_layout || output.decode() != Decode::Auto {
             return Err(CliError::bad_args("export has only one format")
                 .hint("For others, use `quorate get --prefix --output`."));
         }
@@ -101,23 +92,15 @@ impl Args {
                 })
                 .await;
         };
-        let Checkpoint { keys, revision, .. } =
-            progress::until_signal(Box::pin(self.write_file(client, &prefix, path)))
-                .await
-                .map_err(|error| match error.kind() {
-                    _ if !path.with_added_extension("resume").exists() => error,
-                    kind if kind == Kind::BadArgs || error.to_string() == REQUIRED_COMPACTED => {
-                        error.hint("Start again without --resume.")
-                    }
-                    _ => error.hint(format!(
-                        "The keys so far are in {}.partial. Continue with --resume.",
-                        path.display()
-                    )),
-                })?;
+        let written = progress::until_signal(Box::pin(self.write_file(client, &prefix, path)));
+        let Checkpoint { keys, revision, .. } = written
+            .await
+            .map_err(|error| with_resume_hint(error, path))?;
         let text = format!("Exported {} at revision {revision}", progress::keys(keys));
         output.result(&text, row!["keys" => keys, "revision" => revision])
     }
 
+    /// Exports to a file, or continues to. Returns the final checkpoint.
     async fn write_file(
         &self,
         client: &Client,
@@ -131,8 +114,8 @@ impl Args {
                 path.display()
             )));
         }
-        let [partial, resume] =
-            ["partial", "resume"].map(|extension| path.with_added_extension(extension));
+        let partial = path.with_added_extension("partial");
+        let resume = path.with_added_extension("resume");
         let mut state = if self.resume {
             Checkpoint::load(&resume).map_err(CliError::of_file(&resume))?
         } else {
@@ -149,19 +132,19 @@ impl Args {
             ..range.clone()
         };
         let mut scan = Scan::start(client, rest).await?;
-        if self.resume
-            && (state.prefix != range.key
-                || state.cluster_id != scan.cluster_id
-                || ![0, state.revision].contains(&self.rev))
-        {
+        let is_same_export = state.prefix == range.key
+            && state.cluster_id == scan.cluster_id
+            && (self.rev == 0 || self.rev == state.revision);
+        if self.resume && !is_same_export {
             return Err(CliError::bad_args(
                 "the interrupted export is of another cluster, prefix or revision",
             ));
         }
         state.cluster_id = scan.cluster_id;
         state.revision = scan.revision();
+
         let tree = Tree::of_prefix(client, prefix, state.revision).await?;
-        let mut file = open(&partial, state.bytes).map_err(CliError::of_file(&partial))?;
+        let mut file = open_partial(&partial, state.bytes).map_err(CliError::of_file(&partial))?;
         if state.bytes == 0 {
             let text = directory_lines(&tree, prefix);
             file.write_all(text.as_bytes())
@@ -181,6 +164,7 @@ impl Args {
             state.save(&resume).map_err(CliError::of_file(&resume))
         };
         self.copy(&mut scan, &mut write).await?;
+
         let renamed = fs::rename(&partial, path).and_then(|()| fs::remove_file(&resume));
         renamed
             .and_then(|()| File::open(path.with_file_name("."))?.sync_all())
@@ -188,102 +172,41 @@ impl Args {
         Ok(state)
     }
 
+    /// Passes all keys of the scan to `write`, in steps that keep to `--rate`.
     async fn copy(
         &self,
         scan: &mut Scan<'_>,
-        write: &mut impl FnMut(&[KeyValue]) -> Result<(), CliError>,
+        write: &mut dyn FnMut(&[KeyValue]) -> Result<(), CliError>,
     ) -> Result<(), CliError> {
         // The bar is shown only for output to a file. In a pipe, it would mix with the reader's
         // output.
         let is_to_file = self.file.is_some()
-            || !io::stdout().is_terminal() && Path::new("/dev/stdout").is_file();
+            || (!io::stdout().is_terminal() && Path::new("/dev/stdout").is_file());
         let bar = is_to_file.then(|| progress::bar("Exporting", Some(scan.count)));
         let mut limit = RateLimit::new(self.rate);
         while let Some(page) = scan.page().await? {
             for step in page.chunks(limit.step()) {
                 limit.admit(step.len()).await;
                 write(step)?;
-                bar.iter().for_each(|bar| bar.inc(step.len() as u64));
+                if let Some(bar) = &bar {
+                    bar.inc(step.len() as u64);
+                }
             }
         }
         Ok(())
     }
 }
 
-impl Checkpoint {
-    fn load(path: &Path) -> io::Result<Self> {
-        Ok(serde_json::from_slice(&fs::read(path)?)?)
+/// Adds advice on how to continue, if the failed export has left a checkpoint.
+fn with_resume_hint(error: CliError, path: &Path) -> CliError {
+    if !path.with_added_extension("resume").exists() {
+        return error;
     }
-
-    fn save(&self, path: &Path) -> io::Result<()> {
-        let mut file = tempfile::NamedTempFile::new_in(path.with_file_name("."))?;
-        file.write_all(&serde_json::to_vec(self)?)?;
-        Ok(file.into_temp_path().persist(path)?)
+    if error.kind() == Kind::BadArgs || error.to_string() == REQUIRED_COMPACTED {
+        return error.hint("Start again without --resume.");
     }
-}
-
-/// Opens a file to append after its first `valid` bytes. Values may be secret, so it is private.
-fn open(path: &Path, valid: u64) -> io::Result<File> {
-    let not_private =
-        || io::Error::other("it exists and is not a private file of this user; remove it");
-    let flags = (OFlags::NOFOLLOW | OFlags::NONBLOCK).bits().cast_signed();
-    let opened = File::options()
-        .append(true)
-        .create(valid == 0)
-        .mode(0o600)
-        .custom_flags(flags)
-        .open(path);
-    let file = opened.map_err(|error| {
-        if path.is_symlink() {
-            not_private()
-        } else {
-            error
-        }
-    })?;
-    let found = file.metadata()?;
-    if !found.is_file()
-        || found.nlink() != 1
-        || found.uid() != geteuid().as_raw()
-        || found.mode() & 0o077 != 0
-    {
-        return Err(not_private());
-    }
-    file.try_lock()
-        .map_err(|error| io::Error::other(format!("another export may be writing it: {error}")))?;
-    if file.metadata()?.len() < valid {
-        return Err(io::Error::other(
-            "it is shorter than the interrupted export left it",
-        ));
-    }
-    file.set_len(valid)?;
-    Ok(file)
-}
-
-fn directory_lines(tree: &Tree, prefix: &[u8]) -> String {
-    tree.directories
-        .iter()
-        .fold(String::new(), |text, (key, ttl)| {
-            let mut line = json!({"directory": lossless(key)});
-            if !key.starts_with(prefix) {
-                line["partial"] = true.into();
-            }
-            text + &with_ttl(line, *ttl)
-        })
-}
-
-fn with_ttl(mut line: Value, ttl: Option<u64>) -> String {
-    if let Some(ttl) = ttl {
-        line["expires_millis"] = ttl.into();
-    }
-    line.to_string() + "\n"
-}
-
-fn lines(kvs: &[KeyValue], tree: &Tree) -> String {
-    kvs.iter().fold(String::new(), |text, kv| {
-        let mut line = json!({"key": lossless(&kv.key), "value": lossless(&kv.value)});
-        if kv.lease != 0 {
-            line["lease"] = Hex16(kv.lease).to_string().into();
-        }
-        text + &with_ttl(line, tree.ttl(kv))
-    })
+    error.hint(format!(
+        "The keys so far are in {}.partial. Continue with --resume.",
+        path.display()
+    ))
 }
