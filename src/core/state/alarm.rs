@@ -82,15 +82,17 @@ impl Alarms {
     /// Disarms an alarm. `Corrupt` includes `Damaged`, which includes `RepairRequested`. Returns
     /// whether one of them was raised.
     pub fn disarm(&mut self, kind: AlarmKind, member: u64, out: &Generation) -> bool {
-        let was = self.raised.remove(&(kind, member));
-        if was {
+        let was_raised = self.raised.remove(&(kind, member));
+        if was_raised {
             out.delete_small(Table::Alarm, &row_key(kind, member));
         }
-        match kind {
-            AlarmKind::Corrupt => was | self.disarm(AlarmKind::Damaged, member, out),
-            AlarmKind::Damaged => was | self.disarm(AlarmKind::RepairRequested, member, out),
-            AlarmKind::NoSpace | AlarmKind::RepairRequested => was,
-        }
+        let included = match kind {
+            AlarmKind::Corrupt => AlarmKind::Damaged,
+            AlarmKind::Damaged => AlarmKind::RepairRequested,
+            AlarmKind::NoSpace | AlarmKind::RepairRequested => return was_raised,
+        };
+        let included_was_raised = self.disarm(included, member, out);
+        was_raised || included_was_raised
     }
 
     /// Whether this member has this alarm.

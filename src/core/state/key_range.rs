@@ -20,7 +20,10 @@ const PATH_BYTES_MAX: usize = 256;
 /// level ends with a slash. A slash directly after the known bytes does not count as a level.
 pub fn parent_path(key: &[u8], known: usize, depth: usize) -> &[u8] {
     let slashes = (known + 1..key.len().min(PATH_BYTES_MAX)).filter(|at| key[*at] == b'/');
-    &key[..slashes.take(depth).last().map_or(known, |slash| slash + 1)]
+    match slashes.take(depth).last() {
+        Some(slash) => &key[..=slash],
+        None => &key[..known],
+    }
 }
 
 /// Returns the next possible key.

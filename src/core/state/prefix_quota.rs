@@ -67,11 +67,11 @@ impl PrefixQuotaChange {
     pub fn catch_up(&mut self, view: &View) -> Result<()> {
         let mut changed = BTreeSet::new();
         view.records(Revision::new(self.counted_at + 1, 0), |_, _, record| {
-            changed.extend(
-                key_in(record)
-                    .filter(|key| key.starts_with(&self.quota.prefix))
-                    .map(Bytes::copy_from_slice),
-            );
+            if let Some(key) = key_in(record)
+                && key.starts_with(&self.quota.prefix)
+            {
+                changed.insert(Bytes::copy_from_slice(key));
+            }
             Ok(true)
         })?;
         let now = view.upper().main;
@@ -90,6 +90,12 @@ impl PrefixQuotaChange {
 
 /// Keys that a command will write, with the sizes of their values. `None` deletes a key.
 pub type PlannedWrites = BTreeMap<Bytes, Option<usize>>;
+
+/// A directory that a command creates or deletes.
+pub struct DirectoryChange {
+    pub path: Bytes,
+    pub is_created: bool,
+}
 
 /// All prefix quotas, by prefix.
 #[derive(Default)]
@@ -121,12 +127,13 @@ impl PrefixQuotas {
     ) -> Result<std::result::Result<(), Refusal>> {
         let state = store.backend().state();
         let prefix = Bytes::copy_from_slice(&change.quota.prefix);
-        if (change.quota.keys_max, change.quota.bytes_max) == (0, 0) {
-            let removed = self
-                .0
-                .remove(&prefix)
-                .map(|_| state.active.delete_small(Table::Quota, &prefix));
-            return Ok(removed.ok_or(PrefixQuotaRefusal::NotFound.into()));
+        let is_removal = change.quota.keys_max == 0 && change.quota.bytes_max == 0;
+        if is_removal {
+            if self.0.remove(&prefix).is_none() {
+                return Ok(Err(PrefixQuotaRefusal::NotFound.into()));
+            }
+            state.active.delete_small(Table::Quota, &prefix);
+            return Ok(Ok(()));
         }
         if change.counted_at < store.compact_revision() {
             return Ok(Err(Refusal::Compacted));
@@ -149,9 +156,9 @@ impl PrefixQuotas {
 
     fn check_setting(&self, quota: &Quota) -> std::result::Result<(), PrefixQuotaRefusal> {
         let is_new = !self.0.contains_key(&quota.prefix);
-        if !(1..=PREFIX_BYTES_MAX).contains(&quota.prefix.len())
-            || is_new && self.0.len() >= QUOTAS_MAX
-        {
+        let has_valid_prefix = (1..=PREFIX_BYTES_MAX).contains(&quota.prefix.len());
+        let is_one_too_many = is_new && self.0.len() >= QUOTAS_MAX;
+        if !has_valid_prefix || is_one_too_many {
             return Err(PrefixQuotaRefusal::Invalid);
         }
         if is_new && quota.keys == 0 {
@@ -168,7 +175,7 @@ impl PrefixQuotas {
         &self,
         store: &MvccStore,
         plan: impl FnOnce() -> PlannedWrites,
-        directories: &[(Bytes, bool)],
+        directories: &[DirectoryChange],
     ) -> Result<std::result::Result<(), Refusal>> {
         if self.0.is_empty() {
             return Ok(Ok(()));
@@ -191,7 +198,7 @@ impl PrefixQuotas {
                 );
             }
         }
-        for (path, is_created) in directories {
+        for DirectoryChange { path, is_created } in directories {
             for quota in self.covering(path) {
                 add_directory(
                     after
@@ -245,15 +252,17 @@ impl PrefixQuotas {
         Ok(())
     }
 
-    /// Updates the usage for directories that were created (`true`) or deleted.
-    pub(crate) fn record_directories(&mut self, directories: &[(Bytes, bool)], out: &Generation) {
+    /// Updates the usage for directories that were created or deleted.
+    pub(crate) fn record_directories(&mut self, directories: &[DirectoryChange], out: &Generation) {
         for (prefix, quota) in &mut self.0 {
-            let mut covered = directories
-                .iter()
-                .filter(|(path, _)| path.starts_with(prefix))
-                .peekable();
-            if covered.peek().is_some() {
-                covered.for_each(|(path, is_created)| add_directory(quota, path, *is_created));
+            let mut has_changed = false;
+            for directory in directories {
+                if directory.path.starts_with(prefix) {
+                    add_directory(quota, &directory.path, directory.is_created);
+                    has_changed = true;
+                }
+            }
+            if has_changed {
                 out.put_small(Table::Quota, prefix, &quota.encode_to_vec());
             }
         }
@@ -293,17 +302,22 @@ fn size_at(view: &View, key: &Bytes, main: i64) -> Result<Option<usize>> {
 }
 
 fn add_directory(quota: &mut Quota, path: &[u8], is_created: bool) {
-    add(
-        quota,
-        path,
-        (!is_created).then_some(0),
-        is_created.then_some(0),
-    );
+    if is_created {
+        add(quota, path, None, Some(0));
+    } else {
+        add(quota, path, Some(0), None);
+    }
 }
 
-/// Adds the change of one key to the usage.
+/// Adds the change of one key to the usage. `before` and `after` are the sizes of its value, or
+/// `None` where the key does not exist.
 fn add(quota: &mut Quota, key: &[u8], before: Option<usize>, after: Option<usize>) {
-    let bytes = |size: Option<usize>| size.map_or(0, |size| (key.len() + size) as i64);
-    quota.keys += i64::from(after.is_some()) - i64::from(before.is_some());
-    quota.bytes += bytes(after) - bytes(before);
+    if let Some(size) = before {
+        quota.keys -= 1;
+        quota.bytes -= (key.len() + size) as i64;
+    }
+    if let Some(size) = after {
+        quota.keys += 1;
+        quota.bytes += (key.len() + size) as i64;
+    }
 }

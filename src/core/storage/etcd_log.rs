@@ -30,6 +30,8 @@ use quorate_raft::{HardState, LogPoint};
 /// sectors has zeros only.
 const SECTOR_BYTES: usize = 512;
 const LENGTH_BYTES: usize = 8;
+/// The bits of a frame's first word that are the length of its record.
+const LENGTH_MASK: u64 = (1 << 56) - 1;
 
 /// What an operator can do about a damaged log.
 const REMEDY: &str = "replace this member, or import another one";
@@ -84,21 +86,7 @@ pub struct EtcdLog {
     pub replayed: Vec<EtcdEntry>,
 }
 
-impl EtcdEntry {
-    fn may_change_v2_store(&self) -> bool {
-        /// The request by which Quorate and etcd 3.6 publish their name. etcd 3.5 sends a v2
-        /// request instead.
-        #[derive(Message)]
-        struct Attributes {
-            #[prost(message, optional, tag = "1301")]
-            set: Option<()>,
-        }
-        let sets_attributes =
-            || Attributes::decode(&self.data[..]).is_ok_and(|request| request.set.is_some());
-        self.kind != 0 || self.data.first() == Some(&V2_REQUEST) || sets_attributes()
-    }
-}
-
+/// An entry of etcd's Raft log.
 #[derive(Clone, PartialEq, Eq, Message)]
 pub struct EtcdEntry {
     /// 0 for a request, otherwise a change of membership.
@@ -110,6 +98,27 @@ pub struct EtcdEntry {
     pub index: u64,
     #[prost(bytes = "bytes", tag = "4")]
     pub data: Bytes,
+}
+
+impl EtcdEntry {
+    /// The kind of an entry with a request.
+    pub const REQUEST: u64 = 0;
+    /// The kind of an entry that changes the membership.
+    pub const CONF_CHANGE: u64 = 1;
+
+    fn may_change_v2_store(&self) -> bool {
+        /// The request by which Quorate and etcd 3.6 publish their name. etcd 3.5 sends a v2
+        /// request instead.
+        #[derive(Message)]
+        struct Attributes {
+            #[prost(message, optional, tag = "1301")]
+            set: Option<()>,
+        }
+        let sets_attributes =
+            || Attributes::decode(&self.data[..]).is_ok_and(|request| request.set.is_some());
+        let is_v2_request = self.data.first() == Some(&V2_REQUEST);
+        self.kind != Self::REQUEST || is_v2_request || sets_attributes()
+    }
 }
 
 #[derive(Clone, PartialEq, Eq, Message)]
@@ -225,7 +234,7 @@ fn files(dir: &Path) -> Result<Vec<PathBuf>> {
 /// checksums follow, the apparent end is damage.
 fn check_end(bytes: &Bytes, end: usize) -> std::result::Result<(), (usize, String)> {
     let record_at = |at: usize| {
-        let length = u64::from_le_bytes(*bytes.get(at..)?.first_chunk()?) << 8 >> 8;
+        let length = u64::from_le_bytes(*bytes.get(at..)?.first_chunk()?) & LENGTH_MASK;
         let data = bytes[at + LENGTH_BYTES..]
             .get(..usize::try_from(length).ok().filter(|length| *length > 0)?)?;
         let record = Record::decode(bytes.slice_ref(data))
@@ -266,6 +275,8 @@ struct Reading {
 }
 
 impl Reading {
+    /// Finds where the log continues the database, and checks that no entry is missing from there
+    /// on.
     fn finish(self, path: String) -> Result<EtcdLog> {
         let Self {
             applied,
@@ -332,24 +343,24 @@ impl Reading {
             if length == 0 {
                 return check_end(bytes, at);
             }
-            let padding = if length >> 63 == 1 {
-                (length >> 56 & 7) as usize
+            let [top_byte, ..] = length.to_be_bytes();
+            let is_padded = top_byte & 0x80 != 0;
+            let padding = if is_padded {
+                usize::from(top_byte & 7)
             } else {
                 0
             };
             let begin = at + LENGTH_BYTES;
-            let end = usize::try_from(length << 8 >> 8)
+            let end = usize::try_from(length & LENGTH_MASK)
                 .ok()
                 .and_then(|length| begin.checked_add(length));
             let end = end.filter(|end| *end <= bytes.len());
-            if let Err(detail) = end
-                .ok_or_else(|| "a record is longer than the file".to_owned())
-                .and_then(|end| {
-                    let record = Record::decode(bytes.slice(begin..end))
-                        .map_err(|_| "a record cannot be decoded".to_owned())?;
-                    self.record(&record)
-                })
-            {
+            let added = match end.map(|end| Record::decode(bytes.slice(begin..end))) {
+                None => Err("a record is longer than the file".to_owned()),
+                Some(Err(_)) => Err("a record cannot be decoded".to_owned()),
+                Some(Ok(record)) => self.record(&record),
+            };
+            if let Err(detail) = added {
                 if self.is_complete_record(&bytes[begin..]) {
                     return Err((at, "the length of a record is wrong".to_owned()));
                 }
@@ -378,6 +389,7 @@ impl Reading {
         record.crc == crc32c::crc32c_append(self.crc.unwrap_or(0), &record.data)
     }
 
+    /// Verifies the checksum of the next record, and adds its content to the log.
     fn record(&mut self, record: &Record) -> std::result::Result<(), String> {
         let wrong_crc = || Err("a record has a wrong checksum".to_owned());
         if record.kind == CRC {
@@ -406,21 +418,7 @@ impl Reading {
             }
             ENTRY => {
                 let entry = EtcdEntry::decode(record.data.clone()).map_err(malformed)?;
-                self.last = entry.index;
-                // The data is copied, because a slice would keep the whole file in memory.
-                let copy = || EtcdEntry {
-                    data: Bytes::copy_from_slice(&entry.data),
-                    ..entry
-                };
-                let is_replayed = entry.index <= self.applied && entry.may_change_v2_store();
-                for (kept, keeps) in [
-                    (&mut self.log.entries, entry.index >= self.applied),
-                    (&mut self.log.replayed, is_replayed),
-                ] {
-                    // An entry replaces all earlier ones with its index or a higher one.
-                    kept.truncate(kept.partition_point(|kept| kept.index < entry.index));
-                    kept.extend(keeps.then(copy));
-                }
+                self.add_entry(&entry);
             }
             SNAPSHOT => {
                 let SnapshotRecord { index, term, .. } =
@@ -439,6 +437,26 @@ impl Reading {
             _ => {}
         }
         Ok(())
+    }
+
+    /// Keeps an entry if the database lacks it, or if etcd would apply it again.
+    fn add_entry(&mut self, entry: &EtcdEntry) {
+        self.last = entry.index;
+        // An entry replaces all earlier ones with its index or a higher one.
+        for kept in [&mut self.log.entries, &mut self.log.replayed] {
+            kept.truncate(kept.partition_point(|kept| kept.index < entry.index));
+        }
+        // The data is copied, because a slice would keep the whole file in memory.
+        let copy = || EtcdEntry {
+            data: Bytes::copy_from_slice(&entry.data),
+            ..*entry
+        };
+        if entry.index >= self.applied {
+            self.log.entries.push(copy());
+        }
+        if entry.index <= self.applied && entry.may_change_v2_store() {
+            self.log.replayed.push(copy());
+        }
     }
 }
 

@@ -30,27 +30,28 @@ impl Revision {
         bytes[17] = TOMBSTONE_MARK;
         RecordKey {
             bytes,
-            len: if tombstone { 18 } else { 17 },
+            len: if tombstone {
+                bytes.len()
+            } else {
+                RECORD_KEY_BYTES
+            },
         }
     }
 
     /// Decodes a record key into the revision and whether it is a tombstone. Returns `None` for
     /// anything else.
     pub fn from_record_key(key: &[u8]) -> Option<(Self, bool)> {
-        let tombstone = match key.len() {
-            17 => false,
-            18 if key[17] == TOMBSTONE_MARK => true,
+        let tombstone = match key.get(RECORD_KEY_BYTES..)? {
+            [] => false,
+            [TOMBSTONE_MARK] => true,
             _ => return None,
         };
         let main = i64::from_be_bytes(key[..8].try_into().ok()?);
         let sub = i64::from_be_bytes(key[9..17].try_into().ok()?);
-        (key[8] == b'_' && main >= 0).then_some((
-            Self {
-                main,
-                sub: u32::try_from(sub).ok()?,
-            },
-            tombstone,
-        ))
+        if key[8] != b'_' || main < 0 {
+            return None;
+        }
+        Some((Self::new(main, u32::try_from(sub).ok()?), tombstone))
     }
 }
 

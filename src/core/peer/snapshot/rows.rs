@@ -3,6 +3,8 @@
 //! A chunk is one allocation, however many rows it has. Its checksum is verified before the lengths
 //! in it are used.
 
+use std::ops::Range;
+
 use bytes::{Bytes, BytesMut};
 use quorate_proto::peer as wire;
 
@@ -16,8 +18,8 @@ pub struct Block {
     capacity: usize,
     bytes: BytesMut,
     rows: u64,
-    /// End of the last key in `bytes`, and its length.
-    last_key: (usize, usize),
+    /// Where the last key is in `bytes`.
+    last_key: Range<usize>,
 }
 
 impl Block {
@@ -27,7 +29,7 @@ impl Block {
             capacity,
             bytes: BytesMut::new(),
             rows: 0,
-            last_key: (0, 0),
+            last_key: 0..0,
         }
     }
 
@@ -48,7 +50,7 @@ impl Block {
         self.bytes.extend_from_slice(&length(key));
         self.bytes.extend_from_slice(&length(value));
         self.bytes.extend_from_slice(key);
-        self.last_key = (self.bytes.len(), key.len());
+        self.last_key = self.bytes.len() - key.len()..self.bytes.len();
         self.bytes.extend_from_slice(value);
         self.rows += 1;
     }
@@ -64,8 +66,7 @@ impl Block {
 
     /// The key of the last row, if there is one.
     pub(crate) fn last_key(&self) -> Option<&[u8]> {
-        let (end, length) = self.last_key;
-        (self.rows > 0).then(|| &self.bytes[end - length..end])
+        (self.rows > 0).then(|| &self.bytes[self.last_key.clone()])
     }
 
     /// Converts the block to a chunk with a checksum.

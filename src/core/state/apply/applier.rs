@@ -169,36 +169,7 @@ impl Applier {
                 let mut proposal = Proposal::decode(entry.data.clone())
                     .map_err(|error| Fault::Unknown(error, entry.index))?;
                 proposal.command.hash_password(proposal.id, entry.index);
-                let mut reads = reads(proposal.id);
-                let before = self.state.store.current_revision();
-                let mut done =
-                    self.command(&proposal.command, &proposal.author, entry, &mut reads)?;
-                if done.outcome.is_err()
-                    && self.state.is_etcd_mode_before("3.7")
-                    && let Some(writes) = proposal.command.without_ranges()
-                {
-                    done = self.command(&writes, &proposal.author, entry, &mut reads)?;
-                }
-                let added = self.state.store.current_revision() - before;
-                assert_eq!(
-                    added,
-                    i64::from(done.changes.is_some()),
-                    "a command adds one revision if it changes keys, else none"
-                );
-                assert!(
-                    done.outcome.is_ok() || added == 0,
-                    "a refused command changes no key"
-                );
-                if let Some(changes) = &done.changes {
-                    self.state
-                        .quotas
-                        .write()
-                        .record(&self.state.store, changes)?;
-                    self.remove_ttls(&proposal.command, changes);
-                }
-                done.id = proposal.id;
-                done.operation = Some(proposal.command.name());
-                done
+                self.proposal(&proposal, entry, &mut reads(proposal.id))?
             }
             EntryKind::ConfChange => self.conf_change(entry)?,
         };
@@ -212,6 +183,47 @@ impl Applier {
         self.disk.close();
     }
 
+    /// Applies a proposal, and then updates the prefix quotas and TTLs of the keys that it changed.
+    fn proposal(
+        &mut self,
+        proposal: &Proposal,
+        entry: &Committed,
+        reads: &mut Reads,
+    ) -> Result<Applied, Fault> {
+        let Proposal {
+            id,
+            author,
+            command,
+        } = proposal;
+        let before = self.state.store.current_revision();
+        let mut done = self.command(command, author, entry, reads)?;
+        if done.outcome.is_err()
+            && let Some(writes) = self.state.writes_despite_refusal(command)
+        {
+            // Members that run etcd 3.5 or 3.6 apply these writes, so this one must do the same. The
+            // refused attempt has changed nothing.
+            done = self.command(&writes, author, entry, reads)?;
+        }
+
+        let added = self.state.store.current_revision() - before;
+        if let Some(changes) = &done.changes {
+            assert!(done.outcome.is_ok(), "a refused command changes no key");
+            assert_eq!(added, 1, "a command that changes keys adds one revision");
+            self.state
+                .quotas
+                .write()
+                .record(&self.state.store, changes)?;
+            self.remove_ttls(command, changes);
+        } else {
+            assert_eq!(added, 0, "a command that changes no key adds no revision");
+        }
+
+        done.id = *id;
+        done.operation = Some(command.name());
+        Ok(done)
+    }
+
+    /// Checks the author's permission for a command, with the two exceptions of etcd mode.
     fn check_permission(&self, author: &Author, command: &Command) -> Result<(), Refusal> {
         match command {
             Command::LeaseRevoke(revoke)
@@ -250,75 +262,21 @@ impl Applier {
             return Ok(Applied::refused(refusal));
         }
         match command {
-            Command::Put(request) => {
-                let mut txn = WriteTxn::begin(&self.state.store, &mut self.disk);
-                let mut lessor = self.state.lessor.write();
-                if let Err(refusal) = kv::check_put(&txn, &lessor, request)? {
-                    return Ok(Applied::refused(refusal));
-                }
-                if let Err(refusal) = self
-                    .state
-                    .check_quotas(|| kv::planned_write(request).into_iter().collect())?
-                {
-                    return Ok(Applied::refused(refusal));
-                }
-                let reply = kv::put(&mut txn, &mut lessor, request, reads)?;
-                Ok(Applied::op(OpReply::Put(reply), reads, txn.end()))
-            }
-            Command::DeleteRange(request) => {
-                let mut txn = WriteTxn::begin(&self.state.store, &mut self.disk);
-                let reply =
-                    kv::delete_range(&mut txn, &mut self.state.lessor.write(), request, reads)?;
-                Ok(Applied::op(OpReply::Delete(reply), reads, txn.end()))
-            }
+            Command::Put(request) => self.put(request, reads),
+            Command::DeleteRange(request) => self.delete_range(request, reads),
             Command::Txn(request) => self.txn(request, reads),
             Command::Tree(write) => self.tree(write, author, reads),
-            Command::TreeTxn(write) => {
-                let mut txn = WriteTxn::begin(&self.state.store, &mut self.disk);
-                match tree::transaction(
-                    &self.state,
-                    &mut txn,
-                    &mut self.state.lessor.write(),
-                    write,
-                    reads,
-                )? {
-                    Ok(reply) => Ok(Applied::op(OpReply::Txn(reply), reads, txn.end())),
-                    Err(refusal) => Ok(Applied::refused(refusal)),
-                }
-            }
+            Command::TreeTxn(write) => self.tree_txn(write, reads),
             Command::Compact(request) => Ok(self.compact(request)),
             Command::LeaseGrant(request) => Ok(self.lease_grant(request)),
-            Command::LeaseRevoke(request) => self.lease_revoke(request.id),
+            Command::LeaseRevoke(request) => Ok(self.lease_revoke(&mut self.disk, request.id)?),
             Command::LeaseExpire(expiry) if expiry.term != entry.term => {
                 Ok(Applied::refused(Refusal::StaleTerm))
             }
-            Command::LeaseExpire(expiry) => self.lease_revoke(expiry.id),
-            Command::LeaseCheckpoint(request) => {
-                let mut lessor = self.state.lessor.write();
-                let generation = self.state.generation();
-                let mut effects = Vec::with_capacity(request.checkpoints.len());
-                for checkpoint in &request.checkpoints {
-                    lessor.checkpoint(checkpoint.id, checkpoint.remaining_ttl, &generation);
-                    effects.push(Effect::LeaseCheckpointed {
-                        id: checkpoint.id,
-                        remaining_secs: checkpoint.remaining_ttl,
-                    });
-                }
-                Ok(Applied::done(Reply::Done, effects))
-            }
-            Command::Alarm(request) => Ok(self.alarm(request)),
-            Command::ClusterVersion(request) => {
-                self.state
-                    .members
-                    .write()
-                    .set_cluster_version(request.ver.clone(), &self.state.generation());
-                Ok(Applied::done(
-                    Reply::Done,
-                    vec![Effect::ClusterVersion {
-                        version: request.ver.clone(),
-                    }],
-                ))
-            }
+            Command::LeaseExpire(expiry) => Ok(self.lease_revoke(&mut self.disk, expiry.id)?),
+            Command::LeaseCheckpoint(request) => Ok(self.lease_checkpoint(request)),
+            Command::Alarm(request) => Ok(self.alarm(&self.applied.configuration, request)),
+            Command::ClusterVersion(request) => Ok(self.set_version(&request.ver)),
             Command::Downgrade(request) => {
                 self.state.members.write().set_downgrade(
                     request.enabled.then(|| request.ver.clone()),
@@ -332,7 +290,10 @@ impl Applier {
                     &self.state.store,
                     &self.state.tree.records.read(),
                 )?;
-                Ok(changed.map_or_else(Applied::refused, |()| Applied::nothing()))
+                match changed {
+                    Ok(()) => Ok(Applied::nothing()),
+                    Err(refusal) => Ok(Applied::refused(refusal)),
+                }
             }
             Command::Format(change) => self.raise_format(change),
             Command::Nothing => Ok(Applied::nothing()),
@@ -350,26 +311,49 @@ impl Applier {
                     .set_origin(origin.id, &self.state.generation());
                 Ok(Applied::done(Reply::Done, Vec::new()))
             }
-            Command::MemberUpdate(request) => {
-                let member = Member {
-                    id: request.id,
-                    peer_urls: request.peer_ur_ls.clone(),
-                    ..Member::default()
-                };
-                Ok(self.change_member(&MemberChange::new(Operation::Update, member)))
-            }
+            Command::MemberUpdate(request) => Ok(self.update_member(request)),
             Command::Auth(change) => Ok(self.auth(change, author, entry.index)),
-            Command::MemberAttributes(request) => {
-                let own = request.member_attributes.clone().unwrap_or_default();
-                let generation = self.state.generation();
-                self.state.members.write().set_attributes(
-                    request.member_id,
-                    own.name,
-                    own.client_urls,
-                    &generation,
-                );
-                Ok(Applied::done(Reply::Done, vec![Effect::MembersChanged]))
-            }
+            Command::MemberAttributes(request) => Ok(self.set_attributes(request)),
+        }
+    }
+
+    fn put(&mut self, request: &PutRequest, reads: &mut Reads) -> Result<Applied, Fault> {
+        let mut txn = WriteTxn::begin(&self.state.store, &mut self.disk);
+        let mut lessor = self.state.lessor.write();
+        if let Err(refusal) = kv::check_put(&txn, &lessor, request)? {
+            return Ok(Applied::refused(refusal));
+        }
+        if let Err(refusal) = self
+            .state
+            .check_quotas(|| kv::planned_write(request).into_iter().collect())?
+        {
+            return Ok(Applied::refused(refusal));
+        }
+        let reply = kv::put(&mut txn, &mut lessor, request, reads)?;
+        Ok(Applied::op(OpReply::Put(reply), reads, txn.end()))
+    }
+
+    fn delete_range(
+        &mut self,
+        request: &DeleteRangeRequest,
+        reads: &mut Reads,
+    ) -> Result<Applied, Fault> {
+        let mut txn = WriteTxn::begin(&self.state.store, &mut self.disk);
+        let reply = kv::delete_range(&mut txn, &mut self.state.lessor.write(), request, reads)?;
+        Ok(Applied::op(OpReply::Delete(reply), reads, txn.end()))
+    }
+
+    fn tree_txn(&mut self, write: &WriteTreeRequest, reads: &mut Reads) -> Result<Applied, Fault> {
+        let mut txn = WriteTxn::begin(&self.state.store, &mut self.disk);
+        match tree::transaction(
+            &self.state,
+            &mut txn,
+            &mut self.state.lessor.write(),
+            write,
+            reads,
+        )? {
+            Ok(reply) => Ok(Applied::op(OpReply::Txn(reply), reads, txn.end())),
+            Err(refusal) => Ok(Applied::refused(refusal)),
         }
     }
 
@@ -396,13 +380,12 @@ impl Applier {
         let grows = match command {
             Command::LeaseGrant(_) => true,
             Command::Tree(write) => write.action().stores(),
-            Command::TreeTxn(write)
-                if write
+            Command::TreeTxn(write) => {
+                let adds_entry = write
                     .entries
                     .iter()
-                    .any(|entry| entry.action() != Action::Remove) =>
-            {
-                true
+                    .any(|entry| entry.action() != Action::Remove);
+                adds_entry || command.has_put()
             }
             _ => command.has_put(),
         };
@@ -414,38 +397,30 @@ impl Applier {
 
     fn auth(&self, change: &AuthCommand, author: &Author, index: u64) -> Applied {
         let revision = self.state.store.current_revision();
-        match self.state.auth.apply(
+        let verdict = self.state.auth.apply(
             change,
             author,
             index,
             self.state.is_etcd_mode(),
             &self.state.generation(),
-        ) {
-            Ok(()) if matches!(change, AuthCommand::TokenIssue(_)) => {
-                Applied::done(Reply::TokenIssued { revision, index }, Vec::new())
-            }
-            Ok(()) if matches!(change, AuthCommand::Login(_)) => Applied::done(
-                Reply::TokenIssued {
-                    revision,
-                    index: index - 1,
-                },
-                Vec::new(),
-            ),
-            Ok(()) if matches!(change, AuthCommand::TokenRenew(_)) => {
-                Applied::done(Reply::Done, Vec::new())
-            }
-            Ok(()) => {
-                let auth_revision = self.state.auth.revision();
-                Applied::done(
-                    Reply::UsersChanged {
-                        revision,
-                        auth_revision,
-                    },
-                    Vec::new(),
-                )
-            }
-            Err(refusal) => Applied::refused(refusal.into()),
+        );
+        if let Err(refusal) = verdict {
+            return Applied::refused(refusal.into());
         }
+        let reply = match change {
+            AuthCommand::TokenIssue(_) => Reply::TokenIssued { revision, index },
+            // A token of etcd ends with the index before that of its entry.
+            AuthCommand::Login(_) => Reply::TokenIssued {
+                revision,
+                index: index - 1,
+            },
+            AuthCommand::TokenRenew(_) => Reply::Done,
+            _ => Reply::UsersChanged {
+                revision,
+                auth_revision: self.state.auth.revision(),
+            },
+        };
+        Applied::done(reply, Vec::new())
     }
 
     fn txn(&mut self, request: &TxnRequest, reads: &mut Reads) -> Result<Applied, Fault> {
@@ -504,7 +479,8 @@ impl Applier {
         }
     }
 
-    /// Raises the format of the cluster. A format that stores the state differently converts it here.
+    /// Raises the format of the cluster. A format that stores the state differently converts it
+    /// here.
     fn raise_format(&self, change: &FormatChange) -> Result<Applied, Fault> {
         let is_raised = self
             .state
@@ -542,6 +518,22 @@ impl Applier {
         }
     }
 
+    /// Stores the remaining times that the leader has counted.
+    fn lease_checkpoint(&self, request: &LeaseCheckpointRequest) -> Applied {
+        let mut lessor = self.state.lessor.write();
+        let generation = self.state.generation();
+        let mut effects = Vec::with_capacity(request.checkpoints.len());
+        for checkpoint in &request.checkpoints {
+            lessor.checkpoint(checkpoint.id, checkpoint.remaining_ttl, &generation);
+            effects.push(Effect::LeaseCheckpointed {
+                id: checkpoint.id,
+                remaining_secs: checkpoint.remaining_ttl,
+            });
+        }
+        Applied::done(Reply::Done, effects)
+    }
+
+    /// Adds a lease. Outside etcd mode, the proposing member has already checked its TTL.
     fn lease_grant(&self, request: &LeaseGrantRequest) -> Applied {
         let id = request.id;
         let mut ttl_secs = request.ttl;
@@ -551,12 +543,12 @@ impl Applier {
             }
             ttl_secs = ttl_secs.max(self.etcd_settings.lease_ttl_secs_min);
         }
-        if !self
+        let is_new = self
             .state
             .lessor
             .write()
-            .grant(id, ttl_secs, &self.state.generation())
-        {
+            .grant(id, ttl_secs, &self.state.generation());
+        if !is_new {
             return Applied::refused(Refusal::LeaseExists);
         }
         let revision = self.state.store.current_revision();
@@ -571,9 +563,9 @@ impl Applier {
     }
 
     /// Deletes a lease and all its keys, in key order and in one revision.
-    fn lease_revoke(&mut self, id: i64) -> Result<Applied, Fault> {
+    fn lease_revoke(&self, disk: &mut WriterDisk, id: i64) -> Result<Applied, BackendError> {
         let mut lessor = self.state.lessor.write();
-        let mut txn = WriteTxn::begin(&self.state.store, &mut self.disk);
+        let mut txn = WriteTxn::begin(&self.state.store, disk);
         let Some(keys) = lessor.remove(id, txn.generation()) else {
             return Ok(Applied::refused(Refusal::LeaseNotFound));
         };
@@ -597,13 +589,14 @@ impl Applier {
         })
     }
 
-    fn alarm(&self, request: &AlarmRequest) -> Applied {
+    /// Lists, raises or disarms alarms.
+    fn alarm(&self, configuration: &Configuration, request: &AlarmRequest) -> Applied {
         // The numbers of our own kinds mean nothing in etcd.
         let is_known = |kind: &AlarmKind| {
             matches!(kind, AlarmKind::NoSpace | AlarmKind::Corrupt) || !self.state.is_etcd_mode()
         };
         let kind = AlarmKind::from_number(request.alarm.cast_unsigned()).filter(is_known);
-        let may_exclude = self.may_exclude(request.member_id);
+        let may_exclude = may_exclude(state, configuration, request.member_id);
         let mut alarms = self.state.alarms.write();
         let generation = self.state.generation();
         let member = request.member_id;
@@ -644,8 +637,7 @@ impl Applier {
     }
 
     /// Whether the undamaged voters are a quorum without this member.
-    fn may_exclude(&self, member: u64) -> bool {
-        let configuration = &self.applied.configuration;
+    fn may_exclude(&self, configuration: &Configuration, member: u64) -> bool {
         let alarms = self.state.alarms.read();
         let others = configuration
             .voters
@@ -680,6 +672,40 @@ impl Applier {
         Ok(applied)
     }
 
+    /// Sets the version of the cluster.
+    fn set_version(&self, version: &str) -> Applied {
+        let version = version.to_owned();
+        self.state
+            .members
+            .write()
+            .set_cluster_version(version.clone(), &self.state.generation());
+        Applied::done(Reply::Done, vec![Effect::ClusterVersion { version }])
+    }
+
+    /// Changes the peer URLs of a member.
+    fn update_member(&self, request: &MemberUpdateRequest) -> Applied {
+        let member = Member {
+            id: request.id,
+            peer_urls: request.peer_ur_ls.clone(),
+            ..Member::default()
+        };
+        self.change_member(&MemberChange::new(Operation::Update, member))
+    }
+
+    /// Stores the name and the client URLs that a member has published.
+    fn set_attributes(&self, request: &ClusterMemberAttrSetRequest) -> Applied {
+        let own = request.member_attributes.clone().unwrap_or_default();
+        let generation = self.state.generation();
+        self.state.members.write().set_attributes(
+            request.member_id,
+            own.name,
+            own.client_urls,
+            &generation,
+        );
+        Applied::done(Reply::Done, vec![Effect::MembersChanged])
+    }
+
+    /// Changes the list of members. A removed member no longer counts as damaged.
     fn change_member(&self, change: &MemberChange) -> Applied {
         let generation = self.state.generation();
         let member = change.member().id;
@@ -698,6 +724,7 @@ impl Applier {
 }
 
 impl Applied {
+    /// The result of an entry that has no effect outside the state.
     fn nothing() -> Self {
         Self::done(Reply::Done, Vec::new())
     }
@@ -713,6 +740,7 @@ impl Applied {
         }
     }
 
+    /// The result of a put, a delete or a transaction.
     fn op(reply: OpReply, reads: &Reads, changes: Option<RevisionChanges>) -> Self {
         let reply = if reads.is_incomplete() {
             Reply::OpTooLarge(reply)

@@ -175,7 +175,7 @@ impl Command {
         self.body().encoded_len()
     }
 
-    fn body(&self) -> &dyn Body {
+    pub(super) fn body(&self) -> &dyn Body {
         match self {
             Self::Put(m) => m,
             Self::DeleteRange(m) => m,
@@ -200,7 +200,8 @@ impl Command {
         }
     }
 
-    fn decode_body(tag: u32, body: Bytes) -> Result<Option<Self>, DecodeError> {
+    /// Decodes the operation with this field number. `None` if the number is unknown.
+    pub(super) fn decode_body(tag: u32, body: Bytes) -> Result<Option<Self>, DecodeError> {
         Ok(Some(match tag {
             4 => Self::Put(PutRequest::decode(body)?),
             5 => Self::DeleteRange(DeleteRangeRequest::decode(body)?),
@@ -251,23 +252,22 @@ fn decode_deep_txn(body: Bytes, levels: usize) -> Result<TxnRequest, DecodeError
         #[prost(bytes = "bytes", optional, tag = "4")]
         txn: Option<Bytes>,
     }
-    let decode = |op: Bytes| match Op::decode(op.clone())?.txn.filter(|_| levels > 0) {
-        Some(nested) => Ok(RequestOp {
+    let decode = |op: Bytes| match Op::decode(op.clone())?.txn {
+        Some(nested) if levels > 0 => Ok(RequestOp {
             request: Some(Request::RequestTxn(decode_deep_txn(nested, levels - 1)?)),
         }),
-        None => RequestOp::decode(op),
+        _ => RequestOp::decode(op),
     };
     let Txn {
         compare,
         success,
         failure,
     } = Txn::decode(body)?;
-    let [success, failure] =
-        [success, failure].map(|ops| ops.into_iter().map(decode).collect::<Result<_, _>>());
+    let decode_branch = |ops: Vec<Bytes>| ops.into_iter().map(decode).collect::<Result<_, _>>();
     Ok(TxnRequest {
         compare,
-        success: success?,
-        failure: failure?,
+        success: decode_branch(success)?,
+        failure: decode_branch(failure)?,
     })
 }
 
@@ -311,7 +311,7 @@ fn auth_from(tag: u32, body: Bytes) -> Result<Option<AuthCommand>, DecodeError> 
 }
 
 /// A message of any type that can be encoded.
-trait Body {
+pub(super) trait Body {
     fn encoded_len(&self) -> usize;
     fn encode_to(&self, out: &mut Vec<u8>);
 }
@@ -360,6 +360,9 @@ impl Proposal {
             username: author.user,
             auth_revision: author.revision,
         };
+        // The buffer begins with space for the longest header. The real one is later written to the
+        // end
+        // of that space, and the rest is cut off.
         let header_max = framed(TAG_HEADER, Message::encoded_len(&header));
         let body_len = command.body_len();
         let mut out = Vec::with_capacity(header_max + framed(command.tag(), body_len));
@@ -389,8 +392,10 @@ impl Proposal {
             return None;
         }
         // The id is the first field of the header. It is absent if it is 0.
-        let id = decode_key(&mut bytes).ok()? == (1, WireType::Varint);
-        id.then(|| decode_varint(&mut bytes).ok()).flatten()
+        if decode_key(&mut bytes).ok()? != (1, WireType::Varint) {
+            return None;
+        }
+        decode_varint(&mut bytes).ok()
     }
 
     /// Decodes the data of a log entry.

@@ -82,6 +82,7 @@ impl<'a> Compares<'a> {
     }
 }
 
+/// Collects the compares of a transaction and of all nested ones, in both branches.
 fn add_all<'a>(request: &'a TxnRequest, all: &mut Vec<&'a Compare>) {
     all.extend(&request.compare);
     for RequestOp { request } in request.success.iter().chain(&request.failure) {
@@ -118,9 +119,9 @@ fn holds_within(
         };
     }
     let mut scan = view.scan_within(&range, budget.keys_max)?;
-    let mut any = false;
+    let mut has_keys = false;
     while let Some((_, found)) = scan.next_key()? {
-        any = true;
+        has_keys = true;
         let holds = holds_for(found, budget)?;
         if holds != Some(true) {
             budget.keys_max = scan.steps_left();
@@ -128,7 +129,10 @@ fn holds_within(
         }
     }
     budget.keys_max = scan.steps_left();
-    Ok((budget.keys_max > 0).then(|| any || holds_without_keys(compare, target)))
+    if budget.keys_max == 0 {
+        return Ok(None);
+    }
+    Ok(Some(has_keys || holds_without_keys(compare, target)))
 }
 
 fn holds_without_keys(compare: &Compare, target: CompareTarget) -> bool {
@@ -196,8 +200,13 @@ fn with_value<T>(
 /// segments. For each segment and target it records the lowest and highest value of its keys, and
 /// which wanted values occur. That is enough to evaluate every compare.
 fn sweep(view: &View, compares: &[&Compare]) -> Result<HashMap<*const Compare, bool>> {
-    let ranges: Vec<(Bytes, Option<Bytes>)> =
-        compares.iter().map(|compare| interval(compare)).collect();
+    let ranges: Vec<(Bytes, Option<Bytes>)> = compares
+        .iter()
+        .map(|compare| {
+            let range = KeyRange::new(&compare.key, &compare.range_end);
+            (range.start().clone(), range.end())
+        })
+        .collect();
     let mut starts: Vec<&Bytes> = ranges
         .iter()
         .flat_map(|(start, end)| std::iter::once(start).chain(end))
@@ -205,7 +214,8 @@ fn sweep(view: &View, compares: &[&Compare]) -> Result<HashMap<*const Compare, b
     starts.sort_unstable();
     starts.dedup();
     let place = |key: &Bytes| starts.partition_point(|start| *start < key);
-    let rows: Vec<(usize, usize)> = ranges
+    // Each compare covers the segments `[from, to)`.
+    let spans: Vec<(usize, usize)> = ranges
         .iter()
         .map(|(start, end)| (place(start), end.as_ref().map_or(starts.len(), place)))
         .collect();
@@ -214,14 +224,33 @@ fn sweep(view: &View, compares: &[&Compare]) -> Result<HashMap<*const Compare, b
     for target in TARGETS {
         let of_target = compares
             .iter()
-            .zip(&rows)
+            .zip(&spans)
             .filter(|(compare, _)| compare.target == target as i32);
         columns.extend(Column::new(
             target,
-            of_target.map(|(compare, row)| (*compare, *row)),
+            of_target.map(|(compare, span)| (*compare, *span)),
             starts.len(),
         ));
     }
+    fill_columns(view, &starts, &mut columns)?;
+
+    let mut verdicts = HashMap::with_capacity(compares.len());
+    for column in &mut columns {
+        column.join();
+        for (compare, span) in compares
+            .iter()
+            .zip(&spans)
+            .filter(|(compare, _)| compare.target == column.target as i32)
+        {
+            verdicts.insert(ptr::from_ref(*compare), column.holds(compare, *span));
+        }
+    }
+    Ok(verdicts)
+}
+
+/// Adds the values of the keys to the columns. `starts` has the first key of each segment. Adjacent
+/// segments that are needed share one scan.
+fn fill_columns(view: &View, starts: &[&Bytes], columns: &mut [Column<'_>]) -> Result<()> {
     let is_needed = |segment: usize| columns.iter().any(|column| column.is_needed[segment]);
     let asked: Vec<bool> = (0..starts.len()).map(is_needed).collect();
     let mut segment = 0;
@@ -232,9 +261,10 @@ fn sweep(view: &View, compares: &[&Compare]) -> Result<HashMap<*const Compare, b
         }
         let behind = (segment..starts.len()).find(|at| !asked[*at]);
         let start = starts[segment].clone();
-        let range = behind.map_or(KeyRange::From(start.clone()), |end| {
-            KeyRange::Between(start, starts[end].clone())
-        });
+        let range = match behind {
+            Some(end) => KeyRange::Between(start, starts[end].clone()),
+            None => KeyRange::From(start),
+        };
         let mut scan = view.scan(&range)?;
         while let Some((key, found)) = scan.next_key()? {
             while starts.get(segment + 1).is_some_and(|next| ***next <= *key) {
@@ -250,30 +280,7 @@ fn sweep(view: &View, compares: &[&Compare]) -> Result<HashMap<*const Compare, b
         segment = behind.unwrap_or(starts.len());
     }
 
-    let mut verdicts = HashMap::with_capacity(compares.len());
-    for column in &mut columns {
-        column.join();
-        for (compare, row) in compares
-            .iter()
-            .zip(&rows)
-            .filter(|(compare, _)| compare.target == column.target as i32)
-        {
-            verdicts.insert(ptr::from_ref(*compare), column.holds(compare, *row));
-        }
-    }
-    Ok(verdicts)
-}
-
-/// Returns the start of a compare's range, and its end if it has one.
-fn interval(compare: &Compare) -> (Bytes, Option<Bytes>) {
-    match KeyRange::new(&compare.key, &compare.range_end) {
-        KeyRange::One(key) => {
-            let end = [&key[..], &[0]].concat();
-            (key, Some(end.into()))
-        }
-        KeyRange::Between(start, end) => (start, Some(end)),
-        KeyRange::From(start) => (start, None),
-    }
+    Ok(())
 }
 
 /// The values of one target in each segment. A value is represented by its rank among the wanted
@@ -299,6 +306,7 @@ impl<'a> Column<'a> {
         segments: usize,
     ) -> Option<Self> {
         let mut wanted_ones = Vec::new();
+        // By how much the number of covering compares changes at the start of each segment.
         let mut changes = vec![0_isize; segments + 1];
         for (compare, (from, to)) in compares {
             wanted_ones.push(wanted(compare, target));
@@ -313,13 +321,14 @@ impl<'a> Column<'a> {
         wanted_ones.sort_unstable();
         wanted_ones.dedup();
         let mut covering = 0;
-        let is_needed = changes[..segments].iter().map(|change| {
+        let mut is_needed = Vec::with_capacity(segments);
+        for change in &changes[..segments] {
             covering += change;
-            covering > 0
-        });
+            is_needed.push(covering > 0);
+        }
         Some(Self {
             target,
-            is_needed: is_needed.collect(),
+            is_needed,
             extremes: vec![Self::NOTHING; 2 * segments],
             equal: vec![Vec::new(); wanted_ones.len()],
             wanted: wanted_ones,

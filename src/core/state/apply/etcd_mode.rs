@@ -47,6 +47,17 @@ impl Default for EtcdSettings {
 }
 
 impl SharedState {
+    /// Returns the part of a refused command that must be tried again, if there is one.
+    ///
+    /// In etcd 3.5 and 3.6, only the member whose client waits runs the outer ranges of a transaction.
+    /// All other members remove them first, so a range that is refused does not stop the writes there.
+    pub(super) fn writes_despite_refusal(&self, refused: &Command) -> Option<Command> {
+        if !self.is_etcd_mode_before("3.7") {
+            return None;
+        }
+        refused.without_ranges()
+    }
+
     /// Gives a command the form in which etcd proposes it, or refuses it with
     /// [`Refusal::EtcdMode`]. Every proposal in etcd mode passes here.
     pub fn adapt_to_etcd(
@@ -84,12 +95,23 @@ impl Command {
                 change,
                 AuthCommand::TokenIssue(_) | AuthCommand::TokenRenew(_)
             ),
-            _ => matches!(self.tag(), 4..=11 | 1013 | 1300..=1302),
+            Self::Put(_)
+            | Self::DeleteRange(_)
+            | Self::Txn(_)
+            | Self::Compact(_)
+            | Self::LeaseGrant(_)
+            | Self::LeaseRevoke(_)
+            | Self::LeaseCheckpoint(_)
+            | Self::ClusterVersion(_)
+            | Self::MemberAttributes(_)
+            | Self::Downgrade(_)
+            | Self::Nothing => true,
+            _ => false,
         }
     }
 
     /// Returns a transaction without its outer ranges, if it has any.
-    pub(super) fn without_ranges(&self) -> Option<Self> {
+    fn without_ranges(&self) -> Option<Self> {
         let Self::Txn(txn) = self else { return None };
         let others = |ops: &[RequestOp]| ops.iter().filter(|op| !is_range(op)).cloned().collect();
         let has_ranges = txn.success.iter().chain(&txn.failure).any(is_range);
@@ -130,22 +152,38 @@ fn is_range(op: &RequestOp) -> bool {
 /// If an outer range is refused, etcd 3.5 and 3.6 report that to the client, but all other members
 /// apply the writes (etcd's issue 18667). If a nested range is refused, all members refuse the
 /// whole transaction. So a member in etcd mode nests the ranges before it proposes them.
-pub struct NestedRanges([Vec<usize>; 2]);
+pub struct NestedRanges {
+    success: Vec<usize>,
+    failure: Vec<usize>,
+}
 
 impl NestedRanges {
     /// Nests the ranges that may be refused: those at a revision, and all if permissions are
     /// checked.
     fn nest(txn: &mut TxnRequest, checks_permissions: bool) -> Self {
-        Self([&mut txn.failure, &mut txn.success].map(|ops| {
-            let may_be_refused =
-                |op: &RequestOp| matches!(&op.request, Some(Request::RequestRange(range)) if checks_permissions || range.revision != 0);
-            let nested: Vec<_> = (0..ops.len()).filter(|at| may_be_refused(&ops[*at])).collect();
-            for at in &nested {
-                let inner = TxnRequest { success: vec![std::mem::take(&mut ops[*at])], ..TxnRequest::default() };
-                ops[*at].request = Some(Request::RequestTxn(inner));
+        Self {
+            success: Self::nest_branch(&mut txn.success, checks_permissions),
+            failure: Self::nest_branch(&mut txn.failure, checks_permissions),
+        }
+    }
+
+    /// Nests the ranges of one branch, and returns their positions.
+    fn nest_branch(ops: &mut [RequestOp], checks_permissions: bool) -> Vec<usize> {
+        let mut nested = Vec::new();
+        for (at, op) in ops.iter_mut().enumerate() {
+            let Some(Request::RequestRange(range)) = &op.request else {
+                continue;
+            };
+            if checks_permissions || range.revision != 0 {
+                let inner = TxnRequest {
+                    success: vec![std::mem::take(op)],
+                    ..TxnRequest::default()
+                };
+                op.request = Some(Request::RequestTxn(inner));
+                nested.push(at);
             }
-            nested
-        }))
+        }
+        nested
     }
 
     /// Turns the reply into that of the original transaction.
@@ -153,7 +191,12 @@ impl NestedRanges {
         let Reply::Op(OpReply::Txn(txn)) = reply else {
             return;
         };
-        for at in &self.0[usize::from(txn.succeeded)] {
+        let nested = if txn.succeeded {
+            &self.success
+        } else {
+            &self.failure
+        };
+        for at in nested {
             if let Some(OpReply::Txn(inner)) = txn.replies.get_mut(*at)
                 && let Some(range) = inner.replies.pop()
             {

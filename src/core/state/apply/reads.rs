@@ -64,7 +64,7 @@ impl Reads {
                 Ok(found)
             }
             None => {
-                self.cut();
+                self.give_up();
                 Ok(RangeResult::default())
             }
         }
@@ -80,7 +80,7 @@ impl Reads {
             self.bytes += record.len();
             return Ok(Some(record));
         }
-        self.cut();
+        self.give_up();
         Ok(None)
     }
 
@@ -93,11 +93,12 @@ impl Reads {
             self.bytes += bytes;
             return true;
         }
-        self.cut();
+        self.give_up();
         false
     }
 
-    fn cut(&mut self) {
+    /// Ends all reads for this reply, because the limit is exceeded.
+    fn give_up(&mut self) {
         self.left = None;
         self.is_incomplete = true;
     }

@@ -53,10 +53,9 @@ impl SharedState {
             Command::DeleteRange(delete) => auth.check_delete(author, delete)?,
             Command::Txn(txn) => auth.check_txn(author, txn, &lessor.read())?,
             Command::TreeTxn(write) => {
-                write
-                    .txn
-                    .iter()
-                    .try_for_each(|txn| auth.check_txn(author, txn, &lessor.read()))?;
+                if let Some(txn) = &write.txn {
+                    auth.check_txn(author, txn, &lessor.read())?;
+                }
                 // The TTL of a directory deletes all its keys. That of a file needs a put, which is
                 // checked above.
                 for directory in write
@@ -88,10 +87,9 @@ impl SharedState {
     /// Returns the refusal that a command without a user would get, so that it need not be
     /// proposed. `None` if it has a user or needs none, or if an alarm could cause another refusal.
     pub fn refusal_without_user(&self, author: &Author, command: &Command) -> Option<Refusal> {
-        if !author.is_anonymous()
-            || !self.auth.is_enabled()
-            || self.alarms.read().iter().next().is_some()
-        {
+        let lacks_user = author.is_anonymous() && self.auth.is_enabled();
+        let has_alarm = || self.alarms.read().iter().next().is_some();
+        if !lacks_user || has_alarm() {
             return None;
         }
         match command {
@@ -167,9 +165,9 @@ impl SharedState {
         let alarms = Alarms::load(disk.as_ref())?;
         let quotas = PrefixQuotas::load(disk.as_ref())?;
         let auth = AuthStore::load(disk.as_ref())?;
-        let tree = Tree::load(Arc::new(MvccStore::open(Arc::new(Backend::open(
-            Arc::clone(&durable),
-        )?))?))?;
+        let received = Arc::new(Backend::open(Arc::clone(&durable))?);
+        let tree = Tree::load(Arc::new(MvccStore::open(received)?))?;
+
         // Users are replaced before keys. A read that was permitted by the old users and finds the
         // new keys notices it when it checks the revision of users again.
         self.auth.replace(auth);

@@ -24,7 +24,7 @@ use super::{
     shared_state::SharedState,
     txn::{check_txn, run_txn},
 };
-use crate::prefix_quota::PlannedWrites;
+use crate::prefix_quota::{DirectoryChange, PlannedWrites};
 
 /// Plans a write and changes keys and records. A refused write changes nothing.
 pub(crate) fn write(
@@ -79,6 +79,8 @@ pub(crate) fn transaction(
         Err(refusal) => return Ok(Err(refusal)),
     };
     let writes = checked.planned_writes(request);
+    // Directories change only if the compares hold. The TTL of a file follows its put in any
+    // branch.
     let chosen = write
         .entries
         .iter()
@@ -198,12 +200,15 @@ fn new_versions(records: &Records, changes: Vec<KeyChange>, main: i64) -> Vec<Re
 
 /// Returns the paths of the directories among new versions, and whether they are created or
 /// deleted.
-fn directories(versions: &[Record]) -> Vec<(Bytes, bool)> {
+fn directories(versions: &[Record]) -> Vec<DirectoryChange> {
     let of_directories = versions
         .iter()
         .filter(|version| version.name.starts_with(DIRECTORY));
     of_directories
-        .map(|version| (version.name.slice(DIRECTORY.len()..), version.exists()))
+        .map(|version| DirectoryChange {
+            path: version.name.slice(DIRECTORY.len()..),
+            is_created: version.exists(),
+        })
         .collect()
 }
 
@@ -223,32 +228,24 @@ fn change_key(
 ) -> Result<(), BackendError> {
     let (key, range_end) = match change {
         KeyChange::Put(key, value) => {
-            return kv::put(
-                txn,
-                lessor,
-                &PutRequest {
-                    key,
-                    value,
-                    ..PutRequest::default()
-                },
-                reads,
-            )
-            .map(drop);
+            let request = PutRequest {
+                key,
+                value,
+                ..PutRequest::default()
+            };
+            kv::put(txn, lessor, &request, reads)?;
+            return Ok(());
         }
         KeyChange::Delete(key) => (key, Bytes::new()),
         KeyChange::DeleteBelow(key) => path::range_below(&key),
     };
-    kv::delete_range(
-        txn,
-        lessor,
-        &DeleteRangeRequest {
-            key,
-            range_end,
-            prev_kv: false,
-        },
-        reads,
-    )
-    .map(drop)
+    let request = DeleteRangeRequest {
+        key,
+        range_end,
+        prev_kv: false,
+    };
+    kv::delete_range(txn, lessor, &request, reads)?;
+    Ok(())
 }
 
 /// Removes the values that the reply may not hold.

@@ -49,16 +49,14 @@ fn plan_writes(
     path: &mut std::slice::Iter<'_, bool>,
     writes: &mut PlannedWrites,
 ) {
-    for op in chosen_branch(
-        request,
-        *path
-            .next()
-            .expect("the path has a verdict for each transaction on it"),
-    ) {
+    let holds = *path
+        .next()
+        .expect("the path has a verdict for each transaction on it");
+    for op in chosen_branch(request, holds) {
         match &op.request {
             Some(Request::RequestPut(put)) => writes.extend(kv::planned_write(put)),
             Some(Request::RequestDeleteRange(delete)) if delete.range_end.is_empty() => {
-                writes.extend([(delete.key.clone(), None)]);
+                writes.insert(delete.key.clone(), None);
             }
             Some(Request::RequestTxn(nested)) => plan_writes(nested, path, writes),
             _ => {}
@@ -96,6 +94,7 @@ pub(super) fn first_refusal_of_older_etcd(
     let mut ops = Vec::new();
     collect_chosen_ops(&mut Compares::new(&txn.view(), request), request, &mut ops)?;
     if state.is_etcd_mode_before("3.6") {
+        // This moves the ranges to the end, and keeps the order otherwise.
         ops.sort_by_key(|op| matches!(op, Request::RequestRange(_)));
     }
     for op in ops {
@@ -121,6 +120,7 @@ pub(super) fn first_refusal_of_older_etcd(
     Ok(None)
 }
 
+/// Lists the operations that would run, with those of nested transactions in their place.
 fn collect_chosen_ops<'r>(
     compares: &mut Compares<'_>,
     request: &'r TxnRequest,
@@ -135,6 +135,7 @@ fn collect_chosen_ops<'r>(
     Ok(())
 }
 
+/// Appends to `path` whether the compares hold, for `request` and the transactions that it runs.
 fn choose_branches(
     compares: &mut Compares<'_>,
     request: &TxnRequest,
@@ -158,6 +159,8 @@ fn chosen_branch(request: &TxnRequest, holds: bool) -> &[RequestOp] {
     }
 }
 
+/// Checks the operations of the chosen branches. `at` is the position of `request` in `path`, and
+/// is moved past its nested transactions.
 fn check(
     txn: &WriteTxn<'_>,
     store: &MvccStore,

@@ -35,9 +35,13 @@ impl V2Request {
     /// Decodes the data of an entry. `None` for any other entry: only these begin with field 1,
     /// their id.
     pub(crate) fn of(data: &Bytes) -> Option<Self> {
-        (data.first() == Some(&0x08))
-            .then(|| Self::decode(data.clone()).ok())
-            .flatten()
+        /// The first byte of field 1 with a varint.
+        const ID_KEY: u8 = 0x08;
+        if data.first() != Some(&ID_KEY) {
+            return None;
+        }
+        Self::decode(data.clone())
+            .ok()
             .filter(|found| !found.method.is_empty())
     }
 

@@ -194,27 +194,26 @@ impl AuthStore {
                     held.perm_type == kind as i32 || held.perm_type == Type::Readwrite as i32
                 })
                 .map(|held| {
-                    let end = if held.range_end.is_empty() {
-                        [&held.key[..], &[0]].concat()
-                    } else {
-                        held.range_end.to_vec()
-                    };
-                    (held.key.to_vec(), Some(end).filter(|end| *end != [0]))
+                    let end = KeyRange::new(&held.key, &held.range_end)
+                        .end()
+                        .map(Vec::from);
+                    (held.key.to_vec(), end.filter(|end| *end != [0]))
                 });
             GrantTree::of(grants, orders_ends)
         };
-        let trees = [OnceCell::new(), OnceCell::new()];
+        let readable = OnceCell::new();
+        let writable = OnceCell::new();
         let is_permitted = all_ranges(txn, &|access, key, end| {
-            let kind = if access == Access::Read {
-                Type::Read
-            } else {
-                Type::Write
+            let has_end = !matches!(**end, [] | [0]);
+            let is_reversed = has_end && end < key;
+            if !is_reversed {
+                return true;
+            }
+            let grants = match access {
+                Access::Read => readable.get_or_init(|| tree_of(Type::Read)),
+                Access::Write => writable.get_or_init(|| tree_of(Type::Write)),
             };
-            matches!(**end, [] | [0])
-                || key <= end
-                || trees[access as usize]
-                    .get_or_init(|| tree_of(kind))
-                    .finds(key, end)
+            grants.finds(key, end)
         });
         if is_permitted {
             Ok(())
@@ -228,7 +227,8 @@ impl AuthStore {
         if !has_keys(lessor, lease) || self.check_root(author).is_ok() {
             return Ok(());
         }
-        self.permissions(author)?.may_all(access, lease, lessor)
+        self.permissions(author)?
+            .may_keys_of_lease(access, lease, lessor)
     }
 
     fn permissions(&self, author: &Author) -> Result<Permissions<'_>, AuthRefusal> {
@@ -259,6 +259,7 @@ impl Permissions<'_> {
         })
     }
 
+    /// Refuses a user unless `cover` accepts the keys to which it has this access.
     fn granted(&self, access: Access, cover: impl FnOnce(&Intervals) -> bool) -> Verdict {
         let Self::Of(user) = self else { return Ok(()) };
         let granted = match access {
@@ -277,7 +278,7 @@ impl Permissions<'_> {
     fn may_put(&self, put: &PutRequest, lessor: &Lessor, checked: &mut BTreeSet<i64>) -> Verdict {
         self.may(Access::Write, &put.key, &Bytes::new())?;
         if !checked.contains(&put.lease) {
-            self.may_all(Access::Write, put.lease, lessor)?;
+            self.may_keys_of_lease(Access::Write, put.lease, lessor)?;
             checked.insert(put.lease);
         }
         if put.prev_kv {
@@ -317,7 +318,7 @@ impl Permissions<'_> {
         Ok(())
     }
 
-    fn may_all(&self, access: Access, lease: i64, lessor: &Lessor) -> Verdict {
+    fn may_keys_of_lease(&self, access: Access, lease: i64, lessor: &Lessor) -> Verdict {
         let Some(lease) = lessor.get(lease) else {
             return Ok(());
         };
@@ -354,6 +355,7 @@ pub(crate) fn has_keys(lessor: &Lessor, lease: i64) -> bool {
         .is_some_and(|lease| lease.key_from(&[]).is_some())
 }
 
+/// Whether a transaction has no compare and no operation on keys, at any depth.
 fn asks_nothing(txn: &TxnRequest) -> bool {
     let empty = |op: &RequestOp| match &op.request {
         Some(Request::RequestTxn(nested)) => asks_nothing(nested),

@@ -17,13 +17,10 @@ struct Interval {
 
 impl Interval {
     fn of(range: &KeyRange) -> Self {
-        let start = range.start().clone();
-        let end = match range {
-            KeyRange::One(key) => Some(Bytes::from([key, &[0_u8][..]].concat())),
-            KeyRange::Between(_, end) => Some(end.clone()),
-            KeyRange::From(_) => None,
-        };
-        Self { start, end }
+        Self {
+            start: range.start().clone(),
+            end: range.end(),
+        }
     }
 
     fn ends_before(&self, key: &[u8]) -> bool {
@@ -43,12 +40,12 @@ impl Intervals {
         for next in sorted {
             match merged.last_mut() {
                 Some(last) if !last.ends_before(&next.start) => {
-                    let goes_on = match (&last.end, &next.end) {
+                    let ends_later = match (&last.end, &next.end) {
                         (None, _) => false,
                         (Some(_), None) => true,
                         (Some(end), Some(further)) => further > end,
                     };
-                    if goes_on {
+                    if ends_later {
                         last.end = next.end;
                     }
                 }

@@ -18,6 +18,7 @@ pub(super) struct GrantTree(Option<Box<Node>>);
 struct Node {
     grant: Grant,
     is_red: bool,
+    /// The left and the right child. A *side* is an index into this array.
     children: [GrantTree; 2],
 }
 
@@ -27,6 +28,7 @@ impl GrantTree {
         let goes_right =
             |(start, end): &Grant, (other_start, other_end): &Grant| match start.cmp(other_start) {
                 Ordering::Equal if orders_ends => {
+                    // A missing end sorts last.
                     (end.is_none(), end) >= (other_end.is_none(), other_end)
                 }
                 order => order.is_ge(),
@@ -51,8 +53,11 @@ impl GrantTree {
         if start < from.as_slice() {
             return children[0].finds(start, end);
         }
-        to.as_deref().is_none_or(|to| start < to)
-            || from.as_slice() < end && children.iter().any(|child| child.finds(start, end))
+        if to.as_deref().is_none_or(|to| start < to) {
+            return true;
+        }
+        // etcd ends its search at a grant that begins between the two ends.
+        from.as_slice() < end && children.iter().any(|child| child.finds(start, end))
     }
 
     fn is_red(&self) -> bool {

@@ -1,7 +1,7 @@
 //! The keys of the rows of users and roles.
 
 use aws_lc_rs::digest::{SHA256, digest};
-use quorate_storage::backend::{BackendError, Table, table::BACKEND_KEY_BYTES_MAX};
+use quorate_storage::backend::table::BACKEND_KEY_BYTES_MAX;
 
 /// Bytes of a long name that are part of its row's key.
 const NAME_HEAD_BYTES: usize = 256;
@@ -17,11 +17,6 @@ pub(crate) fn row_key(name: &str) -> Vec<u8> {
         return name.to_vec();
     }
     [&name[..NAME_HEAD_BYTES], digest(&SHA256, name).as_ref()].concat()
-}
-
-/// Returns the error for a row with invalid contents.
-pub(crate) fn damaged(table: Table, key: &[u8]) -> BackendError {
-    BackendError::damaged(table, key)
 }
 
 #[cfg(test)]

@@ -63,13 +63,15 @@ impl SharedAuth {
     ) -> Result<(), AuthRefusal> {
         let mut own = self.store.write().unwrap_or_else(PoisonError::into_inner);
         let verdict = own.apply(command, author, index, out);
-        if self.is_enabled() && !own.is_enabled() && !is_etcd_mode {
+        let is_turned_off = self.is_enabled() && !own.is_enabled();
+        if is_turned_off && !is_etcd_mode {
             own.remove_guest(out);
         }
         self.publish(&own);
         verdict
     }
 
+    /// Updates the copies that requests read without the lock.
     fn publish(&self, store: &AuthStore) {
         self.revision.store(store.revision(), Ordering::SeqCst);
         self.enabled.store(store.is_enabled(), Ordering::SeqCst);

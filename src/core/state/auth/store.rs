@@ -8,13 +8,9 @@ use quorate_proto::authpb::{
     permission::Type,
     {self},
 };
-use quorate_storage::backend::{DurableRead, Generation, Result, Table, table::meta};
+use quorate_storage::backend::{BackendError, DurableRead, Generation, Result, Table, table::meta};
 
-use super::{
-    Tokens,
-    intervals::Intervals,
-    rows::{damaged, row_key},
-};
+use super::{Tokens, intervals::Intervals, rows::row_key};
 use crate::key_range::KeyRange;
 
 /// The name of the user, and of the role, that has all permissions.
@@ -155,13 +151,11 @@ pub struct AuthStore {
 
 impl Default for AuthStore {
     fn default() -> Self {
-        let users = BTreeMap::new();
-        let roles = BTreeMap::new();
         Self {
             enabled: false,
             revision: FIRST_REVISION,
-            users,
-            roles,
+            users: BTreeMap::new(),
+            roles: BTreeMap::new(),
             tokens: Tokens::default(),
         }
     }
@@ -175,7 +169,8 @@ impl AuthStore {
         };
         for row in disk.scan(Table::User, &[])? {
             let (key, value) = row?;
-            let user = User::decode(value).ok_or_else(|| damaged(Table::User, key))?;
+            let user =
+                User::decode(value).ok_or_else(|| BackendError::damaged(Table::User, key))?;
             store.users.insert(user.name.clone(), user);
         }
         for row in disk.scan(Table::Role, &[])? {
@@ -183,14 +178,14 @@ impl AuthStore {
             let role = Role::decode(value)
                 .ok()
                 .and_then(|role| Some((String::from_utf8(role.name.to_vec()).ok()?, role)));
-            let (name, role) = role.ok_or_else(|| damaged(Table::Role, key))?;
+            let (name, role) = role.ok_or_else(|| BackendError::damaged(Table::Role, key))?;
             store.roles.insert(name, role);
         }
         store.enabled = disk.get(Table::Meta, meta::AUTH_ENABLED)?.is_some();
         if let Some(revision) = disk.get(Table::Meta, meta::AUTH_REVISION)? {
             let revision = revision
                 .try_into()
-                .map_err(|_| damaged(Table::Meta, meta::AUTH_REVISION))?;
+                .map_err(|_| BackendError::damaged(Table::Meta, meta::AUTH_REVISION))?;
             store.revision = u64::from_le_bytes(revision);
         }
         Ok(store)
@@ -205,6 +200,7 @@ impl AuthStore {
         self.revision
     }
 
+    /// Returns a user, and computes its permissions if they are not cached.
     pub fn user(&self, name: &str) -> Option<&User> {
         let user = self.users.get(name)?;
         user.granted.get_or_init(|| self.granted_to(user));
@@ -295,6 +291,7 @@ impl AuthStore {
         out.delete_small(Table::Role, &row_key(name));
     }
 
+    /// Drops the cached permissions of all users with this role.
     fn clear_granted(&mut self, role: &str) {
         for user in self.users.values_mut().filter(|user| user.has_role(role)) {
             user.granted = OnceLock::new();

@@ -22,9 +22,7 @@ use std::collections::{BTreeMap, BTreeSet, HashMap};
 
 use aws_lc_rs::digest::{SHA256, digest};
 use bytes::Bytes;
-use quorate_storage::backend::{DurableRead, Generation, Result, Table};
-
-use super::rows::damaged;
+use quorate_storage::backend::{BackendError, DurableRead, Generation, Result, Table};
 
 /// Limit of tokens of one user.
 pub(super) const TOKENS_OF_USER_MAX: usize = 20_000;
@@ -116,7 +114,7 @@ impl Tokens {
                     },
                 ))
             };
-            let (digest, token) = read().ok_or_else(|| damaged(Table::Token, key))?;
+            let (digest, token) = read().ok_or_else(|| BackendError::damaged(Table::Token, key))?;
             tokens.insert(digest, token);
         }
         Ok(tokens)
@@ -164,13 +162,13 @@ impl Tokens {
         expired: &[ExpiredToken],
         out: &Generation,
     ) {
-        for over in expired.iter().take(EXPIRED_TOKENS_PER_LOGIN) {
-            let Ok(digest) = TokenDigest::try_from(over.digest.as_ref()) else {
+        for named in expired.iter().take(EXPIRED_TOKENS_PER_LOGIN) {
+            let Ok(digest) = TokenDigest::try_from(named.digest.as_ref()) else {
                 continue;
             };
             if self
                 .get(&digest)
-                .is_some_and(|token| token.renewed == over.renewed)
+                .is_some_and(|token| token.renewed == named.renewed)
             {
                 self.delete(&digest, out);
             }
@@ -251,13 +249,12 @@ impl Tokens {
 
     /// Returns the token that must be deleted before `user` can get another one.
     fn token_to_replace(&self, user: &str) -> Option<TokenDigest> {
-        let own = self
-            .by_user
-            .get(user)
-            .filter(|own| own.len() >= TOKENS_OF_USER_MAX);
-        let full = own.or_else(|| (self.len() >= TOKENS_MAX).then_some(&self.by_age));
-        full.and_then(|ages| ages.first())
-            .map(|(_, digest)| *digest)
+        let candidates = match self.by_user.get(user) {
+            Some(own) if own.len() >= TOKENS_OF_USER_MAX => own,
+            _ if self.len() >= TOKENS_MAX => &self.by_age,
+            _ => return None,
+        };
+        candidates.first().map(|(_, digest)| *digest)
     }
 }
 

@@ -170,7 +170,7 @@ pub fn advance(
     for name in &names {
         let rows: Rows = match &name[..] {
             KEY => {
-                advance_records(from, &later, (old_compact.max(1), revision), file)?;
+                advance_records(from, &later, old_compact.max(1), revision, file)?;
                 continue;
             }
             ALARM => Rows::new(),
@@ -231,7 +231,8 @@ pub fn advance(
 fn advance_records(
     from: &Database<impl ReadAt>,
     later: &dyn Fn(&mut AddRecord<'_>) -> Result<()>,
-    (mut last, revision): (i64, i64),
+    mut last: i64,
+    revision: i64,
     file: &mut dyn Buckets,
 ) -> Result<()> {
     file.bucket(KEY)?;
@@ -246,13 +247,11 @@ fn advance_records(
         }
         file.row(key, value)?;
     }
+    // Writes a put and a delete of the empty key for each revision that would have no record.
     let mut fill_below = |end: i64, file: &mut dyn Buckets| {
         for main in last + 1..end {
-            let create_revision = if std::mem::take(&mut has_empty_key) {
-                0
-            } else {
-                main
-            };
+            let create_revision = if has_empty_key { 0 } else { main };
+            has_empty_key = false;
             let record = KeyValue {
                 create_revision,
                 mod_revision: main,

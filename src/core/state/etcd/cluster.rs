@@ -19,7 +19,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use quorate_storage::{
     backend::Generation,
     bbolt::{Database, ReadAt},
-    etcd_log::EtcdLog,
+    etcd_log::{EtcdEntry, EtcdLog},
 };
 use serde::{Deserialize, Serialize};
 
@@ -54,8 +54,14 @@ impl Node {
     /// Adds the files at and below this node, by path.
     fn list(self, files: &mut BTreeMap<String, String>) {
         match self.children {
-            Some(children) => children.into_values().for_each(|child| child.list(files)),
-            None => files.extend([(self.path, self.value)]),
+            Some(children) => {
+                for child in children.into_values() {
+                    child.list(files);
+                }
+            }
+            None => {
+                files.insert(self.path, self.value);
+            }
         }
     }
 
@@ -81,17 +87,16 @@ pub fn v2_store(members: &Membership) -> Vec<u8> {
         ..Node::default()
     };
     root.create("/1").children = Some(BTreeMap::new());
-    for (member, file) in members
-        .iter()
-        .flat_map(|member| [(member, "attributes"), (member, "raftAttributes")])
-    {
-        // etcd takes the fields that it needs from each file.
-        root.create(&format!("/0/members/{:x}/{file}", member.id))
-            .value = String::from_utf8_lossy(&member.to_json()).into_owned();
+    for member in members.iter() {
+        for file in ["attributes", "raftAttributes"] {
+            // etcd takes the fields that it needs from each file.
+            root.create(&format!("/0/members/{:x}/{file}", member.id))
+                .value = String::from_utf8_lossy(&member.to_json()).into_owned();
+        }
     }
-    members
-        .removed()
-        .for_each(|id| _ = root.create(&format!("/0/removed_members/{id:x}")));
+    for id in members.removed() {
+        root.create(&format!("/0/removed_members/{id:x}"));
+    }
     if let Some(version) = members.cluster_version() {
         version.clone_into(&mut root.create("/0/version").value);
     }
@@ -134,9 +139,9 @@ pub fn read_cluster(
     }
     check_no_v2_keys(v2.keys().cloned().collect(), log)?;
     // A restore by etcd 3.7 may leave the members out of the v2 store.
-    if uses_v2_store
-        && (log.snapshot.index == 0 || v2.keys().any(|path| path.starts_with("/0/members/")))
-    {
+    let v2_has_members = v2.keys().any(|path| path.starts_with("/0/members/"));
+    let log_is_whole = log.snapshot.index == 0;
+    if uses_v2_store && (log_is_whole || v2_has_members) {
         let ids = [rows_of(file, MEMBERS)?, rows_of(file, MEMBERS_REMOVED)?]
             .concat()
             .into_iter()
@@ -144,23 +149,30 @@ pub fn read_cluster(
             .collect();
         members_of_v2_store(&v2, log, &ids, &mut members).ok_or(EtcdFileError::V2Store)?;
     } else {
-        for (key, value) in rows_of(file, MEMBERS)? {
-            members.set(
-                Member::from_json(&value)
-                    .ok_or_else(|| damaged(MEMBERS, &key, "its value is not a member"))?,
-                unused,
-            );
-        }
-        for (key, _) in rows_of(file, MEMBERS_REMOVED)? {
-            let id = u64::from_str_radix(&String::from_utf8_lossy(&key), 16);
-            members.remove(
-                id.map_err(|_| damaged(MEMBERS_REMOVED, &key, "the key is not an id"))?,
-                unused,
-            );
-        }
+        members_of_database(file, &mut members)?;
     }
     members.set_downgrade(downgrade, unused);
     Ok(members)
+}
+
+/// Adds the present and the removed members that the database lists.
+fn members_of_database(file: &Database<impl ReadAt>, members: &mut Membership) -> Result<()> {
+    let unused = &Generation::default();
+    for (key, value) in rows_of(file, MEMBERS)? {
+        members.set(
+            Member::from_json(&value)
+                .ok_or_else(|| damaged(MEMBERS, &key, "its value is not a member"))?,
+            unused,
+        );
+    }
+    for (key, _) in rows_of(file, MEMBERS_REMOVED)? {
+        let id = u64::from_str_radix(&String::from_utf8_lossy(&key), 16);
+        members.remove(
+            id.map_err(|_| damaged(MEMBERS_REMOVED, &key, "the key is not an id"))?,
+            unused,
+        );
+    }
+    Ok(())
 }
 
 /// Adds the members of the store, and applies the entries after it. `None` if one is malformed.
@@ -207,7 +219,7 @@ fn members_of_v2_store(
         }
     }
     for entry in &log.replayed {
-        if entry.kind != 0 {
+        if entry.kind != EtcdEntry::REQUEST {
             let mut change = MemberChange::from_etcd(entry.data.clone())?;
             // etcd 3.5 allows one learner. A later etcd may have allowed more, in a cluster that is
             // still of version 3.5.
@@ -234,7 +246,7 @@ fn check_no_v2_keys(mut paths: BTreeSet<String>, log: &EtcdLog) -> Result<()> {
         .replayed
         .iter()
         .chain(&log.entries)
-        .filter(|entry| entry.kind == 0)
+        .filter(|entry| entry.kind == EtcdEntry::REQUEST)
     {
         let Some(request) = V2Request::of(&entry.data) else {
             continue;
@@ -242,28 +254,28 @@ fn check_no_v2_keys(mut paths: BTreeSet<String>, log: &EtcdLog) -> Result<()> {
         let path = String::from_utf8_lossy(&request.path)
             .trim_end_matches('/')
             .to_owned();
-        let is_certain = request.previous_value.is_empty() && request.previous_index == 0;
+        let is_unconditional = request.previous_value.is_empty() && request.previous_index == 0;
+        let is_certain = is_unconditional && entry.index <= log.hard_state.commit;
         match request.method.as_str() {
             "PUT" if !request.directory => paths.extend([path]),
             "POST" => paths.extend([format!("{path}/")]),
-            "DELETE" if is_certain && entry.index <= log.hard_state.commit && path != "/1" => {
+            // `/1` is the root of the keys, which cannot be deleted.
+            "DELETE" if is_certain && path != "/1" => {
                 paths.remove(&path);
-                let below = format!("{path}/");
-                paths.retain(|kept| !request.recursive || !kept.starts_with(&below));
+                if request.recursive {
+                    let below = format!("{path}/");
+                    paths.retain(|kept| !kept.starts_with(&below));
+                }
             }
             _ => {}
         }
     }
-    let key = paths
-        .iter()
-        .find_map(|path| path.strip_prefix("/1/"))
-        .map(|key| format!("the key /{key}"));
-    let user = || {
-        paths
-            .iter()
-            .find_map(|path| path.strip_prefix("/2/users/"))
-            .map(|user| format!("the user {user}"))
-    };
-    key.or_else(user)
-        .map_or(Ok(()), |found| Err(EtcdFileError::V2Keys(found)))
+    let first_below = |prefix: &str| paths.iter().find_map(|path| path.strip_prefix(prefix));
+    if let Some(key) = first_below("/1/") {
+        return Err(EtcdFileError::V2Keys(format!("the key /{key}")));
+    }
+    if let Some(user) = first_below("/2/users/") {
+        return Err(EtcdFileError::V2Keys(format!("the user {user}")));
+    }
+    Ok(())
 }

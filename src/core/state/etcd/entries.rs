@@ -19,14 +19,14 @@ pub fn to_log_entry(entry: &EtcdEntry) -> Option<LogEntry> {
         data,
     } = entry.clone();
     match kind {
-        0 if is_request_of_etcd(&data) => Some(LogEntry {
+        EtcdEntry::REQUEST if is_request_of_etcd(&data) => Some(LogEntry {
             index,
             term,
             kind: LogKind::Proposal,
             data,
             context: Bytes::new(),
         }),
-        1 => MemberChange::from_etcd(data)
+        EtcdEntry::CONF_CHANGE => MemberChange::from_etcd(data)
             .map(|change| change_entry(index, term, change.step(), change.encode_to_vec().into())),
         _ => None,
     }
@@ -44,13 +44,13 @@ pub fn to_etcd_entry(
 ) -> Option<EtcdEntry> {
     match kind {
         LogKind::ConfChange => Some(EtcdEntry {
-            kind: 1,
+            kind: EtcdEntry::CONF_CHANGE,
             term,
             index,
             data: MemberChange::from_context(&context)?.to_etcd(),
         }),
         LogKind::Proposal => is_request_of_etcd(&data).then_some(EtcdEntry {
-            kind: 0,
+            kind: EtcdEntry::REQUEST,
             term,
             index,
             data,

@@ -50,59 +50,52 @@ pub(super) type Rows = BTreeMap<Vec<u8>, Vec<u8>>;
 /// Leases get no checkpoint. By default etcd never clears one, and renews the lease only for that
 /// time.
 pub fn export(disk: &dyn DurableRead, file: &mut dyn Buckets) -> Result<()> {
-    export_with(disk, file, &Rows::new(), false)
+    export_with(disk, file, &Rows::new(), Checkpoints::Clear)
 }
 
 /// Like [`export`], with the cluster version and the checkpoints of leases. It is for a member that
 /// continues as an etcd.
 pub fn export_member(disk: &dyn DurableRead, file: &mut dyn Buckets) -> Result<()> {
     let members = Membership::load(disk)?;
-    let version = members
-        .cluster_version()
-        .map(|version| (CLUSTER_VERSION.to_vec(), version.into()));
-    let downgrade = |target: &str| {
-        (
-            DOWNGRADE.to_vec(),
-            json(&Downgrade {
-                target_version: target.to_owned(),
-                enabled: true,
-            }),
-        )
-    };
-    export_with(
-        disk,
-        file,
-        &version
-            .into_iter()
-            .chain(members.downgrade().map(downgrade))
-            .collect(),
-        true,
-    )
+    let mut cluster = Rows::new();
+    if let Some(version) = members.cluster_version() {
+        cluster.insert(CLUSTER_VERSION.to_vec(), version.into());
+    }
+    if let Some(target) = members.downgrade() {
+        let downgrade = Downgrade {
+            target_version: target.to_owned(),
+            enabled: true,
+        };
+        cluster.insert(DOWNGRADE.to_vec(), json(&downgrade));
+    }
+    export_with(disk, file, &cluster, Checkpoints::Keep)
 }
 
+/// What happens to the remaining times of leases.
+#[derive(Clone, Copy, PartialEq, Eq)]
+enum Checkpoints {
+    Keep,
+    Clear,
+}
+
+/// Writes the buckets in the order of their names. `cluster` has the rows of the bucket `cluster`.
 fn export_with(
     disk: &dyn DurableRead,
     file: &mut dyn Buckets,
     cluster: &Rows,
-    with_checkpoints: bool,
+    checkpoints: Checkpoints,
 ) -> Result<()> {
     let membership = Membership::load(disk)?;
     write_rows(file, ALARM, &alarms(disk)?)?;
     write_rows(file, AUTH, &auth(disk)?)?;
-    write_rows(
-        file,
-        AUTH_ROLES,
-        &named(disk, Table::Role, |value| {
-            Some(authpb::Role::decode(value).ok()?.name.into())
-        })?,
-    )?;
-    write_rows(
-        file,
-        AUTH_USERS,
-        &named(disk, Table::User, |value| {
-            Some(authpb::User::decode(value).ok()?.name.into())
-        })?,
-    )?;
+    let roles = named(disk, Table::Role, |value| {
+        Some(authpb::Role::decode(value).ok()?.name.into())
+    })?;
+    write_rows(file, AUTH_ROLES, &roles)?;
+    let users = named(disk, Table::User, |value| {
+        Some(authpb::User::decode(value).ok()?.name.into())
+    })?;
+    write_rows(file, AUTH_USERS, &users)?;
     write_rows(file, CLUSTER, cluster)?;
     file.bucket(KEY)?;
     for row in disk.scan(Table::Record, &[])? {
@@ -113,33 +106,19 @@ fn export_with(
     file.bucket(LEASE)?;
     for row in disk.scan(Table::Lease, &[])? {
         let (key, value) = row?;
-        let lease = lease(key, value).ok_or_else(|| BackendError::damaged(Table::Lease, key))?;
-        let lease = if with_checkpoints {
-            lease
-        } else {
-            LeaseRow {
-                remaining_secs: 0,
-                ..lease
-            }
-        };
+        let mut lease =
+            lease(key, value).ok_or_else(|| BackendError::damaged(Table::Lease, key))?;
+        if checkpoints == Checkpoints::Clear {
+            lease.remaining_secs = 0;
+        }
         file.row(key, &lease.encode_to_vec())?;
     }
-    write_rows(
-        file,
-        MEMBERS,
-        &membership
-            .iter()
-            .map(|member| (hex(member.id), member.to_json()))
-            .collect(),
-    )?;
-    write_rows(
-        file,
-        MEMBERS_REMOVED,
-        &membership
-            .removed()
-            .map(|id| (hex(id), REMOVED.to_vec()))
-            .collect(),
-    )?;
+    let members = membership
+        .iter()
+        .map(|member| (hex(member.id), member.to_json()));
+    write_rows(file, MEMBERS, &members.collect())?;
+    let removed = membership.removed().map(|id| (hex(id), REMOVED.to_vec()));
+    write_rows(file, MEMBERS_REMOVED, &removed.collect())?;
     write_rows(file, META, &meta(disk)?)?;
     let quotas = named(disk, Table::Quota, |value| {
         Some(Quota::decode(value).ok()?.prefix.into())
@@ -252,7 +231,7 @@ impl Buckets for ForNewCluster<'_> {
         }
         match &*self.bucket {
             META if [SCHEDULED_COMPACTION, FINISHED_COMPACTION].contains(&key) => {
-                self.rows.extend([(key.to_vec(), value.to_vec())]);
+                self.rows.insert(key.to_vec(), value.to_vec());
             }
             ALARM | META | CLUSTER | MEMBERS | MEMBERS_REMOVED => {}
             _ => self.file.row(key, value)?,
@@ -333,6 +312,7 @@ fn lease(key: &[u8], value: &[u8]) -> Option<LeaseRow> {
     })
 }
 
+/// Returns the rows of the bucket `meta` that describe the position in the log.
 fn position(applied: &AppliedState) -> Rows {
     Rows::from([
         (

@@ -128,13 +128,9 @@ pub fn compact_revision(file: &Database<impl ReadAt>) -> Result<i64> {
     let mut rows = file.bucket(META)?.ok_or(EtcdFileError::NoBucket("meta"))?;
     while let Some((key, value)) = rows.next()? {
         if [SCHEDULED_COMPACTION, FINISHED_COMPACTION].contains(&key) {
-            let revision = Revision::from_record_key(value);
-            compact = compact.max(
-                revision
-                    .ok_or_else(|| damaged(META, key, "its value is not a revision"))?
-                    .0
-                    .main,
-            );
+            let (revision, _) = Revision::from_record_key(value)
+                .ok_or_else(|| damaged(META, key, "its value is not a revision"))?;
+            compact = compact.max(revision.main);
         }
     }
     Ok(compact)
@@ -150,7 +146,8 @@ pub(super) fn parse_record(key: &[u8], value: Bytes) -> Result<(Revision, bool, 
     let kv = kv.filter(|kv| key_in(&value) == Some(&kv.key[..]));
     let kv = kv.ok_or_else(|| damaged(KEY, key, "its value is not a key and its value"))?;
     // etcd writes an empty record to raise the revision during a restore.
-    if !tombstone && !is_empty && kv.mod_revision != revision.main {
+    let is_put = !tombstone && !is_empty;
+    if is_put && kv.mod_revision != revision.main {
         return Err(damaged(
             KEY,
             key,
@@ -187,6 +184,7 @@ struct KeyRows {
 }
 
 impl KeyImport {
+    /// Copies the bucket `key`, and builds the index of its records.
     fn run(
         &mut self,
         file: &Database<impl ReadAt>,
@@ -212,6 +210,7 @@ impl KeyImport {
         Ok(())
     }
 
+    /// Checks a record, and queues it for the next commit and for the index.
     fn add(&mut self, key: &[u8], record: Bytes, rows: &mut KeyRows) -> Result<()> {
         let (revision, tombstone, kv) = parse_record(key, record.clone())?;
         if revision <= self.last {

@@ -37,6 +37,7 @@ pub struct FileStatus {
 
 /// Reads the whole file and summarizes it. Memory holds the names of all keys.
 pub fn status_of_file(file: &Database<impl ReadAt>) -> Result<FileStatus> {
+    // This refuses a file without a valid bucket `meta`.
     compact_revision(file)?;
     let mut status = FileStatus {
         bytes: file.bytes(),
@@ -197,9 +198,10 @@ pub(super) fn rows_of(
     file: &Database<impl ReadAt>,
     bucket: &[u8],
 ) -> Result<Vec<(Vec<u8>, Vec<u8>)>> {
-    let (Some(mut rows), mut all) = (file.bucket(bucket)?, Vec::new()) else {
+    let Some(mut rows) = file.bucket(bucket)? else {
         return Ok(Vec::new());
     };
+    let mut all = Vec::new();
     while let Some((key, value)) = rows.next()? {
         all.push((key.to_vec(), value.to_vec()));
     }

@@ -115,9 +115,9 @@ impl Membership {
     pub(crate) fn take_over(&mut self, etcd: &Self, out: &Generation) {
         etcd.iter().for_each(|member| self.set(member.clone(), out));
         etcd.removed().for_each(|id| self.remove(id, out));
-        etcd.cluster_version
-            .iter()
-            .for_each(|version| self.set_cluster_version(version.clone(), out));
+        if let Some(version) = &etcd.cluster_version {
+            self.set_cluster_version(version.clone(), out);
+        }
         self.set_downgrade(etcd.downgrade.clone(), out);
         self.set_origin(ORIGIN_IN_ETCD, out);
     }

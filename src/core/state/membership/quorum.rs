@@ -46,12 +46,15 @@ impl Membership {
         started + 1 >= quorum(voters + 1)
     }
 
+    /// Returns the number of the voters that `which` selects, and how many of them have started.
     fn count(&self, which: impl Fn(&Member) -> bool) -> (usize, usize) {
         let mut voters = 0;
         let mut started = 0;
         for member in self.voters().filter(|member| which(member)) {
             voters += 1;
-            started += usize::from(member.is_started());
+            if member.is_started() {
+                started += 1;
+            }
         }
         (voters, started)
     }

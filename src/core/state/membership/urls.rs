@@ -91,9 +91,8 @@ fn host_and_port(text: &str) -> Option<(&str, &str)> {
     // one, such as `etcd.1`. It also accepts letters beyond ASCII, for which the crate has no
     // tables here.
     let ascii = host.replace(|letter: char| !letter.is_ascii(), "x");
-    if host.is_empty()
-        || (Host::parse(&ascii).is_err() && Host::parse(&format!("{ascii}.name")).is_err())
-    {
+    let is_valid = Host::parse(&ascii).is_ok() || Host::parse(&format!("{ascii}.name")).is_ok();
+    if host.is_empty() || !is_valid {
         return None;
     }
     let bare = host

@@ -20,10 +20,10 @@ pub fn next_cluster_version<'a>(
         .map(|version| version.and_then(major_minor))
         .collect();
     let lowest = known.and_then(|versions| versions.into_iter().min());
-    let next = lowest.map_or_else(
-        || UNDECIDED_CLUSTER_VERSION.to_owned(),
-        |(major, minor)| format!("{major}.{minor}.0"),
-    );
+    let next = match lowest {
+        Some((major, minor)) => format!("{major}.{minor}.0"),
+        None => UNDECIDED_CLUSTER_VERSION.to_owned(),
+    };
     match decided {
         None => Some(next),
         Some(decided) => {

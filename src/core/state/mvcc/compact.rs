@@ -80,17 +80,21 @@ impl SweepPlan {
         let mut steps = slice.records.len() * STEPS_PER_NODE;
         let steps_max = pages_max.saturating_mul(STEPS_PER_NODE);
         let mut key_bytes = 0;
-        while self.records.len() == 0
-            && key_bytes < KEY_BYTES_PER_SLICE
-            && (steps < steps_max || slice.entries.is_empty())
-        {
+        // Entries are removed only after the last record of the plan.
+        if self.records.len() > 0 {
+            return Ok(slice);
+        }
+        loop {
+            let is_out_of_steps = steps >= steps_max && !slice.entries.is_empty();
+            if is_out_of_steps || key_bytes >= KEY_BYTES_PER_SLICE {
+                break;
+            }
             let entry = cursor.next_entry(|summary| {
-                steps += if summary.until <= self.to {
-                    STEPS_PER_NODE
-                } else {
-                    0
-                };
-                summary.until <= self.to
+                let is_entered = summary.until <= self.to;
+                if is_entered {
+                    steps += STEPS_PER_NODE;
+                }
+                is_entered
             })?;
             let Some(entry) = entry else {
                 return Ok(SweepSlice {

@@ -27,17 +27,13 @@ impl View {
         let end = range.end();
         let flushed = index::newest_revision(disk)?;
         let mut count = 0;
-        for tree in [Tree::Current]
-            .into_iter()
-            .chain((main < flushed.main).then_some(Tree::History))
-        {
+        for &tree in Tree::needed_at(main, flushed) {
             let mut cursor = Cursor::new(disk, tree, range.start(), end.as_deref())?;
             let mut choose = |subtree: &Subtree<'_>| {
                 let is_settled = subtree.summary.settled <= main;
-                if main < subtree.summary.oldest
-                    || is_settled && tree == Tree::History
-                    || *steps_left == 0
-                {
+                let is_too_new = main < subtree.summary.oldest;
+                let is_all_gone = is_settled && tree == Tree::History;
+                if is_too_new || is_all_gone || *steps_left == 0 {
                     return Visit::Skip;
                 }
                 if is_settled && subtree.is_inside {
@@ -47,14 +43,20 @@ impl View {
                 Visit::Enter
             };
             while let Some(item) = cursor.next(&mut choose)? {
-                count += match item {
-                    Item::Entry(entry) => entry.counts_at(main).into(),
-                    Item::Subtree(summary) => summary.entries.cast_signed(),
-                };
+                match item {
+                    Item::Entry(entry) if entry.counts_at(main) => count += 1,
+                    Item::Entry(_) => {}
+                    Item::Subtree(summary) => count += summary.entries.cast_signed(),
+                }
             }
         }
-        self.unflushed_changes(range, flushed, steps_left, |_, tombstone, existed| {
-            count += i64::from(!tombstone) - i64::from(existed);
+        self.unflushed_changes(range, flushed, steps_left, |change| {
+            if change.existed {
+                count -= 1;
+            }
+            if !change.tombstone {
+                count += 1;
+            }
         });
         Ok(count)
     }
@@ -67,17 +69,13 @@ impl View {
         steps_left: &mut usize,
     ) -> Result<KeyRange> {
         let end = range.end();
-        let on_disk = self
-            .skip_current(range.start(), end.as_deref(), u64::MAX)?
-            .0;
+        let (on_disk, _) = self.skip_current(range.start(), end.as_deref(), u64::MAX)?;
         // Some of the last keys on disk may be deleted by now, or may not exist at the view's
         // revision.
         let mut taken = keys as u64;
         while taken < on_disk && *steps_left > 0 {
-            let part = range.starting_at(
-                self.skip_current(range.start(), end.as_deref(), on_disk - taken)?
-                    .1,
-            );
+            let (_, start) = self.skip_current(range.start(), end.as_deref(), on_disk - taken)?;
+            let part = range.starting_at(start);
             if self.count(&part, steps_left)? >= keys as i64 {
                 return Ok(part);
             }
@@ -91,15 +89,14 @@ impl View {
     fn skip_current(&self, start: &[u8], end: Option<&[u8]>, entries: u64) -> Result<(u64, Bytes)> {
         let mut cursor = Cursor::new(self.disk()?, Tree::Current, start, end)?;
         let mut skipped = 0;
-        let fits =
-            |subtree: &Subtree<'_>, left| subtree.is_inside && subtree.summary.entries <= left;
-        while let Some(item) = cursor.next(|subtree| {
-            if fits(subtree, entries - skipped) {
+        let choose = |subtree: &Subtree<'_>, left| {
+            if subtree.is_inside && subtree.summary.entries <= left {
                 Visit::Take
             } else {
                 Visit::Enter
             }
-        })? {
+        };
+        while let Some(item) = cursor.next(|subtree| choose(subtree, entries - skipped))? {
             skipped += match item {
                 Item::Subtree(summary) => summary.entries,
                 Item::Entry(_) if skipped == entries => break,

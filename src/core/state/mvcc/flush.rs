@@ -43,9 +43,10 @@ impl Flush {
     /// Like [`Self::commit`], but adds the rows to a batch that the caller commits.
     pub fn write(&self, batch: &mut dyn Batch) -> Result<()> {
         write_generation(batch, &self.generation)?;
-        self.sweep
-            .as_ref()
-            .map_or(Ok(()), |sweep| write_sweep(batch, sweep))
+        if let Some(sweep) = &self.sweep {
+            write_sweep(batch, sweep)?;
+        }
+        Ok(())
     }
 
     /// Makes readers use the disk instead of the generation. Returns the slice that was swept, if
@@ -81,7 +82,8 @@ fn write_sweep(batch: &mut dyn Batch, sweep: &SweepSlice) -> Result<()> {
     if !sweep.entries.is_empty() {
         index::remove_history(batch, &sweep.entries)?;
     }
-    sweep.end.map_or(Ok(()), |end| {
-        batch.put(Table::Meta, meta::SWEPT_REVISION, &end.to_le_bytes())
-    })
+    if let Some(end) = sweep.end {
+        batch.put(Table::Meta, meta::SWEPT_REVISION, &end.to_le_bytes())?;
+    }
+    Ok(())
 }

@@ -7,7 +7,7 @@ use std::collections::BTreeMap;
 
 use bytes::Bytes;
 use quorate_storage::{
-    backend::{Result, Table, append_record_crc, table::TREE_OLDEST_ROW},
+    backend::{DurableRead, Result, State, Table, append_record_crc, table::TREE_OLDEST_ROW},
     revision::Revision,
 };
 
@@ -89,11 +89,8 @@ pub fn hash_view(view: &View, compact: i64) -> Result<u32> {
         .scan(&KeyRange::From(Bytes::new()))?
         .next_key()?
         .is_some();
-    hash_records(
-        view,
-        compact,
-        if has_keys { view.upper().main } else { compact },
-    )
+    let kept_at = if has_keys { view.upper().main } else { compact };
+    hash_records(view, compact, kept_at)
 }
 
 /// Like [`hash_view`], as etcd hashes for a compaction at the view's revision: it has no rule for a
@@ -200,37 +197,44 @@ pub fn hash_state(store: &MvccStore) -> Result<std::result::Result<u32, Revision
     let state = store.backend().state();
     let disk = state.durable.read()?;
     for table in REPLICATED_TABLES {
-        let mut changed = BTreeMap::new();
-        for generation in state.closed.iter().chain([&state.active]) {
-            let small = generation.small();
-            let rows = small.iter().filter(|((of, _), _)| *of == table);
-            changed.extend(rows.map(|((_, key), value)| (key.clone(), value.clone())));
-        }
-        // The hashes of the rows are added up, since rows from disk and from memory come in no
-        // common order.
-        let mut sum = 0_u32;
-        let mut add = |key: &[u8], value: &[u8]| {
-            if table == Table::Tree && key == TREE_OLDEST_ROW {
-                return;
-            }
-            let start = crc32c::crc32c(&key.len().to_le_bytes());
-            sum = sum.wrapping_add(crc32c::crc32c_append(
-                crc32c::crc32c_append(start, key),
-                value,
-            ));
-        };
-        for row in disk.scan(table, &[])? {
-            let (key, value) = row?;
-            if !changed.contains_key(key) {
-                add(key, value);
-            }
-        }
-        changed
-            .iter()
-            .filter_map(|(key, value)| Some((key, value.as_ref()?)))
-            .for_each(|(key, value)| add(key, value));
-
+        let sum = hash_table(&state, &*disk, table)?;
         hash = crc32c::crc32c_append(hash, &sum.to_le_bytes());
     }
     Ok(Ok(hash))
+}
+
+/// Hashes the rows of a small table, with the changes that are not flushed yet.
+fn hash_table(state: &State, disk: &dyn DurableRead, table: Table) -> Result<u32> {
+    let mut changed = BTreeMap::new();
+    for generation in state.closed.iter().chain([&state.active]) {
+        let small = generation.small();
+        let rows = small.iter().filter(|((of, _), _)| *of == table);
+        changed.extend(rows.map(|((_, key), value)| (key.clone(), value.clone())));
+    }
+    // The hashes of the rows are added up, since rows from disk and from memory come in no
+    // common order.
+    let mut sum = 0_u32;
+    let mut add = |key: &[u8], value: &[u8]| {
+        // This row holds no data, and a backup may leave it out.
+        if table == Table::Tree && key == TREE_OLDEST_ROW {
+            return;
+        }
+        let start = crc32c::crc32c(&key.len().to_le_bytes());
+        sum = sum.wrapping_add(crc32c::crc32c_append(
+            crc32c::crc32c_append(start, key),
+            value,
+        ));
+    };
+    for row in disk.scan(table, &[])? {
+        let (key, value) = row?;
+        if !changed.contains_key(key) {
+            add(key, value);
+        }
+    }
+    for (key, value) in &changed {
+        if let Some(value) = value {
+            add(key, value);
+        }
+    }
+    Ok(sum)
 }

@@ -43,11 +43,11 @@ impl MvccStore {
         };
         let view = View::new(self.backend().state(), to);
         view.records(Revision::new(from, 0), |revision, tombstone, record| {
-            let has_space = found.has_space_for(revision);
-            has_space
-                .then(|| found.add(revision, tombstone, Bytes::copy_from_slice(record)))
-                .transpose()
-                .map(|_| has_space)
+            if !found.has_space_for(revision) {
+                return Ok(false);
+            }
+            found.add(revision, tombstone, Bytes::copy_from_slice(record))?;
+            Ok(true)
         })?;
         Ok(found.finish())
     }
@@ -63,8 +63,8 @@ impl MvccStore {
     ) -> Result<Option<(Revisions, i64)>> {
         let view = View::new(self.backend().state(), to);
         // This assumes that all revisions have as many records as the last one on disk.
-        let records = ((to - from) as usize)
-            .saturating_mul(index::newest_revision(view.disk()?)?.sub as usize + 1);
+        let records_per_revision = index::newest_revision(view.disk()?)?.sub as usize + 1;
+        let records = ((to - from) as usize).saturating_mul(records_per_revision);
         let steps_max = records
             .saturating_mul(4)
             .saturating_add(*SEARCH_STEPS.start())
@@ -117,24 +117,24 @@ impl View {
         let end = range.end();
         let mut window = Window::new(from, self.upper().main, CHANGES_MAX);
         let flushed = index::newest_revision(disk)?;
-        for tree in [Tree::History, Tree::Current]
-            .into_iter()
-            .filter(|_| from <= flushed.main)
-        {
-            let mut cursor = Cursor::new(disk, tree, range.start(), end.as_deref())?;
-            while steps_left > 0
-                && let Some(entry) = cursor
-                    .next_entry(|summary| from <= summary.newest && summary.oldest <= window.to)?
-            {
-                window.add(
-                    entry.revision.main,
-                    (entry.revision, entry.version.tombstone),
-                );
-                steps_left -= 1;
+        if from <= flushed.main {
+            for tree in [Tree::History, Tree::Current] {
+                let mut cursor = Cursor::new(disk, tree, range.start(), end.as_deref())?;
+                while steps_left > 0
+                    && let Some(entry) = cursor.next_entry(|summary| {
+                        from <= summary.newest && summary.oldest <= window.to
+                    })?
+                {
+                    window.add(
+                        entry.revision.main,
+                        (entry.revision, entry.version.tombstone),
+                    );
+                    steps_left -= 1;
+                }
             }
         }
-        self.unflushed_changes(range, flushed, &mut steps_left, |at, tombstone, _| {
-            window.add(at.main, (at, tombstone));
+        self.unflushed_changes(range, flushed, &mut steps_left, |change| {
+            window.add(change.revision.main, (change.revision, change.tombstone));
         });
         let mut changes: Changes = window.items.into_iter().map(|(_, change)| change).collect();
         changes.sort_unstable();
@@ -150,6 +150,7 @@ struct Collected {
 }
 
 impl Collected {
+    /// Whether a change may be added. A main revision that is begun is always completed.
     fn has_space_for(&self, revision: Revision) -> bool {
         self.bytes <= self.bytes_max
             || self

@@ -79,6 +79,7 @@ impl RangeOptions {
         Ok(())
     }
 
+    /// Whether a version passes the filters for revisions.
     fn keeps(&self, found: &Found) -> bool {
         let within = |value: i64, min: i64, max: i64| {
             (min == 0 || value >= min) && (max == 0 || value <= max)
@@ -170,7 +171,7 @@ pub fn run_range_if(
     admit: &mut Admit<'_>,
 ) -> Result<Option<RangeResult>> {
     if let KeyRange::One(key) = &options.range {
-        return one(view, key, options, budget);
+        return single_key(view, key, options, budget);
     }
     let limit = usize::try_from(options.limit)
         .ok()
@@ -182,21 +183,20 @@ pub fn run_range_if(
         return Ok(None);
     };
     if options.sort_by == SortBy::Value && !options.count_only {
-        return by_value(view, options, &keys, limit, (result, budget), admit);
+        return by_value(view, options, &keys, limit, result, budget, admit);
     }
     if options.keys_only || options.count_only {
         keys.iter()
             .for_each(|(key, found)| result.kvs.push_key(key, found, options.keys_have_leases));
         let bytes = result.kvs.frames().len();
-        return Ok((budget.take_bytes(bytes)
-            && admit(ResultSize::Exactly(bytes)) != Admission::Refused)
-            .then_some(result));
+        if !budget.take_bytes(bytes) {
+            return Ok(None);
+        }
+        let is_admitted = admit(ResultSize::Exactly(bytes)) != Admission::Refused;
+        return Ok(is_admitted.then_some(result));
     }
-    match view.read_records(
-        &keys.into_iter().map(|(_, found)| found).collect::<Vec<_>>(),
-        budget.bytes_max,
-        admit,
-    )? {
+    let versions: Vec<_> = keys.into_iter().map(|(_, found)| found).collect();
+    match view.read_records(&versions, budget.bytes_max, admit)? {
         None => return Ok(None),
         Some(Records::Found(found)) => result.found = found,
         Some(Records::Copied(kvs)) => {
@@ -208,7 +208,6 @@ pub fn run_range_if(
 }
 
 /// What the index says about a range.
-#[derive(Default)]
 struct Selection {
     /// Has `count` and `more`. For `keys_only` in key order, it is complete.
     result: RangeResult,
@@ -226,62 +225,63 @@ fn select(
     steps_left: &mut usize,
     admit: &mut Admit<'_>,
 ) -> Result<Option<Selection>> {
-    let Selection {
-        mut result,
-        mut keys,
-    } = Selection::default();
-    let is_last_keys = options.sort_by == SortBy::Key
-        && options.descend
-        && !options.is_filtered()
-        && limit < usize::MAX;
-    // The part of the range that is not scanned, and so must be counted.
-    let mut rest = Some(options.range.clone());
-    if !options.count_only {
-        let scanned = if is_last_keys {
-            view.end_of_range(&options.range, limit + 1, steps_left)?
-        } else {
-            options.range.clone()
-        };
-        rest = (scanned != options.range)
-            .then(|| KeyRange::Between(options.range.start().clone(), scanned.start().clone()));
-        let stops_at_limit = options.natural_order() || options.unordered && !options.is_filtered();
-        let mut scan = view.scan_within(&scanned, *steps_left)?;
-        let mut kept = 0;
-        while let Some((key, found)) = scan.next_key()? {
-            result.count += 1;
-            if result.count == MANY_KEYS && admit(ResultSize::ManyKeys) == Admission::Refused {
-                return Ok(None);
-            }
-            if !options.keeps(found) {
-                continue;
-            }
-            kept += 1;
-            if !(options.keys_only && options.natural_order()) {
-                keys.push((
-                    if options.keys_only {
-                        Bytes::copy_from_slice(key)
-                    } else {
-                        Bytes::new()
-                    },
-                    found.clone(),
-                ));
-            } else if kept <= limit {
-                result.kvs.push_key(key, found, options.keys_have_leases);
-            }
-            if kept > limit && stops_at_limit {
-                rest = Some(options.range.starting_at(successor(key)));
-                break;
-            }
-            if keys.len() / 2 > limit.max(SORTED_AT_ONCE) {
-                keep_first(options, &mut keys, limit);
-            }
-        }
-        *steps_left = scan.steps_left();
-        result.more = kept > limit;
-        keep_first(options, &mut keys, limit);
+    let mut result = RangeResult::default();
+    let mut keys = Vec::new();
+    if options.count_only {
+        result.count = view.count(&options.range, steps_left)?;
+        return Ok((*steps_left > 0).then_some(Selection { result, keys }));
     }
-    result.count += rest.map_or(Ok(0), |rest| view.count(&rest, steps_left))?;
-    if options.descend && options.sort_by == SortBy::Key {
+
+    let descends_by_key = options.sort_by == SortBy::Key && options.descend;
+    let is_last_keys = descends_by_key && !options.is_filtered() && limit < usize::MAX;
+    let scanned = if is_last_keys {
+        view.end_of_range(&options.range, limit + 1, steps_left)?
+    } else {
+        options.range.clone()
+    };
+    // The part of the range that is not scanned, and so must be counted.
+    let mut rest = (scanned != options.range)
+        .then(|| KeyRange::Between(options.range.start().clone(), scanned.start().clone()));
+    let stops_at_limit = options.natural_order() || (options.unordered && !options.is_filtered());
+    // Such a reply needs neither records nor sorting, so it is written during the scan.
+    let replies_at_once = options.keys_only && options.natural_order();
+
+    let mut scan = view.scan_within(&scanned, *steps_left)?;
+    let mut kept = 0;
+    while let Some((key, found)) = scan.next_key()? {
+        result.count += 1;
+        if result.count == MANY_KEYS && admit(ResultSize::ManyKeys) == Admission::Refused {
+            return Ok(None);
+        }
+        if !options.keeps(found) {
+            continue;
+        }
+        kept += 1;
+        if !replies_at_once {
+            let shown_key = if options.keys_only {
+                Bytes::copy_from_slice(key)
+            } else {
+                Bytes::new()
+            };
+            keys.push((shown_key, found.clone()));
+        } else if kept <= limit {
+            result.kvs.push_key(key, found, options.keys_have_leases);
+        }
+        if kept > limit && stops_at_limit {
+            rest = Some(options.range.starting_at(successor(key)));
+            break;
+        }
+        if keys.len() / 2 > limit.max(SORTED_AT_ONCE) {
+            keep_first(options, &mut keys, limit);
+        }
+    }
+    *steps_left = scan.steps_left();
+    result.more = kept > limit;
+    keep_first(options, &mut keys, limit);
+    if let Some(rest) = rest {
+        result.count += view.count(&rest, steps_left)?;
+    }
+    if descends_by_key {
         keys.reverse();
     }
     Ok((*steps_left > 0).then_some(Selection { result, keys }))
@@ -290,9 +290,10 @@ fn select(
 /// Whether the records of a range fit in `budget`. Nothing is copied.
 pub fn fits_in_budget(view: &View, range: &KeyRange, budget: &mut RangeBudget) -> Result<bool> {
     if let KeyRange::One(key) = range {
-        return view.get(key)?.map_or(Ok(true), |found| {
-            Ok(budget.take_bytes(view.record_bytes(&found)?))
-        });
+        let Some(found) = view.get(key)? else {
+            return Ok(true);
+        };
+        return Ok(budget.take_bytes(view.record_bytes(&found)?));
     }
     let mut scan = view.scan_within(range, budget.keys_max)?;
     while let Some((_, found)) = scan.next_key()? {
@@ -304,7 +305,8 @@ pub fn fits_in_budget(view: &View, range: &KeyRange, budget: &mut RangeBudget) -
     Ok(budget.keys_max > 0)
 }
 
-fn one(
+/// Runs the range of a single key. `None` if its record exceeds the budget.
+fn single_key(
     view: &View,
     key: &Bytes,
     options: &RangeOptions,
@@ -325,7 +327,8 @@ fn one(
                 options,
                 &[(key.clone(), found)],
                 usize::MAX,
-                (result, budget),
+                result,
+                budget,
                 &mut |_| Admission::Admitted,
             );
         }
@@ -341,9 +344,13 @@ fn one(
 fn keep_first(options: &RangeOptions, keys: &mut Vec<(Bytes, Found)>, limit: usize) {
     let rank: fn(&Found) -> i64 = match options.sort_by {
         SortBy::Key if options.descend => {
-            return drop(keys.drain(..keys.len().saturating_sub(limit)));
+            keys.drain(..keys.len().saturating_sub(limit));
+            return;
         }
-        SortBy::Key => return keys.truncate(limit),
+        SortBy::Key => {
+            keys.truncate(limit);
+            return;
+        }
         SortBy::Value => return,
         SortBy::Version => |found| found.version.version,
         SortBy::Create => |found| found.version.create,
@@ -364,7 +371,8 @@ fn by_value(
     options: &RangeOptions,
     keys: &[(Bytes, Found)],
     limit: usize,
-    (mut result, budget): (RangeResult, &mut RangeBudget),
+    mut result: RangeResult,
+    budget: &mut RangeBudget,
     admit: &mut Admit<'_>,
 ) -> Result<Option<RangeResult>> {
     let mut records = Vec::with_capacity(keys.len());

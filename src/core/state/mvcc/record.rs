@@ -8,7 +8,8 @@ use bytes::{BufMut, Bytes, BytesMut};
 use prost::{
     Message,
     encoding::{
-        DecodeContext, decode_key, decode_varint, encode_varint, encoded_len_varint, skip_field,
+        DecodeContext, WireType, decode_key, decode_varint, encode_varint, encoded_len_varint,
+        skip_field,
     },
 };
 use quorate_proto::mvccpb::KeyValue;
@@ -17,8 +18,23 @@ use quorate_storage::{
     revision::Revision,
 };
 
-/// The field number of `KeyValue.value`.
-const VALUE_FIELD: u32 = 5;
+// The field numbers of `KeyValue`.
+const KEY_FIELD: u8 = 1;
+const CREATE_FIELD: u8 = 2;
+const MOD_FIELD: u8 = 3;
+const VERSION_FIELD: u8 = 4;
+const VALUE_FIELD: u8 = 5;
+const LEASE_FIELD: u8 = 6;
+
+/// Returns the byte with which protobuf begins a field of bytes.
+const fn bytes_tag(field: u8) -> u8 {
+    field << 3 | WireType::LengthDelimited as u8
+}
+
+/// Returns the byte with which protobuf begins a number.
+const fn number_tag(field: u8) -> u8 {
+    field << 3
+}
 
 /// Encodes a record in a single allocation. [`key_of`] returns its key without a copy.
 pub(crate) fn encode_record(
@@ -56,29 +72,31 @@ pub(super) fn write_record<B: BufMut>(
     revision: Revision,
     version: &Version,
 ) {
-    let put_bytes = |out: &mut B, tag: u8, data: &[u8]| {
+    let put_bytes = |out: &mut B, field: u8, data: &[u8]| {
         if !data.is_empty() {
-            out.put_u8(tag << 3 | 2);
+            out.put_u8(bytes_tag(field));
             encode_varint(data.len() as u64, out);
             out.put_slice(data);
         }
     };
-    let put_int = |out: &mut B, tag: u8, int: i64| {
+    let put_int = |out: &mut B, field: u8, int: i64| {
         if int != 0 {
-            out.put_u8(tag << 3);
+            out.put_u8(number_tag(field));
             encode_varint(int.cast_unsigned(), out);
         }
     };
-    put_bytes(out, 1, key);
-    put_int(out, 2, version.create);
-    put_int(out, 3, revision.main);
-    put_int(out, 4, version.version);
-    put_bytes(out, VALUE_FIELD as u8, value);
-    put_int(out, 6, version.lease);
+    put_bytes(out, KEY_FIELD, key);
+    put_int(out, CREATE_FIELD, version.create);
+    put_int(out, MOD_FIELD, revision.main);
+    put_int(out, VERSION_FIELD, version.version);
+    put_bytes(out, VALUE_FIELD, value);
+    put_int(out, LEASE_FIELD, version.lease);
 }
 
 /// The records of a large delete share buffers of this many bytes.
 const DELETES_BUFFER_BYTES: usize = 4096;
+/// A delete counts as large after this many keys.
+const LARGE_DELETE_KEYS: usize = 16;
 
 /// Encodes the records of deletes. They share buffers, which is much cheaper than one for each.
 #[derive(Default)]
@@ -96,7 +114,7 @@ impl DeleteEncoder {
         let len = key_field + 1 + encoded_len_varint(main.cast_unsigned());
         if self.buffer.capacity() < len {
             // Small deletes do not keep more memory than they need.
-            let more = if self.count < 16 {
+            let more = if self.count < LARGE_DELETE_KEYS {
                 0
             } else {
                 DELETES_BUFFER_BYTES
@@ -105,11 +123,11 @@ impl DeleteEncoder {
         }
         self.count += 1;
         if !key.is_empty() {
-            self.buffer.put_u8(1 << 3 | 2);
+            self.buffer.put_u8(bytes_tag(KEY_FIELD));
             encode_varint(key.len() as u64, &mut self.buffer);
             self.buffer.put_slice(key);
         }
-        self.buffer.put_u8(3 << 3);
+        self.buffer.put_u8(number_tag(MOD_FIELD));
         encode_varint(main.cast_unsigned(), &mut self.buffer);
         let event = self.buffer.split().freeze();
         (key_of(&event, key.len()), event)
@@ -144,7 +162,7 @@ pub(crate) fn key_of(record: &Bytes, key_len: usize) -> Bytes {
 /// Returns the key of any record without decoding the rest. `None` if the record is invalid.
 pub fn key_in(record: &[u8]) -> Option<&[u8]> {
     // The key is the first field. It is absent if it is empty.
-    let Some(mut rest) = record.strip_prefix(&[1 << 3 | 2]) else {
+    let Some(mut rest) = record.strip_prefix(&[bytes_tag(KEY_FIELD)]) else {
         return Some(&[]);
     };
     let key_len = usize::try_from(decode_varint(&mut rest).ok()?).ok()?;
@@ -167,7 +185,7 @@ pub fn value_of(record: &[u8], revision: Revision) -> Result<&[u8], BackendError
         let mut rest = record;
         while !rest.is_empty() {
             let (tag, wire_type) = decode_key(&mut rest).ok()?;
-            if tag == VALUE_FIELD {
+            if tag == u32::from(VALUE_FIELD) {
                 let length = usize::try_from(decode_varint(&mut rest).ok()?).ok()?;
                 return rest.get(..length);
             }

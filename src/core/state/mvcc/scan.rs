@@ -59,6 +59,30 @@ enum Head {
     Invisible,
 }
 
+impl Head {
+    #[inline]
+    fn in_memory(revision: Revision, version: &OverlayVersion, main: i64) -> Self {
+        if revision.main > main {
+            return Self::Invisible;
+        }
+        version
+            .found_at(revision)
+            .map_or(Self::Deleted, Self::Found)
+    }
+
+    #[inline]
+    fn on_disk(entry: &index::Entry, main: i64) -> Self {
+        if !entry.is_visible_at(main) {
+            return Self::Invisible;
+        }
+        Self::Found(Found {
+            revision: entry.revision,
+            version: entry.version,
+            record: None,
+        })
+    }
+}
+
 enum Keys<'a> {
     /// The versions of a layer, and the one at which it is.
     Memory(
@@ -111,11 +135,8 @@ impl View {
                 );
             }
         }
-        let is_past = main < index::newest_revision(bounds.disk)?.main;
-        for tree in [Tree::Current]
-            .into_iter()
-            .chain(is_past.then_some(Tree::History))
-        {
+        let flushed = index::newest_revision(bounds.disk)?;
+        for &tree in Tree::needed_at(main, flushed) {
             sources.push(Source {
                 keys: Keys::Disk(tree, None),
                 head: Head::Invisible,
@@ -160,7 +181,10 @@ impl<'a> Scan<'a> {
             }
             let first = (0..self.sources.len())
                 .min_by(|a, b| self.sources[*a].key().cmp(self.sources[*b].key()));
-            self.current = first.filter(|_| self.bounds.steps_left > 0);
+            if self.bounds.steps_left == 0 {
+                return Ok(None);
+            }
+            self.current = first;
             match self.current {
                 None => return Ok(None),
                 Some(first) if matches!(self.sources[first].head, Head::Found(_)) => {
@@ -251,8 +275,10 @@ impl<'a> Source<'a> {
             ..
         } = bounds;
         *steps_left = steps_left.saturating_sub(1 + self.key().len() / KEY_BYTES_PER_STEP);
+        if *steps_left == 0 {
+            return Ok(false);
+        }
         let head = match &mut self.keys {
-            _ if *steps_left == 0 => None,
             Keys::Memory(versions, at) => {
                 let upper = Revision::new(*main, u32::MAX);
                 let seek = |key: &Bytes, revision| {
@@ -268,49 +294,34 @@ impl<'a> Source<'a> {
                         .or_else(|| seek(&last.key().key, Revision::default())),
                     (None, None) => None,
                 };
-                *at = newest
-                    .filter(|entry| end.as_ref().is_none_or(|end| entry.key().key < *end))
-                    .map(|newest| {
-                        let older = (newest.key().revision > upper)
-                            .then(|| seek(&newest.key().key, upper))
-                            .flatten();
-                        older
-                            .filter(|older| older.key().key == newest.key().key)
-                            .unwrap_or(newest)
-                    });
-                at.as_ref().map(|entry| match entry.key().revision {
-                    revision if revision > upper => Head::Invisible,
-                    revision => entry
-                        .value()
-                        .found_at(revision)
-                        .map_or(Head::Deleted, Head::Found),
-                })
+                *at = newest.filter(|entry| end.as_ref().is_none_or(|end| entry.key().key < *end));
+                let Some(entry) = at else {
+                    return Ok(false);
+                };
+                // If the newest version is too new, the key may have an older one in this layer.
+                if entry.key().revision > upper
+                    && let Some(older) = seek(&entry.key().key, upper)
+                    && older.key().key == entry.key().key
+                {
+                    *entry = older;
+                }
+                Head::in_memory(entry.key().revision, entry.value(), *main)
             }
             Keys::Disk(tree, cursor) => {
                 if let Some(start) = start {
                     *steps_left = steps_left.saturating_sub(STEPS_PER_NODE);
                     *cursor = Some(Cursor::new(*disk, *tree, start, end.as_deref())?);
                 }
-                let entry = cursor
-                    .as_mut()
-                    .map_or(Ok(None), |cursor| cursor.next_at(*main))?;
-                entry.map(
-                    |entry @ index::Entry {
-                         revision, version, ..
-                     }| {
-                        if entry.is_visible_at(*main) {
-                            Head::Found(Found {
-                                revision,
-                                version,
-                                record: None,
-                            })
-                        } else {
-                            Head::Invisible
-                        }
-                    },
-                )
+                let Some(cursor) = cursor else {
+                    return Ok(false);
+                };
+                let Some(entry) = cursor.next_at(*main)? else {
+                    return Ok(false);
+                };
+                Head::on_disk(&entry, *main)
             }
         };
-        Ok(head.map(|head| self.head = head).is_some())
+        self.head = head;
+        Ok(true)
     }
 }

@@ -42,7 +42,7 @@ pub struct MvccStore {
     compact: AtomicI64,
     /// Held while both revisions are raised. A reader that finds the compact revision above the
     /// current one waits for this lock, and reads the current one again.
-    between: Mutex<()>,
+    replacing: Mutex<()>,
     /// Caches [`Self::bytes_of_kept_deletes`]: a compact revision, and the result for it.
     kept_deletes: Mutex<(i64, KeptDeletes)>,
 }
@@ -59,7 +59,7 @@ impl MvccStore {
             backend,
             current,
             compact,
-            between: Mutex::default(),
+            replacing: Mutex::default(),
             kept_deletes: Mutex::new((NEVER_COMPACTED, KeptDeletes::default())),
         })
     }
@@ -71,9 +71,9 @@ impl MvccStore {
         } = StoredRevisions::read(durable.read()?.as_ref())?;
         // The compact revision is set first, so that a reader that began below it notices. The
         // current revision is set last, so that a reader at it has the new contents.
-        let mut between = None;
+        let mut guard = None;
         self.backend.replace(durable, || {
-            between = Some(self.between.lock());
+            guard = Some(self.replacing.lock());
             self.compact.store(compact, Ordering::SeqCst);
         });
         self.publish(current);
@@ -116,7 +116,8 @@ impl MvccStore {
     pub fn view_at(&self, revision: i64) -> std::result::Result<(View, i64), RevisionRefusal> {
         let mut current = self.current_revision();
         if revision <= 0 && current < self.compact_revision() {
-            drop(self.between.lock());
+            // A snapshot is being installed. This waits until its revision is published.
+            drop(self.replacing.lock());
             current = self.current_revision();
         }
         if revision > current {
@@ -195,7 +196,8 @@ impl MvccStore {
     pub fn bytes_of_kept_deletes(&self) -> Result<KeptDeletes> {
         let mut known = self.kept_deletes.lock();
         let compact = self.compact_revision();
-        if known.0 != compact {
+        let (counted_at, counted) = &mut *known;
+        if *counted_at != compact {
             let mut bytes = KeptDeletes::default();
             View::new(self.backend.state(), compact).records(
                 Revision::new(compact, 0),
@@ -208,9 +210,10 @@ impl MvccStore {
                     Ok(true)
                 },
             )?;
-            *known = (compact, bytes);
+            *counted_at = compact;
+            *counted = bytes;
         }
-        Ok(known.1)
+        Ok(*counted)
     }
 }
 

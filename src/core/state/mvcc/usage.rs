@@ -39,7 +39,8 @@ pub fn usage_by_prefix(
         .min_by(|a, b| a.cursor.key().cmp(b.cursor.key()))
     {
         if paths.len() > 4 * PATHS_MAX {
-            // These paths may get more keys. So they stay.
+            // Small paths are dropped to limit the memory. Those above the next key may still grow,
+            // so they stay.
             let open: Vec<_> = paths
                 .extract_if(.., |path, _| next.cursor.key().starts_with(path))
                 .collect();
@@ -92,7 +93,9 @@ impl<'a> Parts<'a> {
     fn take_path(&mut self) -> Result<PrefixUsage> {
         let prefix = Bytes::copy_from_slice(self.path());
         let mut sum = Summary::EMPTY;
-        while let Some(summary) = self.summary.filter(|_| self.path() == prefix) {
+        while let Some(summary) = self.summary
+            && self.path() == prefix
+        {
             sum.add(&summary);
             self.advance()?;
         }
@@ -142,8 +145,10 @@ impl<'a> Parts<'a> {
 /// Returns the length of the path that all keys of a subtree have, if its bounds and summary show
 /// that.
 fn common_path(subtree: &Subtree<'_>, known: usize, depth: usize) -> Option<usize> {
-    let mut common = Some(subtree.common_prefix())
-        .filter(|common| subtree.is_inside && common.len() >= known)?;
+    let mut common = subtree.common_prefix();
+    if !subtree.is_inside || common.len() < known {
+        return None;
+    }
     let path_bytes = parent_path(&common, known, depth).len();
     let has_all_slashes =
         memchr::memchr_iter(b'/', &common).count() as u64 >= subtree.summary.slashes;

@@ -23,6 +23,17 @@ use crate::key_range::KeyRange;
 /// Above this many bytes, [`View::read_records`] reports the size of a result each time it doubles.
 const RECORDS_REPORTED_BYTES: usize = 1024 * 1024;
 
+/// Records that are copied out of a generation at a time. Its writer waits meanwhile.
+const RECORDS_PER_LOCK: usize = 256;
+
+/// A change of a key that is only in memory.
+pub(super) struct UnflushedChange {
+    pub revision: Revision,
+    pub tombstone: bool,
+    /// Whether the key existed before the change.
+    pub existed: bool,
+}
+
 /// The records of a result.
 pub(crate) enum Records {
     Copied(KvList),
@@ -75,20 +86,23 @@ impl View {
 
     /// Like [`Self::get`], at an earlier main revision.
     pub(crate) fn get_at(&self, key: &Bytes, main: i64) -> Result<Option<Found>> {
-        self.generations()
-            .find_map(|generation| generation.get(key, main))
-            .map_or_else(|| get_on_disk(self.disk()?, key, main), Ok)
+        for generation in self.generations() {
+            if let Some(changed) = generation.get(key, main) {
+                return Ok(changed);
+            }
+        }
+        get_on_disk(self.disk()?, key, main)
     }
 
-    /// Calls `each` with the changes of `range` after revision `flushed`, in no order: with the
-    /// revision, whether it is a delete, and whether the key existed. It stops when `steps_left` is
+    /// Calls `each` with the changes of `range` after revision `flushed`, in no order.
+    /// It stops when `steps_left` is
     /// used up.
     pub(super) fn unflushed_changes(
         &self,
         range: &KeyRange,
         flushed: Revision,
         steps_left: &mut usize,
-        mut each: impl FnMut(Revision, bool, bool),
+        mut each: impl FnMut(UnflushedChange),
     ) {
         let first = IndexKey::new(range.start().clone(), self.upper);
         let end = range.end();
@@ -104,21 +118,20 @@ impl View {
                 .versions
                 .range(&first..)
                 .take_while(|entry| range.ends_after(&entry.key().key));
-            let versions = versions.map(|entry| {
-                (
-                    entry.key().revision,
-                    entry.value().version.tombstone,
-                    entry.value().existed,
-                )
+            let written = versions.map(|entry| UnflushedChange {
+                revision: entry.key().revision,
+                tombstone: entry.value().version.tombstone,
+                existed: entry.value().existed,
             });
-            for (revision, tombstone, existed) in deleted
-                .map(|(_, at)| (at, true, true))
-                .chain(versions)
-                .take(*steps_left)
-            {
+            let deleted = deleted.map(|(_, revision)| UnflushedChange {
+                revision,
+                tombstone: true,
+                existed: true,
+            });
+            for change in deleted.chain(written).take(*steps_left) {
                 *steps_left -= 1;
-                if flushed < revision && revision <= self.upper {
-                    each(revision, tombstone, existed);
+                if flushed < change.revision && change.revision <= self.upper {
+                    each(change);
                 }
             }
         }
@@ -134,10 +147,10 @@ impl View {
 
     /// Like [`Self::record`], but does not copy a plain record from disk.
     pub(crate) fn record_in_place<'a>(&'a self, found: &'a Found) -> Result<Cow<'a, [u8]>> {
-        found.record.as_deref().map_or_else(
-            || self.record_at(found.revision, false),
-            |record| Ok(Cow::Borrowed(record)),
-        )
+        match &found.record {
+            Some(record) => Ok(Cow::Borrowed(record)),
+            None => self.record_at(found.revision, false),
+        }
     }
 
     /// Returns the record of a revision, wherever it is.
@@ -186,12 +199,11 @@ impl View {
         bytes_max: usize,
         admit: &mut Admit<'_>,
     ) -> Result<Option<Records>> {
-        if places
+        let value_bytes: usize = places
             .iter()
             .map(|place| place.version.value_bytes as usize)
-            .sum::<usize>()
-            > bytes_max
-        {
+            .sum();
+        if value_bytes > bytes_max {
             return Ok(None);
         }
         let disk = self.disk()?;
@@ -295,7 +307,7 @@ impl View {
         let held: Vec<_> = self.generations().collect();
         for generation in held.into_iter().rev() {
             loop {
-                let rows = generation.records_from(next, 256);
+                let rows = generation.records_from(next, RECORDS_PER_LOCK);
                 let Some(last) = rows.last() else { break };
                 next = Revision::new(last.revision.main, last.revision.sub + 1);
                 for row in &rows {
@@ -314,6 +326,7 @@ impl View {
 pub(super) fn get_on_disk(disk: &dyn DurableRead, key: &[u8], main: i64) -> Result<Option<Found>> {
     let entry = match index::current_entry(disk, key)? {
         Some(entry) if entry.revision.main <= main => Some(entry),
+        // The key does not exist now, and the index has no later change that could have deleted it.
         None if main == i64::MAX || index::newest_revision(disk)?.main <= main => None,
         _ => Cursor::newest_in_history(disk, key, main)?.filter(|entry| entry.is_visible_at(main)),
     };

@@ -157,13 +157,10 @@ impl<'a> WriteTxn<'a> {
         lease: i64,
         previous: Option<&Found>,
     ) -> Revision {
-        let revision = self.next();
-        let (create, version) = previous.map_or((revision.main, 1), |found| {
-            (found.version.create, found.version.version + 1)
-        });
+        let revision = self.take_revision();
         let version = Version {
-            create,
-            version,
+            create: previous.map_or(revision.main, |found| found.version.create),
+            version: previous.map_or(1, |found| found.version.version + 1),
             lease,
             tombstone: false,
             value_bytes: value.len() as u32,
@@ -206,7 +203,7 @@ impl<'a> WriteTxn<'a> {
             record,
             creates: false,
         });
-        self.next()
+        self.take_revision()
     }
 
     /// Adds the deletes from revision `first` on to the generation, one by one.
@@ -258,7 +255,8 @@ impl<'a> WriteTxn<'a> {
                 return Ok(0);
             };
             self.delete(key);
-            return each(&view, key, &found).map(|()| 1);
+            each(&view, key, &found)?;
+            return Ok(1);
         }
         let first = Revision::new(self.main(), self.sub);
         let mut scan = view.scan(range)?;
@@ -268,12 +266,14 @@ impl<'a> WriteTxn<'a> {
             if (sub - first.sub) as usize == LAYER_STEPS_MIN {
                 // Growing in steps would touch twice the memory. A count that gives up is only a
                 // worse guess.
-                self.changes
-                    .reserve(view.count(range, &mut { LAYER_STEPS_MIN })?.max(0) as usize);
+                let mut steps_left = LAYER_STEPS_MIN;
+                let expected = view.count(range, &mut steps_left)?;
+                self.changes.reserve(expected.max(0) as usize);
             }
         }
         let deleted = &self.changes[first.sub as usize..];
-        if usize::MAX - scan.steps_left() < LAYER_STEPS_MIN {
+        let steps_taken = usize::MAX - scan.steps_left();
+        if steps_taken < LAYER_STEPS_MIN {
             self.insert_tombstones(first);
         } else {
             let keys = deleted.iter().map(|change| change.key.clone()).collect();
@@ -317,7 +317,8 @@ impl<'a> WriteTxn<'a> {
         })
     }
 
-    fn next(&mut self) -> Revision {
+    /// Returns the revision for the next change, and counts that change.
+    fn take_revision(&mut self) -> Revision {
         assert!(!self.reads_only, "a reading transaction changes nothing");
         let revision = Revision::new(self.main(), self.sub);
         self.sub = self

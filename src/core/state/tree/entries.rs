@@ -53,17 +53,13 @@ impl Records {
         }
         if page.is_empty() {
             let mut found = BTreeMap::new();
-            found.extend(
-                selected
-                    .iter()
-                    .flat_map(|key| self.directories_of(key, *revision))
-                    .map(|it| (it.key.clone(), it)),
-            );
-            found.extend(
-                keys.iter()
-                    .filter_map(|key| self.file(key, *revision))
-                    .map(|it| (it.key.clone(), it)),
-            );
+            let directories = selected
+                .iter()
+                .flat_map(|key| self.directories_of(key, *revision));
+            let files = keys.iter().filter_map(|key| self.file(key, *revision));
+            for entry in directories.chain(files) {
+                found.insert(entry.key.clone(), entry);
+            }
             response.entries.extend(found.into_values());
         }
         if keys.is_empty() {
@@ -98,12 +94,11 @@ impl Records {
                 response.revision = main - 1;
                 break;
             }
-            let records: Vec<_> =
-                std::iter::from_fn(|| Some(changes.next_if(|(at, _)| *at == main)?.1)).collect();
-            bytes += records
-                .iter()
-                .map(|record| RECORD_BYTES + record.name.len())
-                .sum::<usize>();
+            let mut records = Vec::new();
+            while let Some((_, record)) = changes.next_if(|(at, _)| *at == main) {
+                bytes += RECORD_BYTES + record.name.len();
+                records.push(record);
+            }
             let mut changed = TreeRevision {
                 revision: main,
                 ..TreeRevision::default()
@@ -185,8 +180,10 @@ impl Records {
                 ..TreeEntry::default()
             }),
         };
-        let is_selected = |it: &TreeEntry| {
-            it.key.starts_with(prefix) || prefix.starts_with(&it.key) && it.expires_millis.is_some()
+        let is_selected = |directory: &TreeEntry| {
+            let is_expiring_parent =
+                prefix.starts_with(&directory.key) && directory.expires_millis.is_some();
+            directory.key.starts_with(prefix) || is_expiring_parent
         };
         directory.filter(is_selected).into_iter().chain(file)
     }
@@ -205,6 +202,7 @@ impl Records {
         })
     }
 
+    /// Returns the entry for the TTL at a path, unless that TTL belongs to a directory.
     fn file(&self, path: &Bytes, main: i64) -> Option<TreeEntry> {
         let Expiry {
             at_millis,
@@ -233,85 +231,129 @@ pub(crate) fn plan<'a>(
     entries: impl Iterator<Item = &'a TreeEntry>,
     writes: &BTreeMap<Bytes, Option<usize>>,
 ) -> Result<Result<Vec<KeyChange>, Refusal>, BackendError> {
-    let main = tree.view.upper().main;
     let records = tree.tree.records.read();
-    let is_put = |path: &Bytes| writes.get(path).is_some_and(Option::is_some);
-    let ttl_of_file = |path: &Bytes| -> Result<Option<u64>, BackendError> {
-        let Some(file) = records.file(path, main) else {
-            return Ok(None);
-        };
-        Ok(tree
-            .key(path)?
-            .filter(|found| found.revision.main == file.revision)
-            .and(file.expires_millis))
+    let mut plan = EntryPlan {
+        tree,
+        records: &records,
+        main: tree.view.upper().main,
+        writes,
+        changes: Vec::new(),
+        ttls: BTreeMap::new(),
     };
-    let mut changes = Vec::new();
-    let mut ttls = BTreeMap::new();
     for entry in entries {
-        let (path, expiry) = if let Some(path) = directory_path(&entry.key) {
-            let before = records.directory(&path, main);
-            let ttl_before = before.as_ref().and_then(|before| before.expires_millis);
-            let ttl = match entry.action() {
-                Action::Keep if before.is_some() => ttl_before,
-                Action::Keep | Action::Set => entry.expires_millis,
-                Action::Remove => None,
-            };
-            if entry.action() == Action::Remove {
-                changes.push(KeyChange::Delete(path::concat(DIRECTORY, &path)));
-            } else if before.is_none() {
-                if is_put(&path) {
-                    return Ok(Err(Refusal::SharedTtl));
-                }
-                changes.push(KeyChange::Put(path::concat(DIRECTORY, &path), Bytes::new()));
-            }
-            if ttl == ttl_before {
-                continue;
-            }
-            let Some(at_millis) = ttl else {
-                changes.push(KeyChange::Delete(path::concat(EXPIRY, &path)));
-                continue;
-            };
-            if !writes.contains_key(&path) && ttl_of_file(&path)?.is_some() {
-                return Ok(Err(Refusal::SharedTtl));
-            }
-            (
-                path,
-                Expiry {
-                    at_millis,
-                    modified: before.map_or(main + 1, |before| before.revision),
-                },
-            )
-        } else {
-            let ttl = if entry.action() == Action::Keep {
-                ttl_of_file(&entry.key)?
-            } else {
-                entry.expires_millis
-            };
-            let Some(at_millis) = ttl.filter(|_| is_put(&entry.key)) else {
-                continue;
-            };
-            if records
-                .directory(&entry.key, main)
-                .is_some_and(|directory| directory.expires_millis.is_some())
-            {
-                return Ok(Err(Refusal::SharedTtl));
-            }
-            (
-                entry.key.clone(),
-                Expiry {
-                    at_millis,
-                    modified: main + 1,
-                },
-            )
+        let verdict = match directory_path(&entry.key) {
+            Some(path) => plan.add_directory(path, entry)?,
+            None => plan.add_file(entry)?,
         };
-        if ttls.insert(path, expiry).is_some() {
-            return Ok(Err(Refusal::SharedTtl));
+        if let Err(refusal) = verdict {
+            return Ok(Err(refusal));
         }
     }
-    changes.extend(ttls.iter().map(|(path, expiry)| {
-        KeyChange::Put(path::concat(EXPIRY, path), expiry.encode_to_vec().into())
-    }));
+    let mut changes = plan.changes;
+    for (path, expiry) in plan.ttls {
+        changes.push(KeyChange::Put(
+            path::concat(EXPIRY, &path),
+            expiry.encode_to_vec().into(),
+        ));
+    }
     Ok(Ok(changes))
+}
+
+type Verdict = Result<(), Refusal>;
+
+/// The changes for the entries so far.
+struct EntryPlan<'a> {
+    tree: Reader<'a>,
+    records: &'a Records,
+    /// The main revision before the changes.
+    main: i64,
+    writes: &'a BTreeMap<Bytes, Option<usize>>,
+    changes: Vec<KeyChange>,
+    /// The new TTLs by path. They are written after the other changes.
+    ttls: BTreeMap<Bytes, Expiry>,
+}
+
+impl EntryPlan<'_> {
+    fn add_directory(&mut self, path: Bytes, entry: &TreeEntry) -> Result<Verdict, BackendError> {
+        let before = self.records.directory(&path, self.main);
+        if entry.action() == Action::Remove {
+            self.changes
+                .push(KeyChange::Delete(path::concat(DIRECTORY, &path)));
+        } else if before.is_none() {
+            if self.is_put(&path) {
+                return Ok(Err(Refusal::SharedTtl));
+            }
+            self.changes
+                .push(KeyChange::Put(path::concat(DIRECTORY, &path), Bytes::new()));
+        }
+
+        let ttl_before = before.as_ref().and_then(|before| before.expires_millis);
+        let ttl = match entry.action() {
+            Action::Keep if before.is_some() => ttl_before,
+            Action::Keep | Action::Set => entry.expires_millis,
+            Action::Remove => None,
+        };
+        if ttl == ttl_before {
+            return Ok(Ok(()));
+        }
+        let Some(at_millis) = ttl else {
+            self.changes
+                .push(KeyChange::Delete(path::concat(EXPIRY, &path)));
+            return Ok(Ok(()));
+        };
+        let file_keeps_ttl = !self.writes.contains_key(&path) && self.ttl_of_file(&path)?.is_some();
+        if file_keeps_ttl {
+            return Ok(Err(Refusal::SharedTtl));
+        }
+        let created = before.map_or(self.main + 1, |before| before.revision);
+        Ok(self.set_ttl(path, at_millis, created))
+    }
+
+    /// Gives a file its TTL. The entry has no effect unless this revision puts the file.
+    fn add_file(&mut self, entry: &TreeEntry) -> Result<Verdict, BackendError> {
+        if !self.is_put(&entry.key) {
+            return Ok(Ok(()));
+        }
+        let ttl = if entry.action() == Action::Keep {
+            self.ttl_of_file(&entry.key)?
+        } else {
+            entry.expires_millis
+        };
+        let Some(at_millis) = ttl else {
+            return Ok(Ok(()));
+        };
+        let directory = self.records.directory(&entry.key, self.main);
+        if directory.is_some_and(|directory| directory.expires_millis.is_some()) {
+            return Ok(Err(Refusal::SharedTtl));
+        }
+        Ok(self.set_ttl(entry.key.clone(), at_millis, self.main + 1))
+    }
+
+    fn set_ttl(&mut self, path: Bytes, at_millis: u64, modified: i64) -> Verdict {
+        let expiry = Expiry {
+            at_millis,
+            modified,
+        };
+        match self.ttls.insert(path, expiry) {
+            Some(_) => Err(Refusal::SharedTtl),
+            None => Ok(()),
+        }
+    }
+
+    fn is_put(&self, path: &Bytes) -> bool {
+        self.writes.get(path).is_some_and(Option::is_some)
+    }
+
+    /// Returns when a file expires. A TTL counts only for the version with which it was written.
+    fn ttl_of_file(&self, path: &Bytes) -> Result<Option<u64>, BackendError> {
+        let Some(file) = self.records.file(path, self.main) else {
+            return Ok(None);
+        };
+        match self.tree.key(path)? {
+            Some(found) if found.revision.main == file.revision => Ok(file.expires_millis),
+            _ => Ok(None),
+        }
+    }
 }
 
 fn may_have_entries(prefix: &[u8]) -> bool {

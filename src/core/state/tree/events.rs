@@ -58,7 +58,9 @@ impl EventFilter {
             }
             return describe(now, action, &write.path, write.is_directory).map(Some);
         }
-        if !(action.deletes() && write.is_directory && path::is_below(&self.path, &write.path)) {
+        let deletes_parent =
+            action.deletes() && write.is_directory && path::is_below(&self.path, &write.path);
+        if !deletes_parent {
             return Ok(None);
         }
         if self.scope.has_directory(&write.path) {
@@ -121,19 +123,18 @@ impl EventFilter {
         let mut paths = BTreeSet::new();
         if self.recursive {
             view.records(Revision::new(revision, 0), |_, _, record| {
-                paths.extend(
-                    key_in(record)
-                        .filter(|key| matches(key))
-                        .map(Bytes::copy_from_slice),
-                );
+                if let Some(key) = key_in(record)
+                    && matches(key)
+                {
+                    paths.insert(Bytes::copy_from_slice(key));
+                }
                 Ok(paths.len() <= CHILDREN_MAX)
             })?;
-        } else if matches(&self.path)
-            && view
-                .changes(&KeyRange::One(self.path.clone()), revision, usize::MAX)?
-                .is_some_and(|(changes, _)| !changes.is_empty())
-        {
-            paths.insert(self.path.clone());
+        } else if matches(&self.path) {
+            let found = view.changes(&KeyRange::One(self.path.clone()), revision, usize::MAX)?;
+            if found.is_some_and(|(changes, _)| !changes.is_empty()) {
+                paths.insert(self.path.clone());
+            }
         }
         Ok(paths)
     }
@@ -145,6 +146,7 @@ impl EventFilter {
     }
 }
 
+/// Builds the event for a node, from the tree at the reader's revision and at the one before.
 fn describe(now: Reader<'_>, action: Action, path: &Bytes, is_directory: bool) -> Result<Event> {
     let find = |tree: Reader<'_>| {
         if is_directory {

@@ -11,7 +11,7 @@ use super::{
     records::{DIRECTORY, Expiry, LAST_WRITE, LastWrite},
 };
 use crate::{
-    key_range::KeyRange,
+    key_range::{KeyRange, successor},
     mvcc::{Found, View, decode_record},
 };
 
@@ -110,17 +110,18 @@ impl Reader<'_> {
         let (start, end) = path::range_below(directory);
         let mut scan = self.view.scan(&KeyRange::Between(start.clone(), end))?;
         while let Some((key, found)) = scan.next_key()? {
-            let slash = (start.len()..key.len()).find(|at| key[*at] == b'/');
-            if !each(
-                Bytes::copy_from_slice(&key[..slash.unwrap_or(key.len())]),
-                slash.is_none().then_some(found),
-            )? {
+            let Some(slash) = (start.len()..key.len()).find(|at| key[*at] == b'/') else {
+                if each(Bytes::copy_from_slice(key), Some(found))? {
+                    continue;
+                }
+                break;
+            };
+            let subdirectory = &key[..slash];
+            if !each(Bytes::copy_from_slice(subdirectory), None)? {
                 break;
             }
-            if let Some(slash) = slash {
-                let (_, after_contents) = path::range_below(&key[..slash]);
-                scan.skip_to(&after_contents)?;
-            }
+            let (_, after_contents) = path::range_below(subdirectory);
+            scan.skip_to(&after_contents)?;
         }
         Ok(())
     }
@@ -138,10 +139,10 @@ impl Reader<'_> {
             if !each(name.slice(DIRECTORY.len()..slash.unwrap_or(name.len())))? {
                 break;
             }
-            next = slash.map_or_else(
-                || path::concat(&name, &[0]),
-                |slash| path::range_below(&name[..slash]).1,
-            );
+            next = match slash {
+                Some(slash) => path::range_below(&name[..slash]).1,
+                None => successor(&name),
+            };
         }
         Ok(())
     }

@@ -245,7 +245,8 @@ impl Records {
         }
     }
 
-    /// Returns the keys of the rows that are no longer needed.
+    /// Forgets the changes before `main`, and returns the keys of the rows that are no longer
+    /// needed.
     fn forget_in_memory(&mut self, main: i64) -> Vec<[u8; 12]> {
         let mut forgotten = Vec::new();
         while let Some((changed, name)) = self
@@ -257,8 +258,9 @@ impl Records {
                 .get_mut(&name)
                 .expect("a change that is not forgotten has its version");
             let is_needless = |(revision, record): &mut (Revision, Record)| {
-                *revision < changed
-                    || *revision == changed && (!record.exists() || name == LAST_WRITE)
+                // A deletion and the description of a write matter only at their own revision.
+                let is_momentary = !record.exists() || name == LAST_WRITE;
+                *revision < changed || (*revision == changed && is_momentary)
             };
             while let Some((revision, _)) = versions.pop_front_if(is_needless) {
                 forgotten.push(revision_key(revision));
@@ -272,20 +274,19 @@ impl Records {
     }
 }
 
+/// Returns the newest version up to `main` with its main revision, unless it is a deletion.
 fn version_at(versions: &VecDeque<(Revision, Record)>, main: i64) -> Option<(i64, &Record)> {
-    let (revision, record) = &versions[versions
-        .partition_point(|(revision, _)| revision.main <= main)
-        .checked_sub(1)?];
+    let visible = versions.partition_point(|(revision, _)| revision.main <= main);
+    let (revision, record) = &versions[visible.checked_sub(1)?];
     record.exists().then_some((revision.main, record))
 }
 
+/// Returns the time of expiry and the name of a record, if it is a TTL.
 fn deadline(record: &Record) -> Option<(u64, Bytes)> {
-    record
-        .name
-        .strip_prefix(EXPIRY)
-        .filter(|path| record.exists() && path::is_valid(path))?;
-    Some((
-        Expiry::decode(&record.value[..]).ok()?.at_millis,
-        record.name.clone(),
-    ))
+    let path = record.name.strip_prefix(EXPIRY)?;
+    if !record.exists() || !path::is_valid(path) {
+        return None;
+    }
+    let expiry = Expiry::decode(&record.value[..]).ok()?;
+    Some((expiry.at_millis, record.name.clone()))
 }

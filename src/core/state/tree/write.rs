@@ -100,15 +100,14 @@ pub fn plan(
     } else {
         write.path.clone()
     };
-    match (Planner {
+    let planner = Planner {
         tree,
         write,
         path,
         index,
         changes: Vec::new(),
-    })
-    .run()
-    {
+    };
+    match planner.run() {
         Ok(plan) => Ok(Ok(plan)),
         Err(Failure::Refused(refusal)) => Ok(Err(refusal)),
         Err(Failure::Fault(fault)) => Err(fault),
@@ -214,6 +213,7 @@ impl Planner<'_> {
         Ok(self.remove(previous))
     }
 
+    /// Removes the node, unless its time of expiry has changed since the leader proposed this.
     fn expire(&mut self) -> Result<Event, Failure> {
         let recorded = self.tree.expiry(&self.path).map(|expiry| expiry.at_millis);
         self.refuse_if(
@@ -244,6 +244,7 @@ impl Planner<'_> {
         }
     }
 
+    /// Checks the conditions of the write. The refusal lists those that fail, in etcd's words.
     fn compare(&self, node: &Node) -> Result<(), Failure> {
         self.refuse_if(node.is_directory, Problem::NotFile)?;
         let TreeWrite {
@@ -286,38 +287,44 @@ impl Planner<'_> {
         Ok(())
     }
 
-    fn store(&mut self, is_directory: bool, previous: Option<Node>) -> Result<Event, Failure> {
-        let expires_millis = self.write.expires_millis;
-        if !self.tree.scope.permits(&self.path, !is_directory) {
-            // A node of the other kind may have this path. The user must not hide it or replace its
-            // TTL.
-            let all = Reader {
-                scope: Scope::ALL,
-                ..self.tree
-            };
-            let other = if is_directory {
-                all.file(&self.path)?
-            } else {
-                all.directory(&self.path)?
-            };
-            self.refuse_if(
-                other.is_some() && (previous.is_none() || expires_millis.is_some()),
-                Problem::Denied,
-            )?;
+    /// Refuses to hide a node of the other kind at this path, or to replace its TTL, unless the
+    /// user
+    /// may write that node too.
+    fn check_other_kind(&self, is_directory: bool, previous: Option<&Node>) -> Result<(), Failure> {
+        if self.tree.scope.permits(&self.path, !is_directory) {
+            return Ok(());
         }
+        let all = Reader {
+            scope: Scope::ALL,
+            ..self.tree
+        };
+        let other = if is_directory {
+            all.file(&self.path)?
+        } else {
+            all.directory(&self.path)?
+        };
+        let affects_other = previous.is_none() || self.write.expires_millis.is_some();
+        self.refuse_if(other.is_some() && affects_other, Problem::Denied)
+    }
+
+    /// Plans to store a file or a directory with its TTL, in the place of `previous`.
+    fn store(&mut self, is_directory: bool, previous: Option<Node>) -> Result<Event, Failure> {
+        self.check_other_kind(is_directory, previous.as_ref())?;
+        let expires_millis = self.write.expires_millis;
+
         let mut node = Node {
             is_directory,
             expires_millis,
             ..Node::directory(self.path.clone(), self.index)
         };
         if !is_directory {
-            let kept = previous
-                .as_ref()
-                .filter(|_| self.write.refresh)
-                .and_then(|previous| previous.value.clone());
-            let value = node
-                .value
-                .insert(kept.unwrap_or_else(|| self.write.value.clone()));
+            let value = match &previous {
+                Some(Node {
+                    value: Some(kept), ..
+                }) if self.write.refresh => kept,
+                _ => &self.write.value,
+            };
+            node.value = Some(value.clone());
             self.changes
                 .push(KeyChange::Put(self.path.clone(), value.clone()));
             node.created = previous
@@ -359,6 +366,7 @@ impl Planner<'_> {
 
     fn remove(&mut self, previous: Node) -> Event {
         if previous.is_directory {
+            // A directory contains keys, records of directories, and TTLs.
             let contents = [b"", DIRECTORY, EXPIRY]
                 .map(|prefix| KeyChange::DeleteBelow(path::concat(prefix, &self.path)));
             self.changes.extend(contents);

@@ -125,22 +125,29 @@ fn shift_crc(crc: u32, bytes: u32) -> u32 {
     const POLYNOMIAL: u32 = 0x82f6_3b78;
     /// Multiplies two polynomials. Their highest bit stands for x^0.
     fn multiply(a: u32, b: u32) -> u32 {
-        (0..32).fold(0, |product, bit| {
-            ((product >> 1) ^ ((product & 1) * POLYNOMIAL)) ^ ((a >> bit & 1) * b)
-        })
+        let mut product = 0;
+        for bit in 0..32 {
+            // Horner's rule: multiply by x modulo the polynomial, then add `b` if `a` has this term.
+            product = (product >> 1) ^ ((product & 1) * POLYNOMIAL);
+            product ^= (a >> bit & 1) * b;
+        }
+        product
     }
     /// The powers for each value of each byte of `bytes`.
     static POWERS: LazyLock<Vec<Vec<u32>>> = LazyLock::new(|| {
-        let powers = |step: u32| {
-            std::iter::successors(Some(1 << 31), |power| Some(multiply(*power, step)))
-                .take(257)
-                .collect()
-        };
-        std::iter::successors(Some(powers(1 << 23)), |lower: &Vec<u32>| {
-            Some(powers(lower[256]))
-        })
-        .take(4)
-        .collect()
+        const X_TO_THE_0: u32 = 1 << 31;
+        const X_TO_THE_8: u32 = 1 << 23;
+        let mut step = X_TO_THE_8;
+        let mut tables = vec![Vec::new(); size_of::<u32>()];
+        for table in &mut tables {
+            let mut power = X_TO_THE_0;
+            for _ in 0..=u8::MAX {
+                table.push(power);
+                power = multiply(power, step);
+            }
+            step = power;
+        }
+        tables
     });
     let digits = bytes
         .to_le_bytes()
@@ -152,6 +159,7 @@ fn shift_crc(crc: u32, bytes: u32) -> u32 {
     })
 }
 
+/// Returns the number of the dictionary, the plain length, and the rest. `None` for a plain record.
 fn split_header(stored: &[u8]) -> Option<(u8, usize, &[u8])> {
     let (&[0, number, ref length @ ..], rest) = stored.split_first_chunk::<HEADER_BYTES>()? else {
         return None;
@@ -159,6 +167,7 @@ fn split_header(stored: &[u8]) -> Option<(u8, usize, &[u8])> {
     Some((number, u32::from_le_bytes(*length) as usize, rest))
 }
 
+/// Returns a dictionary for decompression, and caches it at its first use.
 fn dictionary(disk: &dyn DurableRead, number: u8) -> Result<&DDict<'static>> {
     let slots = disk
         .dictionaries()
@@ -208,7 +217,7 @@ struct Drift {
 impl Drift {
     /// Adds a record, and returns whether the last [`TRAINING_BYTES`] needed a quarter more space
     /// than earlier ones.
-    fn has_worsened(&mut self, plain_bytes: usize, stored_bytes: usize) -> bool {
+    fn add(&mut self, plain_bytes: usize, stored_bytes: usize) -> bool {
         self.plain_bytes += plain_bytes;
         self.stored_bytes += stored_bytes;
         if self.plain_bytes < TRAINING_BYTES {
@@ -240,17 +249,18 @@ impl Compressor {
     /// Loads the newest dictionary of `disk`. Call it before a commit, unless this compressor has
     /// written all earlier commits.
     pub fn prepare(&mut self, disk: &dyn DurableRead) -> Result<()> {
-        match disk.last(Table::Dictionary)? {
-            None => self.newest = None,
-            Some((key, stored))
-                if self.newest.as_ref().is_some_and(|newest| {
-                    key == [newest.number] && newest.dictionary == stored
-                }) => {}
-            Some((key, stored)) => {
-                self.newest = Some(
-                    Encoder::new(key[0], stored.to_vec()).map_err(|_| damaged_dictionary(key))?,
-                );
-            }
+        let Some((key, stored)) = disk.last(Table::Dictionary)? else {
+            self.newest = None;
+            return Ok(());
+        };
+        let is_loaded = self
+            .newest
+            .as_ref()
+            .is_some_and(|newest| key == [newest.number] && newest.dictionary == stored);
+        if !is_loaded {
+            let encoder =
+                Encoder::new(key[0], stored.to_vec()).map_err(|_| damaged_dictionary(key))?;
+            self.newest = Some(encoder);
         }
         Ok(())
     }
@@ -270,12 +280,14 @@ impl Compressor {
             .newest
             .as_ref()
             .is_none_or(|newest| newest.number < u8::MAX / 2);
-        if has_numbers
-            && self
-                .drift
-                .as_mut()
-                .is_some_and(|drift| drift.has_worsened(plain_bytes, stored_bytes))
-        {
+        if !has_numbers {
+            return;
+        }
+        let Some(drift) = &mut self.drift else {
+            return;
+        };
+        let has_worsened = drift.add(plain_bytes, stored_bytes);
+        if has_worsened {
             self.samples.clear();
             self.sample_bytes = 0;
             self.sample_interval = 0;
@@ -318,9 +330,10 @@ impl Compressor {
         // This quick test avoids an expensive training on random or encrypted values. They do not
         // make sampling rarer, so the records after them get a dictionary as soon as without them.
         let joined = test.concat();
-        bulk::compress(&joined, LEVEL)
-            .ok()
-            .filter(|packed| packed.len() < joined.len() / 10 * 9)?;
+        let packed = bulk::compress(&joined, LEVEL).ok()?;
+        if packed.len() >= joined.len() / 10 * 9 {
+            return None;
+        }
         self.sample_interval = (4 * self.sample_interval + 1).min(SAMPLE_INTERVAL_MAX);
         let ratio_of =
             |encoder: &mut Encoder| encoder.stored_bytes(test) as f64 / joined.len() as f64;
@@ -328,7 +341,9 @@ impl Compressor {
         // A training takes 100 ms. While samples are frequent, it is skipped if the dictionary
         // still helps as much.
         let without = ratio_of(&mut Encoder::new(0, BLANK_DICTIONARY.to_vec()).ok()?);
-        let is_as_good = before < without * 0.75 && (before - self.ratio).abs() < self.ratio / 5.0;
+        let still_helps = before < without * 0.75;
+        let is_steady = (before - self.ratio).abs() < self.ratio / 5.0;
+        let is_as_good = still_helps && is_steady;
         if is_as_good && self.sample_interval < SAMPLE_INTERVAL_MAX {
             return None;
         }
@@ -394,9 +409,9 @@ impl Retraining {
                 samples.add(zero_bits, sample_of(&unpack_record(source, key, stored)?));
             }
         }
-        self.trained
-            .encoders
-            .extend(self.samples.take().map(SpreadSamples::train).transpose()?);
+        if let Some(last) = self.samples.take() {
+            self.trained.encoders.push(last.train()?);
+        }
         Ok(Some(std::mem::take(&mut self.trained)))
     }
 }
@@ -426,9 +441,11 @@ impl SpreadSamples {
 
     fn train(self) -> Result<Encoder> {
         let samples: Vec<_> = self.samples.into_iter().map(|(_, sample)| sample).collect();
-        let trained = (samples.len() >= SAMPLES_MIN)
-            .then(|| zstd::dict::from_samples(&samples, DICTIONARY_BYTES).ok())
-            .flatten();
+        let trained = if samples.len() >= SAMPLES_MIN {
+            zstd::dict::from_samples(&samples, DICTIONARY_BYTES).ok()
+        } else {
+            None
+        };
         // If nothing can be learned, large records must still be compressed, or the copy would be
         // many times as large as its source.
         Encoder::new(
@@ -511,12 +528,10 @@ impl Encoder {
             &frame,
         ]
         .concat();
-        packed.resize(
-            packed
-                .len()
-                .max(record.len().div_ceil(RATIO_MAX) - TRAILER_BYTES),
-            0,
-        );
+        let padded_bytes = record.len().div_ceil(RATIO_MAX) - TRAILER_BYTES;
+        if packed.len() < padded_bytes {
+            packed.resize(padded_bytes, 0);
+        }
         packed.extend(crc32c::crc32c(record).to_le_bytes());
         Some(packed)
     }

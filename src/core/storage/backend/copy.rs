@@ -87,13 +87,16 @@ impl StoreCopy {
         if is_complete {
             let copy = self.target.read()?;
             for table in tables_from(Table::ALL[0]) {
-                copy.row_count(table)?
-                    .map_or(Ok(()), |copied| source.check_row_count(table, copied))?;
+                if let Some(copied) = copy.row_count(table)? {
+                    source.check_row_count(table, copied)?;
+                }
             }
         }
         Ok(is_complete)
     }
 
+    /// Copies the next rows after `position`. Returns whether it has reached the end of the last
+    /// table.
     fn copy_rows(
         &mut self,
         source: &dyn DurableRead,
@@ -125,6 +128,7 @@ impl StoreCopy {
         Ok(true)
     }
 
+    /// Appends the plain `record`, compressed if possible. `stored` is its form in the source.
     fn append_record(
         &mut self,
         batch: &mut dyn Batch,
@@ -140,6 +144,7 @@ impl StoreCopy {
         batch.append(Table::Record, key, packed.as_deref().unwrap_or(record))
     }
 
+    /// Keeps a change for the next step, if the copy has already passed its row.
     fn record(&mut self, table: Table, key: &[u8], value: Option<&[u8]>) {
         if (table, key) <= (self.position.0, &self.position.1[..]) {
             self.changes

@@ -90,13 +90,12 @@ impl Lmdb {
         let is_renamed = path
             .parent()
             .is_some_and(|folder| folder.ends_with("member/snap"));
-        let place = if is_renamed {
+        let final_path = if is_renamed {
             path.with_file_name("db")
         } else {
             path.to_owned()
-        }
-        .display()
-        .to_string();
+        };
+        let place = final_path.display().to_string();
         pages::check(path).map_err(|error| page_error(error, &place))?;
         allocate_lock_file(path)?;
         // These flags do not affect safety: NO_SUB_DIR says that the path is a file, and
@@ -193,9 +192,8 @@ fn map_bytes(path: &Path) -> usize {
     };
     // A file that does not exist yet is empty.
     let twice_the_file = path.metadata().map_or(0, |file| 2 * file.len());
-    ((limit / ADDRESS_SPACE_PART).max(twice_the_file) as usize)
-        .min(MAP_BYTES)
-        .next_multiple_of(MAP_BYTES_MIN)
+    let wanted = (limit / ADDRESS_SPACE_PART).max(twice_the_file) as usize;
+    wanted.min(MAP_BYTES).next_multiple_of(MAP_BYTES_MIN)
 }
 
 /// Opens the file with as much address space as the system permits.
@@ -227,6 +225,7 @@ fn open_env(path: &Path, place: &str, flags: EnvFlags) -> Result<Env<WithoutTls>
             Err(heed::Error::Io(error))
                 if error.kind() == std::io::ErrorKind::OutOfMemory && map_bytes > MAP_BYTES_MIN =>
             {
+                // The next attempt asks for three quarters, rounded down to whole units.
                 map_bytes = (map_bytes / 4 * 3 / MAP_BYTES_MIN).max(1) * MAP_BYTES_MIN;
             }
             opened => return opened.map_err(fault(place, "open")),
@@ -335,7 +334,10 @@ impl Durable for Lmdb {
 
     fn pack(&self, bytes: usize) -> Result<bool> {
         let has_counted = self.etcd_pages.lock().recount_step(&*self.read()?)?;
-        Ok(has_counted || self.packing.lock().step(&self.environment, bytes)?)
+        if has_counted {
+            return Ok(true);
+        }
+        self.packing.lock().step(&self.environment, bytes)
     }
 
     fn sizes(&self) -> Result<Sizes> {

@@ -44,7 +44,8 @@ impl NodeCache {
                 .collect()
         });
         // Ids come in runs. The factor leaves free slots between them.
-        for slot in &slots[id.wrapping_mul(633) as usize % SLOTS..][..SLOTS_PER_NODE] {
+        let first = id.wrapping_mul(633) as usize % SLOTS;
+        for slot in &slots[first..][..SLOTS_PER_NODE] {
             if slot.get().is_none() {
                 // Another thread may have been faster.
                 let _ = slot.set((id, copy()?));

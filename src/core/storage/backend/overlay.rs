@@ -150,18 +150,18 @@ impl KeyFilter {
     /// Returns the word of a key, and its bits in that word.
     fn place(key: &[u8]) -> (usize, u64) {
         let hash = crc32c::crc32c(key);
-        (
-            hash as usize % FILTER_WORDS,
-            1 << (hash >> 26) | 1 << (hash >> 20 & 63) | 1 << (hash >> 14 & 63),
-        )
+        // The low bits choose the word. Three groups of six high bits each choose a bit in it.
+        let bit = |shift: u32| 1_u64 << (hash >> shift & 63);
+        (hash as usize % FILTER_WORDS, bit(26) | bit(20) | bit(14))
     }
 
     /// Adds a key. Readers see it as soon as they see the revision of its change.
     fn add(&self, key: &[u8]) {
         let (word, bits) = Self::place(key);
-        self.0
-            .get_or_init(|| (0..FILTER_WORDS).map(|_| AtomicU64::new(0)).collect())[word]
-            .fetch_or(bits, Atomic::Relaxed);
+        let words = self
+            .0
+            .get_or_init(|| (0..FILTER_WORDS).map(|_| AtomicU64::new(0)).collect());
+        words[word].fetch_or(bits, Atomic::Relaxed);
     }
 
     fn may_contain(&self, key: &[u8]) -> bool {
@@ -226,21 +226,17 @@ impl Generation {
             "each deleted key has a tombstone"
         );
         let mut bytes = 0;
-        self.records
-            .write()
-            .extend(
-                delete
-                    .keys_in(&[], None)
-                    .zip(tombstones)
-                    .map(|((_, revision), record)| {
-                        bytes += record.len() + VERSION_BYTES;
-                        RecordRow {
-                            revision,
-                            tombstone: true,
-                            record,
-                        }
-                    }),
-            );
+        let mut records = self.records.write();
+        records.reserve(tombstones.len());
+        for ((_, revision), record) in delete.keys_in(&[], None).zip(tombstones) {
+            bytes += record.len() + VERSION_BYTES;
+            records.push(RecordRow {
+                revision,
+                tombstone: true,
+                record,
+            });
+        }
+        drop(records);
         self.bytes.fetch_add(bytes, Atomic::Relaxed);
         let added = self.last_layer().next.set(Box::new(Layer {
             delete: Some(delete),
@@ -252,7 +248,9 @@ impl Generation {
     /// Removes rows of a small table.
     pub fn delete_small_rows(&self, table: Table, keys: impl Iterator<Item = impl AsRef<[u8]>>) {
         let mut small = self.small.lock();
-        keys.for_each(|key| drop(small.insert((table, key.as_ref().into()), None)));
+        for key in keys {
+            small.insert((table, key.as_ref().into()), None);
+        }
     }
 
     /// Sets a row of a small table.
@@ -293,11 +291,13 @@ impl Generation {
                     entry.value().version,
                 )
             }));
-            all[first..]
-                .chunk_by_mut(|a, b| a.0 == b.0)
-                .for_each(<[_]>::reverse);
+            // A layer has the versions of a key from newest to oldest.
+            for of_key in all[first..].chunk_by_mut(|a, b| a.0 == b.0) {
+                of_key.reverse();
+            }
         }
         if self.first.next.get().is_some() {
+            // The sort is stable, so the versions of older layers stay first.
             all.sort_by(|a, b| a.0.cmp(&b.0));
         }
         all
@@ -310,22 +310,21 @@ impl Generation {
             .keys
             .may_contain(key)
             .then(|| IndexKey::new(key.clone(), Revision::new(main, u32::MAX)));
-        let in_layer = |layer: &Layer| {
-            let entry = wanted
-                .as_ref()
-                .and_then(|wanted| layer.versions.lower_bound(Bound::Included(wanted)));
-            let changed = entry
-                .filter(|entry| entry.key().key == *key)
-                .map(|entry| entry.value().found_at(entry.key().revision));
-            changed.or_else(|| {
-                layer
-                    .delete
-                    .as_ref()
-                    .is_some_and(|delete| delete.hides(key, main))
-                    .then_some(None)
-            })
-        };
-        self.layers().filter_map(in_layer).last()
+        // Newer layers come later, and replace the result.
+        let mut newest = None;
+        for layer in self.layers() {
+            if let Some(wanted) = &wanted
+                && let Some(entry) = layer.versions.lower_bound(Bound::Included(wanted))
+                && entry.key().key == *key
+            {
+                newest = Some(entry.value().found_at(entry.key().revision));
+            } else if let Some(delete) = &layer.delete
+                && delete.hides(key, main)
+            {
+                newest = Some(None);
+            }
+        }
+        newest
     }
 
     /// All records in the order of revisions. Release the guard soon, because it blocks the writer.

@@ -47,6 +47,13 @@ const RUN_PAGES: usize = 64;
 
 pub(super) const PAGE_HEAD: usize = 16;
 const ROW_HEAD: usize = 8;
+/// Offsets in the header of a page.
+const PAGE_KIND_AT: usize = 10;
+const TABLE_END_AT: usize = 12;
+const NODES_START_AT: usize = 14;
+/// Offsets in the header of a node.
+const NODE_KIND_AT: usize = 4;
+const KEY_LENGTH_AT: usize = 6;
 const TREE_BYTES: usize = 48;
 const MAGIC: u32 = 0xBEEF_C0DE;
 const VERSION: u32 = 1;
@@ -131,9 +138,8 @@ pub(super) fn check_leaf(bytes: &[u8]) -> Result<()> {
 pub(super) fn check_large_value(page: &[u8], page_bytes: usize, length: usize) -> Result<()> {
     /// The flag of a page that the open write transaction has changed.
     const DIRTY: u16 = 0x10;
-    if short(page, 10) as u16 & !DIRTY != OVERFLOW
-        || number(&page[12..16]) < (PAGE_HEAD + length).div_ceil(page_bytes) as u64
-    {
+    let needed = (PAGE_HEAD + length).div_ceil(page_bytes) as u64;
+    if short(page, 10) as u16 & !DIRTY != OVERFLOW || number(&page[12..16]) < needed {
         return damage(format!(
             "page {} does not begin a value of {length} bytes",
             number(&page[..8])
@@ -179,12 +185,11 @@ pub(super) fn bytes_in_leaf(key_bytes: usize, value_bytes: usize, page_bytes: us
 /// Whether a file begins as an LMDB file.
 pub fn is_state_file(file: &File) -> io::Result<bool> {
     let mut head = [0; PAGE_HEAD + 4];
-    let is_long_enough = file.metadata()?.len() >= head.len() as u64;
-    Ok(is_long_enough
-        && file
-            .read_exact_at(&mut head, 0)
-            .map(|()| number(&head[PAGE_HEAD..]))?
-            == u64::from(MAGIC))
+    if file.metadata()?.len() < head.len() as u64 {
+        return Ok(false);
+    }
+    file.read_exact_at(&mut head, 0)?;
+    Ok(number(&head[PAGE_HEAD..]) == u64::from(MAGIC))
 }
 
 fn check_path(path: &Path, leaves_bytes_max: u64, branches_bytes_max: u64) -> Result<()> {
@@ -194,6 +199,7 @@ fn check_path(path: &Path, leaves_bytes_max: u64, branches_bytes_max: u64) -> Re
     }
 }
 
+/// Checks a file. Its leaves and its branches are left out if it is larger than their limits.
 fn check_file<G>(
     file: &File,
     leaves_bytes_max: u64,
@@ -234,23 +240,12 @@ fn check_file<G>(
     walk.take(1)?;
     let trees = walk.tables(&head.trees)?;
     walk.leaves = length <= leaves_bytes_max;
-    for (name, tree) in trees.iter().filter(|_| length <= branches_bytes_max) {
-        if tree.kind != 0 {
-            return damage(format!(
-                "table {name} is of an unknown kind, {:#x}",
-                tree.kind
-            ));
+    if length <= branches_bytes_max {
+        for (name, tree) in &trees {
+            check_table(&mut walk, name, tree)?;
         }
-        walk.tree(tree, &format!("table {name}"), &mut |row| {
-            if row.kind & !BIG_VALUE != 0 {
-                return damage(format!(
-                    "table {name} has a row of an unknown kind, {:#x}",
-                    row.kind
-                ));
-            }
-            Ok(())
-        })?;
     }
+
     let mut free = Vec::new();
     walk.leaves = true;
     walk.tree(&head.free, "tree of free pages", &mut |row| {
@@ -259,12 +254,33 @@ fn check_file<G>(
     free.into_iter().try_for_each(|page| walk.take(page))
 }
 
+fn check_table(walk: &mut Walk<'_>, name: &str, tree: &Tree) -> Result<()> {
+    if tree.kind != 0 {
+        return damage(format!(
+            "table {name} is of an unknown kind, {:#x}",
+            tree.kind
+        ));
+    }
+    walk.tree(tree, &format!("table {name}"), &mut |row| {
+        if row.kind & !BIG_VALUE != 0 {
+            return damage(format!(
+                "table {name} has a row of an unknown kind, {:#x}",
+                row.kind
+            ));
+        }
+        Ok(())
+    })?;
+    Ok(())
+}
+
 /// Returns the meta page of the last commit. Commits write to the two meta pages in turn.
 fn newest(metas: &[MetaPage; 2]) -> Result<&MetaPage> {
-    let [even, odd] = [metas[0].transaction, metas[1].transaction];
+    let even = metas[0].transaction;
+    let odd = metas[1].transaction;
     // A compacted copy has transactions 0 and 1 from the start.
     let neighbours = even.abs_diff(odd) == 1 && even % 2 == 0;
-    if !neighbours && (even, odd) != (0, 0) {
+    let is_new = even == 0 && odd == 0;
+    if !neighbours && !is_new {
         return damage(format!(
             "its meta pages belong to the transactions {even} and {odd}, which do not follow each other"
         ));
@@ -307,6 +323,7 @@ fn read_at(file: &File, buffer: &mut [u8], place: u64) -> io::Result<()> {
     Ok(())
 }
 
+/// Decodes a little-endian number of up to eight bytes.
 fn number(bytes: &[u8]) -> u64 {
     bytes
         .iter()
@@ -314,6 +331,7 @@ fn number(bytes: &[u8]) -> u64 {
         .fold(0, |number, &byte| number << 8 | u64::from(byte))
 }
 
+/// Decodes the little-endian number of two bytes at `at`.
 fn short(bytes: &[u8], at: usize) -> usize {
     usize::from(u16::from_le_bytes([bytes[at], bytes[at + 1]]))
 }
@@ -329,10 +347,8 @@ struct MetaPage {
 impl MetaPage {
     fn read(page: &[u8], number_of: u64) -> Result<Self> {
         let body = &page[PAGE_HEAD..];
-        if number(&page[..8]) != number_of
-            || short(page, 10) != usize::from(META)
-            || number(&body[..4]) != u64::from(MAGIC)
-        {
+        let has_header = number(&page[..8]) == number_of && short(page, 10) == usize::from(META);
+        if !has_header || number(&body[..4]) != u64::from(MAGIC) {
             return damage(format!("page {number_of} is not an LMDB meta page"));
         }
         if number(&body[4..8]) != u64::from(VERSION) {
@@ -344,8 +360,9 @@ impl MetaPage {
         let free = Tree::read(&body[24..24 + TREE_BYTES]);
         let trees = Tree::read(&body[72..72 + TREE_BYTES]);
         let page_bytes = number(&body[24..28]) as usize;
-        let sizes = page_bytes.is_power_of_two() && (512..=65_536).contains(&page_bytes);
-        if !sizes || free.kind & !NO_SUB_DIR != INTEGER_KEYS || trees.kind != 0 {
+        let has_valid_size = page_bytes.is_power_of_two() && (512..=65_536).contains(&page_bytes);
+        let has_valid_trees = free.kind & !NO_SUB_DIR == INTEGER_KEYS && trees.kind == 0;
+        if !has_valid_size || !has_valid_trees {
             return damage(format!("its meta page {number_of} is invalid"));
         }
         Ok(Self {
@@ -391,6 +408,7 @@ struct Visit {
     high: Option<(usize, usize)>,
 }
 
+/// The pages at one depth of a tree.
 #[derive(Default)]
 struct Level {
     visits: Vec<Visit>,
@@ -408,11 +426,15 @@ impl Level {
     }
 }
 
+/// Checks trees level by level, and remembers which pages they use.
 struct Walk<'a> {
     file: &'a File,
     page_bytes: usize,
+    /// The number of pages according to the meta page.
     pages: usize,
+    /// For each page in the file, whether it was reached.
     used: Vec<bool>,
+    /// Whether leaves are read, or only marked as used.
     leaves: bool,
 }
 
@@ -425,7 +447,7 @@ struct Page<'a> {
 
 impl Walk<'_> {
     /// Marks a page as used. Fails if it was used before.
-    fn take(&mut self, page: u64) -> Result<()> {
+    pub(super) fn take(&mut self, page: u64) -> Result<()> {
         let at = usize::try_from(page).unwrap_or(usize::MAX);
         if at >= self.pages {
             return damage(format!("page {page} is used and not counted"));
@@ -443,7 +465,7 @@ impl Walk<'_> {
     }
 
     /// Returns the name and the tree of each table.
-    fn tables(&mut self, tables: &Tree) -> Result<Vec<(String, Tree)>> {
+    pub(super) fn tables(&mut self, tables: &Tree) -> Result<Vec<(String, Tree)>> {
         let mut trees = Vec::new();
         self.tree(tables, "tree of tables", &mut |row| {
             if row.kind != SUB_TREE || row.value.len() != TREE_BYTES {
@@ -465,7 +487,8 @@ impl Walk<'_> {
         Ok(trees)
     }
 
-    fn tree(
+    /// Checks a tree, and calls `each` with its rows. Errors begin with `name`.
+    pub(super) fn tree(
         &mut self,
         tree: &Tree,
         name: &str,
@@ -484,7 +507,7 @@ impl Walk<'_> {
         each: &mut dyn FnMut(&RowAt<'_>) -> Result<()>,
     ) -> Result<()> {
         if tree.root == NO_PAGE {
-            return if (tree.rows, tree.depth) == (0, 0) {
+            return if tree.rows == 0 && tree.depth == 0 {
                 Ok(())
             } else {
                 damage("it has no root, and is not empty".into())
@@ -516,6 +539,7 @@ impl Walk<'_> {
         Ok(())
     }
 
+    /// Checks one level of branches, and returns the level below it.
     fn branch_level(&mut self, level: Level, numbers: bool) -> Result<Level> {
         let mut below = Level::default();
         self.each_page(&level, BRANCH, |_, visit, page| {
@@ -557,7 +581,7 @@ impl Walk<'_> {
             {
                 return damage(format!("keys of page {} are not in order", page.number));
             }
-            page.is_packed(packed)
+            page.check_filled(packed)
         })?;
         Ok(below)
     }
@@ -596,7 +620,8 @@ impl Walk<'_> {
                 packed += even(ROW_HEAD + key.len() + here);
                 let low = before.unwrap_or(level.key(visit.low));
                 let ordered = compare(low, key, numbers);
-                if ordered.is_gt() || before.is_some() && ordered.is_eq() {
+                let is_repeated = before.is_some() && ordered.is_eq();
+                if ordered.is_gt() || is_repeated {
                     return damage(format!("keys of page {} are not in order", page.number));
                 }
                 before = Some(key);
@@ -611,6 +636,7 @@ impl Walk<'_> {
                         ));
                     }
                     overflow.push((first, pages as u64));
+                    // Only the tree of free pages has such keys, and its values are needed.
                     if numbers {
                         let mut value = vec![0; length];
                         read_at(
@@ -634,8 +660,15 @@ impl Walk<'_> {
             {
                 return damage(format!("keys of page {} are not in order", page.number));
             }
-            page.is_packed(packed)
+            page.check_filled(packed)
         })?;
+        self.large_values(overflow)?;
+        Ok(rows)
+    }
+
+    /// Checks large values, each given as its first page and the number of pages that it needs.
+    fn large_values(&mut self, mut overflow: Vec<(u64, u64)>) -> Result<()> {
+        let page_bytes = self.page_bytes;
         overflow.sort_unstable();
         for (first, needed) in overflow {
             let mut head = [0; PAGE_HEAD];
@@ -645,17 +678,15 @@ impl Walk<'_> {
                 first.saturating_mul(page_bytes as u64),
             )?;
             let pages = number(&head[12..16]);
-            if number(&head[..8]) != first
-                || short(&head, 10) != usize::from(OVERFLOW)
-                || pages < needed
-            {
+            let is_first = number(&head[..8]) == first && short(&head, 10) == usize::from(OVERFLOW);
+            if !is_first || pages < needed {
                 return damage(format!(
                     "page {first} is not the first of {needed} of a large value"
                 ));
             }
             (first..first + pages).try_for_each(|page| self.take(page))?;
         }
-        Ok(rows)
+        Ok(())
     }
 
     /// Reads all pages of a level: branches in key order, leaves in file order.
@@ -698,7 +729,8 @@ impl<'a> Page<'a> {
         }
         let lower = short(bytes, 12);
         let upper = short(bytes, 14);
-        if lower < PAGE_HEAD || lower % 2 != 0 || upper < lower || upper > bytes.len() {
+        let is_ordered = [PAGE_HEAD, lower, upper, bytes.len()].is_sorted();
+        if !is_ordered || !lower.is_multiple_of(2) {
             return damage(format!("the header of page {page} is invalid"));
         }
         Ok(Self {
@@ -712,7 +744,8 @@ impl<'a> Page<'a> {
     #[inline]
     fn row(&self, row: usize) -> Result<usize> {
         let at = short(self.bytes, PAGE_HEAD + 2 * row);
-        if at < short(self.bytes, 14) || !at.is_multiple_of(2) || at + ROW_HEAD > self.bytes.len() {
+        let is_inside = at >= short(self.bytes, 14) && at + ROW_HEAD <= self.bytes.len();
+        if !is_inside || !at.is_multiple_of(2) {
             return damage(format!(
                 "row {row} of page {} lies outside of it",
                 self.number
@@ -725,19 +758,17 @@ impl<'a> Page<'a> {
         let key = self
             .bytes
             .get(at + ROW_HEAD..at + ROW_HEAD + short(self.bytes, at + 6));
-        key.map_or_else(
-            || {
-                damage(format!(
-                    "a key of page {} extends beyond the page",
-                    self.number
-                ))
-            },
-            Ok,
-        )
+        match key {
+            Some(key) => Ok(key),
+            None => damage(format!(
+                "a key of page {} extends beyond the page",
+                self.number
+            )),
+        }
     }
 
     /// Checks that the nodes fill the page up to its end.
-    fn is_packed(&self, bytes: usize) -> Result<()> {
+    fn check_filled(&self, bytes: usize) -> Result<()> {
         if short(self.bytes, 14) + bytes != self.bytes.len() {
             return damage(format!("the rows of page {} do not fill it", self.number));
         }
@@ -745,6 +776,7 @@ impl<'a> Page<'a> {
     }
 }
 
+/// Rounds up to an even number, because nodes begin at even offsets.
 fn even(bytes: usize) -> usize {
     bytes + bytes % 2
 }

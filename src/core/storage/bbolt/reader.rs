@@ -140,6 +140,7 @@ impl<F: ReadAt> Database<F> {
         Ok(None)
     }
 
+    /// Reads a page with its overflow pages, and checks its header.
     fn page(&self, id: u64) -> Result<Page> {
         let size = u64::from(self.meta.page_bytes);
         let at = id.saturating_mul(size);
@@ -294,19 +295,19 @@ pub struct Cursor<'a, F> {
 
 impl<'a, F: ReadAt> Cursor<'a, F> {
     fn at(database: &'a Database<F>, root: u64, flags: u32) -> Self {
-        let (above, page, last) = Default::default();
         Self {
             database,
             flags,
             root: Some(root),
-            above,
-            page,
+            above: Vec::new(),
+            page: Page::default(),
             next: 0,
             count: 0,
-            last,
+            last: Vec::new(),
         }
     }
 
+    /// Opens a small bucket, whose only page is inside its value.
     fn inline(database: &'a Database<F>, page: Page) -> Result<Self> {
         let header = page.header();
         if header.flags != LEAF {

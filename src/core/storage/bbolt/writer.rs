@@ -248,17 +248,17 @@ struct Leaf {
 
 impl Leaf {
     fn new(flags: u32) -> Self {
-        let (sizes, data, first_key, last_key) = Default::default();
         Self {
             flags,
             size: LeafSize::default(),
-            sizes,
-            data,
-            first_key,
-            last_key,
+            sizes: Vec::new(),
+            data: Vec::new(),
+            first_key: Vec::new(),
+            last_key: Vec::new(),
         }
     }
 
+    /// Adds a row. Without `keep`, only its size is counted.
     fn push(&mut self, key: &[u8], value: &[u8], keep: bool) -> io::Result<()> {
         if key <= self.last_key.as_slice() {
             let text = format!("key {key:02x?} comes after {:02x?}", self.last_key);

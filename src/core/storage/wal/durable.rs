@@ -64,16 +64,14 @@ fn decode(slot: &[u8; SLOT_BYTES]) -> Option<(u64, Mark)> {
     let [count, file, bytes] = *words else {
         return None;
     };
-    let word = u64::from_le_bytes;
-    (crc32fast::hash(content).to_le_bytes() == *sum).then(|| {
-        (
-            word(count),
-            Mark {
-                file: word(file),
-                bytes: word(bytes),
-            },
-        )
-    })
+    if crc32fast::hash(content).to_le_bytes() != *sum {
+        return None;
+    }
+    let mark = Mark {
+        file: u64::from_le_bytes(file),
+        bytes: u64::from_le_bytes(bytes),
+    };
+    Some((u64::from_le_bytes(count), mark))
 }
 
 /// Writes the durable mark.

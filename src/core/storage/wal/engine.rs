@@ -195,29 +195,18 @@ impl EngineLog {
             End::Damaged(detail) => return Err(corrupt(detail)),
         }
         let marker = Arc::new(Mutex::new(Marker::open(seen).map_err(|error| io(&error))?));
-        let config = Config {
-            dir: seen
-                .to_str()
-                .ok_or_else(|| io(&"the path is not UTF-8"))?
-                .to_owned(),
-            recovery_mode: RecoveryMode::TolerateTailCorruption,
-            recovery_threads: 2,
-            batch_compression_threshold: ReadableSize(0),
-            target_file_size: ReadableSize(sizes.file_bytes),
-            purge_threshold: ReadableSize(sizes.purge_above_bytes),
-            // A recycled file has old records after the new ones, which would make the end of the
-            // log harder to find.
-            enable_log_recycle: false,
-            ..Config::default()
-        };
-        // A panic of the engine while it opens the log counts as damage.
+        let config = engine_config(
+            seen.to_str().ok_or_else(|| io(&"the path is not UTF-8"))?,
+            sizes,
+        );
         let failure = FirstFailure::default();
-        let files = if read_only {
-            LogFiles::read_only
+        let files = Arc::new(if read_only {
+            LogFiles::read_only(failure.clone(), Arc::clone(&marker))
         } else {
-            LogFiles::new
-        };
-        let files = Arc::new(files(failure.clone(), Arc::clone(&marker)));
+            LogFiles::new(failure.clone(), Arc::clone(&marker))
+        });
+
+        // A panic of the engine while it opens the log counts as damage.
         let engine = catch_unwind(AssertUnwindSafe(|| {
             LogEngine::open_with_file_system(config, files)
         }))
@@ -230,16 +219,8 @@ impl EngineLog {
             Error::Other(error) => io(&error),
             other => corrupt(other.to_string()),
         })?;
-        // The engine syncs the directory only when it creates later files.
-        for parent in [Some(seen), seen.parent()]
-            .into_iter()
-            .flatten()
-            .filter(|path| !path.as_os_str().is_empty())
-        {
-            std::fs::File::open(parent)
-                .and_then(|file| file.sync_all())
-                .map_err(|error| io(&error))?;
-        }
+        sync_with_parent(seen).map_err(|error| io(&error))?;
+
         let engine = Arc::new(SharedEngine {
             engine,
             failure,
@@ -255,12 +236,10 @@ impl EngineLog {
             .name("wal-purge".into())
             .spawn(move || purge(&purging, &woken))
             .map_err(|error| io(&error))?;
-        let directory = directory.to_owned();
-        let state = Mutex::new(LogState::default());
         let log = Self {
-            directory,
+            directory: directory.to_owned(),
             engine,
-            state,
+            state: Mutex::default(),
             batch: Mutex::default(),
             purge: Some((wake, purge)),
             read_only,
@@ -295,11 +274,10 @@ impl EngineLog {
         if first > start.index + 1 {
             return Err(self.missing(start.index + 1, first, start.index, last_index));
         }
-        let mut last = LogPoint {
+        let last = LogPoint {
             index: last_index,
-            term: 0,
+            term: self.read(last_index, last_index + 1, u64::MAX)?[0].term,
         };
-        last.term = self.read(last_index, last_index + 1, u64::MAX)?[0].term;
         Ok(LogState {
             start,
             last,
@@ -332,6 +310,7 @@ impl EngineLog {
         Ok(entries)
     }
 
+    /// Adds a write to the engine's batch, and advances `state` to what the log will be after it.
     fn fill(batch: &mut LogBatch, state: &mut LogState, write: &LogWrite) -> Result<(), Error> {
         let forget = |batch: &mut LogBatch, below: u64, start: LogPoint| {
             batch.add_command(REGION, Command::Compact { index: below });
@@ -397,6 +376,7 @@ impl EngineLog {
         }
     }
 
+    /// Poisons the log, and returns the fault that is the reason.
     fn fail(&self, fault: LogFault) -> LogFault {
         self.engine.poison();
         fault
@@ -440,7 +420,7 @@ impl LogStore for EngineLog {
             self.engine.engine.write(&mut batch, true)
         }));
         match written {
-            Ok(Ok(..=KEPT_BUFFER_BYTES_MAX)) => {}
+            Ok(Ok(bytes)) if bytes <= KEPT_BUFFER_BYTES_MAX => {}
             Ok(Ok(_)) => *batch = LogBatch::default(),
             Ok(Err(error)) => return Err(self.fail(self.io(error.to_string()))),
             Err(panic) => return Err(self.fail(self.io(panic_text(&*panic)))),
@@ -449,9 +429,10 @@ impl LogStore for EngineLog {
             return Err(self.fail(self.io(failure.to_owned())));
         }
         *self.state.lock() = state;
-        if writes
+        let frees_entries = writes
             .iter()
-            .any(|write| write.cut.is_some() || write.reset.is_some())
+            .any(|write| write.cut.is_some() || write.reset.is_some());
+        if frees_entries
             && let Some((wake, _)) = &self.purge
             && let Err(TrySendError::Disconnected(())) = wake.try_send(())
         {
@@ -474,6 +455,31 @@ impl Drop for EngineLog {
             tracing::warn!(place = %self.directory.display(), %error, "the log's durable mark was not synced");
         }
     }
+}
+
+fn engine_config(directory: &str, sizes: FileSizes) -> Config {
+    Config {
+        dir: directory.to_owned(),
+        recovery_mode: RecoveryMode::TolerateTailCorruption,
+        recovery_threads: 2,
+        batch_compression_threshold: ReadableSize(0),
+        target_file_size: ReadableSize(sizes.file_bytes),
+        purge_threshold: ReadableSize(sizes.purge_above_bytes),
+        // A recycled file has old records after the new ones, which would make the end of the
+        // log harder to find.
+        enable_log_recycle: false,
+        ..Config::default()
+    }
+}
+
+/// Syncs a directory and its parent. The engine does that only when it creates later files.
+fn sync_with_parent(directory: &Path) -> std::io::Result<()> {
+    for folder in directory.ancestors().take(2) {
+        if !folder.as_os_str().is_empty() {
+            std::fs::File::open(folder)?.sync_all()?;
+        }
+    }
+    Ok(())
 }
 
 /// Creates links to the log's files in `scratch`, and a copy of the durable mark.

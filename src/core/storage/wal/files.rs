@@ -44,11 +44,12 @@ impl FirstFailure {
 
     /// Fails if there was a failure. Called before each change of a file.
     fn check(&self) -> Result<()> {
-        self.get().map_or(Ok(()), |first| {
-            Err(Error::other(format!(
+        match self.get() {
+            None => Ok(()),
+            Some(first) => Err(Error::other(format!(
                 "writes are refused after an earlier failure: {first}"
-            )))
-        })
+            ))),
+        }
     }
 
     /// Records a failure, with the operation and the path.
@@ -100,10 +101,15 @@ impl LogFiles {
         }
     }
 
+    /// Wraps the result of opening a file, so that its failures and syncs are recorded.
     fn opened(&self, path: &Path, file: Result<SystemHandle>) -> Result<OpenFile> {
         let file = self.failure.record("opening", path, file)?;
         // Read-only files are opened through links.
-        let real = self.read_only.then(|| path.read_link().ok()).flatten();
+        let real = if self.read_only {
+            path.read_link().ok()
+        } else {
+            None
+        };
         let context = FileContext {
             path: Arc::new(real.unwrap_or_else(|| path.to_owned())),
             failure: self.failure.clone(),
@@ -155,10 +161,14 @@ pub(super) struct OpenFile {
 }
 
 impl OpenFile {
+    /// Syncs the file, and advances the durable mark to the end of what was written before.
     fn sync_and_mark(&self) -> Result<()> {
         let end = self.end.load(Ordering::Acquire);
         self.context.record("syncing", self.file.sync())?;
-        let Some((file, marker)) = self.marker.as_ref().filter(|_| end > 0) else {
+        if end == 0 {
+            return Ok(());
+        }
+        let Some((file, marker)) = &self.marker else {
             return Ok(());
         };
         self.context.record(

@@ -11,7 +11,7 @@
 
 use std::{any::Any, io::Read, sync::LazyLock};
 
-use bytes::{BufMut, Bytes};
+use bytes::{Buf, BufMut, Bytes};
 use protobuf::{
     Clear, CodedInputStream, CodedOutputStream, Message, ProtobufResult, UnknownFields,
     reflect::MessageDescriptor,
@@ -62,11 +62,13 @@ impl RawEntry {
 
     /// Decodes an entry that was read. The error says what is wrong with it.
     pub(crate) fn into_entry(self) -> Result<LogEntry, String> {
-        let word =
-            |at: usize| u64::from_le_bytes(self.head[at..at + 8].try_into().expect("eight bytes"));
-        let kind = LogKind::from_number(i32::from(self.head[0]))
-            .ok_or_else(|| format!("unknown kind {}", self.head[0]))?;
-        let context = u32::from_le_bytes(self.head[17..].try_into().expect("four bytes")) as usize;
+        let mut head = &self.head[..];
+        let kind = head.get_u8();
+        let term = head.get_u64_le();
+        let index = head.get_u64_le();
+        let context = head.get_u32_le() as usize;
+        let kind =
+            LogKind::from_number(kind.into()).ok_or_else(|| format!("unknown kind {kind}"))?;
         if context > self.data.len() {
             return Err(format!(
                 "context of {context} bytes in an entry of {}",
@@ -76,8 +78,8 @@ impl RawEntry {
         let mut data = self.data.clone();
         let context = data.split_to(context);
         Ok(LogEntry {
-            index: word(9),
-            term: word(1),
+            index,
+            term,
             kind,
             data,
             context,
@@ -115,8 +117,7 @@ impl Message for RawEntry {
         stream.write_raw_bytes(&self.data)
     }
 
-    /// The engine calls this. The default would go through the library's stream, which is built
-    /// without optimisation.
+    /// The engine calls this. The default would go through the library's stream, which is slower.
     fn write_to_vec(&self, out: &mut Vec<u8>) -> ProtobufResult<()> {
         [&self.head[..], &self.context, &self.data]
             .into_iter()

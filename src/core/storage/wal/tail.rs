@@ -104,6 +104,7 @@ fn layout(bytes: &[u8], number: u64) -> Option<(usize, u32)> {
     }
 }
 
+/// Judges the end of the log file with this number, whose first `durable` bytes must be valid.
 fn end_of(bytes: &[u8], number: u64, durable: usize) -> End {
     let layout = layout(bytes, number);
     let (mut at, signature) =

@@ -51,9 +51,10 @@ pub fn check_from(
     from: &[u8],
     mut nodes_max: usize,
 ) -> Result<Option<Vec<u8>>> {
-    root(disk, tree)?.map_or(Ok(None), |root| {
-        check_node(disk, root, (&[], None), from, &mut nodes_max)
-    })
+    let Some(root) = root(disk, tree)? else {
+        return Ok(None);
+    };
+    check_node(disk, root, &[], None, from, &mut nodes_max)
 }
 
 /// Checks a node whose keys must be in `[low, high)`, and its children that have keys from `from`
@@ -61,7 +62,8 @@ pub fn check_from(
 fn check_node(
     disk: &dyn DurableRead,
     mut node: Node<'_>,
-    (low, high): (&[u8], Option<&[u8]>),
+    low: &[u8],
+    high: Option<&[u8]>,
     from: &[u8],
     nodes_left: &mut usize,
 ) -> Result<Option<Vec<u8>>> {
@@ -71,7 +73,11 @@ fn check_node(
     while let Some(value) = node.reader.value {
         key.clone_from(&node.reader.key);
         node.reader.advance().ok_or_else(|| damaged(id))?;
-        let next = node.reader.value.map(|_| &node.reader.key[..]).or(high);
+        let next = if node.reader.value.is_some() {
+            Some(&node.reader.key[..])
+        } else {
+            high
+        };
         if *key < *low || next.is_some_and(|next| *next <= *key) {
             return Err(damaged(id));
         }
@@ -82,21 +88,12 @@ fn check_node(
             return Ok(Some(key));
         }
         let (child, stored) = Summary::decode_child(value).ok_or_else(|| damaged(id))?;
-        if !node
-            .child(disk, child)?
-            .reader
-            .summarize()
-            .is_some_and(|found| stored.describes(&found))
-        {
+        let found = node.child(disk, child)?.reader.summarize();
+        if !found.is_some_and(|found| stored.describes(&found)) {
             return Err(damaged(child));
         }
-        if let Some(stop) = check_node(
-            disk,
-            node.child(disk, child)?,
-            (&key, next),
-            from,
-            nodes_left,
-        )? {
+        let child = node.child(disk, child)?;
+        if let Some(stop) = check_node(disk, child, &key, next, from, nodes_left)? {
             return Ok(Some(stop));
         }
     }

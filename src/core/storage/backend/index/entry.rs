@@ -33,6 +33,17 @@ pub enum Tree {
     History = 2,
 }
 
+impl Tree {
+    /// Returns the trees that a read at main revision `main` needs, if the index ends at `newest`.
+    pub fn needed_at(main: i64, newest: Revision) -> &'static [Self] {
+        if main < newest.main {
+            &[Self::Current, Self::History]
+        } else {
+            &[Self::Current]
+        }
+    }
+}
+
 /// Properties of one version of a key, without its value.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq)]
 pub struct Version {
@@ -180,11 +191,12 @@ impl Entry {
         };
         let mut version = Version::TOMBSTONE;
         if !has(TOMBSTONE) {
-            let (create, number) = if has(IS_FIRST) {
-                (main, 1)
-            } else {
-                (main.wrapping_sub(take()?), take()?)
-            };
+            let mut create = main;
+            let mut number = 1;
+            if !has(IS_FIRST) {
+                create = main.wrapping_sub(take()?);
+                number = take()?;
+            }
             let value_bytes = take()? as u32;
             let lease = if has(HAS_LEASE) {
                 rest.try_get_i64_le().ok()?
@@ -253,10 +265,10 @@ impl Summary {
             value_bytes: entry.version.value_bytes.into(),
             slashes: count(key, b'/'),
             oldest: entry.created().unwrap_or(main),
-            newest: entry
-                .until
-                .filter(|_| !entry.version.tombstone)
-                .unwrap_or(main),
+            newest: match entry.until {
+                Some(replaced) if !entry.version.tombstone => replaced,
+                _ => main,
+            },
             settled: entry
                 .created()
                 .map_or(0, |created| entry.until.unwrap_or(created)),
@@ -289,6 +301,7 @@ impl Summary {
 
     /// Whether this stored summary is true of the entries that `found` was computed from.
     pub(super) fn describes(&self, found: &Self) -> bool {
+        // The result equals `self` only if the sums are equal and no stored bound is too narrow.
         let mut joined = *found;
         joined.add(&Self {
             entries: 0,
@@ -310,16 +323,14 @@ impl Summary {
         ]
         .map(i64::cast_unsigned);
         let mut out = Vec::with_capacity(48);
-        for number in [
+        let counts = [
             id,
             self.entries,
             self.key_bytes,
             self.value_bytes,
             self.slashes,
-        ]
-        .into_iter()
-        .chain(revisions)
-        {
+        ];
+        for number in counts.into_iter().chain(revisions) {
             push_varint(number, &mut out);
         }
         out
@@ -410,7 +421,8 @@ pub(super) fn unescape(mut escaped: &[u8], out: &mut Vec<u8>) {
     out.clear();
     while let Some(at) = memchr::memchr(0, escaped) {
         if escaped.get(at + 1) != Some(&0xff) {
-            return out.extend_from_slice(&escaped[..at]);
+            out.extend_from_slice(&escaped[..at]);
+            return;
         }
         out.extend_from_slice(&escaped[..=at]);
         escaped = &escaped[at + 2..];

@@ -115,8 +115,8 @@ impl<'a> Reader<'a> {
         if !self.rest.is_empty() {
             let (shared, suffix, value) =
                 take_pair(&mut self.rest).filter(|(shared, ..)| *shared <= self.key.len())?;
-            self.repeats_key = self.tree == Tree::History
-                && shared + REVISION_BYTES >= self.key.len().max(REVISION_BYTES + 1);
+            let differs_only_in_revision = shared > 0 && shared + REVISION_BYTES >= self.key.len();
+            self.repeats_key = self.tree == Tree::History && differs_only_in_revision;
             self.key.truncate(shared);
             self.key.extend_from_slice(suffix);
             self.value = Some(value);
@@ -131,7 +131,7 @@ impl<'a> Reader<'a> {
 
     /// Returns the value here, if it is that of `key`.
     pub(super) fn value_of(&self, key: &[u8]) -> Option<&'a [u8]> {
-        self.value.filter(|_| self.key == key)
+        if self.key == key { self.value } else { None }
     }
 
     /// Moves to the first pair at or after `key`. The position must be [before](Self::is_before)
@@ -207,17 +207,27 @@ impl<'a> Reader<'a> {
     }
 }
 
-/// Returns the value of the last pair at or before `key`, and whether it is that of `key`.
-pub(super) fn find<'a>(node: &'a [u8], key: &[u8]) -> Option<(Option<&'a [u8]>, bool)> {
+/// The last pair of a node that is not after a key.
+pub(super) enum Floor<'a> {
+    /// The value of the key itself.
+    Exact(&'a [u8]),
+    /// The value of the greatest key before it.
+    Before(&'a [u8]),
+    /// The key is before all pairs.
+    None,
+}
+
+/// Searches a node for `key`. Returns `None` if the node is invalid.
+pub(super) fn find<'a>(node: &'a [u8], key: &[u8]) -> Option<Floor<'a>> {
     let mut pairs = node
         .get(HEAD_BYTES..)
         .filter(|pairs| pairs.first().is_none_or(|shared| *shared == 0))?;
     let (passed, next) = pass(&mut pairs, key, 0, &[])?;
-    let own = next.and_then(|(shared, suffix, value)| (key[shared..] == *suffix).then_some(value));
-    Some((
-        own.or((!passed.bytes.is_empty()).then_some(passed.value)),
-        own.is_some(),
-    ))
+    Some(match next {
+        Some((shared, suffix, value)) if key[shared..] == *suffix => Floor::Exact(value),
+        _ if passed.bytes.is_empty() => Floor::None,
+        _ => Floor::Before(passed.value),
+    })
 }
 
 /// Takes the pairs before `key` from `pairs`, and the pair after those. The pair before `pairs` has
@@ -235,7 +245,8 @@ fn pass<'a>(
     let start = *pairs;
     let mut rest = *pairs;
     loop {
-        // Most pairs are passed in this loop, which needs a third of the instructions.
+        // Most pairs are passed in this loop, which needs a third of the instructions. It
+        // handles those whose three lengths have one byte each.
         while let [shared, suffix, value, ref tail @ ..] = *rest
             && (shared | suffix | value) < 0x80
             && usize::from(shared) > matched
@@ -259,7 +270,12 @@ fn pass<'a>(
         } else {
             0
         };
-        if shared < matched || shared == matched && suffix.get(more) >= key.get(matched + more) {
+        let is_before_key = if shared == matched {
+            suffix.get(more) < key.get(matched + more)
+        } else {
+            shared > matched
+        };
+        if !is_before_key {
             *pairs = rest;
             return Some((passed, Some((shared, suffix, value))));
         }
@@ -271,7 +287,10 @@ fn pass<'a>(
 impl SplitNode {
     /// Cuts a node into parts. Returns `None` if it is larger than a page, or invalid.
     pub(super) fn new(node: &[u8]) -> Option<Self> {
-        let mut reader = Reader::new(node).filter(|_| node.len() <= NODE_BYTES)?;
+        if node.len() > NODE_BYTES {
+            return None;
+        }
+        let mut reader = Reader::new(node)?;
         let mut new = Builder {
             bytes: Vec::with_capacity(node.len() / 4 * 5),
             last_key: Vec::new(),
@@ -308,20 +327,24 @@ impl SplitNode {
 
     /// Returns the part with the last pair at or before `key`, or else the first part.
     pub(super) fn part_for(&self, key: &[u8]) -> &[u8] {
-        let wanted = key
-            .strip_prefix(&*self.prefix)
-            .map_or_else(|| if *key < *self.prefix { 0 } else { u32::MAX }, head);
-        let (before, after) =
-            self.starts
-                .split_at(self.starts.partition_point(|&(head, start)| {
-                    if head == wanted {
-                        first_key(&self.bytes[start.into()..]) <= key
-                    } else {
-                        head < wanted
-                    }
-                }));
-        &self.bytes[before.last().map_or(0, |start| start.1.into())
-            ..after.first().map_or(self.bytes.len(), |end| end.1.into())]
+        let wanted = match key.strip_prefix(&*self.prefix) {
+            Some(rest) => head(rest),
+            None if *key < *self.prefix => 0,
+            None => u32::MAX,
+        };
+        let passed = self.starts.partition_point(|&(head, start)| {
+            if head == wanted {
+                first_key(&self.bytes[start.into()..]) <= key
+            } else {
+                head < wanted
+            }
+        });
+        let (before, after) = self.starts.split_at(passed);
+        let start = before.last().map_or(0, |&(_, start)| start.into());
+        let end = after
+            .first()
+            .map_or(self.bytes.len(), |&(_, start)| start.into());
+        &self.bytes[start..end]
     }
 }
 
@@ -334,19 +357,15 @@ fn head(bytes: &[u8]) -> u32 {
 
 /// Returns the summary of one pair of a leaf.
 pub(super) fn summarize_entry(tree: Tree, key: &[u8], value: &[u8]) -> Option<Summary> {
-    let key = if tree == Tree::History {
-        key.get(..key.len().checked_sub(HISTORY_SUFFIX_BYTES)?)?
-    } else {
-        key
-    };
-    let escapes = if tree == Tree::History {
-        count(key, 0)
-    } else {
-        0
-    };
+    let entry = Entry::decode(value)?;
+    if tree == Tree::Current {
+        return Some(Summary::of(key, &entry));
+    }
+    let escaped = &key[..key.len().checked_sub(HISTORY_SUFFIX_BYTES)?];
     Some(Summary {
-        key_bytes: key.len() as u64 - escapes,
-        ..Summary::of(key, &Entry::decode(value)?)
+        // Each zero byte of the client's key takes two bytes here.
+        key_bytes: escaped.len() as u64 - count(escaped, 0),
+        ..Summary::of(escaped, &entry)
     })
 }
 
@@ -392,21 +411,16 @@ pub(super) fn first_key(node: &[u8]) -> &[u8] {
 /// Returns the number of bytes at the start of `a` and `b` that are equal.
 #[inline]
 pub(super) fn common_prefix(a: &[u8], b: &[u8]) -> usize {
-    let words = a
-        .as_chunks::<8>()
-        .0
-        .iter()
-        .zip(b.as_chunks::<8>().0)
-        .take_while(|(a, b)| a == b)
-        .count();
-    8 * words
-        + a[8 * words..]
-            .iter()
-            .zip(&b[8 * words..])
-            .take_while(|(a, b)| a == b)
-            .count()
+    // Words of eight bytes are compared first, because that is faster.
+    let (words_of_a, _) = a.as_chunks::<8>();
+    let (words_of_b, _) = b.as_chunks::<8>();
+    let words = words_of_a.iter().zip(words_of_b);
+    let equal = 8 * words.take_while(|(a, b)| a == b).count();
+    let rest = a[equal..].iter().zip(&b[equal..]);
+    equal + rest.take_while(|(a, b)| a == b).count()
 }
 
+/// Removes the first pair from `bytes`. Lengths below 128, which have one byte, take a short cut.
 #[inline]
 fn take_pair<'a>(bytes: &mut &'a [u8]) -> Option<Pair<'a>> {
     let (shared, suffix, value) = match **bytes {

@@ -3,7 +3,7 @@
 use super::{
     super::{DurableRead, Result, Table, node_cache::SplitNode},
     entry::{Entry, REVISION_BYTES, Summary, Tree, escape, history_key, unescape, with_revision},
-    node::{HEADER_ID, Header, Reader, common_prefix, damaged, find},
+    node::{Floor, HEADER_ID, Header, Reader, common_prefix, damaged, find},
     varint::take_varint,
 };
 use crate::revision::Revision;
@@ -18,35 +18,39 @@ pub fn newest_revision(disk: &dyn DurableRead) -> Result<Revision> {
 /// Returns the entry of `key` in [`Tree::Current`].
 pub fn current_entry(disk: &dyn DurableRead, key: &[u8]) -> Result<Option<Entry>> {
     let mut id = Tree::Current as u64;
-    let mut level = None;
+    let mut expected_level = None;
     loop {
-        let copy = || Ok(required_row(disk, id)?.and_then(SplitNode::new));
-        let cached = disk
-            .node_cache()
-            .map_or(Ok(None), |cache| cache.get(id, copy))?;
-        let Some(node) = cached.map_or_else(
-            || required_row(disk, id),
-            |node| Ok(Some(node.part_for(key))),
-        )?
-        else {
+        let Some(node) = node_to_search(disk, id, key)? else {
             return Ok(None);
         };
-        let is_expected =
-            |_: &_| node[0] == Tree::Current as u8 && level.is_none_or(|level| node[1] == level);
-        let (value, is_of_key) = find(node, key)
-            .filter(is_expected)
-            .ok_or_else(|| damaged(id))?;
-        let Some(mut value) = value else {
-            return Ok(None);
+        let &[tree, level, ..] = node else {
+            return Err(damaged(id));
         };
-        if node[1] == 0 {
-            return is_of_key
-                .then(|| Entry::decode(value).ok_or_else(|| damaged(id)))
-                .transpose();
+        if tree != Tree::Current as u8 || expected_level.is_some_and(|expected| level != expected) {
+            return Err(damaged(id));
         }
-        id = take_varint(&mut value).ok_or_else(|| damaged(id))?;
-        level = Some(node[1] - 1);
+        match find(node, key).ok_or_else(|| damaged(id))? {
+            Floor::Exact(mut child) | Floor::Before(mut child) if level > 0 => {
+                id = take_varint(&mut child).ok_or_else(|| damaged(id))?;
+                expected_level = Some(level - 1);
+            }
+            Floor::Exact(entry) => {
+                return Entry::decode(entry).map(Some).ok_or_else(|| damaged(id));
+            }
+            Floor::Before(_) | Floor::None => return Ok(None),
+        }
     }
+}
+
+/// Returns the part of a cached node that may have `key`, or else the whole stored node.
+fn node_to_search<'a>(disk: &'a dyn DurableRead, id: u64, key: &[u8]) -> Result<Option<&'a [u8]>> {
+    let copy = || Ok(required_row(disk, id)?.and_then(SplitNode::new));
+    if let Some(cache) = disk.node_cache()
+        && let Some(cached) = cache.get(id, copy)?
+    {
+        return Ok(Some(cached.part_for(key)));
+    }
+    required_row(disk, id)
 }
 
 impl Summary {
@@ -140,24 +144,21 @@ impl<'a> Cursor<'a> {
         start: Vec<u8>,
         end: Option<Vec<u8>>,
     ) -> Result<Self> {
-        let path = Vec::new();
-        let low = Vec::new();
-        let key = Vec::new();
         let mut cursor = Self {
             disk,
             tree,
             start,
             end,
-            path,
+            path: Vec::new(),
             has_returned: false,
             is_before_end: false,
             first_child: None,
-            low,
-            key,
+            low: Vec::new(),
+            key: Vec::new(),
         };
-        root(disk, tree)?
-            .map(|root| cursor.enter(root))
-            .transpose()?;
+        if let Some(root) = root(disk, tree)? {
+            cursor.enter(root)?;
+        }
         Ok(cursor)
     }
 
@@ -170,7 +171,8 @@ impl<'a> Cursor<'a> {
     ) -> Result<Option<Entry>> {
         let start = history_key(key, Revision::new(main, u32::MAX));
         let mut cursor = Cursor::between(disk, Tree::History, start, None)?;
-        Ok(cursor.next_entry(|_| true)?.filter(|_| cursor.key() == key))
+        let entry = cursor.next_entry(|_| true)?;
+        Ok(if cursor.key() == key { entry } else { None })
     }
 
     /// Returns the key of the last entry. After a subtree, it returns a lower bound of that one's
@@ -208,9 +210,9 @@ impl<'a> Cursor<'a> {
     #[inline]
     pub fn next_at(&mut self, main: i64) -> Result<Option<Entry>> {
         let is_current = self.tree == Tree::Current;
-        while let Some(entry) = self
-            .next_entry(|summary| summary.oldest <= main && (is_current || main < summary.newest))?
-        {
+        let may_be_visible =
+            |summary: &Summary| summary.oldest <= main && (is_current || main < summary.newest);
+        while let Some(entry) = self.next_entry(may_be_visible)? {
             let Some(Node { id, reader }) = self
                 .path
                 .last_mut()
@@ -281,6 +283,7 @@ impl<'a> Cursor<'a> {
         choose: &mut dyn FnMut(&Subtree<'_>) -> Visit,
     ) -> Result<Option<Summary>> {
         let id = self.path[self.path.len() - 1].id;
+        // The child ends where the next pair begins, in this branch or in one above it.
         let high = self
             .path
             .iter()
@@ -316,6 +319,7 @@ impl<'a> Cursor<'a> {
         Ok(None)
     }
 
+    /// Adds a node to the path, at the first pair of the range.
     fn enter(&mut self, mut node: Node<'a>) -> Result<()> {
         if node.reader.is_before(&self.start) {
             let before = node
@@ -323,8 +327,9 @@ impl<'a> Cursor<'a> {
                 .seek(&self.start)
                 .ok_or_else(|| damaged(node.id))?
                 .value;
-            self.first_child = Some(before)
-                .filter(|_| node.reader.level > 0 && node.reader.value_of(&self.start).is_none());
+            let begins_inside_child =
+                node.reader.level > 0 && node.reader.value_of(&self.start).is_none();
+            self.first_child = begins_inside_child.then_some(before);
             self.low.clear();
         }
         self.path.push(node);
@@ -357,14 +362,13 @@ impl Node<'_> {
 /// Returns the root of a tree. `None` if nothing was ever written to the index.
 pub(super) fn root(disk: &dyn DurableRead, tree: Tree) -> Result<Option<Node<'_>>> {
     let id = tree as u64;
-    let node = |row| {
-        Reader::new(row)
-            .filter(|reader| reader.tree == tree)
-            .map(|reader| Node { id, reader })
+    let Some(row) = required_row(disk, id)? else {
+        return Ok(None);
     };
-    required_row(disk, id)?
-        .map(|row| node(row).ok_or_else(|| damaged(id)))
-        .transpose()
+    match Reader::new(row) {
+        Some(reader) if reader.tree == tree => Ok(Some(Node { id, reader })),
+        _ => Err(damaged(id)),
+    }
 }
 
 pub(super) fn header(disk: &dyn DurableRead) -> Result<Option<Header>> {
@@ -376,12 +380,13 @@ pub(super) fn header(disk: &dyn DurableRead) -> Result<Option<Header>> {
 /// Returns the header or a node. It may be missing only if the table is empty: damage must not look
 /// like an empty index.
 fn required_row(disk: &dyn DurableRead, id: u64) -> Result<Option<&[u8]>> {
-    match disk.get(Table::Node, &id.to_be_bytes())? {
-        None if disk.last(Table::Node)?.is_some()
-            || disk.row_count(Table::Node)?.is_some_and(|rows| rows > 0) =>
-        {
-            Err(damaged(id))
-        }
-        row => Ok(row),
+    if let Some(row) = disk.get(Table::Node, &id.to_be_bytes())? {
+        return Ok(Some(row));
     }
+    let has_other_rows = disk.last(Table::Node)?.is_some()
+        || disk.row_count(Table::Node)?.is_some_and(|rows| rows > 0);
+    if has_other_rows {
+        return Err(damaged(id));
+    }
+    Ok(None)
 }

@@ -40,6 +40,7 @@ pub fn add_versions<K: AsRef<[u8]>>(
         let by_key: Vec<_> = versions
             .chunk_by(|a, b| a.0.as_ref() == b.0.as_ref())
             .collect();
+        // The last version of each key replaces its current entry, or removes it.
         let mut current = Changes::default();
         for (key, revision, version) in by_key.iter().filter_map(|versions| versions.last()) {
             current.push(
@@ -48,9 +49,12 @@ pub fn add_versions<K: AsRef<[u8]>>(
             );
             writer.header.newest = writer.header.newest.max(*revision);
         }
+        let replaced = writer.change(Tree::Current, &current)?;
+
+        // The replaced entries and all other new versions go to the history.
         let mut history = Changes::default();
         let mut key = Vec::new();
-        for (versions, replaced) in by_key.iter().zip(writer.change(Tree::Current, &current)?) {
+        for (versions, replaced) in by_key.iter().zip(replaced) {
             let newest_first = versions
                 .iter()
                 .rev()
@@ -61,7 +65,8 @@ pub fn add_versions<K: AsRef<[u8]>>(
             for (revision, version) in
                 newest_first.chain(replaced.map(|entry| (entry.revision, entry.version)))
             {
-                let entry = Entry::new(revision, version, next.replace((revision, version)));
+                let entry = Entry::new(revision, version, next);
+                next = Some((revision, version));
                 if entry.until.is_some() {
                     write_history_key(versions[0].0.as_ref(), revision, &mut key);
                     history.push(&key, Some(entry));
@@ -106,7 +111,9 @@ impl Changes {
         );
         let start = self.bytes.len();
         self.bytes.extend_from_slice(key);
-        entry.inspect(|entry| entry.encode(&mut self.bytes));
+        if let Some(entry) = entry {
+            entry.encode(&mut self.bytes);
+        }
         self.places
             .push([start, start + key.len(), self.bytes.len()]);
     }
@@ -182,7 +189,9 @@ impl<'a> Writer<'a> {
         }
         let id = tree as u64;
         let root = self.read(id)?;
-        let mut root = self.changed(id, &root, None, &changes.list())?.0;
+        let (mut root, _) = self.changed(id, &root, None, &changes.list())?;
+        // The root keeps its id. It is replaced by its only child, or gets a level above it, until it has
+        // the right size.
         loop {
             let reader = Reader::new(&root).ok_or_else(|| damaged(id))?;
             let level = reader.level;
@@ -191,10 +200,11 @@ impl<'a> Writer<'a> {
             } else {
                 children_of(reader).ok_or_else(|| damaged(id))?
             };
+            let is_too_narrow_to_split = level > 0 && children.len() < 2 * CHILDREN_MIN;
             root = match &children[..] {
                 [] if level > 0 => Builder::new(tree, 0).bytes,
                 [only] => self.take(only.id)?,
-                _ if fits(&root) || level > 0 && children.len() < 2 * CHILDREN_MIN => break,
+                _ if fits(&root) || is_too_narrow_to_split => break,
                 _ => branch(tree, level + 1, &self.pack(id, Vec::new(), &[root])?).0,
             };
         }
@@ -229,6 +239,7 @@ impl<'a> Writer<'a> {
         let mut old = old.into_iter().peekable();
         let mut changes = changes;
         let mut new = Vec::<Child>::new();
+        // Returns the next child with the changes that belong to it.
         let mut next_child = || {
             let child = old.next()?;
             let own = old.peek().map_or(changes.len(), |next| {
@@ -246,9 +257,10 @@ impl<'a> Writer<'a> {
             }
             let before = self.read(child.id)?;
             let (node, summary) = self.changed(child.id, &before, Some(child.summary), changes)?;
+            let has_become_sparse = node.len() < before.len().min(NODE_BYTES / 2);
             if is_empty(&node) {
                 self.delete(child.id)?;
-            } else if fits(&node) && node.len() >= before.len().min(NODE_BYTES / 2) {
+            } else if fits(&node) && !has_become_sparse {
                 self.write(child.id, &node)?;
                 new.push(Child { summary, ..child });
             } else {
@@ -266,21 +278,20 @@ impl<'a> Writer<'a> {
                 nodes.push(node);
                 for (right, changes) in std::iter::from_fn(&mut next_child).take(neighbours) {
                     let before = self.take(right.id)?;
-                    nodes.push(
-                        self.changed(right.id, &before, Some(right.summary), changes)?
-                            .0,
-                    );
+                    let (node, _) =
+                        self.changed(right.id, &before, Some(right.summary), changes)?;
+                    nodes.push(node);
                 }
-                new.extend(self.pack(
-                    child.id,
-                    left.into_iter().next().map_or(child.key, |first| first.key),
-                    &nodes,
-                )?);
+                let first_key = left.into_iter().next().map_or(child.key, |first| first.key);
+                new.extend(self.pack(child.id, first_key, &nodes)?);
             }
         }
         Ok(branch(tree, level, &new))
     }
 
+    /// Like [`Self::changed`], for a leaf. It updates the old summary if it can, and otherwise
+    /// computes
+    /// a new one. `None` if the leaf is invalid.
     fn changed_leaf(
         &mut self,
         leaf: Reader<'_>,
@@ -293,20 +304,21 @@ impl<'a> Writer<'a> {
         let leaf = leaf.change(changes, |at, old| {
             self.replaced[first + at] = Entry::decode(old);
             // A sweep relies on the exact bounds of the history. So its summary is computed again.
-            let kept = summary.filter(|_| tree == Tree::Current);
-            summary =
-                kept.and_then(|kept| kept.without(&summarize_entry(tree, changes[at].0, old)?));
+            summary = match tree {
+                Tree::History => None,
+                Tree::Current => summary
+                    .and_then(|kept| kept.without(&summarize_entry(tree, changes[at].0, old)?)),
+            };
         })?;
         let Some(mut summary) = summary else {
             return Reader::new(&leaf)?
                 .summarize()
                 .map(|summary| (leaf, summary));
         };
-        for (key, value) in changes
-            .iter()
-            .filter_map(|(key, value)| Some((key, (*value)?)))
-        {
-            summary.add(&summarize_entry(tree, key, value)?);
+        for (key, value) in changes {
+            if let Some(value) = value {
+                summary.add(&summarize_entry(tree, key, value)?);
+            }
         }
         Some((leaf, summary))
     }
@@ -337,6 +349,7 @@ impl<'a> Writer<'a> {
             .ok_or_else(|| damaged(id))
     }
 
+    /// Reads a node and deletes it.
     fn take(&mut self, id: u64) -> Result<Vec<u8>> {
         let node = self.read(id)?;
         self.delete(id)?;
@@ -369,7 +382,10 @@ fn split(mut key: Vec<u8>, nodes: &[Vec<u8>]) -> Option<Vec<(Vec<u8>, Vec<u8>)>>
         .map(|node| first_key(node).len())
         .max()?
         .min(NODE_BYTES / 2);
-    let share = total.div_ceil(total.div_ceil(PACKED_BYTES - first_key_bytes));
+    let new_nodes = total.div_ceil(PACKED_BYTES - first_key_bytes);
+    let share = total.div_ceil(new_nodes);
+    let pairs_min = if level == 0 { 1 } else { CHILDREN_MIN };
+
     let mut done = Vec::new();
     let mut new = Builder::new(tree, level);
     let mut pairs = 0;
@@ -380,21 +396,19 @@ fn split(mut key: Vec<u8>, nodes: &[Vec<u8>]) -> Option<Vec<(Vec<u8>, Vec<u8>)>>
             let shared = common_prefix(&new.last_key, &old.key);
             let has_its_share = without_first_key(&new.bytes) >= share;
             new.push(&old.key, value);
-            if pairs >= if level == 0 { 1 } else { CHILDREN_MIN }
-                && (has_its_share || !fits(&new.bytes))
-            {
+            let is_full = has_its_share || !fits(&new.bytes);
+            if is_full && pairs >= pairs_min {
+                // The pair is taken back, and begins the next node.
                 new.bytes.truncate(length);
                 // One byte after the common prefix is enough to tell two leaves apart.
-                let next_key = old.key[..if level == 0 {
+                let key_bytes = if level == 0 {
                     shared + 1
                 } else {
                     old.key.len()
-                }]
-                    .to_vec();
-                done.push((
-                    std::mem::replace(&mut key, next_key),
-                    std::mem::replace(&mut new, Builder::new(tree, level)).bytes,
-                ));
+                };
+                done.push((key, new.bytes));
+                key = old.key[..key_bytes].to_vec();
+                new = Builder::new(tree, level);
                 new.push(&old.key, value);
                 pairs = 0;
             }
@@ -402,7 +416,9 @@ fn split(mut key: Vec<u8>, nodes: &[Vec<u8>]) -> Option<Vec<(Vec<u8>, Vec<u8>)>>
             old.advance()?;
         }
     }
-    done.extend((pairs > 0).then_some((key, new.bytes)));
+    if pairs > 0 {
+        done.push((key, new.bytes));
+    }
     Some(done)
 }
 

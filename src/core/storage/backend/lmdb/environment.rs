@@ -150,6 +150,7 @@ impl Readers {
         }
     }
 
+    /// Makes later readers use the commit that has just ended with a file of this size.
     fn committed(&self, allocated: u64) {
         let mut older = self.older.lock();
         older.push(self.newest.swap(Arc::new(Commit {
@@ -176,7 +177,9 @@ impl Readers {
         }
     }
 
+    /// Returns the number of open read transactions.
     pub(super) fn count(&self) -> usize {
+        // This struct holds one reference to each commit. All others belong to readers.
         let readers = |commit: &Arc<Commit>| Arc::strong_count(commit) - 1;
         self.older.lock().iter().map(readers).sum::<usize>() + readers(&self.newest.load())
     }
@@ -203,6 +206,7 @@ pub(super) fn allocated(env: &Env<WithoutTls>) -> u64 {
     (env.info().last_page_number as u64 + 1) * u64::from(env.stat().page_size)
 }
 
+/// Returns a function that adds the file and the operation to an error of LMDB.
 pub(super) fn fault(place: &str, operation: &'static str) -> impl Fn(heed::Error) -> BackendError {
     move |source| BackendError::Lmdb {
         operation,

@@ -7,6 +7,11 @@ use std::{
 
 use super::super::{Batch, Durable, DurableRead, Result, Sizes, Table, pages};
 
+/// Rows in any order leave pages half full.
+const PUT_FILL_PERCENT: usize = 50;
+/// Appended rows fill a page until the next one does not fit, which is two thirds at worst.
+const APPEND_FILL_PERCENT: usize = 66;
+
 /// A store that keeps nothing, and adds up the space of the rows that it is given. It cannot be
 /// read.
 #[derive(Default)]
@@ -50,7 +55,7 @@ impl Durable for SizeEstimate {
         batch
             .nodes
             .iter()
-            .for_each(|(id, node)| self.add(id, node, 50));
+            .for_each(|(id, node)| self.add(id, node, PUT_FILL_PERCENT));
         Ok(())
     }
 
@@ -74,18 +79,18 @@ impl Batch for EstimateBatch<'_> {
         Ok(self.nodes.get(key).map(Vec::as_slice))
     }
 
-    /// Rows in any order leave pages half full.
     fn put(&mut self, table: Table, key: &[u8], value: &[u8]) -> Result<()> {
         match table {
-            Table::Node => drop(self.nodes.insert(key.to_vec(), value.to_vec())),
-            _ => self.estimate.add(key, value, 50),
+            Table::Node => {
+                self.nodes.insert(key.to_vec(), value.to_vec());
+            }
+            _ => self.estimate.add(key, value, PUT_FILL_PERCENT),
         }
         Ok(())
     }
 
-    /// Appended rows fill a page until the next one does not fit, which is two thirds at worst.
     fn append(&mut self, _: Table, key: &[u8], value: &[u8]) -> Result<()> {
-        self.estimate.add(key, value, 66);
+        self.estimate.add(key, value, APPEND_FILL_PERCENT);
         Ok(())
     }
 

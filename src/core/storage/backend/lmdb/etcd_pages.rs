@@ -41,11 +41,9 @@ impl EtcdPages {
         if current.swept == swept {
             return Ok(false);
         }
-        if self
-            .next
-            .get_or_insert_with(|| Count::new(swept))
-            .advance(disk, STEP_BYTES)?
-        {
+        let next = self.next.get_or_insert_with(|| Count::new(swept));
+        let is_complete = next.advance(disk, STEP_BYTES)?;
+        if is_complete {
             self.current = self.next.take();
         }
         Ok(true)

@@ -18,7 +18,9 @@ use super::{
 };
 use crate::disk_space::DiskSpace;
 
+/// A measurement begins when one in this many records was deleted.
 const DELETED_PART: usize = 10;
+/// The records are moved if that saves more than one in this many pages.
 const SAVED_PART: usize = 6;
 /// The initial count of deleted records, since the deletes of earlier runs are unknown. With it, a
 /// file with less than a million records is measured right after the start.
@@ -54,11 +56,11 @@ impl Packing {
     pub(crate) fn step(&mut self, environment: &Environment, bytes_max: usize) -> Result<bool> {
         let disk = LmdbRead::begin(environment)?;
         let trees = environment.file.record_trees(disk.txn())?;
-        if trees
+        let is_moving = !trees
             .front
             .is_empty(disk.txn())
-            .map_err(fault(&environment.file.place, "read"))?
-        {
+            .map_err(fault(&environment.file.place, "read"))?;
+        if !is_moving {
             let size = trees
                 .back
                 .stat(disk.txn())
@@ -97,6 +99,7 @@ impl Measurement {
         let mut leaf = 0;
         for row in disk.scan(Table::Record, &self.next)? {
             let (key, value) = row?;
+            // The key points into the memory map, so its address shows its leaf.
             let page = key.as_ptr().addr() / page_bytes;
             if page != leaf {
                 if bytes > bytes_max {

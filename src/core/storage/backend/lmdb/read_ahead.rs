@@ -40,6 +40,7 @@ impl ReadAhead {
         }
     }
 
+    /// Notes a read at address `at`, and returns the addresses to request now, which may be none.
     fn next_request(&mut self, at: usize, bytes: usize) -> Range<usize> {
         if at.abs_diff(self.end) > STEP_BYTES {
             self.sequential /= 2;
@@ -54,8 +55,8 @@ impl ReadAhead {
             self.requested = start..start;
         }
         let start = self.requested.end;
-        self.requested.end = start
-            .max((at + (4 * self.sequential).min(AHEAD_BYTES_MAX)).next_multiple_of(STEP_BYTES));
+        let ahead = (4 * self.sequential).min(AHEAD_BYTES_MAX);
+        self.requested.end = start.max((at + ahead).next_multiple_of(STEP_BYTES));
         start..self.requested.end
     }
 }

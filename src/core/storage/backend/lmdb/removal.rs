@@ -14,11 +14,11 @@ pub(crate) struct GradualRemoval(pub File);
 
 impl Drop for GradualRemoval {
     fn drop(&mut self) {
-        if self
-            .0
-            .metadata()
-            .is_ok_and(|file| file.nlink() == 0 && file.len() > 4 * STEP_BYTES)
-        {
+        let Ok(metadata) = self.0.metadata() else {
+            return;
+        };
+        let is_removed = metadata.nlink() == 0;
+        if is_removed && metadata.len() > 4 * STEP_BYTES {
             // After an error the file is closed, which frees it at once.
             let _ = self.0.try_clone().and_then(|file| {
                 thread::Builder::new()

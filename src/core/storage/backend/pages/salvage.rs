@@ -66,21 +66,58 @@ pub fn salvage_rows(path: &Path, store: &dyn Durable) -> Result<RowLosses> {
     }
     let (commit, is_last) = source.best_commit();
     let leaves = source.leaves(&commit);
-    let mut counts = [Counts::default(); 3];
-    source.rows(&commit, &leaves, &mut |origin, table, _, _| {
-        counts[origin as usize][table as usize] += 1;
-        Ok(())
-    })?;
     let mut losses = RowLosses {
         may_lack_last_commit: !is_last,
         ..RowLosses::default()
     };
-    // For each table, the last origin whose rows certainly exist.
+    let certain = count_rows(&source, &commit, &leaves, &mut losses)?;
+
+    // Certain rows come second, so that they replace doubtful ones.
+    for wants_certain in [false, true] {
+        for leaves in leaves.chunks(LEAVES_PER_COMMIT) {
+            store.commit(&mut |batch| {
+                source.rows(&commit, leaves, &mut |origin, table, key, value| {
+                    let is_certain = origin <= certain[table as usize];
+                    let may_fill_gap =
+                        KEPT_IN_DOUBT.contains(&table) && losses.incomplete.contains_key(&table);
+                    let is_kept = is_certain || may_fill_gap;
+                    if !is_kept || is_certain != wants_certain {
+                        return Ok(());
+                    }
+                    if table == Table::Record {
+                        if is_certain {
+                            losses.doubtful.remove(key);
+                        } else {
+                            losses.doubtful.insert(key.to_vec());
+                        }
+                    }
+                    batch.put(table, key, value)
+                })
+            })?;
+        }
+    }
+    Ok(losses)
+}
+
+/// Compares the rows that are found with the recorded numbers, and notes the incomplete tables.
+/// Returns for each table the last origin whose rows certainly exist.
+fn count_rows(
+    source: &Source,
+    commit: &Commit,
+    leaves: &[(u64, Origin)],
+    losses: &mut RowLosses,
+) -> Result<[Origin; Table::ALL.len()]> {
+    let mut counts = [Counts::default(); 3];
+    source.rows(commit, leaves, &mut |origin, table, _, _| {
+        counts[origin as usize][table as usize] += 1;
+        Ok(())
+    })?;
+
     let mut certain = [Origin::Linked; Table::ALL.len()];
     for table in Table::ALL {
         let at = table as usize;
-        let mut found = counts[0][at];
-        let unlinked = counts[1][at];
+        let mut found = counts[Origin::Linked as usize][at];
+        let unlinked = counts[Origin::Unlinked as usize][at];
         let recorded = commit.recorded.map(|recorded| recorded[at]);
         // Too many rows show that the list of free pages is incomplete.
         if recorded.is_none_or(|recorded| found + unlinked <= recorded) {
@@ -91,30 +128,7 @@ pub fn salvage_rows(path: &Path, store: &dyn Durable) -> Result<RowLosses> {
             losses.incomplete.insert(table, (found, recorded));
         }
     }
-    // Certain rows come second, so that they replace doubtful ones.
-    for wants_certain in [false, true] {
-        for leaves in leaves.chunks(LEAVES_PER_COMMIT) {
-            store.commit(&mut |batch| {
-                source.rows(&commit, leaves, &mut |origin, table, key, value| {
-                    let is_certain = origin <= certain[table as usize];
-                    let is_kept = is_certain
-                        || KEPT_IN_DOUBT.contains(&table) && losses.incomplete.contains_key(&table);
-                    if !is_kept || is_certain != wants_certain {
-                        return Ok(());
-                    }
-                    if table == Table::Record {
-                        _ = if is_certain {
-                            losses.doubtful.remove(key)
-                        } else {
-                            losses.doubtful.insert(key.to_vec())
-                        };
-                    }
-                    batch.put(table, key, value)
-                })
-            })?;
-        }
-    }
-    Ok(losses)
+    Ok(certain)
 }
 
 /// What can be read of the structure of one commit.
@@ -130,6 +144,14 @@ struct Commit {
 
 type EachRow<'a> = dyn FnMut(Origin, Table, &[u8], &[u8]) -> Result<()> + 'a;
 
+/// A row with the checksum of this table.
+struct ValidRow<'a> {
+    table: Table,
+    key: &'a [u8],
+    value: Vec<u8>,
+}
+
+/// The damaged file.
 struct Source {
     file: File,
     length: u64,
@@ -180,18 +202,17 @@ impl Source {
         let mut metas = self.meta_pages();
         let is_ordered = metas.first_chunk().is_some_and(|both| newest(both).is_ok());
         metas.sort_by_key(|meta| meta.transaction);
-        let mut commits = metas.iter().rev().map(|meta| self.commit(meta)).peekable();
-        match commits.next_if(|_| is_ordered) {
-            Some(last) if last.recorded.is_some() => (last, true),
-            // A commit without rows in `Meta` is an early step of a copy.
-            last => match commits.find(|commit| {
-                commit
-                    .recorded
-                    .is_some_and(|rows| rows[Table::Meta as usize] > 0)
-            }) {
-                Some(commit) => (commit, false),
-                None => (last.unwrap_or_default(), is_ordered),
-            },
+        let mut commits = metas.iter().rev().map(|meta| self.commit(meta));
+        let last = if is_ordered { commits.next() } else { None };
+        let last = last.unwrap_or_default();
+        if last.recorded.is_some() {
+            return (last, true);
+        }
+        // A commit without rows in `Meta` is an early step of a copy.
+        let has_meta = |rows: Counts| rows[Table::Meta as usize] > 0;
+        match commits.find(|commit| commit.recorded.is_some_and(has_meta)) {
+            Some(earlier) => (earlier, false),
+            None => (last, is_ordered),
         }
     }
 
@@ -206,6 +227,7 @@ impl Source {
         }
     }
 
+    /// Returns for each page whether it is free in a commit. `None` if the lists are damaged.
     fn free(&self, meta: &MetaPage) -> Option<Vec<bool>> {
         let mut walk = self.walk();
         let mut free = Vec::new();
@@ -215,8 +237,9 @@ impl Source {
             let from = free.len();
             free_pages(row, &mut free)?;
             let list = &free[from..];
-            let is_sound = list.is_empty()
-                || row.value.len() == 8 * (list.len() + 1) && list.is_sorted_by(|a, b| a > b);
+            let fills_row = row.value.len() == 8 * (list.len() + 1);
+            let descends = list.is_sorted_by(|a, b| a > b);
+            let is_sound = list.is_empty() || (fills_row && descends);
             if is_sound {
                 Ok(())
             } else {
@@ -233,6 +256,7 @@ impl Source {
         Some(walk.used)
     }
 
+    /// Follows the trees of a commit as far as their branches can be read.
     fn commit(&self, meta: &MetaPage) -> Commit {
         let free = self.free(meta);
         let is_free = |page: u64| {
@@ -266,7 +290,11 @@ impl Source {
         }
         while let Some((page, table)) = open.pop() {
             has_conflict |= is_free(page);
-            if page < self.pages() && !is_free(page) && linked.insert(page, table).is_none() {
+            if page >= self.pages() || is_free(page) {
+                continue;
+            }
+            let is_new = linked.insert(page, table).is_none();
+            if is_new {
                 let bytes = self.page(page);
                 let child = |at: usize| (number(&bytes[at..at + 6]), table);
                 open.extend(
@@ -280,7 +308,7 @@ impl Source {
         Commit {
             recorded: trees.map(|_| recorded),
             linked,
-            free: free.filter(|_| !has_conflict),
+            free: if has_conflict { None } else { free },
         }
     }
 
@@ -288,14 +316,14 @@ impl Source {
     fn leaves(&self, commit: &Commit) -> Vec<(u64, Origin)> {
         let mut leaves = Vec::new();
         let mut value_end = 0;
-        for page in (2..self.pages()).filter(|page| {
-            !commit
-                .free
-                .as_ref()
-                .is_some_and(|free| free[*page as usize])
-        }) {
+        for page in 2..self.pages() {
+            if commit.free.as_ref().is_some_and(|free| free[page as usize]) {
+                continue;
+            }
             let bytes = self.page(page);
-            match (number(&bytes[..8]) == page).then(|| short(&bytes, 10) as u16) {
+            let has_header = number(&bytes[..8]) == page;
+            let kind = has_header.then(|| short(&bytes, 10) as u16);
+            match kind {
                 Some(BRANCH) => {}
                 _ if commit.linked.contains_key(&page) => leaves.push((page, Origin::Linked)),
                 Some(LEAF) if commit.free.is_none() => leaves.push((page, Origin::Doubtful)),
@@ -322,50 +350,49 @@ impl Source {
                 .iter()
                 .flat_map(nodes)
                 .collect();
-            let end = if !listed.is_empty() && check_leaf(&bytes).is_ok() {
-                0
-            } else {
-                bytes.len()
-            };
-            let places: BTreeSet<_> = (PAGE_HEAD..end)
-                .step_by(2)
-                .chain(listed.iter().copied())
-                .collect();
+            let is_sound = !listed.is_empty() && check_leaf(&bytes).is_ok();
+            let mut places = listed.clone();
+            if !is_sound {
+                places.extend((PAGE_HEAD..bytes.len()).step_by(2));
+            }
             let mut rows = Vec::new();
             let mut row_end = 0;
             // A client's value may look like a row, so nothing is searched inside of a valid row.
             for at in places {
-                let Some(row) = (at >= row_end).then(|| self.row(&bytes[at..])).flatten() else {
+                if at < row_end {
+                    continue;
+                }
+                let Some(row) = self.row(&bytes[at..]) else {
                     continue;
                 };
-                let is_in_leaf = short(&bytes[at..], 4) as u16 & BIG_VALUE == 0;
-                row_end = at + ROW_HEAD + row.1.len() + if is_in_leaf { row.2.len() } else { 0 };
-                rows.push((
-                    if listed.contains(&at) {
-                        origin
-                    } else {
-                        Origin::Doubtful
-                    },
-                    row,
-                ));
+                row_end = at + ROW_HEAD + row.key.len();
+                let is_in_leaf = short(&bytes[at..], NODE_KIND_AT) as u16 & BIG_VALUE == 0;
+                if is_in_leaf {
+                    row_end += row.value.len();
+                }
+                let origin = if listed.contains(&at) {
+                    origin
+                } else {
+                    Origin::Doubtful
+                };
+                rows.push((origin, row));
             }
             // A change in the first byte of a key can give it the checksum of another table. So the
             // majority decides to which table the leaf belongs. The link outweighs a single row.
             let owner = Table::ALL.into_iter().max_by_key(|table| {
                 let is_linked = commit.linked.get(&page) == Some(table);
-                2 * rows.iter().filter(|(_, row)| row.0 == *table).count()
-                    + 3 * usize::from(is_linked)
+                let votes = 2 * rows.iter().filter(|(_, row)| row.table == *table).count();
+                if is_linked { votes + 3 } else { votes }
             });
-            for (origin, (table, key, value)) in rows.iter().filter(|(_, row)| Some(row.0) == owner)
-            {
-                each(*origin, *table, key, value)?;
+            for (origin, row) in rows.iter().filter(|(_, row)| Some(row.table) == owner) {
+                each(*origin, row.table, row.key, &row.value)?;
             }
         }
         Ok(())
     }
 
     /// Returns the row at the start of `node`, if its checksum is that of a table.
-    fn row<'a>(&self, node: &'a [u8]) -> Option<(Table, &'a [u8], Vec<u8>)> {
+    fn row<'a>(&self, node: &'a [u8]) -> Option<ValidRow<'a>> {
         let (head, rest) = node.split_at_checked(ROW_HEAD)?;
         let (key, rest) = rest
             .split_at_checked(short(head, 6))
@@ -376,8 +403,10 @@ impl Source {
         } else {
             let place =
                 number(rest.get(..8)?).checked_mul(self.page_bytes as u64)? + PAGE_HEAD as u64;
-            let mut value =
-                (length <= self.length.checked_sub(place)?).then(|| vec![0; length as usize])?;
+            if length > self.length.checked_sub(place)? {
+                return None;
+            }
+            let mut value = vec![0; length as usize];
             read_at(&self.file, &mut value, place).ok()?;
             value
         };
@@ -385,7 +414,7 @@ impl Source {
         let table = Table::ALL
             .into_iter()
             .find(|table| *sum == checksum(*table, key, &value))?;
-        Some((table, key, value))
+        Some(ValidRow { table, key, value })
     }
 }
 
