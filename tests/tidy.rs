@@ -54,6 +54,7 @@ const LAYERS: &[(&str, &[&str])] = &[
             "data_dir",
             "wal",
             "etcd_log",
+            "memory_store",
         ],
     ),
     (
@@ -138,7 +139,7 @@ const USERS: &[(&str, &[&str])] = &[
     (
         "zstd",
         &[
-            "src/core/storage/backend/compression.rs",
+            "src/core/storage/backend/compression/",
             "src/core/storage/backend/dictionaries.rs",
             "src/core/backup/contents/segment.rs",
         ],

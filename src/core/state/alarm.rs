@@ -5,6 +5,7 @@ use std::collections::BTreeSet;
 use quorate_proto::etcdserverpb::{AlarmRequest, AlarmType, alarm_request::AlarmAction};
 use quorate_storage::backend::{BackendError, DurableRead, Generation, Result, Table};
 
+/// The reason for an alarm. The numbers are stored.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, PartialOrd, Ord)]
 pub enum AlarmKind {
     NoSpace = 1,

@@ -57,10 +57,9 @@ impl PrefixQuotaChange {
 
     /// Adds the directories that exist now.
     pub(crate) fn add_directories(&mut self, records: &Records) {
-        records
-            .counted_directories(&self.quota.prefix)
-            .iter()
-            .for_each(|path| add_directory(&mut self.quota, path, true));
+        for path in &records.counted_directories(&self.quota.prefix) {
+            add_directory(&mut self.quota, path, true);
+        }
     }
 
     /// Adds the changes up to the revision of `view`. `counted_at` must not be compacted.
@@ -102,6 +101,7 @@ pub struct DirectoryChange {
 pub struct PrefixQuotas(BTreeMap<Bytes, Quota>);
 
 impl PrefixQuotas {
+    /// Reads the prefix quotas with their usage from the disk.
     pub fn load(disk: &dyn DurableRead) -> Result<Self> {
         let mut quotas = BTreeMap::new();
         for row in disk.scan(Table::Quota, &[])? {
@@ -244,11 +244,11 @@ impl PrefixQuotas {
                 changed.insert(quota.prefix.clone());
             }
         }
-        changed.iter().for_each(|prefix| {
+        for prefix in &changed {
             state
                 .active
                 .put_small(Table::Quota, prefix, &self.0[prefix].encode_to_vec());
-        });
+        }
         Ok(())
     }
 

@@ -11,7 +11,8 @@
 //! wal/          the Raft log; empty if `--wal-dir` is set
 //! last-run      peers and space quota of the last run, as JSON
 //! damaged       exists from the detection of damage until the repair; contains the reason
-//! unfinished    exists while a recovery or restore fills the directory; a server refuses it until there is an identity
+//! unfinished    exists while a recovery or restore fills the directory;
+//!               a server refuses it until there is an identity
 //! etcd-backup/  the files of etcd that were converted, until `quorate migrate finish`
 //! ```
 

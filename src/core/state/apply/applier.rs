@@ -4,11 +4,9 @@ use std::sync::Arc;
 
 use prost::Message;
 use quorate_proto::{
-    etcdserverpb::{
-        AlarmRequest, CompactionRequest, LeaseGrantRequest, TxnRequest, alarm_request::AlarmAction,
-    },
+    etcdserverpb::{CompactionRequest, DeleteRangeRequest, PutRequest, TxnRequest},
     peer,
-    storage::tree_entry::Action,
+    storage::WriteTreeRequest,
 };
 use quorate_raft::{AppliedState, Committed, EntryKind};
 use quorate_storage::backend::{
@@ -16,22 +14,22 @@ use quorate_storage::backend::{
 };
 
 use super::{
-    super::{
-        alarm::AlarmKind,
-        auth::{AuthCommand, Author, has_keys},
-        lease::LEASE_TTL_SECS_MAX,
-        membership::{FormatChange, Member, MemberChange, Membership, Operation, quorum},
-        mvcc::{RevisionChanges, WriteTxn, WriterDisk},
-        refusal::Refusal,
-        tree::TreeWrite,
-    },
-    command::{Command, Proposal, UnknownCommand},
+    alarms,
+    command::Command,
     etcd_mode::EtcdSettings,
-    kv,
+    kv, leases, members,
     outcome::{Applied, Effect, OpReply, Reply},
+    proposal::{Proposal, UnknownCommand},
     reads::Reads,
     shared_state::SharedState,
     tree, txn,
+};
+use crate::{
+    auth::{AuthCommand, Author, has_keys},
+    membership::{FormatChange, MemberChange, Membership, Operation},
+    mvcc::{RevisionChanges, WriteTxn, WriterDisk},
+    refusal::Refusal,
+    tree::TreeWrite,
 };
 
 /// Why this member can't continue: it can't apply an entry that other members may have applied.
@@ -48,10 +46,6 @@ pub enum Fault {
     #[error("received snapshot of index {index}: {error}")]
     Received { index: u64, error: String },
 }
-
-/// For at most this many keys of a revoked lease, apply asserts that they belong to it. Each check
-/// reads the disk while all other writes wait.
-const CHECKED_KEYS_MAX: usize = 10_000;
 
 /// A generation that was closed to be flushed, with the state at that moment.
 pub struct ClosedGeneration {
@@ -200,8 +194,8 @@ impl Applier {
         if done.outcome.is_err()
             && let Some(writes) = self.state.writes_despite_refusal(command)
         {
-            // Members that run etcd 3.5 or 3.6 apply these writes, so this one must do the same. The
-            // refused attempt has changed nothing.
+            // Members that run etcd 3.5 or 3.6 apply these writes, so this one must do the same.
+            // The refused attempt has changed nothing.
             done = self.command(&writes, author, entry, reads)?;
         }
 
@@ -255,8 +249,7 @@ impl Applier {
         entry: &Committed,
         reads: &mut Reads,
     ) -> Result<Applied, Fault> {
-        let allowed = self
-            .alarms_allow(command)
+        let allowed = alarms::check(&self.state, command)
             .and_then(|()| self.check_permission(author, command));
         if let Err(refusal) = allowed {
             return Ok(Applied::refused(refusal));
@@ -268,15 +261,25 @@ impl Applier {
             Command::Tree(write) => self.tree(write, author, reads),
             Command::TreeTxn(write) => self.tree_txn(write, reads),
             Command::Compact(request) => Ok(self.compact(request)),
-            Command::LeaseGrant(request) => Ok(self.lease_grant(request)),
-            Command::LeaseRevoke(request) => Ok(self.lease_revoke(&mut self.disk, request.id)?),
+            Command::LeaseGrant(request) => {
+                Ok(leases::grant(&self.state, self.etcd_settings, request))
+            }
+            Command::LeaseRevoke(request) => {
+                Ok(leases::revoke(&self.state, &mut self.disk, request.id)?)
+            }
             Command::LeaseExpire(expiry) if expiry.term != entry.term => {
                 Ok(Applied::refused(Refusal::StaleTerm))
             }
-            Command::LeaseExpire(expiry) => Ok(self.lease_revoke(&mut self.disk, expiry.id)?),
-            Command::LeaseCheckpoint(request) => Ok(self.lease_checkpoint(request)),
-            Command::Alarm(request) => Ok(self.alarm(&self.applied.configuration, request)),
-            Command::ClusterVersion(request) => Ok(self.set_version(&request.ver)),
+            Command::LeaseExpire(expiry) => {
+                Ok(leases::revoke(&self.state, &mut self.disk, expiry.id)?)
+            }
+            Command::LeaseCheckpoint(request) => Ok(leases::checkpoint(&self.state, request)),
+            Command::Alarm(request) => Ok(alarms::apply(
+                &self.state,
+                &self.applied.configuration,
+                request,
+            )),
+            Command::ClusterVersion(request) => Ok(members::set_version(&self.state, &request.ver)),
             Command::Downgrade(request) => {
                 self.state.members.write().set_downgrade(
                     request.enabled.then(|| request.ver.clone()),
@@ -311,9 +314,9 @@ impl Applier {
                     .set_origin(origin.id, &self.state.generation());
                 Ok(Applied::done(Reply::Done, Vec::new()))
             }
-            Command::MemberUpdate(request) => Ok(self.update_member(request)),
+            Command::MemberUpdate(request) => Ok(members::update(&self.state, request)),
             Command::Auth(change) => Ok(self.auth(change, author, entry.index)),
-            Command::MemberAttributes(request) => Ok(self.set_attributes(request)),
+            Command::MemberAttributes(request) => Ok(members::set_attributes(&self.state, request)),
         }
     }
 
@@ -355,44 +358,6 @@ impl Applier {
             Ok(reply) => Ok(Applied::op(OpReply::Txn(reply), reads, txn.end())),
             Err(refusal) => Ok(Applied::refused(refusal)),
         }
-    }
-
-    /// Checks a command against the raised alarms. CORRUPT refuses all changes of keys, leases and
-    /// history. NOSPACE refuses commands that may need space. CORRUPT takes precedence. Source:
-    /// etcd 3.7, `server/etcdserver/apply/uber_applier.go`.
-    fn alarms_allow(&self, command: &Command) -> Result<(), Refusal> {
-        let alarms = self.state.alarms.read();
-        let changes = matches!(
-            command,
-            Command::Put(_)
-                | Command::DeleteRange(_)
-                | Command::Txn(_)
-                | Command::Tree(_)
-                | Command::TreeTxn(_)
-                | Command::Compact(_)
-                | Command::LeaseGrant(_)
-                | Command::LeaseRevoke(_)
-                | Command::LeaseExpire(_)
-        );
-        if changes && alarms.is_raised(AlarmKind::Corrupt) {
-            return Err(Refusal::Corrupt);
-        }
-        let grows = match command {
-            Command::LeaseGrant(_) => true,
-            Command::Tree(write) => write.action().stores(),
-            Command::TreeTxn(write) => {
-                let adds_entry = write
-                    .entries
-                    .iter()
-                    .any(|entry| entry.action() != Action::Remove);
-                adds_entry || command.has_put()
-            }
-            _ => command.has_put(),
-        };
-        if grows && alarms.is_raised(AlarmKind::NoSpace) {
-            return Err(Refusal::NoSpace);
-        }
-        Ok(())
     }
 
     fn auth(&self, change: &AuthCommand, author: &Author, index: u64) -> Applied {
@@ -518,134 +483,6 @@ impl Applier {
         }
     }
 
-    /// Stores the remaining times that the leader has counted.
-    fn lease_checkpoint(&self, request: &LeaseCheckpointRequest) -> Applied {
-        let mut lessor = self.state.lessor.write();
-        let generation = self.state.generation();
-        let mut effects = Vec::with_capacity(request.checkpoints.len());
-        for checkpoint in &request.checkpoints {
-            lessor.checkpoint(checkpoint.id, checkpoint.remaining_ttl, &generation);
-            effects.push(Effect::LeaseCheckpointed {
-                id: checkpoint.id,
-                remaining_secs: checkpoint.remaining_ttl,
-            });
-        }
-        Applied::done(Reply::Done, effects)
-    }
-
-    /// Adds a lease. Outside etcd mode, the proposing member has already checked its TTL.
-    fn lease_grant(&self, request: &LeaseGrantRequest) -> Applied {
-        let id = request.id;
-        let mut ttl_secs = request.ttl;
-        if self.state.is_etcd_mode() {
-            if ttl_secs > LEASE_TTL_SECS_MAX {
-                return Applied::refused(Refusal::LeaseTtlTooLarge);
-            }
-            ttl_secs = ttl_secs.max(self.etcd_settings.lease_ttl_secs_min);
-        }
-        let is_new = self
-            .state
-            .lessor
-            .write()
-            .grant(id, ttl_secs, &self.state.generation());
-        if !is_new {
-            return Applied::refused(Refusal::LeaseExists);
-        }
-        let revision = self.state.store.current_revision();
-        Applied::done(
-            Reply::LeaseGranted {
-                revision,
-                id,
-                ttl_secs,
-            },
-            vec![Effect::LeaseGranted { id, ttl_secs }],
-        )
-    }
-
-    /// Deletes a lease and all its keys, in key order and in one revision.
-    fn lease_revoke(&self, disk: &mut WriterDisk, id: i64) -> Result<Applied, BackendError> {
-        let mut lessor = self.state.lessor.write();
-        let mut txn = WriteTxn::begin(&self.state.store, disk);
-        let Some(keys) = lessor.remove(id, txn.generation()) else {
-            return Ok(Applied::refused(Refusal::LeaseNotFound));
-        };
-        for key in keys.iter().take(CHECKED_KEYS_MAX) {
-            assert!(
-                txn.get(key)?.is_some_and(|found| found.version.lease == id),
-                "an attached key exists and names its lease"
-            );
-        }
-        for key in &keys {
-            txn.delete(key);
-        }
-        let changes = txn.end();
-        let reply = Reply::LeaseRevoked {
-            revision: self.state.store.current_revision(),
-            keys,
-        };
-        Ok(Applied {
-            changes,
-            ..Applied::done(reply, vec![Effect::LeaseRevoked { id }])
-        })
-    }
-
-    /// Lists, raises or disarms alarms.
-    fn alarm(&self, configuration: &Configuration, request: &AlarmRequest) -> Applied {
-        // The numbers of our own kinds mean nothing in etcd.
-        let is_known = |kind: &AlarmKind| {
-            matches!(kind, AlarmKind::NoSpace | AlarmKind::Corrupt) || !self.state.is_etcd_mode()
-        };
-        let kind = AlarmKind::from_number(request.alarm.cast_unsigned()).filter(is_known);
-        let may_exclude = may_exclude(state, configuration, request.member_id);
-        let mut alarms = self.state.alarms.write();
-        let generation = self.state.generation();
-        let member = request.member_id;
-        let mut effects = Vec::new();
-        let raised = match (request.action(), kind) {
-            (AlarmAction::Get, kind) => alarms
-                .iter()
-                .filter(|(raised, _)| {
-                    kind.is_none_or(|kind| kind.public_type() == raised.public_type())
-                })
-                .collect(),
-            (AlarmAction::Activate, Some(AlarmKind::Damaged | AlarmKind::RepairRequested))
-                if !may_exclude =>
-            {
-                return Applied::refused(Refusal::TooManyDamaged);
-            }
-            (AlarmAction::Activate, Some(kind)) => {
-                alarms.raise(kind, member, &generation);
-                effects.push(Effect::AlarmRaised { kind, member });
-                vec![(kind, member)]
-            }
-            (AlarmAction::Deactivate, Some(kind)) => {
-                if alarms.disarm(kind, member, &generation) {
-                    vec![(kind, member)]
-                } else {
-                    Vec::new()
-                }
-            }
-            (AlarmAction::Activate | AlarmAction::Deactivate, None) => Vec::new(),
-        };
-        Applied::done(
-            Reply::Alarms {
-                revision: self.state.store.current_revision(),
-                raised,
-            },
-            effects,
-        )
-    }
-
-    /// Whether the undamaged voters are a quorum without this member.
-    fn may_exclude(&self, configuration: &Configuration, member: u64) -> bool {
-        let alarms = self.state.alarms.read();
-        let others = configuration
-            .voters
-            .iter()
-            .filter(|id| **id != member && !alarms.has(AlarmKind::Damaged, **id));
-        configuration.has(member) && others.count() >= quorum(configuration.voters.len())
-    }
-
     /// Applies a membership change. If it is refused, the configuration stays the same.
     fn conf_change(&mut self, entry: &Committed) -> Result<Applied, Fault> {
         let mut change =
@@ -658,7 +495,7 @@ impl Applier {
             }
             change.learners_max = self.etcd_settings.learners_max;
         }
-        let mut applied = self.change_member(&change);
+        let mut applied = members::change(&self.state, &change);
         let accepted = applied.outcome.is_ok() && change.operation() != Operation::Update;
         if accepted {
             self.applied.configuration = self.applied.configuration.after(change.step());
@@ -670,102 +507,6 @@ impl Applier {
             configuration: self.applied.configuration.clone(),
         });
         Ok(applied)
-    }
-
-    /// Sets the version of the cluster.
-    fn set_version(&self, version: &str) -> Applied {
-        let version = version.to_owned();
-        self.state
-            .members
-            .write()
-            .set_cluster_version(version.clone(), &self.state.generation());
-        Applied::done(Reply::Done, vec![Effect::ClusterVersion { version }])
-    }
-
-    /// Changes the peer URLs of a member.
-    fn update_member(&self, request: &MemberUpdateRequest) -> Applied {
-        let member = Member {
-            id: request.id,
-            peer_urls: request.peer_ur_ls.clone(),
-            ..Member::default()
-        };
-        self.change_member(&MemberChange::new(Operation::Update, member))
-    }
-
-    /// Stores the name and the client URLs that a member has published.
-    fn set_attributes(&self, request: &ClusterMemberAttrSetRequest) -> Applied {
-        let own = request.member_attributes.clone().unwrap_or_default();
-        let generation = self.state.generation();
-        self.state.members.write().set_attributes(
-            request.member_id,
-            own.name,
-            own.client_urls,
-            &generation,
-        );
-        Applied::done(Reply::Done, vec![Effect::MembersChanged])
-    }
-
-    /// Changes the list of members. A removed member no longer counts as damaged.
-    fn change_member(&self, change: &MemberChange) -> Applied {
-        let generation = self.state.generation();
-        let member = change.member().id;
-        if let Err(refusal) = self.state.members.write().apply(change, &generation) {
-            return Applied::refused(refusal);
-        }
-        if change.operation() != Operation::Remove {
-            return Applied::done(Reply::Done, vec![Effect::MembersChanged]);
-        }
-        self.state
-            .alarms
-            .write()
-            .disarm(AlarmKind::Damaged, member, &generation);
-        Applied::done(Reply::Done, vec![Effect::MemberRemoved { member }])
-    }
-}
-
-impl Applied {
-    /// The result of an entry that has no effect outside the state.
-    fn nothing() -> Self {
-        Self::done(Reply::Done, Vec::new())
-    }
-
-    fn refused(refusal: Refusal) -> Self {
-        Self {
-            id: 0,
-            operation: None,
-            outcome: Err(refusal),
-            read_bytes: 0,
-            changes: None,
-            effects: Vec::new(),
-        }
-    }
-
-    /// The result of a put, a delete or a transaction.
-    fn op(reply: OpReply, reads: &Reads, changes: Option<RevisionChanges>) -> Self {
-        let reply = if reads.is_incomplete() {
-            Reply::OpTooLarge(reply)
-        } else {
-            Reply::Op(reply)
-        };
-        Self {
-            id: 0,
-            operation: None,
-            outcome: Ok(reply),
-            read_bytes: reads.bytes(),
-            changes,
-            effects: Vec::new(),
-        }
-    }
-
-    fn done(reply: Reply, effects: Vec<Effect>) -> Self {
-        Self {
-            id: 0,
-            operation: None,
-            outcome: Ok(reply),
-            read_bytes: 0,
-            changes: None,
-            effects,
-        }
     }
 }
 

@@ -5,19 +5,13 @@
 //! generated type has forty optional fields, so commands are encoded and decoded here field by
 //! field.
 
-use bytes::{Buf, Bytes};
-use prost::{
-    DecodeError, Message,
-    encoding::{
-        DecodeContext, WireType, decode_key, decode_varint, encode_key, encode_varint,
-        encoded_len_varint, key_len, skip_field,
-    },
-};
+use bytes::Bytes;
+use prost::{DecodeError, Message};
 use quorate_proto::{
     etcdserverpb::{
         AlarmRequest, CompactionRequest, Compare, DeleteRangeRequest, LeaseCheckpointRequest,
-        LeaseGrantRequest, LeaseRevokeRequest, MemberUpdateRequest, PutRequest, RequestHeader,
-        RequestOp, TxnRequest, request_op::Request,
+        LeaseGrantRequest, LeaseRevokeRequest, MemberUpdateRequest, PutRequest, RequestOp,
+        TxnRequest, request_op::Request,
     },
     membershippb::{
         ClusterMemberAttrSetRequest, ClusterVersionSetRequest, DowngradeInfoSetRequest,
@@ -25,26 +19,8 @@ use quorate_proto::{
     storage::WriteTreeRequest,
 };
 
-use super::{
-    super::{
-        auth::{AuthCommand, Author},
-        membership::FormatChange,
-        tree::TreeWrite,
-    },
-    V2Request,
-};
+use super::super::{auth::AuthCommand, membership::FormatChange, tree::TreeWrite};
 use crate::prefix_quota::PrefixQuotaChange;
-
-/// A replicated command with its origin.
-#[derive(Clone, Debug, PartialEq)]
-pub struct Proposal {
-    /// Identifies the waiting request on the proposing member. Unique among pending proposals.
-    pub id: u64,
-    /// The user, as authenticated by the proposing member. Empty while authentication is disabled,
-    /// and for commands of the members themselves.
-    pub author: Author,
-    pub command: Command,
-}
 
 /// One operation. Values that must be chosen, such as a lease id or the effective TTL, are set
 /// before it is proposed.
@@ -94,8 +70,6 @@ pub struct ClusterOrigin {
     #[prost(fixed64, tag = "1")]
     pub id: u64,
 }
-
-const TAG_HEADER: u32 = 100;
 
 impl Command {
     /// The name of the operation, for metrics and logs.
@@ -342,240 +316,5 @@ fn auth_body(command: &AuthCommand) -> &dyn Body {
         AuthCommand::RoleRevokePermission(m) => m,
         AuthCommand::TokenIssue(m) => m,
         AuthCommand::TokenRenew(m) => m,
-    }
-}
-
-impl Proposal {
-    /// Encodes a proposal for the log, in one allocation.
-    pub fn encode(&self) -> Bytes {
-        Self::prepare(self.author.clone(), &self.command)(self.id)
-    }
-
-    /// Encodes a proposal whose id is not known yet. The result adds the id, without copying the
-    /// command.
-    pub fn prepare(author: Author, command: &Command) -> impl FnOnce(u64) -> Bytes + use<> {
-        let framed = |tag, len: usize| key_len(tag) + encoded_len_varint(len as u64) + len;
-        let mut header = RequestHeader {
-            id: u64::MAX,
-            username: author.user,
-            auth_revision: author.revision,
-        };
-        // The buffer begins with space for the longest header. The real one is later written to the
-        // end
-        // of that space, and the rest is cut off.
-        let header_max = framed(TAG_HEADER, Message::encoded_len(&header));
-        let body_len = command.body_len();
-        let mut out = Vec::with_capacity(header_max + framed(command.tag(), body_len));
-        out.resize(header_max, 0);
-        encode_key(command.tag(), WireType::LengthDelimited, &mut out);
-        encode_varint(body_len as u64, &mut out);
-        command.body().encode_to(&mut out);
-        move |id| {
-            header.id = id;
-            let unused = header_max - framed(TAG_HEADER, Message::encoded_len(&header));
-            prost::encoding::message::encode(
-                TAG_HEADER,
-                &header,
-                &mut &mut out[unused..header_max],
-            );
-            let mut out = Bytes::from(out);
-            out.advance(unused);
-            out
-        }
-    }
-
-    /// Returns the id of an encoded proposal without decoding the rest. `None` if the bytes do not
-    /// begin with one.
-    pub fn id_of(mut bytes: &[u8]) -> Option<u64> {
-        let header = (TAG_HEADER, WireType::LengthDelimited);
-        if decode_key(&mut bytes).ok()? != header || decode_varint(&mut bytes).ok()? == 0 {
-            return None;
-        }
-        // The id is the first field of the header. It is absent if it is 0.
-        if decode_key(&mut bytes).ok()? != (1, WireType::Varint) {
-            return None;
-        }
-        decode_varint(&mut bytes).ok()
-    }
-
-    /// Decodes the data of a log entry.
-    ///
-    /// # Errors
-    /// [`UnknownCommand`] if the bytes are not a proposal, or contain an unknown operation. The
-    /// entry must not be skipped then, since other members may have applied it.
-    pub fn decode(mut bytes: Bytes) -> Result<Self, UnknownCommand> {
-        if let Some(request) = V2Request::of(&bytes) {
-            return Ok(Self {
-                id: 0,
-                author: Author::default(),
-                command: request.command(),
-            });
-        }
-        let damaged = |error: DecodeError| UnknownCommand(error.to_string());
-        let mut header = RequestHeader::default();
-        let mut command = None;
-        while !bytes.is_empty() {
-            let (tag, wire_type) = decode_key(&mut bytes).map_err(damaged)?;
-            if wire_type != WireType::LengthDelimited {
-                skip_field(wire_type, tag, &mut bytes, DecodeContext::default())
-                    .map_err(damaged)?;
-                continue;
-            }
-            let len = decode_varint(&mut bytes).map_err(damaged)? as usize;
-            if len > bytes.len() {
-                return Err(UnknownCommand("an operation is cut off".into()));
-            }
-            let body = bytes.split_to(len);
-            if tag == TAG_HEADER {
-                header = RequestHeader::decode(body).map_err(damaged)?;
-            } else {
-                command = Command::decode_body(tag, body)
-                    .map_err(damaged)?
-                    .or(command);
-            }
-        }
-        let command = command
-            .ok_or_else(|| UnknownCommand("an operation that this version does not know".into()))?;
-        let RequestHeader {
-            id,
-            username: user,
-            auth_revision: revision,
-        } = header;
-        Ok(Self {
-            id,
-            author: Author { user, revision },
-            command,
-        })
-    }
-}
-
-/// The data of a log entry is damaged or contains an unknown operation.
-#[derive(Debug, thiserror::Error)]
-#[error("log entry: {0}")]
-pub struct UnknownCommand(String);
-
-#[cfg(test)]
-mod tests {
-    use quorate_proto::etcdserverpb::{
-        AuthRoleAddRequest, Compare, InternalRaftRequest, LeaseCheckpoint, RequestOp,
-    };
-    use quorate_testing::mangle::never_panics;
-
-    use super::*;
-
-    #[test]
-    fn the_encoding_is_that_of_the_internal_raft_request() {
-        let put = PutRequest {
-            key: "k".into(),
-            value: "v".into(),
-            lease: 5,
-            ..PutRequest::default()
-        };
-        let author = Author {
-            user: "u".into(),
-            revision: 7,
-        };
-        let proposal = Proposal {
-            id: u64::MAX,
-            author,
-            command: Command::Put(put.clone()),
-        };
-        let bytes = proposal.encode();
-        let theirs = InternalRaftRequest::decode(bytes.clone()).unwrap();
-        let header = theirs.header.unwrap();
-        assert_eq!(
-            (header.id, header.username.as_str(), header.auth_revision),
-            (u64::MAX, "u", 7)
-        );
-        assert_eq!(theirs.put.unwrap(), put);
-        assert_eq!(Proposal::id_of(&bytes), Some(u64::MAX));
-        assert_eq!(Proposal::decode(bytes).unwrap(), proposal);
-    }
-
-    #[test]
-    fn headers_of_any_length_leave_no_gap() {
-        for id in (0..64).map(|bit| 1 << bit).chain([0]) {
-            for name_bytes in 0..130 {
-                let author = Author {
-                    user: "u".repeat(name_bytes),
-                    revision: 7,
-                };
-                let proposal = Proposal {
-                    id,
-                    author,
-                    command: Command::LeaseRevoke(LeaseRevokeRequest { id: 5 }),
-                };
-                assert_eq!(Proposal::decode(proposal.encode()).unwrap(), proposal);
-            }
-        }
-    }
-
-    #[test]
-    fn unknown_operations_are_not_skipped() {
-        // An empty field 15.
-        assert!(Proposal::decode(Bytes::from_static(&[0x7a, 0])).is_err());
-        assert!(Proposal::decode(Bytes::from_static(&[0xa2, 0x06, 0x7f])).is_err());
-    }
-
-    /// A decoded proposal must be equal after it is encoded and decoded again.
-    #[test]
-    fn mangled_entries_never_panic() {
-        let range = RequestOp {
-            request: Some(Request::RequestDeleteRange(DeleteRangeRequest::default())),
-        };
-        let txn = TxnRequest {
-            compare: vec![Compare {
-                key: "k".into(),
-                ..Compare::default()
-            }],
-            success: vec![range],
-            failure: vec![],
-        };
-        let lease = LeaseCheckpoint {
-            id: 7,
-            remaining_ttl: 60,
-        };
-        let good: Vec<_> = [
-            Command::Put(PutRequest {
-                key: "k".into(),
-                value: "v".into(),
-                lease: 5,
-                ..PutRequest::default()
-            }),
-            Command::Txn(txn),
-            Command::Compact(CompactionRequest {
-                revision: 9,
-                physical: true,
-            }),
-            Command::LeaseCheckpoint(LeaseCheckpointRequest {
-                checkpoints: vec![lease; 3],
-            }),
-            Command::MemberUpdate(MemberUpdateRequest {
-                id: 3,
-                peer_ur_ls: vec!["http://a:1".into()],
-            }),
-            Command::Auth(AuthCommand::RoleAdd(AuthRoleAddRequest {
-                name: "r".into(),
-            })),
-        ]
-        .into_iter()
-        .map(|command| {
-            Proposal {
-                id: 1,
-                author: Author {
-                    user: "u".into(),
-                    revision: 2,
-                },
-                command,
-            }
-            .encode()
-            .to_vec()
-        })
-        .collect();
-        never_panics(&good, |bytes| {
-            if let Ok(proposal) = Proposal::decode(Bytes::copy_from_slice(bytes)) {
-                assert_eq!(Proposal::decode(proposal.encode()).unwrap(), proposal);
-            }
-        });
     }
 }

@@ -49,8 +49,8 @@ impl Default for EtcdSettings {
 impl SharedState {
     /// Returns the part of a refused command that must be tried again, if there is one.
     ///
-    /// In etcd 3.5 and 3.6, only the member whose client waits runs the outer ranges of a transaction.
-    /// All other members remove them first, so a range that is refused does not stop the writes there.
+    /// In etcd 3.5 and 3.6, only the member whose client waits runs the outer ranges of a
+    /// transaction. All others remove them first, so a refused range does not stop their writes.
     pub(super) fn writes_despite_refusal(&self, refused: &Command) -> Option<Command> {
         if !self.is_etcd_mode_before("3.7") {
             return None;

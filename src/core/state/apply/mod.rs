@@ -13,12 +13,16 @@
 //! Changes are collected in the backend's active generation. [`Applier::close_generation`] adds the
 //! applied index to it, so that both are written to disk in one commit.
 
+mod alarms;
 mod applier;
 mod command;
 mod compare;
 mod etcd_mode;
 mod kv;
+mod leases;
+mod members;
 mod outcome;
+mod proposal;
 mod reads;
 #[cfg(test)]
 mod row_tests;
@@ -30,10 +34,11 @@ mod txn;
 mod v2_request;
 
 pub use applier::{Applier, ClosedGeneration, Fault, encode_applied, read_applied};
-pub use command::{ClusterOrigin, Command, LeaseExpiry, Proposal};
+pub use command::{ClusterOrigin, Command, LeaseExpiry};
 pub use etcd_mode::{EtcdSettings, NestedRanges};
 pub use kv::range_options;
 pub use outcome::{Applied, DeleteReply, Effect, OpReply, PutReply, RangeReply, Reply, TxnReply};
+pub use proposal::Proposal;
 pub use reads::Reads;
 pub use shared_state::SharedState;
 pub use txn::{check_txn, run_read_txn};

@@ -4,11 +4,14 @@
 use bytes::Bytes;
 use quorate_raft::Configuration;
 
-use super::super::{
-    alarm::AlarmKind,
-    mvcc::{KvList, RevisionChanges},
-    refusal::Refusal,
-    tree::TreeReply,
+use super::{
+    super::{
+        alarm::AlarmKind,
+        mvcc::{KvList, RevisionChanges},
+        refusal::Refusal,
+        tree::TreeReply,
+    },
+    reads::Reads,
 };
 
 /// The result of one entry.
@@ -74,6 +77,7 @@ pub enum OpReply {
     Txn(TxnReply),
 }
 
+/// The result of a range.
 #[derive(Debug, Default, PartialEq, Eq)]
 pub struct RangeReply {
     pub revision: i64,
@@ -82,12 +86,14 @@ pub struct RangeReply {
     pub count: i64,
 }
 
+/// The result of a put.
 #[derive(Debug, PartialEq, Eq)]
 pub struct PutReply {
     pub revision: i64,
     pub previous: Option<Bytes>,
 }
 
+/// The result of a delete.
 #[derive(Debug, PartialEq, Eq)]
 pub struct DeleteReply {
     pub revision: i64,
@@ -95,6 +101,7 @@ pub struct DeleteReply {
     pub previous: Vec<Bytes>,
 }
 
+/// The result of a transaction.
 #[derive(Debug, PartialEq, Eq)]
 pub struct TxnReply {
     /// 0 for a nested transaction, whose header is empty.
@@ -147,4 +154,50 @@ pub enum Effect {
         kind: AlarmKind,
         member: u64,
     },
+}
+
+impl Applied {
+    /// The result of an entry that has no effect outside the state.
+    pub(super) fn nothing() -> Self {
+        Self::done(Reply::Done, Vec::new())
+    }
+
+    pub(super) fn refused(refusal: Refusal) -> Self {
+        Self {
+            id: 0,
+            operation: None,
+            outcome: Err(refusal),
+            read_bytes: 0,
+            changes: None,
+            effects: Vec::new(),
+        }
+    }
+
+    /// The result of a put, a delete or a transaction.
+    pub(super) fn op(reply: OpReply, reads: &Reads, changes: Option<RevisionChanges>) -> Self {
+        let reply = if reads.is_incomplete() {
+            Reply::OpTooLarge(reply)
+        } else {
+            Reply::Op(reply)
+        };
+        Self {
+            id: 0,
+            operation: None,
+            outcome: Ok(reply),
+            read_bytes: reads.bytes(),
+            changes,
+            effects: Vec::new(),
+        }
+    }
+
+    pub(super) fn done(reply: Reply, effects: Vec<Effect>) -> Self {
+        Self {
+            id: 0,
+            operation: None,
+            outcome: Ok(reply),
+            read_bytes: 0,
+            changes: None,
+            effects,
+        }
+    }
 }

@@ -148,9 +148,9 @@ impl Changes {
         reads: &mut Reads,
     ) -> Result<(), BackendError> {
         let earlier = txn.changes().len();
-        self.of_keys
-            .into_iter()
-            .try_for_each(|change| change_key(txn, lessor, change, reads))?;
+        for change in self.of_keys {
+            change_key(txn, lessor, change, reads)?;
+        }
         if !self.versions.is_empty() {
             txn.use_revision()?;
         }
@@ -160,9 +160,9 @@ impl Changes {
             .record_directories(&directories(&self.versions), txn.generation());
         let mut records = state.tree.records.write();
         records.remove_ttls(txn.main(), &txn.changes()[..earlier], txn.generation());
-        self.versions
-            .iter()
-            .for_each(|version| records.add(txn.main(), version, txn.generation()));
+        for version in &self.versions {
+            records.add(txn.main(), version, txn.generation());
+        }
         Ok(())
     }
 }

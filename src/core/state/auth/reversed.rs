@@ -84,10 +84,9 @@ impl GrantTree {
         node.children[side] = Self(Some(Box::new(child)));
         if has_two_reds {
             node.is_red = true;
-            node.children
-                .iter_mut()
-                .flat_map(|child| &mut child.0)
-                .for_each(|child| child.is_red = false);
+            for child in node.children.iter_mut().flat_map(|child| &mut child.0) {
+                child.is_red = false;
+            }
         }
         if rotates { node.lift(side) } else { node }
     }

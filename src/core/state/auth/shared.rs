@@ -40,6 +40,7 @@ impl SharedAuth {
         self.revision.load(Ordering::SeqCst)
     }
 
+    /// Locks the store for reading. Changes of users wait until the guard is dropped.
     pub fn read(&self) -> ShardedLockReadGuard<'_, AuthStore> {
         self.store.read().unwrap_or_else(PoisonError::into_inner)
     }

@@ -21,6 +21,7 @@ pub const GUEST: &str = "v2-guest";
 /// The revision of users and roles before any change.
 const FIRST_REVISION: u64 = 1;
 
+/// A user with its password hash and its roles.
 #[derive(Debug)]
 pub struct User {
     name: String,
@@ -162,6 +163,7 @@ impl Default for AuthStore {
 }
 
 impl AuthStore {
+    /// Reads users, roles and tokens from the disk.
     pub fn load(disk: &dyn DurableRead) -> Result<Self> {
         let mut store = Self {
             tokens: Tokens::load(disk)?,

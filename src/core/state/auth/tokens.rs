@@ -34,6 +34,7 @@ const EXPIRED_TOKENS_PER_LOGIN: usize = 256;
 /// The SHA-256 digest of a token's letters.
 pub type TokenDigest = [u8; 32];
 
+/// Returns the digest under which a token is stored.
 pub fn token_digest(letters: &str) -> TokenDigest {
     digest(&SHA256, letters.as_bytes())
         .as_ref()
@@ -86,6 +87,7 @@ pub struct Token {
     pub renewed: u64,
 }
 
+/// All stored tokens, including expired ones that no login has deleted yet.
 #[derive(Debug, Default)]
 pub struct Tokens {
     by_digest: HashMap<TokenDigest, Token>,
@@ -95,6 +97,7 @@ pub struct Tokens {
 }
 
 impl Tokens {
+    /// Reads the tokens from the disk.
     pub fn load(disk: &dyn DurableRead) -> Result<Self> {
         let mut tokens = Self::default();
         for row in disk.scan(Table::Token, &[])? {

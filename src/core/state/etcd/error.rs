@@ -16,16 +16,19 @@ pub enum EtcdFileError {
     #[error("it has no bucket {0}: it is a bbolt file, but not the database of an etcd 3 member")]
     NoBucket(&'static str),
     #[error(
-        "its storage version is {0}, and this program knows versions up to {CLUSTER_VERSION}; use a newer quorate"
+        "its storage version is {0}, and this program knows versions up to {CLUSTER_VERSION}; \
+         use a newer quorate"
     )]
     Newer(String),
     #[error(
-        "it has data of the v2 API, such as {0}, which cannot be converted. Start etcd with --enable-v2, copy the keys that you \
-         need, and delete all v2 keys and users. If they are gone already, also give it --snapshot-count=1"
+        "it has data of the v2 API, such as {0}, which cannot be converted. Start etcd with \
+         --enable-v2, copy the keys that you need, and delete all v2 keys and users. If they \
+         are gone already, also give it --snapshot-count=1"
     )]
     V2Keys(String),
     #[error(
-        "its v2 store, which lists the members, is missing or damaged; replace this member, or import another one"
+        "its v2 store, which lists the members, is missing or damaged; replace this member, or \
+         import another one"
     )]
     V2Store,
     #[error("the converted data has the hash {found}, but etcd's has {expected}; check the disk")]

@@ -163,6 +163,7 @@ pub struct ForNewCluster<'a> {
 }
 
 impl<'a> ForNewCluster<'a> {
+    /// Creates a filter in front of `file`, for a cluster with these members.
     pub fn new(file: &'a mut dyn Buckets, members: &'a [Member]) -> Self {
         Self {
             file,

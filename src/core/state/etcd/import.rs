@@ -72,8 +72,9 @@ pub fn import(
     let revision = keys.last.main.max(compact).max(1);
     let rows = [auth_rows(file)?, alarm_rows(file)?].concat();
     store.commit(&mut |batch| {
-        rows.iter()
-            .try_for_each(|(table, key, value)| batch.put(*table, key, value))?;
+        for (table, key, value) in &rows {
+            batch.put(*table, key, value)?;
+        }
         batch.put(Table::Meta, meta::CURRENT_REVISION, &revision.to_le_bytes())?;
         // No swept revision is stored, so the first sweep covers all history below this one.
         if compact >= 0 {

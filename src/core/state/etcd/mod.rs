@@ -7,7 +7,7 @@
 //! authRoles        name                                 authpb.Role                 role
 //! authUsers        name                                 authpb.User                 user
 //! cluster          clusterVersion                       text                        -
-//! key              main(8) '_' sub(8) ['t']             mvccpb.KeyValue             record, index, long
+//! key              main(8) '_' sub(8) ['t']             mvccpb.KeyValue             record, node
 //! lease            id(8)                                leasepb.Lease               lease, attach
 //! members          id in hex                            JSON                        member
 //! members_removed  id in hex                            "removed"                   member

@@ -26,9 +26,9 @@ pub fn added_member_id(peer_urls: &[String], unix_secs: u64) -> u64 {
 pub fn cluster_id(mut member_ids: Vec<u64>) -> u64 {
     member_ids.sort_unstable();
     let mut hash = Sha1::new();
-    member_ids
-        .iter()
-        .for_each(|id| hash.update(id.to_be_bytes()));
+    for id in &member_ids {
+        hash.update(id.to_be_bytes());
+    }
     first_eight(hash)
 }
 

@@ -113,8 +113,12 @@ impl Membership {
 
     /// Replaces an empty membership by that of an etcd cluster.
     pub(crate) fn take_over(&mut self, etcd: &Self, out: &Generation) {
-        etcd.iter().for_each(|member| self.set(member.clone(), out));
-        etcd.removed().for_each(|id| self.remove(id, out));
+        for member in etcd.iter() {
+            self.set(member.clone(), out);
+        }
+        for id in etcd.removed() {
+            self.remove(id, out);
+        }
         if let Some(version) = &etcd.cluster_version {
             self.set_cluster_version(version.clone(), out);
         }

@@ -27,12 +27,14 @@ pub enum UrlError {
     NoSocketPath(String),
 }
 
+/// A valid URL of a member.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub struct ParsedUrl {
     pub tls: bool,
     pub address: UrlAddress,
 }
 
+/// The socket that a URL names.
 #[derive(Clone, Debug, PartialEq, Eq)]
 pub enum UrlAddress {
     /// An IPv6 host has no brackets here.

@@ -2,6 +2,7 @@
 
 use bytes::Bytes;
 
+/// What a change does to its key.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum ChangeKind {
     Put,

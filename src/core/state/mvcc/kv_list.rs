@@ -120,9 +120,9 @@ impl KvList {
 impl<T: AsRef<[u8]>> FromIterator<T> for KvList {
     fn from_iter<I: IntoIterator<Item = T>>(records: I) -> Self {
         let mut list = Self::default();
-        records
-            .into_iter()
-            .for_each(|record| list.push(record.as_ref()));
+        for record in records {
+            list.push(record.as_ref());
+        }
         list
     }
 }

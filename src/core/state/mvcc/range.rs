@@ -186,8 +186,9 @@ pub fn run_range_if(
         return by_value(view, options, &keys, limit, result, budget, admit);
     }
     if options.keys_only || options.count_only {
-        keys.iter()
-            .for_each(|(key, found)| result.kvs.push_key(key, found, options.keys_have_leases));
+        for (key, found) in &keys {
+            result.kvs.push_key(key, found, options.keys_have_leases);
+        }
         let bytes = result.kvs.frames().len();
         if !budget.take_bytes(bytes) {
             return Ok(None);

@@ -236,6 +236,7 @@ pub struct StoredRevisions {
 }
 
 impl StoredRevisions {
+    /// Reads them. The current revision is at least that of the last record.
     pub fn read(disk: &dyn DurableRead) -> Result<Self> {
         let read = |name| meta::revision(disk, name);
         let compact = read(meta::COMPACT_REVISION)?.unwrap_or(NEVER_COMPACTED);

@@ -44,6 +44,7 @@ impl StoreCopy {
         }
     }
 
+    /// Returns the store that holds the copy.
     pub fn into_target(self) -> Arc<dyn Durable> {
         self.target
     }

@@ -9,8 +9,9 @@ pub const OLD_DATA_REMEDY: &str = "run the cluster with the quorate that wrote i
 
 /// Ends the text of each error that means damaged data. Faults pass between threads as text, and
 /// this marks those that a repair can cure.
-pub const DAMAGE_REMEDY: &str = "replace this member (`quorate member replace`); if no other member has the data, restore a \
-                                 backup, or save the data with `quorate recover salvage`";
+pub const DAMAGE_REMEDY: &str = "\
+    replace this member (`quorate member replace`); if no other member has the data, restore a \
+    backup, or save the data with `quorate recover salvage`";
 
 /// A failure of the disk, or damaged data. The member stops.
 #[derive(Debug, thiserror::Error)]
@@ -27,7 +28,8 @@ pub enum BackendError {
     DamagedFile { path: String, detail: String },
     /// A write failed because the disk is full.
     #[error(
-        "the disk is full: {path} could not be written ({reason}); free space and start this member again"
+        "the disk is full: {path} could not be written ({reason}); free space and start this \
+         member again"
     )]
     DiskFull { path: String, reason: String },
     /// The operating system returned an error.
@@ -53,11 +55,13 @@ pub enum BackendError {
     OlderFormat { found: u32 },
     /// The state or a log entry belongs to a newer build.
     #[error(
-        "the cluster has format {found}, this program knows formats up to {known}; use a newer quorate"
+        "the cluster has format {found}, this program knows formats up to {known}; use a newer \
+         quorate"
     )]
     NewerFormat { found: u32, known: u32 },
     #[error(
-        "`quorate migrate live` has not finished in this cluster; finish it with the earlier build that began it"
+        "`quorate migrate live` has not finished in this cluster; finish it with the earlier \
+         build that began it"
     )]
     UnfinishedCopy,
     /// The index refers to a record that does not exist.

@@ -297,7 +297,12 @@ fn extend_file(env: &Env<WithoutTls>, path: &Path) -> Result<()> {
     let found = std::fs::metadata(path).map_err(io)?.len();
     let counted = allocated(env);
     if found < counted {
-        tracing::info!(path = %path.display(), found, counted, "padded the state file with unused pages");
+        tracing::info!(
+            path = %path.display(),
+            found,
+            counted,
+            "padded the state file with unused pages"
+        );
         File::options()
             .write(true)
             .open(path)

@@ -1,21 +1,20 @@
 //! The tables on disk: their names and the byte layout of keys and values.
 //!
-//! ```text
-//! table    key                                    value                            notes
-//! record   main(8) '_' sub(8) ['t']               encoded mvccpb.KeyValue          etcd's bucket "key"; see `compression`
-//! node     id(8)                                  a node of the index              see `index`
-//! lease    id(8)                                  granted(8) remaining(8)          in seconds
-//! attach   lease id(8) main(8) sub(4)             key                              revision that attached the key
-//! member   id(8)                                  encoded membershippb.Member      with id 0: a removed member
-//! alarm    type(4) member(8)                      (empty)
-//! user     name; if long, its start and a digest  encoded authpb.User
-//! role     same as user                           encoded authpb.Role
-//! token    SHA-256 of the token's letters(32)     index(8) renewed(8) user         issued and last renewed by these entries
-//! dictionary  number(1)                           zstd dictionary                  never changed or removed
-//! quota    prefix                                 encoded storage.Quota            prefix quotas
-//! tree     main(8) sub(4)                         a version of a record            directories and TTLs of the v2 API
-//! meta     name                                   see `meta`
-//! ```
+//! | table | key | value | notes |
+//! |---|---|---|---|
+//! | record | `main(8) '_' sub(8) ['t']` | `mvccpb.KeyValue` | as in etcd; see `compression` |
+//! | node | `id(8)` | a node of the index | see `index` |
+//! | lease | `id(8)` | `granted(8) remaining(8)` | in seconds |
+//! | attach | `lease(8) main(8) sub(4)` | key | the revision that attached the key |
+//! | member | `id(8)` | `membershippb.Member` | with id 0: a removed member |
+//! | alarm | `type(4) member(8)` | empty | |
+//! | user | name; if long, its start and a digest | `authpb.User` | |
+//! | role | as for a user | `authpb.Role` | |
+//! | token | SHA-256 of its letters | `issued(8) renewed(8) user` | indexes of log entries |
+//! | dictionary | `number(1)` | zstd dictionary | never changed or removed |
+//! | quota | prefix | `storage.Quota` | prefix quotas |
+//! | tree | `main(8) sub(4)` | a version of a record | directories and TTLs of the v2 API |
+//! | meta | name | see `meta` | |
 //!
 //! On disk, each value is followed by a checksum: see `lmdb`.
 //!

@@ -1,10 +1,12 @@
 //! The bytes of pages.
 //!
 //! ```text
-//! page header   id(8) flags(2) count(2) overflow(4)      the page continues on `overflow` further pages
+//! page header   id(8) flags(2) count(2) overflow(4)
+//!               the page continues on `overflow` further pages
 //! leaf element  flags(4) pos(4) key size(4) value size(4)
 //! branch elem.  pos(4) key size(4) child page(8)
-//! meta          magic(4) version(4) page size(4) flags(4) root(8) sequence(8) freelist(8) pages(8) txid(8) checksum(8)
+//! meta          magic(4) version(4) page size(4) flags(4) root(8) sequence(8) freelist(8)
+//!               pages(8) txid(8) checksum(8)
 //! bucket value  root(8) sequence(8)                      root 0: the page follows in the value
 //! ```
 //!

@@ -7,8 +7,10 @@ use crate::backend::{BackendError, OLD_DATA_REMEDY};
 pub(super) type Result<T> = std::result::Result<T, DataDirError>;
 
 /// What an operator can do about a lost or damaged file.
-const FILE_REMEDY: &str = "if it was moved, put it back. Otherwise replace this member (`quorate member replace`), or if no \
-                           other member has the data, restore a backup or save the data with `quorate recover salvage`";
+const FILE_REMEDY: &str = "\
+    if it was moved, put it back. Otherwise replace this member (`quorate member replace`), or \
+    if no other member has the data, restore a backup or save the data with `quorate recover \
+    salvage`";
 
 /// Why a data directory cannot be used.
 #[derive(Debug, thiserror::Error)]
@@ -22,7 +24,8 @@ pub enum DataDirError {
     #[error("{path} is not an identity that this program wrote ({reason}); {FILE_REMEDY}")]
     Identity { path: String, reason: String },
     #[error(
-        "data directory {path} has layout {found}, this program reads up to {known}; use a newer quorate"
+        "data directory {path} has layout {found}, this program reads up to {known}; use a \
+         newer quorate"
     )]
     Newer {
         path: String,
@@ -30,7 +33,8 @@ pub enum DataDirError {
         known: u32,
     },
     #[error(
-        "data directory {path} belongs to member {stored:x} ({stored_name}), not to {given:x}; choose another --data-dir"
+        "data directory {path} belongs to member {stored:x} ({stored_name}), not to {given:x}; \
+         choose another --data-dir"
     )]
     OtherMember {
         path: String,
@@ -39,7 +43,8 @@ pub enum DataDirError {
         given: u64,
     },
     #[error(
-        "the state in {path} belongs to another member than its identity; replace the whole folder `member`"
+        "the state in {path} belongs to another member than its identity; replace the whole \
+         folder `member`"
     )]
     OtherState { path: String },
     #[error(
@@ -47,8 +52,8 @@ pub enum DataDirError {
     )]
     Etcd { path: String },
     #[error(
-        "data directory {path} holds files of etcd, but {own} is a file of quorate; move the files of one of them away. To restore \
-         a snapshot, use `quorate snapshot restore`"
+        "data directory {path} holds files of etcd, but {own} is a file of quorate; move the \
+         files of one of them away. To restore a snapshot, use `quorate snapshot restore`"
     )]
     Mixed { path: String, own: String },
     #[error("{path} is a file of an earlier etcd member; move it and its like away")]
@@ -56,15 +61,18 @@ pub enum DataDirError {
     #[error("data directory {path} has a layout that is too old; {OLD_DATA_REMEDY}")]
     Older { path: String },
     #[error(
-        "both {own} and {other} hold a raft log; move away the one that does not belong to this member's data"
+        "both {own} and {other} hold a raft log; move away the one that does not belong to \
+         this member's data"
     )]
     TwoLogs { own: String, other: String },
     #[error(
-        "the raft log was being moved from {path} to --wal-dir; start the member with that flag again"
+        "the raft log was being moved from {path} to --wal-dir; start the member with that \
+         flag again"
     )]
     LogMoving { path: String },
     #[error(
-        "the files of data directory {path} were being moved; start the member once to complete that"
+        "the files of data directory {path} were being moved; start the member once to \
+         complete that"
     )]
     Moving { path: String },
     #[error("the files belong to user {0}; run this command as that user: sudo -u '#{0}'")]
@@ -73,18 +81,20 @@ pub enum DataDirError {
     StateLost { path: String },
     /// The log is empty although the state has applied entries, so the log was moved or lost.
     #[error(
-        "the raft log in {log} is empty, but the state in {data_dir} is not; it was moved or lost. \
-         Set --wal-dir to its directory (--from-wal-dir for `recover apply`); {FILE_REMEDY}"
+        "the raft log in {log} is empty, but the state in {data_dir} is not; it was moved or \
+         lost. Set --wal-dir to its directory (--from-wal-dir for `recover apply`); \
+         {FILE_REMEDY}"
     )]
     LogLost { log: String, data_dir: String },
     #[error(
-        "data directory {path} is incomplete: `quorate recover apply`, `snapshot restore` or `migrate import` was interrupted. Run it again \
-         with the same --data-dir, or remove the directory"
+        "data directory {path} is incomplete: `quorate recover apply`, `snapshot restore` or \
+         `migrate import` was interrupted. Run it again with the same --data-dir, or remove the \
+         directory"
     )]
     Unfinished { path: String },
     #[error(
-        "data directory {path} is marked as damaged; use another member. If no other copy is left, save its data with \
-         `quorate recover salvage`. The damage: {reason}"
+        "data directory {path} is marked as damaged; use another member. If no other copy is \
+         left, save its data with `quorate recover salvage`. The damage: {reason}"
     )]
     MarkedDamaged { path: String, reason: String },
     #[error("{path} is not empty; choose an empty or new directory")]

@@ -277,7 +277,11 @@ pub fn export<E: From<DataDirError>>(
         if rustix::process::geteuid().is_root()
             && let Err(error) = chown(&file, Some(owner.uid()), Some(owner.gid()))
         {
-            tracing::warn!(path = %file.display(), %error, "the file did not get the owner of its folder");
+            tracing::warn!(
+                path = %file.display(),
+                %error,
+                "the file did not get the owner of its folder"
+            );
         }
     }
     sync_dir(log)?;

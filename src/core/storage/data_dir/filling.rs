@@ -28,9 +28,9 @@ impl DataDir {
             UNFINISHED,
             dir.log.as_os_str().as_bytes(),
         )?;
-        [&dir.log, &log_dir(root, None)]
-            .into_iter()
-            .try_for_each(|log| remove_files(&log_files(log)?))?;
+        for log in [&dir.log, &log_dir(root, None)] {
+            remove_files(&log_files(log)?)?;
+        }
         dir.remove_unused_states()?;
         // etcd stops at this file, and would otherwise start as an empty member.
         dir.create_state()?;
@@ -55,8 +55,8 @@ fn check_fillable(root: &Path, wal_dir: Option<&Path>) -> Result<()> {
     let Some(log) = wal_dir else {
         return Ok(());
     };
-    // The log may be in any directory. Its files are removed only if the earlier attempt has recorded
-    // the same one.
+    // The log may be in any directory. Its files are removed only if the earlier attempt has
+    // recorded the same one.
     let is_recorded = fs::read(member_dir(root).join(UNFINISHED))
         .is_ok_and(|recorded| recorded == log.as_os_str().as_bytes());
     if !is_recorded && !is_vacant(log)? {

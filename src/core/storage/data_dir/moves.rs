@@ -120,7 +120,9 @@ pub(super) fn link_or_copy(from: &Path, to: &Path) -> Result<()> {
 
 /// Removes files of one folder durably. They need not exist.
 pub(super) fn remove_files(files: &[PathBuf]) -> Result<()> {
-    files.iter().try_for_each(|file| remove_file(file))?;
+    for file in files {
+        remove_file(file)?;
+    }
     files
         .first()
         .and_then(|file| file.parent())

@@ -32,6 +32,7 @@ impl LastRun {
             .unwrap_or_default()
     }
 
+    /// Replaces the file atomically.
     pub fn write(&self, root: &Path) -> Result<(), DataDirError> {
         replace_file(
             &member_dir(root),
@@ -52,6 +53,7 @@ pub fn mark_damaged(root: &Path, reason: &str) -> Result<(), DataDirError> {
     replace_file(&member_dir(root), DAMAGED, reason.as_bytes())
 }
 
+/// Removes the mark of [`mark_damaged`].
 pub fn mark_repaired(root: &Path) -> Result<(), DataDirError> {
     remove_files(&[member_dir(root).join(DAMAGED)])
 }

@@ -10,7 +10,7 @@ use std::io::{
 use prost::Message;
 use quorate_raft::{Configuration, HardState, LogPoint};
 
-use super::{
+use super::records::{
     CRC, ENTRY, EtcdLog, HARD_STATE, HardStateRecord, METADATA, Metadata, Record, SNAPSHOT,
     SnapshotRecord,
 };
@@ -55,9 +55,9 @@ pub fn write_etcd_log(
             .encode_to_vec(),
         )?;
     }
-    log.entries
-        .iter()
-        .try_for_each(|entry| add(ENTRY, entry.encode_to_vec()))?;
+    for entry in &log.entries {
+        add(ENTRY, entry.encode_to_vec())?;
+    }
     let HardState { term, vote, commit } = log.hard_state;
     add(
         HARD_STATE,

@@ -10,7 +10,8 @@
 //! as an incomplete record.
 //!
 //! ```text
-//! at 0 and at 512, alternating:   count 8 | file number 8 | durable bytes 8 | crc32 of these 4     (little-endian)
+//! at 0 and at 512, alternating:   count 8 | file number 8 | durable bytes 8 | crc32 of these 4
+//! (all little-endian)
 //! ```
 
 use std::{

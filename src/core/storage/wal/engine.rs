@@ -190,7 +190,8 @@ impl EngineLog {
             // `cmd/support/logging` drops it.
             End::Unfinished(detail) => tracing::info!(
                 detail,
-                "the member was stopped while it wrote to the raft log; the unfinished record was never acknowledged and is dropped"
+                "the member was stopped while it wrote to the raft log; the unfinished record \
+                 was never acknowledged and is dropped"
             ),
             End::Damaged(detail) => return Err(corrupt(detail)),
         }
@@ -452,7 +453,11 @@ impl Drop for EngineLog {
         if !self.engine.failed.load(Ordering::Acquire)
             && let Err(error) = self.engine.marker.lock().sync()
         {
-            tracing::warn!(place = %self.directory.display(), %error, "the log's durable mark was not synced");
+            tracing::warn!(
+                place = %self.directory.display(),
+                %error,
+                "the log's durable mark was not synced"
+            );
         }
     }
 }

@@ -1,7 +1,8 @@
 //! The encoding of log entries, hard state and log positions.
 //!
 //! ```text
-//! entry:       kind 1 | term 8 | index 8 | context length 4 | context | data        (little-endian)
+//! entry:       kind 1 | term 8 | index 8 | context length 4 | context | data
+//! (all little-endian)
 //! hard state:  term 8 | vote 8 | commit 8
 //! point:       index 8 | term 8
 //! ```
@@ -119,9 +120,9 @@ impl Message for RawEntry {
 
     /// The engine calls this. The default would go through the library's stream, which is slower.
     fn write_to_vec(&self, out: &mut Vec<u8>) -> ProtobufResult<()> {
-        [&self.head[..], &self.context, &self.data]
-            .into_iter()
-            .for_each(|part| out.extend_from_slice(part));
+        for part in [&self.head[..], &self.context, &self.data] {
+            out.extend_from_slice(part);
+        }
         Ok(())
     }
 

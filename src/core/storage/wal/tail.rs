@@ -16,8 +16,10 @@
 //!
 //! ```text
 //! file:    magic 53 | version 8 | alignment 8 | record ..          then zeros, preallocated
-//! record:  length << 8 | compression 8 | footer offset 8 | entries | crc32 of entries 4 | footer | crc32 of footer ^ file number 4
-//!          (the two header words are big-endian, checksums little-endian; without entries there is no checksum of them)
+//! record:  length << 8 | compression 8 | footer offset 8 | entries | crc32 of entries 4 |
+//!          footer | crc32 of footer ^ file number 4
+//!          (the two header words are big-endian, checksums little-endian;
+//!          without entries there is no checksum of them)
 //! ```
 
 use std::{ffi::OsStr, fs, io, path::Path};

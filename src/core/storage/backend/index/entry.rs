@@ -385,13 +385,13 @@ pub(super) fn history_key(key: &[u8], revision: Revision) -> Vec<u8> {
 pub(super) fn write_history_key(key: &[u8], revision: Revision, out: &mut Vec<u8>) {
     out.clear();
     if key.contains(&0) {
-        key.iter().for_each(|&byte| {
+        for &byte in key {
             if byte == 0 {
                 out.extend([0, 0xff]);
             } else {
                 out.push(byte);
             }
-        });
+        }
     } else {
         out.extend_from_slice(key);
     }

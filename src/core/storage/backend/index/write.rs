@@ -86,9 +86,9 @@ pub fn remove_history<K: AsRef<[u8]>>(
 ) -> Result<()> {
     let mut writer = Writer::open(batch)?;
     let mut changes = Changes::default();
-    versions
-        .iter()
-        .for_each(|(key, revision)| changes.push(&history_key(key.as_ref(), *revision), None));
+    for (key, revision) in versions {
+        changes.push(&history_key(key.as_ref(), *revision), None);
+    }
     writer.change(Tree::History, &changes)?;
     writer.close()
 }
@@ -190,8 +190,8 @@ impl<'a> Writer<'a> {
         let id = tree as u64;
         let root = self.read(id)?;
         let (mut root, _) = self.changed(id, &root, None, &changes.list())?;
-        // The root keeps its id. It is replaced by its only child, or gets a level above it, until it has
-        // the right size.
+        // The root keeps its id. It is replaced by its only child, or gets a level above it, until
+        // it has the right size.
         loop {
             let reader = Reader::new(&root).ok_or_else(|| damaged(id))?;
             let level = reader.level;

@@ -158,7 +158,9 @@ impl Readers {
             ..Commit::default()
         })));
         older.retain(|commit| Arc::strong_count(commit) > 1);
-        self.idle.iter().for_each(|slot| *slot.lock() = None);
+        for slot in &self.idle {
+            *slot.lock() = None;
+        }
     }
 
     /// Returns this thread's idle transaction if it reads `commit`.

@@ -52,10 +52,9 @@ impl Durable for SizeEstimate {
             nodes: HashMap::new(),
         };
         fill(&mut batch)?;
-        batch
-            .nodes
-            .iter()
-            .for_each(|(id, node)| self.add(id, node, PUT_FILL_PERCENT));
+        for (id, node) in &batch.nodes {
+            self.add(id, node, PUT_FILL_PERCENT);
+        }
         Ok(())
     }
 

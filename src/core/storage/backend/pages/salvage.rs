@@ -11,13 +11,17 @@ use std::{
 };
 
 use super::{
-    super::{
-        BackendError, Durable, Result, Table,
-        lmdb::rows::{CHECKSUM_BYTES, checksum},
-        table::{BACKEND_KEY_BYTES_MAX, ETCD_SIZE_TREE},
+    layout::{
+        BIG_VALUE, BRANCH, KEY_LENGTH_AT, LEAF, MetaPage, NODE_KIND_AT, OVERFLOW, PAGE_HEAD,
+        PAGE_KIND_AT, Page, PageError, ROW_HEAD, Tree, damage, newest, number, short,
     },
-    BIG_VALUE, BRANCH, LEAF, MetaPage, OVERFLOW, PAGE_HEAD, Page, PageError, ROW_HEAD, Tree, Walk,
-    check_leaf, damage, free_pages, newest, number, read_at, short,
+    leaf::check_leaf,
+    walk::{Walk, free_pages, read_at},
+};
+use crate::backend::{
+    BackendError, Durable, Result, Table,
+    lmdb::rows::{CHECKSUM_BYTES, checksum},
+    table::{BACKEND_KEY_BYTES_MAX, ETCD_SIZE_TREE},
 };
 
 const LEAVES_PER_COMMIT: usize = 4096;
@@ -249,10 +253,9 @@ impl Source {
         listed
             .and_then(|()| free.into_iter().try_for_each(|page| walk.take(page)))
             .ok()?;
-        walk.used
-            .iter_mut()
-            .skip(walk.pages)
-            .for_each(|is_free| *is_free = true);
+        for is_free in walk.used.iter_mut().skip(walk.pages) {
+            *is_free = true;
+        }
         Some(walk.used)
     }
 
@@ -322,7 +325,7 @@ impl Source {
             }
             let bytes = self.page(page);
             let has_header = number(&bytes[..8]) == page;
-            let kind = has_header.then(|| short(&bytes, 10) as u16);
+            let kind = has_header.then(|| short(&bytes, PAGE_KIND_AT) as u16);
             match kind {
                 Some(BRANCH) => {}
                 _ if commit.linked.contains_key(&page) => leaves.push((page, Origin::Linked)),
@@ -346,7 +349,7 @@ impl Source {
     ) -> Result<()> {
         for &(page, origin) in leaves {
             let bytes = self.page(page);
-            let listed: BTreeSet<_> = Page::read(&bytes, page, short(&bytes, 10) as u16)
+            let listed: BTreeSet<_> = Page::read(&bytes, page, short(&bytes, PAGE_KIND_AT) as u16)
                 .iter()
                 .flat_map(nodes)
                 .collect();
@@ -395,10 +398,10 @@ impl Source {
     fn row<'a>(&self, node: &'a [u8]) -> Option<ValidRow<'a>> {
         let (head, rest) = node.split_at_checked(ROW_HEAD)?;
         let (key, rest) = rest
-            .split_at_checked(short(head, 6))
+            .split_at_checked(short(head, KEY_LENGTH_AT))
             .filter(|(key, _)| (1..=BACKEND_KEY_BYTES_MAX).contains(&key.len()))?;
         let length = number(&head[..4]);
-        let mut value = if short(head, 4) as u16 & BIG_VALUE == 0 {
+        let mut value = if short(head, NODE_KIND_AT) as u16 & BIG_VALUE == 0 {
             rest.get(..length as usize)?.to_vec()
         } else {
             let place =

@@ -1,0 +1,113 @@
+//! Applies the commands for alarms, and refuses the commands that an alarm forbids.
+
+use quorate_proto::{
+    etcdserverpb::{AlarmRequest, alarm_request::AlarmAction},
+    storage::tree_entry::Action,
+};
+use quorate_raft::Configuration;
+
+use super::{
+    command::Command,
+    outcome::{Applied, Effect, Reply},
+    shared_state::SharedState,
+};
+use crate::{alarm::AlarmKind, membership::quorum, refusal::Refusal};
+
+/// Checks a command against the raised alarms. CORRUPT refuses all changes of keys, leases and
+/// history. NOSPACE refuses commands that may need space. CORRUPT takes precedence. Source:
+/// etcd 3.7, `server/etcdserver/apply/uber_applier.go`.
+pub(super) fn check(state: &SharedState, command: &Command) -> Result<(), Refusal> {
+    let alarms = state.alarms.read();
+    let changes = matches!(
+        command,
+        Command::Put(_)
+            | Command::DeleteRange(_)
+            | Command::Txn(_)
+            | Command::Tree(_)
+            | Command::TreeTxn(_)
+            | Command::Compact(_)
+            | Command::LeaseGrant(_)
+            | Command::LeaseRevoke(_)
+            | Command::LeaseExpire(_)
+    );
+    if changes && alarms.is_raised(AlarmKind::Corrupt) {
+        return Err(Refusal::Corrupt);
+    }
+    let grows = match command {
+        Command::LeaseGrant(_) => true,
+        Command::Tree(write) => write.action().stores(),
+        Command::TreeTxn(write) => {
+            let adds_entry = write
+                .entries
+                .iter()
+                .any(|entry| entry.action() != Action::Remove);
+            adds_entry || command.has_put()
+        }
+        _ => command.has_put(),
+    };
+    if grows && alarms.is_raised(AlarmKind::NoSpace) {
+        return Err(Refusal::NoSpace);
+    }
+    Ok(())
+}
+
+/// Lists, raises or disarms alarms.
+pub(super) fn apply(
+    state: &SharedState,
+    configuration: &Configuration,
+    request: &AlarmRequest,
+) -> Applied {
+    // The numbers of our own kinds mean nothing in etcd.
+    let is_known = |kind: &AlarmKind| {
+        matches!(kind, AlarmKind::NoSpace | AlarmKind::Corrupt) || !state.is_etcd_mode()
+    };
+    let kind = AlarmKind::from_number(request.alarm.cast_unsigned()).filter(is_known);
+    let may_exclude = may_exclude(state, configuration, request.member_id);
+    let mut alarms = state.alarms.write();
+    let generation = state.generation();
+    let member = request.member_id;
+    let mut effects = Vec::new();
+    let raised = match (request.action(), kind) {
+        (AlarmAction::Get, kind) => alarms
+            .iter()
+            .filter(|(raised, _)| {
+                kind.is_none_or(|kind| kind.public_type() == raised.public_type())
+            })
+            .collect(),
+        (AlarmAction::Activate, Some(AlarmKind::Damaged | AlarmKind::RepairRequested))
+            if !may_exclude =>
+        {
+            return Applied::refused(Refusal::TooManyDamaged);
+        }
+        (AlarmAction::Activate, Some(kind)) => {
+            alarms.raise(kind, member, &generation);
+            effects.push(Effect::AlarmRaised { kind, member });
+            vec![(kind, member)]
+        }
+        (AlarmAction::Deactivate, Some(kind)) => {
+            if alarms.disarm(kind, member, &generation) {
+                vec![(kind, member)]
+            } else {
+                Vec::new()
+            }
+        }
+        (AlarmAction::Activate | AlarmAction::Deactivate, None) => Vec::new(),
+    };
+    Applied::done(
+        Reply::Alarms {
+            revision: state.store.current_revision(),
+            raised,
+        },
+        effects,
+    )
+}
+
+/// Whether the undamaged voters are a quorum without this member.
+fn may_exclude(state: &SharedState, configuration: &Configuration, member: u64) -> bool {
+    let alarms = state.alarms.read();
+    let others = configuration
+        .voters
+        .iter()
+        .filter(|id| **id != member && !alarms.has(AlarmKind::Damaged, **id));
+    configuration.has(member) && others.count() >= quorum(configuration.voters.len())
+}

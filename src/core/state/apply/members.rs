@@ -1,0 +1,63 @@
+//! Applies the commands for members and for the version of the cluster.
+
+use quorate_proto::{etcdserverpb::MemberUpdateRequest, membershippb::ClusterMemberAttrSetRequest};
+
+use super::{
+    outcome::{Applied, Effect, Reply},
+    shared_state::SharedState,
+};
+use crate::{
+    alarm::AlarmKind,
+    membership::{Member, MemberChange, Operation},
+};
+
+/// Changes the list of members. A removed member no longer counts as damaged.
+pub(super) fn change(state: &SharedState, change: &MemberChange) -> Applied {
+    let generation = state.generation();
+    let member = change.member().id;
+    if let Err(refusal) = state.members.write().apply(change, &generation) {
+        return Applied::refused(refusal);
+    }
+    if change.operation() != Operation::Remove {
+        return Applied::done(Reply::Done, vec![Effect::MembersChanged]);
+    }
+    state
+        .alarms
+        .write()
+        .disarm(AlarmKind::Damaged, member, &generation);
+    Applied::done(Reply::Done, vec![Effect::MemberRemoved { member }])
+}
+
+/// Changes the peer URLs of a member.
+pub(super) fn update(state: &SharedState, request: &MemberUpdateRequest) -> Applied {
+    let member = Member {
+        id: request.id,
+        peer_urls: request.peer_ur_ls.clone(),
+        ..Member::default()
+    };
+    change(state, &MemberChange::new(Operation::Update, member))
+}
+
+/// Stores the name and the client URLs that a member has published.
+pub(super) fn set_attributes(
+    state: &SharedState,
+    request: &ClusterMemberAttrSetRequest,
+) -> Applied {
+    let own = request.member_attributes.clone().unwrap_or_default();
+    let generation = state.generation();
+    state
+        .members
+        .write()
+        .set_attributes(request.member_id, own.name, own.client_urls, &generation);
+    Applied::done(Reply::Done, vec![Effect::MembersChanged])
+}
+
+/// Sets the version of the cluster.
+pub(super) fn set_version(state: &SharedState, version: &str) -> Applied {
+    let version = version.to_owned();
+    state
+        .members
+        .write()
+        .set_cluster_version(version.clone(), &state.generation());
+    Applied::done(Reply::Done, vec![Effect::ClusterVersion { version }])
+}

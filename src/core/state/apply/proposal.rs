@@ -1,0 +1,139 @@
+//! Proposals: a command with its id and its user, as the data of a log entry.
+
+use bytes::{Buf, Bytes};
+use prost::{
+    DecodeError, Message,
+    encoding::{
+        DecodeContext, WireType, decode_key, decode_varint, encode_key, encode_varint,
+        encoded_len_varint, key_len, skip_field,
+    },
+};
+use quorate_proto::etcdserverpb::RequestHeader;
+
+use super::{command::Command, v2_request::V2Request};
+use crate::auth::Author;
+
+const TAG_HEADER: u32 = 100;
+
+/// A replicated command with its origin.
+#[derive(Clone, Debug, PartialEq)]
+pub struct Proposal {
+    /// Identifies the waiting request on the proposing member. Unique among pending proposals.
+    pub id: u64,
+    /// The user, as authenticated by the proposing member. Empty while authentication is disabled,
+    /// and for commands of the members themselves.
+    pub author: Author,
+    pub command: Command,
+}
+
+impl Proposal {
+    /// Encodes a proposal for the log, in one allocation.
+    pub fn encode(&self) -> Bytes {
+        Self::prepare(self.author.clone(), &self.command)(self.id)
+    }
+
+    /// Encodes a proposal whose id is not known yet. The result adds the id, without copying the
+    /// command.
+    pub fn prepare(author: Author, command: &Command) -> impl FnOnce(u64) -> Bytes + use<> {
+        let framed = |tag, len: usize| key_len(tag) + encoded_len_varint(len as u64) + len;
+        let mut header = RequestHeader {
+            id: u64::MAX,
+            username: author.user,
+            auth_revision: author.revision,
+        };
+        // The buffer begins with space for the longest header. The real one is later written to the
+        // end
+        // of that space, and the rest is cut off.
+        let header_max = framed(TAG_HEADER, Message::encoded_len(&header));
+        let body_len = command.body_len();
+        let mut out = Vec::with_capacity(header_max + framed(command.tag(), body_len));
+        out.resize(header_max, 0);
+        encode_key(command.tag(), WireType::LengthDelimited, &mut out);
+        encode_varint(body_len as u64, &mut out);
+        command.body().encode_to(&mut out);
+        move |id| {
+            header.id = id;
+            let unused = header_max - framed(TAG_HEADER, Message::encoded_len(&header));
+            prost::encoding::message::encode(
+                TAG_HEADER,
+                &header,
+                &mut &mut out[unused..header_max],
+            );
+            let mut out = Bytes::from(out);
+            out.advance(unused);
+            out
+        }
+    }
+
+    /// Returns the id of an encoded proposal without decoding the rest. `None` if the bytes do not
+    /// begin with one.
+    pub fn id_of(mut bytes: &[u8]) -> Option<u64> {
+        let header = (TAG_HEADER, WireType::LengthDelimited);
+        if decode_key(&mut bytes).ok()? != header || decode_varint(&mut bytes).ok()? == 0 {
+            return None;
+        }
+        // The id is the first field of the header. It is absent if it is 0.
+        if decode_key(&mut bytes).ok()? != (1, WireType::Varint) {
+            return None;
+        }
+        decode_varint(&mut bytes).ok()
+    }
+
+    /// Decodes the data of a log entry.
+    ///
+    /// # Errors
+    /// [`UnknownCommand`] if the bytes are not a proposal, or contain an unknown operation. The
+    /// entry must not be skipped then, since other members may have applied it.
+    pub fn decode(mut bytes: Bytes) -> Result<Self, UnknownCommand> {
+        if let Some(request) = V2Request::of(&bytes) {
+            return Ok(Self {
+                id: 0,
+                author: Author::default(),
+                command: request.command(),
+            });
+        }
+        let damaged = |error: DecodeError| UnknownCommand(error.to_string());
+        let mut header = RequestHeader::default();
+        let mut command = None;
+        while !bytes.is_empty() {
+            let (tag, wire_type) = decode_key(&mut bytes).map_err(damaged)?;
+            if wire_type != WireType::LengthDelimited {
+                skip_field(wire_type, tag, &mut bytes, DecodeContext::default())
+                    .map_err(damaged)?;
+                continue;
+            }
+            let len = decode_varint(&mut bytes).map_err(damaged)? as usize;
+            if len > bytes.len() {
+                return Err(UnknownCommand("an operation is cut off".into()));
+            }
+            let body = bytes.split_to(len);
+            if tag == TAG_HEADER {
+                header = RequestHeader::decode(body).map_err(damaged)?;
+            } else {
+                command = Command::decode_body(tag, body)
+                    .map_err(damaged)?
+                    .or(command);
+            }
+        }
+        let command = command
+            .ok_or_else(|| UnknownCommand("an operation that this version does not know".into()))?;
+        let RequestHeader {
+            id,
+            username: user,
+            auth_revision: revision,
+        } = header;
+        Ok(Self {
+            id,
+            author: Author { user, revision },
+            command,
+        })
+    }
+}
+
+/// The data of a log entry is damaged or contains an unknown operation.
+#[derive(Debug, thiserror::Error)]
+#[error("log entry: {0}")]
+pub struct UnknownCommand(String);
+
+#[cfg(test)]
+mod tests;

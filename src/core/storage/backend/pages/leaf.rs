@@ -1,0 +1,79 @@
+//! Checks and measures single leaves, cheaply enough for each read.
+
+use super::layout::{
+    BIG_VALUE, KEY_LENGTH_AT, LEAF, NODE_KIND_AT, NODES_START_AT, OVERFLOW, PAGE_HEAD,
+    PAGE_KIND_AT, Page, ROW_HEAD, Result, TABLE_END_AT, damage, even, number, short,
+};
+use crate::backend::Row;
+
+/// Checks that the nodes of a leaf fill it, and that none is listed twice. It takes no copy and
+/// compares no keys, so each search can afford it.
+pub(crate) fn check_leaf(bytes: &[u8]) -> Result<()> {
+    let page = Page::read(bytes, number(&bytes[..8]), LEAF)?;
+    // If the nodes fill the page, each one ends where another one starts, or at the end of the
+    // page. Then every offset occurs twice, and the exclusive or of all of them is 0.
+    let mut borders = short(bytes, NODES_START_AT) ^ bytes.len();
+    for row in 0..page.rows {
+        let at = page.row(row)?;
+        let head = &bytes[at..at + ROW_HEAD];
+        let value_bytes = if short(head, NODE_KIND_AT) as u16 & BIG_VALUE == 0 {
+            short(head, 0) | short(head, 2) << 16
+        } else {
+            8
+        };
+        borders ^= at ^ (at + even(ROW_HEAD + short(head, KEY_LENGTH_AT) + value_bytes));
+    }
+    if borders == 0 {
+        Ok(())
+    } else {
+        damage(format!("the rows of page {} do not fill it", page.number))
+    }
+}
+
+/// Checks that `page` is the first of enough overflow pages to hold a value of `length` bytes.
+pub(crate) fn check_large_value(page: &[u8], page_bytes: usize, length: usize) -> Result<()> {
+    /// The flag of a page that the open write transaction has changed.
+    const DIRTY: u16 = 0x10;
+    let needed = (PAGE_HEAD + length).div_ceil(page_bytes) as u64;
+    if short(page, PAGE_KIND_AT) as u16 & !DIRTY != OVERFLOW || number(&page[12..16]) < needed {
+        return damage(format!(
+            "page {} does not begin a value of {length} bytes",
+            number(&page[..8])
+        ));
+    }
+    Ok(())
+}
+
+/// Returns the row before `key`, which is a part of a checked leaf. `None` unless all of that row
+/// is in this leaf.
+pub(crate) fn row_before<'a>(leaf: &'a [u8], key: &[u8]) -> Option<Row<'a>> {
+    let node = u16::try_from(
+        key.as_ptr()
+            .addr()
+            .checked_sub(leaf.as_ptr().addr() + ROW_HEAD)?,
+    )
+    .ok()?;
+    let (nodes, _) = leaf
+        .get(PAGE_HEAD..short(leaf.get(..PAGE_HEAD)?, TABLE_END_AT))?
+        .as_chunks::<2>();
+    let row = nodes
+        .iter()
+        .position(|at| *at == node.to_le_bytes())?
+        .checked_sub(1)?;
+    let (head, rest) = leaf
+        .get(short(&nodes[row], 0)..)?
+        .split_at_checked(ROW_HEAD)?;
+    let (key, rest) = rest.split_at_checked(short(head, KEY_LENGTH_AT))?;
+    (short(head, NODE_KIND_AT) == 0).then_some((key, rest.get(..short(head, 0))?))
+}
+
+/// Returns the bytes that a row takes in a leaf. If it would take more than half of the leaf, its
+/// value is on overflow pages, and the leaf holds only a page number.
+pub(crate) fn bytes_in_leaf(key_bytes: usize, value_bytes: usize, page_bytes: usize) -> usize {
+    let with = |value_bytes| 2 + even(ROW_HEAD + key_bytes + value_bytes);
+    if with(value_bytes) <= (page_bytes - PAGE_HEAD) / 2 {
+        with(value_bytes)
+    } else {
+        with(8)
+    }
+}
