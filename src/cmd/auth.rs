@@ -1,5 +1,6 @@
 //! `auth`: enables and disables authentication, and shows whether it is enabled.
 
+use quorate_client::call;
 use quorate_proto::etcdserverpb::{
     AuthDisableRequest, AuthEnableRequest, AuthRoleAddRequest, AuthStatusRequest,
     AuthUserGrantRoleRequest,
@@ -7,7 +8,6 @@ use quorate_proto::etcdserverpb::{
 
 use super::support::{
     args::unused_args::UnusedArgs,
-    client::call,
     context::{Context, Session},
     error::CliError,
     output::{AuthReply, Reply, row},

@@ -2,18 +2,13 @@
 
 use std::{ffi::OsString, fs, path::PathBuf};
 
+use quorate_client::keys::{requests, tree};
 use quorate_proto::etcdserverpb::{
     Compare,
     compare::{CompareTarget, TargetUnion},
 };
 
-use super::support::{
-    context::Session,
-    error::CliError,
-    key,
-    keys::{requests, tree},
-    output::row,
-};
+use super::support::{context::Session, error::CliError, key, output::row};
 
 /// Write a key only if it has the expected value or revision
 ///

@@ -6,7 +6,11 @@
 use std::{sync::Arc, time::Duration};
 
 use quorate_bench::{Arrivals, Distribution, Pace, check::Writes};
-use quorate_client::keys::{range::prefix_range, requests::with_prefix};
+use quorate_client::{
+    Client, address, call,
+    gotext::quote,
+    keys::{range::prefix_range, requests::with_prefix},
+};
 use quorate_proto::etcdserverpb::{
     CompactionRequest, DefragmentRequest, DeleteRangeRequest, RangeRequest,
 };
@@ -16,10 +20,8 @@ use super::{
     bench::flags::{complete_password, parse_duration},
     support::{
         args::{extensions::HEADING, global::Global, unused_args::UnusedArgs},
-        client::{Client, address, call},
         context::Context,
         error::{CliError, Kind, note},
-        gotext::quote,
         output::{Output, row},
         personality::Personality,
         signals::Signals,

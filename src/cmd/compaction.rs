@@ -2,13 +2,12 @@
 
 use std::ffi::OsString;
 
+use quorate_client::{call, gotext::parse_int};
 use quorate_proto::etcdserverpb::CompactionRequest;
 
 use super::support::{
-    client::call,
     context::Context,
     error::{CliError, Kind},
-    gotext::parse_int,
     key,
     output::row,
 };

@@ -1,10 +1,8 @@
 //! `cp`: copies keys.
 
-use super::support::{
-    context::Session,
-    error::CliError,
-    keys::copy::{CopyArgs, Mode},
-};
+use quorate_client::keys::copy::Mode;
+
+use super::support::{context::Session, error::CliError, keys::copy::CopyArgs};
 
 /// Copy a key, or all keys below a prefix
 ///

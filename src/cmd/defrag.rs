@@ -2,16 +2,18 @@
 
 use std::{path::PathBuf, time::Instant};
 
+use quorate_client::{
+    call,
+    gotext::{format_duration, human_bytes},
+};
 use quorate_core::offline::defragment::defragment;
 use quorate_proto::etcdserverpb::DefragmentRequest;
 
 use super::support::{
     args::unused_args::UnusedArgs,
-    client::call,
-    cluster::endpoints::endpoints,
+    client::endpoints::endpoints,
     context::Context,
     error::{CliError, Kind, note},
-    gotext::{format_duration, human_bytes},
     output::{Cell, Output, row},
 };
 

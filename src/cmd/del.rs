@@ -2,6 +2,11 @@
 
 use std::{ffi::OsString, time::Duration};
 
+use quorate_client::{
+    call,
+    gotext::quote,
+    keys::{requests, scan::Scan},
+};
 use quorate_proto::etcdserverpb::{
     DeleteRangeRequest, DeleteRangeResponse, RangeRequest, request_op::Request,
     response_op::Response,
@@ -9,12 +14,9 @@ use quorate_proto::etcdserverpb::{
 
 use super::support::{
     args::extensions,
-    client::call,
     context::{Context, Session},
     error::{CliError, note},
-    gotext::quote,
     key,
-    keys::{requests, scan::Scan},
     output::{Cell, Reply, row},
 };
 

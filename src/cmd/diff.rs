@@ -3,6 +3,7 @@
 use std::{ffi::OsString, path::PathBuf};
 
 use quorate_backup::SavedKeys;
+use quorate_client::keys::{requests::with_prefix, scan::Scan};
 use quorate_proto::mvccpb::KeyValue;
 
 use super::support::{
@@ -11,7 +12,7 @@ use super::support::{
     context::Session,
     error::{CliError, Kind},
     key,
-    keys::{progress, requests::with_prefix, scan::Scan, text_diff},
+    keys::{progress, text_diff},
 };
 
 /// Compare keys with a revision, another cluster or a snapshot

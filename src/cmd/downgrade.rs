@@ -2,11 +2,11 @@
 
 use std::ffi::OsString;
 
+use quorate_client::Retry;
 use quorate_proto::etcdserverpb::{DowngradeRequest, downgrade_request::DowngradeAction};
 
 use super::support::{
-    args::unused_args::UnusedArgs, client::Retry, context::Context, error::CliError, key,
-    output::Reply,
+    args::unused_args::UnusedArgs, context::Context, error::CliError, key, output::Reply,
 };
 
 /// Prepare the cluster for members of the previous minor version

@@ -2,10 +2,11 @@
 
 use std::ffi::OsString;
 
+use quorate_client::call;
 use quorate_proto::storage::{PrefixUsage, UsageRequest};
 
 use super::support::{
-    client::{call, own_call_error},
+    client::own_call_error,
     context::Context,
     error::{CliError, note},
     key,

@@ -3,18 +3,20 @@
 use std::{env, ffi::OsString, fs, path::Path};
 
 use bytes::Bytes;
+use quorate_client::{
+    Client,
+    gotext::quote,
+    keys::{requests, tree},
+};
 use quorate_proto::mvccpb::KeyValue;
 
 use super::support::{
-    client::Client,
     context::Session,
     error::{CliError, Kind, note},
-    gotext::quote,
     key,
-    keys::{requests, text_diff, tree},
-    output::{
-        Decode, row, {self},
-    },
+    keys::text_diff,
+    output,
+    output::{Decode, row},
     signals::Signals,
 };
 

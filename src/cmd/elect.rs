@@ -3,7 +3,7 @@
 use std::{ffi::OsString, time::Duration};
 
 use bytes::Bytes;
-use quorate_client::{Lease, keys::requests, rpc_error};
+use quorate_client::{Connection, Error as RpcError, Lease, Retry, keys::requests, rpc_error};
 use quorate_proto::{
     etcdserverpb::RangeResponse,
     v3electionpb::{LeaderRequest, LeaderResponse},
@@ -11,7 +11,6 @@ use quorate_proto::{
 use tokio::time::sleep;
 
 use super::support::{
-    client::{Connection, Retry, RpcError},
     context::{Context, Session},
     error::{CliError, Kind},
     key,

@@ -2,12 +2,12 @@
 
 use std::{process::ExitCode, time::Duration};
 
+use quorate_client::gotext::parse_duration;
 use quorate_core::config::LogLevel;
 use quorate_proxy::{endpoints::MemberAddress, gateway::TcpGateway, listener::Listener};
 
 use super::support::{
     error::CliError,
-    gotext::parse_duration,
     notify::notify_ready,
     proxy::{
         endpoints::{EndpointFlags, file},

@@ -2,6 +2,11 @@
 
 use std::ffi::OsString;
 
+use quorate_client::{
+    Client, Connection, Retry, call,
+    gotext::{flag_int, quote},
+    keys::scan::Scan,
+};
 use quorate_proto::{
     etcdserverpb::{
         RangeRequest, RangeResponse,
@@ -12,12 +17,9 @@ use quorate_proto::{
 use tonic::{Code, Request, Response, Status};
 
 use super::support::{
-    client::{Client, Connection, Retry, call},
     context::Context,
     error::{CliError, Kind},
-    gotext::{flag_int, quote},
     key,
-    keys::scan::Scan,
     output::{Format, Reply, Row, key_row, row},
     personality::Personality,
 };

@@ -8,18 +8,19 @@ use std::{
 };
 
 use bytes::Bytes;
-use quorate_client::{Client, Error, Lease, Lock, keys::requests};
+use quorate_client::{
+    Client, Error, Lease, Lock,
+    gotext::{flag_int, quote},
+    keys::requests,
+};
 use tokio::process::Command;
 
 use super::support::{
     args::extensions,
     context::{Context, Session},
     error::{CliError, Kind, note},
-    gotext::{flag_int, quote},
-    key,
-    output::{
-        Format, Reply, {self},
-    },
+    key, output,
+    output::{Format, Reply},
     personality::Personality,
     signals::Signals,
 };

@@ -6,19 +6,15 @@
 use std::{ffi::OsString, time::Duration};
 
 use jiff::Timestamp;
+use quorate_client::{gotext::quote, keys::requests, watcher, watcher::Watcher};
 use quorate_proto::mvccpb::{KeyValue, event::EventType};
 use tokio::time::timeout;
 
 use super::support::{
     context::Session,
     error::{CliError, Kind, note},
-    gotext::quote,
     key,
-    keys::requests,
     output::{Cell, Decode, Row, event_cell, row},
-    watcher::{
-        Watcher, {self},
-    },
 };
 
 /// Time without a response after which progress is requested. It cannot be requested at once: old

@@ -2,12 +2,9 @@
 
 use std::ffi::OsString;
 
-use super::support::{
-    context::Session,
-    error::CliError,
-    key,
-    keys::children::{Children, child_row},
-};
+use quorate_client::keys::children::Children;
+
+use super::support::{context::Session, error::CliError, key, keys::children::child_row};
 
 /// List the keys and directories below a prefix, with counts
 #[derive(Debug, clap::Args)]

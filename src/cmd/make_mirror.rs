@@ -3,15 +3,12 @@
 use std::{ffi::OsString, num::NonZeroUsize, time::Duration};
 
 use clap::ArgAction;
-use quorate_client::mirror::{Mirror, MirrorOptions};
-
-use super::support::{
-    args::global::Global,
-    context::Context,
-    error::CliError,
+use quorate_client::{
     gotext::{flag_int, parse_bool},
-    key, output,
+    mirror::{Mirror, MirrorOptions},
 };
+
+use super::support::{args::global::Global, context::Context, error::CliError, key, output};
 
 /// Time between two reports of the number of copied changes.
 /// Source: etcd 3.7, `etcdctl/ctlv3/command/make_mirror_command.go`.

@@ -2,16 +2,15 @@
 
 use std::ffi::OsString;
 
+use quorate_client::{call, gotext::parse_uint};
 use quorate_proto::etcdserverpb::{MoveLeaderRequest, StatusRequest};
 
 use super::{
     member,
     support::{
         args::extensions,
-        client::call,
         context::Context,
         error::{CliError, Kind},
-        gotext::parse_uint,
         key,
         output::Reply,
     },

@@ -9,16 +9,18 @@ use std::{
     path::PathBuf,
 };
 
+use quorate_client::{
+    Client, call,
+    gotext::{flag_int, parse_int},
+    keys::requests,
+};
 use quorate_proto::etcdserverpb::{LeaseGrantRequest, LeaseRevokeRequest, PutRequest};
 
 use super::support::{
     args::extensions,
-    client::{Client, call},
     context::{Context, Session},
     error::CliError,
-    gotext::{flag_int, parse_int},
     key::bytes,
-    keys::requests,
     output::{Cell, Reply, row},
 };
 

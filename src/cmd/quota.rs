@@ -3,10 +3,11 @@
 use std::ffi::OsString;
 
 use bytesize::ByteSize;
+use quorate_client::call;
 use quorate_proto::storage::{ListQuotasRequest, Quota};
 
 use super::support::{
-    client::{call, own_call_error},
+    client::own_call_error,
     context::Context,
     error::CliError,
     key,

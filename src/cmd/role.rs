@@ -3,6 +3,7 @@
 use std::ffi::OsString;
 
 use bytes::Bytes;
+use quorate_client::{call, keys::range::prefix_end};
 use quorate_proto::{
     authpb::{Permission, permission::Type},
     etcdserverpb::{
@@ -13,12 +14,10 @@ use quorate_proto::{
 
 use super::support::{
     args::ignored,
-    client::call,
     context::Context,
     error::CliError,
-    key::{
-        bytes, prefix_end, text, texts, {self},
-    },
+    key,
+    key::{bytes, text, texts},
     output::{AuthReply, Reply, write_range},
     personality::Personality,
 };

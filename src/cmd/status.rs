@@ -8,19 +8,20 @@ use std::{
 };
 
 use console::{Color, style};
-
-use super::support::{
+use quorate_client::{
     cluster::{
         overview,
         status::StatusCollector,
         view::{MemberStatus, MemberView, View},
     },
+    gotext::{format_duration, parse_duration},
+};
+
+use super::support::{
     context::Context,
     error::{CliError, Kind, note},
-    gotext::{format_duration, parse_duration},
-    output::{
-        Cell, Row, row, {self},
-    },
+    output,
+    output::{Cell, Row, row},
     signals::Signals,
 };
 

@@ -4,11 +4,11 @@ use std::{cmp::Reverse, collections::BTreeMap};
 
 use console::Term;
 use futures_util::future::join_all;
+use quorate_client::call;
 use quorate_proto::storage::{ActivityRequest, Traffic};
 
 use super::support::{
-    client::{call, own_call_error},
-    cluster::endpoints::endpoints,
+    client::{endpoints::endpoints, own_call_error},
     context::Context,
     error::{CliError, Kind, note},
     output::{Cell, Row, clear_screen, row},

@@ -3,15 +3,10 @@
 use std::ffi::OsString;
 
 use console::style;
+use quorate_client::keys::children::Children;
 
 use super::support::{
-    context::Session,
-    error::CliError,
-    key,
-    keys::children::{Children, child_row},
-    output::{
-        row, {self},
-    },
+    context::Session, error::CliError, key, keys::children::child_row, output, output::row,
 };
 
 /// Draw the keys below a prefix as a tree, with counts

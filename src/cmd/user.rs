@@ -2,6 +2,7 @@
 
 use std::ffi::OsString;
 
+use quorate_client::call;
 use quorate_proto::{
     authpb::UserAddOptions,
     etcdserverpb::{
@@ -13,13 +14,11 @@ use quorate_proto::{
 
 use super::support::{
     args::ignored,
-    client::call,
     context::Context,
     error::{CliError, Kind},
     key::texts,
-    output::{
-        AuthReply, Reply, {self},
-    },
+    output,
+    output::{AuthReply, Reply},
     terminal,
 };
 
@@ -45,7 +44,7 @@ pub(crate) enum Verb {
             require_equals = true,
             default_value = "true",
             default_missing_value = "true",
-            value_parser = super::support::gotext::parse_bool,
+            value_parser = quorate_client::gotext::parse_bool,
         )]
         interactive: bool,
         /// Password of the new user
@@ -99,7 +98,7 @@ pub(crate) enum Verb {
             require_equals = true,
             default_value = "true",
             default_missing_value = "true",
-            value_parser = super::support::gotext::parse_bool,
+            value_parser = quorate_client::gotext::parse_bool,
         )]
         interactive: bool,
     },

@@ -3,19 +3,20 @@
 use std::{ffi::OsString, time::Duration};
 
 use bytes::Bytes;
+use quorate_client::{
+    Client,
+    gotext::{format_duration, parse_duration, quote},
+    keys::requests,
+    watcher,
+    watcher::Watcher,
+};
 use quorate_proto::mvccpb::KeyValue;
 
 use super::support::{
-    client::Client,
     context::Session,
     error::{CliError, Kind},
-    gotext::{format_duration, parse_duration, quote},
     key,
-    keys::requests,
     output::key_row,
-    watcher::{
-        Watcher, {self},
-    },
 };
 
 /// Wait until a key exists, changes, has a value or is deleted

@@ -1,10 +1,11 @@
 //! `alarm disarm`: deactivates all alarms, one by one.
 
+use quorate_client::call;
 use quorate_proto::etcdserverpb::{AlarmRequest, AlarmResponse, alarm_request::AlarmAction};
 
 use super::list::alarms;
 use crate::cmd::support::{
-    args::unused_args::UnusedArgs, client::call, context::Context, error::CliError, output::Reply,
+    args::unused_args::UnusedArgs, context::Context, error::CliError, output::Reply,
 };
 
 /// Disarm all alarms

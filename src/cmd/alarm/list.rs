@@ -1,16 +1,13 @@
 //! `alarm list`.
 
+use quorate_client::{Client, Error as RpcError, call};
 use quorate_proto::etcdserverpb::{
     AlarmRequest, AlarmResponse, AlarmType, alarm_request::AlarmAction,
 };
 use tokio::time::Instant;
 
 use crate::cmd::support::{
-    args::unused_args::UnusedArgs,
-    client::{Client, RpcError, call},
-    context::Context,
-    error::CliError,
-    output::Reply,
+    args::unused_args::UnusedArgs, context::Context, error::CliError, output::Reply,
 };
 
 /// List all alarms

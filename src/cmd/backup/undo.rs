@@ -6,9 +6,9 @@ use quorate_backup::{
     Rebuilt,
     undo::{Comparison, Plan, Remarks, Undo, Writer},
 };
+use quorate_client::Client;
 
 use crate::cmd::support::{
-    client::Client,
     context::Session,
     error::{CliError, Kind, note},
     keys::{progress, text_diff},

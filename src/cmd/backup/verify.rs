@@ -3,12 +3,12 @@
 use std::time::Duration;
 
 use quorate_backup::{CLOCK_SKEW_MILLIS_MAX, Error, History, Verified, format_time, now};
+use quorate_client::gotext::{format_duration, human_bytes};
 
 use super::source::Source;
 use crate::cmd::support::{
     backup::parse_period,
     error::{CliError, Kind, note},
-    gotext::{format_duration, human_bytes},
     output::{Cell, Output, row},
 };
 

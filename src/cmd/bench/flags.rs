@@ -5,10 +5,11 @@ use std::{path::PathBuf, sync::Arc, time::Duration};
 use anyhow::{Context, bail};
 use clap::ValueEnum;
 use quorate_bench::{Endpoint, Pace, Rounds, Settings};
+use quorate_client::gotext::parse_nanos;
 use quorate_net::tls::{ClientTls, ClientTlsSettings, IdentityFiles};
 use quorate_proto::etcdserverpb::AuthenticateRequest;
 
-use crate::cmd::support::{gotext::parse_nanos, terminal};
+use crate::cmd::support::terminal;
 
 /// Longest run. A much longer one could overflow the calculation of its end.
 const DURATION_MAX: Duration = Duration::from_secs(366 * 24 * 3600);

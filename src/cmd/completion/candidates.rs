@@ -3,6 +3,7 @@
 use std::{ffi::OsString, time::Duration};
 
 use clap::{Arg, Command};
+use quorate_client::{Client, call, gotext::Hex16, keys::children::Children};
 use quorate_proto::etcdserverpb::{
     AuthRoleListRequest, AuthUserListRequest, LeaseLeasesRequest, MemberListRequest,
 };
@@ -11,15 +12,11 @@ use crate::cmd::{
     help,
     support::{
         args::{
-            command_line::{
-                Line, {self},
-            },
+            command_line,
+            command_line::Line,
             operands::{Operand, operand},
         },
-        client::{Client, call},
         error::CliError,
-        gotext::Hex16,
-        keys::children::Children,
         personality::Personality,
     },
 };

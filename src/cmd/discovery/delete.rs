@@ -1,10 +1,11 @@
 //! `discovery delete`.
 
+use quorate_client::keys::requests::run_if;
 use quorate_core::startup::discovery::registry;
 use quorate_proto::etcdserverpb::{DeleteRangeRequest, request_op::Request, response_op::Response};
 
 use super::token::{TokenArg, TokenSession};
-use crate::cmd::support::{context::Context, error::CliError, keys::requests::run_if, output::row};
+use crate::cmd::support::{context::Context, error::CliError, output::row};
 
 /// Delete a token and its member registrations
 ///

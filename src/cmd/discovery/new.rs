@@ -1,5 +1,6 @@
 //! `discovery new`.
 
+use quorate_client::keys::requests::run_if;
 use quorate_core::startup::discovery::registry;
 use quorate_proto::etcdserverpb::{
     Compare, PutRequest,
@@ -11,7 +12,6 @@ use super::token::check_token;
 use crate::cmd::support::{
     context::Context,
     error::{CliError, Kind},
-    keys::requests::run_if,
     output,
 };
 

@@ -1,11 +1,11 @@
 //! `discovery show`.
 
+use quorate_client::call;
 use quorate_core::startup::discovery::registry;
 use quorate_proto::etcdserverpb::RangeRequest;
 
 use super::token::{TokenArg, TokenSession};
 use crate::cmd::support::{
-    client::call,
     context::Context,
     error::{CliError, Kind},
     output,

@@ -1,14 +1,13 @@
 //! `endpoint hashkv`.
 
+use quorate_client::{call, gotext::flag_int};
 use quorate_proto::etcdserverpb::HashKvRequest;
 
 use crate::cmd::support::{
     args::unused_args::UnusedArgs,
-    client::call,
-    cluster::endpoints::endpoints,
+    client::endpoints::endpoints,
     context::Context,
     error::{CliError, note},
-    gotext::flag_int,
     output::Reply,
 };
 

@@ -1,6 +1,7 @@
 //! `endpoint health`: checks a linearizable read through each endpoint, and that no alarm is
 //! raised.
 
+use quorate_client::{Client, call, gotext::format_duration};
 use quorate_proto::etcdserverpb::{AlarmType, RangeRequest};
 use tokio::{task::JoinSet, time::Instant};
 use tonic::Code;
@@ -9,11 +10,9 @@ use crate::cmd::{
     alarm::alarms,
     support::{
         args::unused_args::UnusedArgs,
-        client::{Client, call},
-        cluster::endpoints::find_endpoints,
+        client::endpoints::find_endpoints,
         context::Context,
         error::{CliError, Kind},
-        gotext::format_duration,
         output::{Health, Reply},
         personality::Personality,
     },

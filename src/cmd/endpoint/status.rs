@@ -1,11 +1,11 @@
 //! `endpoint status`.
 
+use quorate_client::call;
 use quorate_proto::etcdserverpb::StatusRequest;
 
 use crate::cmd::support::{
     args::unused_args::UnusedArgs,
-    client::call,
-    cluster::endpoints::endpoints,
+    client::endpoints::endpoints,
     context::Context,
     error::{CliError, Kind, note},
     output::Reply,

@@ -10,13 +10,13 @@ use std::{
 };
 
 use clap::{CommandFactory, Parser, Subcommand};
+use quorate_client::gotext::parse_duration;
 
 use super::{
     completion, defrag,
     snapshot::{hashkv, restore, status},
     support::{
         error::{CliError, Kind},
-        gotext::parse_duration,
         output::{Format, Output},
         runtime::runtime,
     },

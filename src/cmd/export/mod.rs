@@ -23,26 +23,20 @@ use std::{
 
 use bytes::Bytes;
 use lines::{directory_lines, lines};
+use quorate_client::{
+    Client,
+    keys::{requests::with_prefix, scan, scan::Scan, tree::Tree},
+    rpc_error::REQUIRED_COMPACTED,
+};
 use quorate_proto::{etcdserverpb::RangeRequest, mvccpb::KeyValue};
 use resume::{Checkpoint, open_partial};
 
 use super::support::{
-    client::Client,
     context::Session,
     error::{CliError, Kind},
     key,
-    keys::{
-        progress::{
-            RateLimit, {self},
-        },
-        requests::with_prefix,
-        scan::{
-            Scan, {self},
-        },
-        tree::Tree,
-    },
+    keys::{progress, progress::RateLimit},
     output::{Decode, Layout, row},
-    rpc_error::REQUIRED_COMPACTED,
 };
 
 /// Write keys and values as lines of JSON, for import

@@ -3,7 +3,7 @@
 use std::{ffi::OsString, path::PathBuf, sync::Arc, time::Duration};
 
 use anyhow::{bail, ensure};
-use quorate_client::Options;
+use quorate_client::{Options, gotext::parse_duration};
 use quorate_net::tls::{
     AutoTls, ClientTlsSettings, IdentityFiles, PeerCertificate, Protocols, ServerTls, TlsSettings,
     TlsVersion,
@@ -11,7 +11,6 @@ use quorate_net::tls::{
 use quorate_proxy::{endpoints::DIAL_TIMEOUT, grpc::Config};
 
 use crate::cmd::support::{
-    gotext::parse_duration,
     key,
     proxy::endpoints::{EndpointFlags, file},
 };

@@ -3,14 +3,16 @@
 use std::path::Path;
 
 use bytes::Bytes;
+use quorate_client::{
+    gotext::parse_int,
+    keys::{requests::BATCH_BYTES_MAX, tree},
+};
 use quorate_proto::etcdserverpb::PutRequest;
 use serde_json::Value;
 use tokio::io::{AsyncBufReadExt, AsyncRead, AsyncReadExt, BufReader};
 
 use crate::cmd::support::{
     error::{CliError, Kind},
-    gotext::parse_int,
-    keys::{requests::BATCH_BYTES_MAX, tree},
     output::from_lossless,
 };
 

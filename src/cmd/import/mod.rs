@@ -11,27 +11,25 @@ use std::{
 };
 
 use input::{Input, Line};
+use quorate_client::{
+    Client,
+    gotext::quote,
+    keys::{
+        requests,
+        requests::{BATCH_BYTES_MAX, BATCH_KEYS_MAX},
+        tree,
+        tree::{ExpiringDirectories, Tree},
+    },
+};
 use quorate_proto::{
     etcdserverpb::{RangeRequest, request_op::Request, response_op::Response},
     storage::tree_entry::Action,
 };
 
 use super::support::{
-    client::Client,
     context::Session,
     error::{CliError, Kind, note},
-    gotext::quote,
-    keys::{
-        progress::{
-            RateLimit, {self},
-        },
-        requests::{
-            BATCH_BYTES_MAX, BATCH_KEYS_MAX, {self},
-        },
-        tree::{
-            ExpiringDirectories, Tree, {self},
-        },
-    },
+    keys::{progress, progress::RateLimit},
     output::row,
 };
 

@@ -2,11 +2,10 @@
 
 use std::ffi::OsString;
 
+use quorate_client::{call, gotext::parse_int};
 use quorate_proto::etcdserverpb::LeaseGrantRequest;
 
-use crate::cmd::support::{
-    client::call, context::Context, error::CliError, gotext::parse_int, key, output::Reply,
-};
+use crate::cmd::support::{context::Context, error::CliError, key, output::Reply};
 
 /// Grant a lease
 #[derive(Clone, Debug, clap::Args)]

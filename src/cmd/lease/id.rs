@@ -2,7 +2,9 @@
 
 use std::ffi::OsStr;
 
-use crate::cmd::support::{error::CliError, gotext::parse_int, key};
+use quorate_client::gotext::parse_int;
+
+use crate::cmd::support::{error::CliError, key};
 
 /// Parses a lease id in hexadecimal.
 pub(crate) fn lease_id(arg: &OsStr) -> Result<i64, CliError> {

@@ -2,18 +2,19 @@
 
 use std::ffi::OsString;
 
+use quorate_client::{
+    Retry,
+    gotext::Hex16,
+    lease_renewal::{renew_once, renew_until_expired},
+};
 use quorate_proto::etcdserverpb::{LeaseKeepAliveRequest, LeaseKeepAliveResponse};
 
 use super::id::lease_id;
 use crate::cmd::support::{
-    client::Retry,
     context::Context,
     error::{CliError, Kind},
-    gotext::Hex16,
-    lease_renewal::{renew_once, renew_until_expired},
-    output::{
-        Format, Reply, {self},
-    },
+    output,
+    output::{Format, Reply},
     personality::Personality,
 };
 

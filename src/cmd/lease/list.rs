@@ -1,10 +1,10 @@
 //! `lease list`.
 
+use quorate_client::call;
 use quorate_proto::etcdserverpb::LeaseLeasesRequest;
 
 use crate::cmd::support::{
     args::unused_args::UnusedArgs,
-    client::call,
     context::Context,
     error::{CliError, Kind},
     output::Reply,

@@ -7,7 +7,8 @@ mod list;
 mod revoke;
 mod timetolive;
 
-pub(crate) use super::support::lease_renewal::renew_until_expired;
+pub(crate) use quorate_client::lease_renewal::renew_until_expired;
+
 use super::support::{context::Context, error::CliError};
 
 /// Grant, renew, list and revoke leases

@@ -2,10 +2,11 @@
 
 use std::ffi::OsString;
 
+use quorate_client::call;
 use quorate_proto::etcdserverpb::LeaseRevokeRequest;
 
 use super::id::lease_id;
-use crate::cmd::support::{client::call, context::Context, error::CliError, output::Reply};
+use crate::cmd::support::{context::Context, error::CliError, output::Reply};
 
 /// Revoke a lease, which deletes the keys attached to it
 #[derive(Clone, Debug, clap::Args)]

@@ -2,11 +2,11 @@
 
 use std::ffi::OsString;
 
+use quorate_client::call;
 use quorate_proto::etcdserverpb::LeaseTimeToLiveRequest;
 
 use super::id::lease_id;
 use crate::cmd::support::{
-    client::call,
     context::Context,
     error::{CliError, Kind},
     output::Reply,

@@ -2,20 +2,22 @@
 
 use std::{ffi::OsString, time::Duration};
 
-use quorate_client::membership::{
-    Goal, NewMember,
-    describe::{self, PlanStep},
+use quorate_client::{
+    call,
+    cluster::view::View,
+    gotext::parse_duration,
+    membership::{
+        Goal, NewMember,
+        describe::{self, PlanStep},
+    },
 };
 use quorate_proto::etcdserverpb::MemberAddRequest;
 
 use super::{guided, peer_urls::peer_urls};
 use crate::cmd::support::{
     args::extensions,
-    client::call,
-    cluster::view::View,
     context::Context,
     error::{CliError, Kind},
-    gotext::parse_duration,
     key,
     output::Reply,
 };

@@ -2,10 +2,10 @@
 
 use std::ffi::OsString;
 
+use quorate_client::{cluster::view::View, gotext::parse_uint};
+
 use crate::cmd::support::{
-    cluster::view::View,
     error::{CliError, Kind},
-    gotext::parse_uint,
     key,
 };
 

@@ -1,16 +1,18 @@
 //! `member list`.
 
+use quorate_client::{
+    call,
+    cluster::{
+        status::StatusCollector,
+        view::{MemberView, View},
+    },
+};
 use quorate_proto::etcdserverpb::MemberListRequest;
 
 use crate::cmd::{
     get::serializable,
     support::{
         args::{extensions, unused_args::UnusedArgs},
-        client::call,
-        cluster::{
-            status::StatusCollector,
-            view::{MemberView, View},
-        },
         context::Context,
         error::{CliError, note},
         output::{Cell, Layout, Reply, Row, health_cell, row},

@@ -20,10 +20,9 @@ mod update;
 
 pub(crate) use guided::print_step;
 use id::unknown_id;
-use quorate_client::membership::describe::PlanStep;
+use quorate_client::{cluster::view::View, membership::describe::PlanStep};
 
 use super::support::{
-    cluster::view::View,
     context::Context,
     error::{CliError, Kind},
 };

@@ -2,14 +2,16 @@
 
 use std::ffi::OsString;
 
-use quorate_client::membership::describe::{self, PlanStep};
+use quorate_client::{
+    call,
+    cluster::view::View,
+    membership::describe::{self, PlanStep},
+};
 use quorate_proto::etcdserverpb::MemberPromoteRequest;
 
 use super::{guided, id::member_id};
 use crate::cmd::support::{
     args::extensions,
-    client::call,
-    cluster::view::View,
     context::Context,
     error::{CliError, Kind},
     output::Reply,

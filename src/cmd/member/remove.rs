@@ -7,17 +7,19 @@
 
 use std::{ffi::OsString, time::Duration};
 
-use quorate_client::membership::Goal;
+use quorate_client::{
+    call,
+    cluster::{status::ClusterStatus, view::Found},
+    gotext::parse_duration,
+    membership::Goal,
+};
 use quorate_proto::etcdserverpb::MemberRemoveRequest;
 
 use super::{guided, id::member_id};
 use crate::cmd::support::{
     args::extensions,
-    client::call,
-    cluster::{status::ClusterStatus, view::Found},
     context::Context,
     error::{CliError, Kind, note},
-    gotext::parse_duration,
     key,
     output::Reply,
     personality::Personality,

@@ -2,6 +2,13 @@
 
 use std::time::Duration;
 
+use quorate_client::{
+    Client, call,
+    cluster::{
+        status::StatusCollector,
+        view::{Found, View},
+    },
+};
 use quorate_proto::{etcdserverpb::AlarmType, storage::RepairRequest};
 use tokio::time::{sleep, timeout};
 
@@ -9,11 +16,7 @@ use super::{guided, id::ambiguous_name};
 use crate::cmd::{
     alarm::alarms,
     support::{
-        client::{Client, call, own_call_error},
-        cluster::{
-            status::StatusCollector,
-            view::{Found, View},
-        },
+        client::own_call_error,
         context::Context,
         error::{CliError, Kind, note},
         output::{Cell, row},

@@ -2,15 +2,17 @@
 
 use std::{ffi::OsString, time::Duration};
 
-use quorate_client::membership::{Goal, NewMember, resume_replacement};
+use quorate_client::{
+    cluster::view::{Found, View},
+    gotext::parse_duration,
+    membership::{Goal, NewMember, resume_replacement},
+};
 
 use super::{failures, guided, peer_urls::peer_urls};
 use crate::cmd::support::{
     args::extensions,
-    cluster::view::{Found, View},
     context::Context,
     error::{CliError, Kind, note},
-    gotext::parse_duration,
     key,
 };
 
@@ -112,8 +114,9 @@ fn goal(view: &View, old: &str, new: NewMember, was_removed: bool) -> Result<Goa
 
 #[cfg(test)]
 mod tests {
+    use quorate_client::cluster::view::{Answer, MemberView};
+
     use super::*;
-    use crate::cmd::support::cluster::view::{Answer, MemberView};
 
     fn view() -> View {
         let member = MemberView {

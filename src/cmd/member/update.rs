@@ -2,14 +2,12 @@
 
 use std::ffi::OsString;
 
-use quorate_client::membership::describe::PlanStep;
+use quorate_client::{call, cluster::view::View, membership::describe::PlanStep};
 use quorate_proto::etcdserverpb::MemberUpdateRequest;
 
 use super::{guided, id::member_id, peer_urls::peer_urls};
 use crate::cmd::support::{
     args::extensions,
-    client::call,
-    cluster::view::View,
     context::Context,
     error::{CliError, Kind},
     output::Reply,

@@ -2,19 +2,22 @@
 
 use std::time::Duration;
 
-use quorate_proto::{metadata::NOT_ALL_QUORATE, storage::EndEtcdModeRequest};
-use tokio::time::{Instant, sleep};
-
-use crate::cmd::support::{
-    client::{call, own_call_error},
+use quorate_client::{
+    call,
     cluster::{
         overview,
         status::StatusCollector,
         view::{Answer, MemberStatus, MemberView},
     },
+    gotext::parse_duration,
+};
+use quorate_proto::{metadata::NOT_ALL_QUORATE, storage::EndEtcdModeRequest};
+use tokio::time::{Instant, sleep};
+
+use crate::cmd::support::{
+    client::own_call_error,
     context::Context,
     error::{CliError, Kind, note},
-    gotext::parse_duration,
     output,
 };
 

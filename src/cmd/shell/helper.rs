@@ -5,6 +5,7 @@ use std::{borrow::Cow, ffi::OsString};
 use bytes::Bytes;
 use clap::Command;
 use console::{Style, style};
+use quorate_client::{Client, gotext::quote};
 use rustyline::{
     completion::{Completer, Pair},
     highlight::{CmdKind, Highlighter},
@@ -21,15 +22,9 @@ use super::{
     scope::Scope,
 };
 use crate::cmd::{
-    completion::{
-        candidates::{
-            Candidates, {self},
-        },
-        {self},
-    },
-    support::{
-        args::operands::Operand, client::Client, context::Context, error::CliError, gotext::quote,
-    },
+    completion,
+    completion::{candidates, candidates::Candidates},
+    support::{args::operands::Operand, context::Context, error::CliError},
 };
 
 pub(crate) struct Helper {

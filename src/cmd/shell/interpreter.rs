@@ -9,6 +9,7 @@ use std::{
 };
 
 use clap::ValueEnum;
+use quorate_client::{Client, gotext::parse_int, keys::requests};
 
 use super::{
     error::invalid,
@@ -23,25 +24,13 @@ use crate::cmd::{
     catalog::{Cli, TOOLS, Verb, dispatch, print_help, run_help},
     help,
     support::{
-        args::{
-            command_line::{
-                Line, {self},
-            },
-            global::{
-                Global, {self},
-            },
-            ignored,
-        },
-        client::{
-            Client, {self},
-        },
+        args::{command_line, command_line::Line, global, global::Global, ignored},
+        client,
         context::{Context, ShellLink},
         error::{CliError, note},
-        gotext::parse_int,
-        keys::{progress::until_signal, requests},
-        output::{
-            Cell, Decode, FirstRow, Layout, Reply, printable, row, {self},
-        },
+        keys::progress::until_signal,
+        output,
+        output::{Cell, Decode, FirstRow, Layout, Reply, printable, row},
         personality::Personality,
     },
 };

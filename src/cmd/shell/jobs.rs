@@ -14,6 +14,12 @@ use std::{
 
 use console::style;
 use parking_lot::Mutex;
+use quorate_client::{
+    Client,
+    gotext::Hex16,
+    watcher,
+    watcher::{Watch, Watcher},
+};
 use quorate_proto::{etcdserverpb::WatchResponse, mvccpb::event::EventType};
 use tokio::sync::oneshot;
 
@@ -21,15 +27,10 @@ use super::error::invalid;
 use crate::cmd::{
     lease::renew_until_expired,
     support::{
-        client::Client,
         context::{Context, Session},
         error::{CliError, Kind, note},
-        gotext::Hex16,
         output::{Cell, Output, Reply, Row, printable, row},
         runtime::runtime,
-        watcher::{
-            Watch, Watcher, {self},
-        },
     },
 };
 

@@ -8,6 +8,7 @@ use std::{
 
 use bytes::Bytes;
 use clap::Command;
+use quorate_client::{gotext::unquote, keys::children::directory};
 
 use super::{
     error::invalid,
@@ -19,14 +20,11 @@ use crate::cmd::{
     catalog::parser_definitions,
     support::{
         args::{
-            command_line::{
-                Line, {self},
-            },
+            command_line,
+            command_line::Line,
             operands::{Operand, operand},
         },
         error::CliError,
-        gotext::unquote,
-        keys::children::directory,
         output::{Cell, Decode},
         personality::Personality,
     },

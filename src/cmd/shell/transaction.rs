@@ -1,5 +1,6 @@
 //! Parses and checks `if COMPARE [and …] then OPERATION [; …] [else OPERATION [; …]]`.
 
+use quorate_client::gotext::quote;
 use quorate_proto::etcdserverpb::{Compare, RequestOp, TxnRequest, request_op::Request};
 
 use super::{error::invalid, lexer::Token, scope::Scope};
@@ -8,7 +9,6 @@ use crate::cmd::{
     support::{
         args::{global, ignored},
         error::CliError,
-        gotext::quote,
         personality::Personality,
     },
     txn::script,

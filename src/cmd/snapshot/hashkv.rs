@@ -2,12 +2,12 @@
 
 use std::ffi::OsString;
 
+use quorate_client::gotext::flag_int;
 use quorate_core::offline::etcd_files;
 
 use crate::cmd::support::{
     backup::{failure, one_path, with_file},
     error::CliError,
-    gotext::flag_int,
     output::{Output, Reply},
 };
 

@@ -2,6 +2,7 @@
 
 use std::ffi::OsString;
 
+use quorate_client::gotext::flag_int;
 use quorate_core::offline::{
     DataPaths, OfflineError,
     etcd_files::Source,
@@ -12,7 +13,6 @@ use super::new_member::NewMemberArgs;
 use crate::cmd::support::{
     backup::{failure, one_path, progress_bar, with_file},
     error::{CliError, note},
-    gotext::flag_int,
     output::{Cell, Output, row},
 };
 

@@ -2,6 +2,7 @@
 
 use std::{ffi::OsString, path::Path};
 
+use quorate_client::{Retry, rpc_error};
 use quorate_core::offline::{OfflineError, etcd_files::IncomingBackup};
 use quorate_proto::etcdserverpb::SnapshotRequest;
 use tokio::time::timeout_at;
@@ -9,11 +10,10 @@ use tonic::Response;
 
 use crate::cmd::support::{
     backup::{object_at, one_path, progress_bar, restrict_new_files},
-    client::Retry,
     context::Context,
     error::{CliError, Kind},
     keys::progress::until_signal,
-    output, rpc_error,
+    output,
 };
 
 /// Save a snapshot of one member to a file

@@ -11,12 +11,10 @@ use std::{
 use indicatif::{ProgressBar, ProgressDrawTarget, ProgressStyle};
 use percent_encoding::percent_decode_str;
 use quorate_backup::{Error, SavedKeys, Store, scratch_file};
+use quorate_client::gotext::parse_duration;
 use quorate_core::offline::{OfflineError, etcd_files};
 
-use super::{
-    error::{CliError, Kind},
-    gotext::parse_duration,
-};
+use super::error::{CliError, Kind};
 
 /// Returns the only argument, a file or directory.
 pub(crate) fn one_path(command: &str, args: &[OsString]) -> Result<PathBuf, CliError> {

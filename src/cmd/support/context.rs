@@ -4,9 +4,10 @@ use std::io::{
     IsTerminal, {self},
 };
 
+use quorate_client::Client;
+
 use super::{
     args::{command_line::Line, global::Global},
-    client::Client,
     error::CliError,
     output::{FirstRow, Format, Mode, Output, OutputOptions},
     personality::Personality,

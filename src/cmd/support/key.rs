@@ -6,7 +6,7 @@ use std::{
 };
 
 use bytes::Bytes;
-pub(crate) use quorate_client::keys::range::prefix_end;
+use quorate_client::keys::range::prefix_end;
 
 use super::error::CliError;
 

@@ -2,10 +2,10 @@
 //!
 //! | purpose | modules |
 //! |---|---|
-//! | reading the command line | [`args`], [`personality`], [`key`], [`urls`], [`gotext`], [`terminal`] |
+//! | reading the command line | [`args`], [`personality`], [`key`], [`urls`], [`terminal`] |
 //! | running a command | [`context`], [`runtime`], [`signals`], [`error`] |
-//! | talking to a cluster | [`client`], [`rpc_error`], [`name_server`], [`cluster`] |
-//! | keys, watches, leases and locks | [`keys`], [`watcher`], [`lease_renewal`] |
+//! | talking to a cluster | [`client`], [`name_server`] |
+//! | output and progress for many keys | [`keys`] |
 //! | backup files | [`backup`] |
 //! | printing results | [`output`] |
 //! | servers and proxies | [`logging`], [`notify`], [`proxy`] |
@@ -13,7 +13,6 @@
 pub(crate) mod args;
 pub(crate) mod backup;
 pub(crate) mod client;
-pub(crate) mod cluster;
 pub(crate) mod context;
 pub(crate) mod error;
 pub(crate) mod key;
@@ -28,5 +27,3 @@ pub(crate) mod runtime;
 pub(crate) mod signals;
 pub(crate) mod terminal;
 pub(crate) mod urls;
-
-pub(crate) use quorate_client::{gotext, lease_renewal, rpc_error, watcher};

@@ -11,16 +11,15 @@ use std::{
     time::Duration,
 };
 
+use quorate_client::call;
 use quorate_proto::etcdserverpb::TxnRequest;
 
 use super::support::{
     args::{ignored, unused_args::UnusedArgs},
-    client::call,
     context::Context,
     error::{CliError, Kind},
-    output::{
-        Reply, {self},
-    },
+    output,
+    output::Reply,
     personality::Personality,
 };
 

@@ -2,6 +2,7 @@
 //! value"`.
 
 use clap::{Parser, Subcommand};
+use quorate_client::gotext::{parse_int, unquote};
 use quorate_proto::etcdserverpb::{
     Compare, RequestOp,
     compare::{CompareResult, CompareTarget, TargetUnion},
@@ -16,7 +17,6 @@ use crate::cmd::{
             words::{split_once, words},
         },
         error::{CliError, Kind},
-        gotext::{parse_int, unquote},
         personality::Personality,
     },
 };

@@ -4,13 +4,15 @@
 use std::{ffi::OsString, os::unix::ffi::OsStrExt};
 
 use clap::Parser;
+use quorate_client::{
+    gotext::{flag_int, quote},
+    watcher::Watch,
+};
 
 use crate::cmd::support::{
     args::command_line,
     error::CliError,
-    gotext::{flag_int, quote},
     key::{bytes, open_range},
-    watcher::Watch,
 };
 
 const COUNT: &str = "bad number of arguments";

@@ -6,13 +6,11 @@ use std::{
     process::Stdio,
 };
 
+use quorate_client::gotext::quote;
 use quorate_proto::mvccpb::{Event, event::EventType};
 use tokio::process::Command;
 
-use crate::cmd::support::{
-    error::{CliError, Kind, note},
-    gotext::quote,
-};
+use crate::cmd::support::error::{CliError, Kind, note};
 
 /// Runs the command, if there is one, with the event in its environment. Waits until it ends, so
 /// that events are handled in order.

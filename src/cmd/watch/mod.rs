@@ -11,17 +11,19 @@ mod exec;
 use std::{collections::HashMap, env, ffi::OsString, os::unix::ffi::OsStrExt};
 
 use args::{Options, WatchCommand};
+use quorate_client::{
+    Error as RpcError,
+    watcher::{Watch, WatchId, Watcher, reason},
+};
 use quorate_proto::etcdserverpb::WatchResponse;
 use tokio::io::{AsyncBufReadExt, BufReader};
 
 use super::support::{
     args::words::words,
-    client::RpcError,
     context::{Context, Session},
     error::{CliError, Kind, note},
     output::Reply,
     personality::Personality,
-    watcher::{Watch, WatchId, Watcher, reason},
 };
 
 /// Watch a key or a range of keys

@@ -4,12 +4,10 @@ use std::{env, fs, path::PathBuf};
 
 use anyhow::Context;
 use quorate_bench::{Distribution, Report, SLOTS_PER_SECOND, Slot, rounded};
+use quorate_client::gotext::format_duration;
 use serde_json::json;
 
-use crate::cmd::{
-    bench::{flags::Shared, output::text::of_hash_check},
-    support::gotext::format_duration,
-};
+use crate::cmd::bench::{flags::Shared, output::text::of_hash_check};
 
 const PERCENTILES: [f64; 8] = [10.0, 25.0, 50.0, 75.0, 90.0, 95.0, 99.0, 99.9];
 const HISTOGRAM_STEPS: usize = 10;

@@ -5,8 +5,7 @@ use std::time::Duration;
 use quorate_bench::{
     Comparison, Figures, HashCheck, LatencyUs, LoadResult, Medians, Part, Report, Suite,
 };
-
-use crate::cmd::support::gotext::{format_duration, human_bytes};
+use quorate_client::gotext::{format_duration, human_bytes};
 
 /// Returns the results of one run.
 pub(crate) fn of_report(report: &Report) -> String {

@@ -3,6 +3,7 @@
 
 use std::time::Duration;
 
+use quorate_client::address;
 use quorate_core::{
     config::{ClusterSource, ServiceDiscovery, SrvDiscovery, UserPassword},
     startup::discovery::registry,
@@ -16,7 +17,7 @@ use crate::cmd::{
         flags::{Flag, TypedFlag},
         settings::Settings,
     },
-    support::{client::address, name_server::name_server},
+    support::name_server::name_server,
 };
 
 /// The source of the initial member list.

@@ -2,7 +2,9 @@
 
 use std::collections::BTreeMap;
 
-use crate::cmd::{serve::error::ConfigError, support::gotext::parse_bool};
+use quorate_client::gotext::parse_bool;
+
+use crate::cmd::serve::error::ConfigError;
 
 /// All gates of etcd 3.6 and 3.7. Those that [`Gates`] lacks have no effect here.
 const GATES: [&str; 11] = [

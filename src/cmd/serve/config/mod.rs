@@ -12,6 +12,7 @@ mod users;
 use std::{net::IpAddr, path::PathBuf, time::Duration};
 
 pub(super) use logging::log_config;
+use quorate_client::gotext::{from_nanos, parse_nanos};
 use quorate_core::config::{
     AutoCompaction, BootstrapError, ClusterSource, InitialMember, ListenUrl, ServerConfig,
     TracingConfig, UrlAddress,
@@ -23,10 +24,7 @@ use super::{
     flags::{self, Flag, List, Support, TypedFlag, former},
     settings::{Origin, Settings},
 };
-use crate::cmd::support::{
-    gotext::{from_nanos, parse_nanos},
-    urls,
-};
+use crate::cmd::support::urls;
 
 /// A larger `--max-request-bytes` causes a warning: very large requests delay all others.
 const REQUEST_BYTES_WARN: u64 = 10 * 1024 * 1024;

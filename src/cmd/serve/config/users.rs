@@ -2,12 +2,10 @@
 
 use std::{path::PathBuf, time::Duration};
 
+use quorate_client::gotext::{from_nanos, parse_nanos};
 use quorate_core::security::users::{AuditTarget, AuthConfig, JwtConfig, TokenConfig};
 
-use crate::cmd::{
-    serve::{error::UserFlagError, flags, settings::Settings},
-    support::gotext::{from_nanos, parse_nanos},
-};
+use crate::cmd::serve::{error::UserFlagError, flags, settings::Settings};
 
 /// The costs that bcrypt supports. Other values mean the default.
 /// Source: etcd 3.7, `server/auth/store.go`.

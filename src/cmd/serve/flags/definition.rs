@@ -5,10 +5,9 @@
 
 use std::{marker::PhantomData, ops::Deref, path::PathBuf, time::Duration};
 
-use crate::cmd::support::{
-    gotext::{from_nanos, parse_bool, parse_int, parse_nanos, parse_uint},
-    urls,
-};
+use quorate_client::gotext::{from_nanos, parse_bool, parse_int, parse_nanos, parse_uint};
+
+use crate::cmd::support::urls;
 
 /// Defines a [`TypedFlag`] constant for each entry, and `SECTIONS`, which lists them all.
 macro_rules! flags {

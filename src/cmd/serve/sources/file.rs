@@ -9,17 +9,14 @@
 
 use std::path::Path;
 
-use crate::cmd::{
-    serve::{
-        error::ConfigError,
-        flags,
-        flags::{Flag, Syntax, Value, former},
-        settings::{Origin, Settings},
-        sources::yaml::{
-            Node, {self},
-        },
-    },
-    support::gotext::{parse_int, parse_uint},
+use quorate_client::gotext::{parse_int, parse_uint};
+
+use crate::cmd::serve::{
+    error::ConfigError,
+    flags,
+    flags::{Flag, Syntax, Value, former},
+    settings::{Origin, Settings},
+    sources::{yaml, yaml::Node},
 };
 
 /// Largest configuration file, in bytes. Real ones have a few thousand.

@@ -22,10 +22,10 @@ use std::{
 };
 
 use clap::{Arg, ArgAction, Command, FromArgMatches, Parser, error::ContextKind};
+use quorate_client::gotext::parse_bool;
 
 use crate::cmd::support::{
     error::{CliError, Kind},
-    gotext::parse_bool,
     personality::Personality,
 };
 

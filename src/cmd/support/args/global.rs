@@ -3,12 +3,12 @@
 use std::{ffi::OsString, path::PathBuf, time::Duration};
 
 use clap::{Arg, ArgAction, Args, Command};
+use quorate_client::gotext::{flag_int, parse_bool, parse_duration};
 use quorate_net::tls::{ClientTls, ClientTlsSettings, IdentityFiles};
 
 use super::command_line::Line;
 use crate::cmd::support::{
     error::{CliError, Kind},
-    gotext::{flag_int, parse_bool, parse_duration},
     output::{Decode, Format, Layout},
     personality::Personality,
 };

@@ -12,11 +12,11 @@
 use std::ffi::OsStr;
 
 use clap::{ArgAction, Command};
+use quorate_client::gotext::parse_bool;
 
 use super::command_line::{Line, command_at, find_long, is_switch};
 use crate::cmd::support::{
     error::{CliError, note},
-    gotext::parse_bool,
     personality::Personality,
 };
 

@@ -2,10 +2,11 @@
 
 use std::{ffi::OsString, os::unix::ffi::OsStringExt};
 
+use quorate_client::gotext::unquote;
+
 use super::ignored;
 use crate::cmd::support::{
     error::{CliError, Kind},
-    gotext::unquote,
     personality::Personality,
 };
 

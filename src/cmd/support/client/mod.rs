@@ -1,14 +1,12 @@
 //! Makes a client of [`quorate_client`] from the global flags.
 
 mod discovery;
+pub(crate) mod endpoints;
 mod errors;
 
 pub(crate) use discovery::discover_endpoints;
 pub(crate) use errors::own_call_error;
-pub(crate) use quorate_client::{
-    Client, Connection, Error as RpcError, Retry, address, call, fetch_page,
-};
-use quorate_client::{Credentials, Options};
+use quorate_client::{Client, Credentials, Options};
 
 use super::{
     args::global::Global,

@@ -1,7 +1,6 @@
 //! The row that `ls` and `tree` print for a key or a directory.
 
 use quorate_client::keys::children::Child;
-pub(crate) use quorate_client::keys::children::{Children, directory};
 
 use crate::cmd::support::output::{Cell, Row, row};
 

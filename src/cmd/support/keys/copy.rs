@@ -3,13 +3,12 @@
 use std::ffi::OsString;
 
 use bytes::Bytes;
-pub(crate) use quorate_client::keys::copy::Mode;
 use quorate_client::{
     Client,
     gotext::quote,
     keys::{
         children::directory,
-        copy::{Check, CopyJob},
+        copy::{Check, CopyJob, Mode},
     },
 };
 

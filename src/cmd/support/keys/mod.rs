@@ -11,5 +11,3 @@ pub(crate) mod children;
 pub(crate) mod copy;
 pub(crate) mod progress;
 pub(crate) mod text_diff;
-
-pub(crate) use quorate_client::keys::{requests, scan, tree};

@@ -2,10 +2,10 @@
 
 use bytes::Bytes;
 use console::Color;
+use quorate_client::gotext::{Hex16, human_bytes};
 use serde_json::Value;
 
 use super::decode::{Decode, printable};
-use crate::cmd::support::gotext::{Hex16, human_bytes};
 
 /// Cells with the names of their columns, in `snake_case`.
 pub(crate) type Row<'n> = Vec<(&'n str, Cell)>;

@@ -1,10 +1,10 @@
 //! `--decode`: how the bytes of keys and values are shown.
 
 use base64::{Engine, prelude::BASE64_STANDARD};
+use quorate_client::gotext::quote;
 use serde_json::Value;
 
 use super::{kubernetes, lossless::lossless, yaml};
-use crate::cmd::support::gotext::quote;
 
 /// A way to show bytes. Values that are not of the requested kind are shown as text or bytes.
 #[derive(Clone, Copy, Debug, Default, PartialEq, Eq, clap::ValueEnum)]

@@ -4,10 +4,10 @@ use std::io::{
     Write, {self},
 };
 
+use quorate_client::gotext::quote;
 use serde::{Serialize, Serializer};
 
 use super::{cell::Row, decode::Decode, table::PagedTable, yaml};
-use crate::cmd::support::gotext::quote;
 
 /// A layout of rows.
 #[derive(Clone, Copy, Debug, PartialEq, Eq, clap::ValueEnum)]

@@ -5,6 +5,7 @@ use std::io::{
 };
 
 use prost::{Message, Name};
+use quorate_client::keys::range::prefix_end;
 use quorate_proto::{
     authpb::{Permission, permission::Type},
     etcdserverpb::{
@@ -12,8 +13,6 @@ use quorate_proto::{
         AuthUserGetResponse, AuthUserListResponse, ResponseHeader,
     },
 };
-
-use crate::cmd::support::key::prefix_end;
 
 /// A reply of the authentication service.
 #[derive(Clone, Copy, Debug)]

@@ -1,12 +1,11 @@
 //! Replies about members and endpoints as rows of texts. `simple` joins them with commas and
 //! `table` draws them.
 
+use quorate_client::gotext::human_bytes;
 use quorate_core::offline::etcd_files::{FileHash, FileStatus};
 use quorate_proto::etcdserverpb::{
     HashKvResponse, MemberAddResponse, MemberListResponse, StatusResponse,
 };
-
-use crate::cmd::support::gotext::human_bytes;
 
 /// The health of one endpoint.
 #[derive(Clone, Debug, PartialEq, Eq)]

@@ -7,6 +7,7 @@ use std::{
     },
 };
 
+use quorate_client::gotext::{Hex16, quote};
 use quorate_proto::{
     etcdserverpb::{
         AlarmType, DeleteRangeResponse, MemberListResponse, PutResponse, RangeResponse,
@@ -20,10 +21,7 @@ use super::{
     format::unsupported,
     reply::{Printer, Reply},
 };
-use crate::cmd::support::{
-    error::CliError,
-    gotext::{Hex16, quote},
-};
+use crate::cmd::support::error::CliError;
 
 pub(crate) struct Fields {
     /// Print ids in hexadecimal.

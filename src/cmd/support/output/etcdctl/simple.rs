@@ -4,6 +4,7 @@ use std::io::{
     Write, {self},
 };
 
+use quorate_client::gotext::{Hex16, quote};
 use quorate_proto::{
     etcdserverpb::{
         AlarmType, DeleteRangeResponse, LeaseTimeToLiveResponse, MemberAddResponse, PutResponse,
@@ -18,7 +19,6 @@ use super::{
 };
 use crate::cmd::support::{
     error::{CliError, note},
-    gotext::{Hex16, quote},
     output::decode::Decode,
 };
 

@@ -1,9 +1,9 @@
 //! The endpoints for commands that ask each member separately.
 
+use quorate_client::call;
 use quorate_proto::etcdserverpb::MemberListRequest;
 
 use crate::cmd::support::{
-    client::call,
     context::Context,
     error::{CliError, Kind, note},
 };
