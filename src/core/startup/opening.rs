@@ -8,13 +8,13 @@
 
 use std::sync::Arc;
 
-use quorate_raft::{HardState, LogPoint, LogStore, LogWrite, bootstrap};
+use quorate_raft::{HardState, LogStore, LogWrite, bootstrap};
 use quorate_state::{
     apply::{Applier, EtcdSettings, SharedState},
     membership::{Member, Membership},
 };
 use quorate_storage::{
-    backend::{Backend, Table, table::meta},
+    backend::Backend,
     data_dir::{
         DataDir, DataDirError, StoredIdentity,
         paths::{log_dir, log_files, state_file},
@@ -120,25 +120,6 @@ pub(crate) fn open_or_create(
         }
         None => create(config, &dir, log.as_ref(), new_member()?)?,
     };
-    // This build cannot apply the entries of `migrate live`, so members that join must get a
-    // snapshot instead.
-    let applied = LogPoint {
-        index: applier.applied().index,
-        term: applier.applied().term,
-    };
-    if backend
-        .state()
-        .durable
-        .read()?
-        .get(Table::Meta, meta::MIGRATION)?
-        .is_some()
-        && (found.start.index + 1..=found.last.index).contains(&applied.index)
-    {
-        log.write(&[LogWrite {
-            cut: Some(applied),
-            ..LogWrite::default()
-        }])?;
-    }
     // A member that joins has an empty log, so there are no members to remove.
     if config.force_new_cluster && log.state()?.last.index > 0 {
         force_new_cluster(

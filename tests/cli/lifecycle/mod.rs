@@ -7,7 +7,6 @@
 pub mod corruption;
 mod data_dir;
 mod flags;
-mod live_migration;
 mod probes;
 mod remedies;
 mod way_back;

@@ -4,9 +4,7 @@ use std::sync::Arc;
 
 use parking_lot::RwLock;
 use quorate_proto::etcdserverpb::DeleteRangeRequest;
-use quorate_storage::backend::{
-    Backend, BackendError, Durable, DurableRead, Generation, Table, table::meta,
-};
+use quorate_storage::backend::{Backend, BackendError, Durable, Generation};
 
 use super::{
     super::{
@@ -143,7 +141,6 @@ impl SharedState {
     /// Loads the state from the backend.
     pub fn load(backend: Arc<Backend>) -> Result<Self, BackendError> {
         let disk = backend.state().durable.read()?;
-        refuse_unfinished_copy(disk.as_ref())?;
         let store = Arc::new(MvccStore::open(backend)?);
         Ok(Self {
             tree: Arc::new(Tree::load(Arc::clone(&store))?),
@@ -159,7 +156,6 @@ impl SharedState {
     /// Replaces the state by a received snapshot. After an error the member must stop.
     pub(super) fn replace(&self, durable: Arc<dyn Durable>) -> Result<(), BackendError> {
         let disk = durable.read()?;
-        refuse_unfinished_copy(disk.as_ref())?;
         let lessor = Lessor::load(disk.as_ref())?;
         let members = Membership::load(disk.as_ref())?;
         let alarms = Alarms::load(disk.as_ref())?;
@@ -186,21 +182,5 @@ impl SharedState {
     /// Returns the generation that takes the changes.
     pub(super) fn generation(&self) -> Arc<Generation> {
         Arc::clone(&self.store.backend().state().active)
-    }
-}
-
-/// Earlier builds had the command `migrate live`. Until it had finished, its target lacked data.
-fn refuse_unfinished_copy(disk: &dyn DurableRead) -> Result<(), BackendError> {
-    #[derive(prost::Message)]
-    struct Progress {
-        #[prost(bool, tag = "3")]
-        is_finished: bool,
-    }
-    match disk
-        .get(Table::Meta, meta::MIGRATION)?
-        .map(<Progress as prost::Message>::decode)
-    {
-        None | Some(Ok(Progress { is_finished: true })) => Ok(()),
-        Some(_) => Err(BackendError::UnfinishedCopy),
     }
 }

@@ -59,11 +59,6 @@ pub enum BackendError {
          quorate"
     )]
     NewerFormat { found: u32, known: u32 },
-    #[error(
-        "`quorate migrate live` has not finished in this cluster; finish it with the earlier \
-         build that began it"
-    )]
-    UnfinishedCopy,
     /// The index refers to a record that does not exist.
     #[error("record of revision {0} is missing; {DAMAGE_REMEDY}")]
     Missing(crate::revision::Revision),
@@ -90,8 +85,7 @@ impl BackendError {
             | Self::OlderFormat { .. }
             | Self::Io { .. }
             | Self::DiskFull { .. }
-            | Self::NewerFormat { .. }
-            | Self::UnfinishedCopy => false,
+            | Self::NewerFormat { .. } => false,
         }
     }
 }

@@ -159,6 +159,4 @@ pub mod meta {
     pub const AUTH_ENABLED: &[u8] = b"auth_enabled";
     /// Revision of users and roles, little-endian u64; absent while it is 1.
     pub const AUTH_REVISION: &[u8] = b"auth_revision";
-    /// Left by `migrate live` of earlier builds.
-    pub const MIGRATION: &[u8] = b"migration";
 }
