@@ -32,7 +32,7 @@ jobs:
       - name: Check that the tag names the version in Cargo.toml
         run: test "v$(cargo pkgid --locked quorate | sed 's/.*[#@]//')" = "$GITHUB_REF_NAME"
       - name: Build
-        run: cargo build --locked --profile dist
+        run: rustup component add llvm-tools && cargo xtask dist
       - name: Check that the binary starts
         run: target/dist/quorate version
       - name: Pack
