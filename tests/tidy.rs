@@ -77,7 +77,7 @@ const LAYERS: &[(&str, &[&str])] = &[
         "src/core/",
         &[
             "runtime", "watch", "security", "config", "peer", "server", "listener", "api",
-            "offline", "startup", "parts",
+            "offline", "startup", "embed", "parts",
         ],
     ),
 ];

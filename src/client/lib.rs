@@ -1,10 +1,14 @@
 //! A client of Quorate and etcd. It dials, fails over, retries, logs in and resumes watches.
 //!
-//! ```no_run
+//! ```
 //! use quorate_client::{Client, Options, Watch};
 //!
-//! # async fn example() -> Result<(), quorate_client::Error> {
-//! let client = Client::new(Options::new(["127.0.0.1:2379"]))?;
+//! # #[tokio::main]
+//! # async fn main() -> Result<(), Box<dyn std::error::Error>> {
+//! let endpoints = ["127.0.0.1:2379"];
+//! # let member = quorate_core::embed::Member::start().await?;
+//! # let endpoints = member.client_urls();
+//! let client = Client::new(Options::new(endpoints))?;
 //! let mut watcher = client.watch(Watch::prefix("jobs/")).await?;
 //!
 //! let lock = client.lock("scheduler", 10).await?;

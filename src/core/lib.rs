@@ -1,37 +1,57 @@
 //! The server of Quorate, and the offline work on its files.
 //!
+//! A program or a test can run a member inside its own process:
+//!
+//! ```
+//! use quorate_core::embed::Member;
+//!
+//! #[tokio::main]
+//! async fn main() -> Result<(), Box<dyn std::error::Error>> {
+//!     let member = Member::start().await?;
+//!     let client = member.client()?;
+//!     client.put("greeting", "hello").await?;
+//!     assert_eq!(client.get("greeting").await?.unwrap().value, "hello");
+//!     Ok(member.stop().await?)
+//! }
+//! ```
+//!
 //! # Public interface
 //!
 //! | module | purpose |
 //! |---|---|
-//! | [`config`] | the settings of a server |
-//! | [`startup`] | runs a server with these settings; finds a cluster by DNS or a discovery service |
-//! | [`offline`] | backups, recovery and defragmentation while no server runs |
-//! | [`security`] | TLS for clients and proxies, and the settings for users |
-//! | [`clock`], [`limits`], [`message_json`] | the time, the limits and versions, messages as JSON |
-//! | [`etcd_releases`] | the releases of etcd beside which a member can run |
-//! | [`http_limits`], [`client_port`] | the settings of all HTTP connections, and what the gRPC proxy shares with a member |
+//! | [`embed`] | runs a member inside another program |
+//! | [`config`] | the settings of a member, their defaults, and the supported releases of etcd |
+//! | [`startup`] | runs a member until it stops; finds a cluster by DNS or a discovery service |
+//! | [`offline`] | restore, conversion, recovery and defragmentation while no member runs |
+//! | [`security`] | the settings for users and tokens |
+//! | [`runtime`] | the clock, and the return of free memory |
+//! | [`client_port`] | what the gRPC proxy shares with a member |
 //! | [`openapi_document`] | the description of the JSON gateway |
-//! | [`parts`] | the inner parts of a member, only for the simulator and the disk tests |
+//! | [`parts`] | the inner parts of a member, for the simulator, tests and benchmarks |
+//!
+//! The feature `traces` adds the export of traces to an OpenTelemetry collector.
 //!
 //! # Layers
 //!
 //! Each layer uses only the layers below it; `tests/tidy.rs` checks this.
 //!
 //! ```text
+//! embed       a member inside another program
 //! startup     from the configuration to a running member: data directory, joining, ports
 //! offline     work on data directories while no server runs: recovery, restore, import, export
 //! api         gRPC services, JSON gateway, checks of requests, error texts
 //! listener    the client port: connections, their limits, HTTP endpoints
 //! server      the running member: threads, queues, leases, snapshots, metrics
 //! peer        links between members, snapshot transfer
-//! security    TLS, users, tokens, audit log
+//! config      settings and limits
+//! security    users, tokens, audit log
 //! watch       which watcher gets which revision
+//! runtime     clock, tasks, threads
 //! ```
 //!
-//! Three crates lie below these: [`quorate_state`] is the replicated state machine,
-//! [`quorate_storage`] has the files, and [`quorate_raft`] is consensus. `ARCHITECTURE.md` follows
-//! a request through all layers.
+//! Other crates lie below these: [`quorate_net`] has TLS and the accept loop, [`quorate_state`] is
+//! the replicated state machine, [`quorate_storage`] has the files, and [`quorate_raft`] is
+//! consensus. `ARCHITECTURE.md` follows a request through all layers.
 
 #![cfg_attr(
     test,
@@ -39,6 +59,7 @@
 )]
 
 pub mod config;
+pub mod embed;
 pub mod offline;
 pub mod parts;
 pub mod runtime;

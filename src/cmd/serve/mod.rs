@@ -19,6 +19,7 @@ mod config;
 mod error;
 mod flags;
 mod help;
+mod memory;
 mod restart;
 mod settings;
 mod signals;
@@ -37,7 +38,11 @@ pub(crate) use help::command;
 use quorate_core::{config::limits, startup};
 use settings::{Action, Settings};
 
-use super::support::logging::{EXIT, FATAL, LogConfig, LogFormat, LogOutput};
+use super::support::{
+    logging::{EXIT, FATAL, LogConfig, LogFormat, LogOutput},
+    notify::notify_ready,
+    open_files,
+};
 
 /// The name under which the server was started.
 #[derive(Clone, Copy, PartialEq, Eq)]
@@ -116,14 +121,13 @@ fn start(program: Program, mut settings: Settings) -> anyhow::Result<()> {
     );
     let stop = startup::CancellationToken::new();
     let signalled = signals::watch(stop.clone())?;
-    match startup::run(
-        server,
-        stop,
-        startup::Hooks {
-            ready: super::support::notify::notify_ready,
-            set_log_level,
-        },
-    ) {
+    open_files::raise_limit();
+    memory::keep_small();
+    let hooks = startup::Hooks {
+        ready: Box::new(|_client_urls| notify_ready()),
+        set_log_level: Some(set_log_level),
+    };
+    match startup::run(server, stop, hooks) {
         Err(startup::ServeError::Damaged(reason)) if !signalled.is_cancelled() => {
             // This call returns only if the restart has failed.
             let error = restart::restart();

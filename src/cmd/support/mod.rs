@@ -20,6 +20,7 @@ pub(crate) mod keys;
 pub(crate) mod logging;
 pub(crate) mod name_server;
 pub(crate) mod notify;
+pub(crate) mod open_files;
 pub(crate) mod output;
 pub(crate) mod personality;
 pub(crate) mod proxy;

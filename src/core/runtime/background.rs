@@ -3,7 +3,9 @@
 
 use std::{
     cell::Cell,
-    io, thread,
+    io,
+    sync::OnceLock,
+    thread,
     time::{Duration, Instant},
 };
 
@@ -23,23 +25,26 @@ const NICENESS: i32 = 7;
 /// The shortest time between two returns of a thread's free memory.
 pub(crate) const RETURN_INTERVAL: Duration = Duration::from_secs(5);
 
-/// Returns this thread's free memory to the system, unless it has just done so.
+static MEMORY_COLLECTOR: OnceLock<fn()> = OnceLock::new();
+
+/// Names the function of the program's allocator that returns a thread's free memory to the system.
 ///
-/// mimalloc looks at the pages of a thread only while that allocates. After a burst, each idle
-/// thread would keep up to 10 MB.
-#[expect(unsafe_code, reason = "the allocators have no safe interface to this")]
+/// The threads of all members then call it every 5 to 10 seconds. A process has one allocator, so
+/// only the first call has an effect.
+pub fn set_memory_collector(collect: fn()) {
+    MEMORY_COLLECTOR.get_or_init(|| collect);
+}
+
+/// Returns this thread's free memory to the system, unless it has just done so.
 pub(crate) fn return_free_memory() {
     thread_local!(static DUE: Cell<Option<Instant>> = const { Cell::new(None) });
+    let Some(collect) = MEMORY_COLLECTOR.get() else {
+        return;
+    };
     let now = clock::now();
     if DUE.get().is_none_or(|due| due <= now) {
         DUE.set(Some(now + RETURN_INTERVAL));
-        // SAFETY: it may be called at any time, and frees only what is not in use.
-        unsafe { libmimalloc_sys::mi_collect(true) };
-        // SAFETY: the same holds for the allocator of the C libraries.
-        #[cfg(target_env = "gnu")]
-        unsafe {
-            libc::malloc_trim(0)
-        };
+        collect();
     }
 }
 

@@ -2,3 +2,5 @@
 
 pub(crate) mod background;
 pub mod clock;
+
+pub use background::set_memory_collector;

@@ -1,4 +1,4 @@
-//! Memory of this process: its limit, and returning unused memory to the system.
+//! How much memory this process may use.
 
 use std::fs;
 
@@ -25,30 +25,6 @@ fn memory_bytes() -> u64 {
 /// Returns the part of the memory that clients may use.
 pub(crate) fn client_memory_bytes() -> usize {
     usize::try_from(memory_bytes()).unwrap_or(usize::MAX) / limits::CLIENT_MEMORY_DIVISOR
-}
-
-/// Turns transparent huge pages off for this process. With them, each thread that touches a few
-/// bytes of a new area would occupy 2 MiB.
-pub(crate) fn avoid_huge_pages() {
-    if let Err(error) = rustix::thread::disable_transparent_huge_pages(true) {
-        tracing::debug!(%error, "huge pages stay in use");
-    }
-}
-
-/// Makes glibc return the large blocks of the C libraries. By default it raises these limits as
-/// they are reached, and would keep 12 MB after zstd has trained one dictionary.
-pub(crate) fn limit_heap_of_libraries() {
-    #[cfg(target_env = "gnu")]
-    for (option, bytes) in [
-        (libc::M_MMAP_THRESHOLD, 2 << 20),
-        (libc::M_TRIM_THRESHOLD, 4 << 20),
-    ] {
-        // SAFETY: it takes glibc's lock, and changes only later allocations.
-        #[expect(unsafe_code, reason = "glibc has no safe interface to its options")]
-        unsafe {
-            libc::mallopt(option, bytes);
-        }
-    }
 }
 
 #[cfg(test)]

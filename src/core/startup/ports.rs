@@ -4,41 +4,23 @@ use std::{convert::Infallible, sync::Arc, time::Duration};
 
 use futures_util::FutureExt;
 use http::{Request, StatusCode};
-use quorate_proto::{
-    etcdserverpb::{
-        auth_server::AuthServer, cluster_server::ClusterServer,
-        maintenance_server::MaintenanceServer,
-    },
-    storage::storage_server::StorageServer,
-    v3electionpb::election_server::ElectionServer,
-    v3lockpb::lock_server::LockServer,
-};
-use tokio::{runtime::Handle, sync::watch, task::JoinSet};
+use tokio::{sync::watch, task::JoinSet};
 use tokio_util::sync::CancellationToken;
-use tonic_health::{ServingStatus, pb::health_server::HealthServer, server::HealthReporter};
 
 use super::{
     error::ServeError, memory::client_memory_bytes, running_member::RunningMember,
-    tls_files::MemberTls,
+    services::grpc_router, threads::Runtimes, tls_files::MemberTls,
 };
 use crate::{
     api::{
-        auth::AuthService,
-        cluster::ClusterService,
-        coordination::{ElectionService, LocalClient, LockService},
-        extensions::ExtensionsService,
-        grpc::{leader_loss::LeaderLoss, router::GrpcRouter},
-        health::{grpc::HealthCheck, server_facts::ServerHealth},
+        health::server_facts::ServerHealth,
         http::{
             log_level::{LogLevelService, SetLogLevel},
             pages::HttpService,
             router::HttpRouter,
         },
         json_gateway::JsonGateway,
-        lease::LeaseService,
-        maintenance::MaintenanceService,
         v2::KeysApi,
-        watch::WatchService,
     },
     config::{ListenUrl, ServerConfig},
     listener::{
@@ -66,16 +48,7 @@ pub(crate) struct BoundPorts {
 pub(crate) struct Monitoring {
     pub metrics: Arc<Metrics>,
     pub traces: Option<Arc<Traces>>,
-    pub set_log_level: SetLogLevel,
-}
-
-/// Where the tasks of a member run.
-pub(crate) struct Runtimes {
-    /// The connections of clients. There is one runtime for each core.
-    pub clients: Vec<Handle>,
-    pub peers: Handle,
-    /// The listeners, and all periodic work.
-    pub jobs: Handle,
+    pub set_log_level: Option<SetLogLevel>,
 }
 
 /// The running listeners.
@@ -106,11 +79,11 @@ impl BoundPorts {
     /// # Errors
     /// If an address cannot be bound; the text names its flag.
     pub(crate) fn bind(config: &ServerConfig, member_tls: &MemberTls) -> Result<Self, ServeError> {
-        let split = !config.listen_client_http.is_empty();
+        let has_http_ports = !config.listen_client_http.is_empty();
         let bind = |urls: &[ListenUrl], flag| {
             Listener::bind_all(urls, flag, "", member_tls.clients.as_ref(), config)
         };
-        let serves = if split {
+        let serves = if has_http_ports {
             Serves::Grpc
         } else {
             Serves::GrpcAndHttp
@@ -130,31 +103,50 @@ impl BoundPorts {
             member_tls.peers.as_ref(),
             config,
         )?;
-        for listener in clients
-            .iter()
-            .map(|(listener, _)| listener)
-            .chain(&metrics)
-            .chain(&peers)
-        {
-            tracing::info!(url = listener.url(), "listening");
-        }
-        Ok(Self {
+        let ports = Self {
             clients,
             metrics,
             peers,
-        })
+        };
+        for listener in ports.all() {
+            tracing::info!(url = listener.url(), "listening");
+        }
+        Ok(ports)
+    }
+
+    fn all(&self) -> Vec<&Listener> {
+        let clients = self.clients.iter().map(|(listener, _)| listener);
+        clients.chain(&self.metrics).chain(&self.peers).collect()
+    }
+
+    /// Returns the client URLs that serve gRPC, with their actual ports.
+    pub(crate) fn grpc_urls(&self) -> Vec<String> {
+        self.clients
+            .iter()
+            .filter(|(_, serves)| !matches!(serves, Serves::Http))
+            .map(|(listener, _)| listener.url().to_owned())
+            .collect()
+    }
+
+    /// Gives this member's advertised URLs with port 0 the ports that the system has chosen.
+    pub(crate) fn advertise_chosen_ports(&self, config: &mut ServerConfig) {
+        fill_in_ports(&mut config.advertise_client_urls, &self.grpc_urls());
+        let peer_urls: Vec<_> = self
+            .peers
+            .iter()
+            .map(|listener| listener.url().to_owned())
+            .collect();
+        fill_in_ports(&mut config.initial_advertise_peer_urls, &peer_urls);
+        for member in &mut config.initial_cluster {
+            if member.name == config.name {
+                fill_in_ports(&mut member.peer_urls, &peer_urls);
+            }
+        }
     }
 
     /// Answers `/livez` with success and all else with an error, until the future is dropped.
     pub(crate) async fn answer_probes(&self) -> Infallible {
         tokio::time::sleep(PROBES_AFTER).await;
-        let all: Vec<_> = self
-            .clients
-            .iter()
-            .map(|(listener, _)| listener)
-            .chain(&self.metrics)
-            .chain(&self.peers)
-            .collect();
         let is_live = |path: &str| path == "/livez" || path.starts_with("/livez/");
         let status = move |request: &Request<_>| {
             if is_live(request.uri().path()) {
@@ -163,7 +155,7 @@ impl BoundPorts {
                 StatusCode::SERVICE_UNAVAILABLE
             }
         };
-        early::answer(&all, Versions::Http1, status).await
+        early::answer(&self.all(), Versions::Http1, status).await
     }
 
     /// Waits until another member calls this member or this cluster at a peer port.
@@ -188,24 +180,19 @@ impl BoundPorts {
         self,
         config: &ServerConfig,
         member: &RunningMember,
-        Monitoring {
-            metrics,
-            traces,
-            set_log_level,
-        }: &Monitoring,
-        (ready, stop): (&watch::Receiver<bool>, &CancellationToken),
-        Runtimes {
-            clients,
-            peers,
-            jobs,
-        }: &Runtimes,
+        monitoring: &Monitoring,
+        ready: &watch::Receiver<bool>,
+        stop: &CancellationToken,
+        runtimes: &Runtimes,
     ) -> ServingPorts {
+        let metrics = &monitoring.metrics;
+        let jobs = &runtimes.jobs;
         let mut serving = ServingPorts {
             clients: JoinSet::new(),
             peers: JoinSet::new(),
             close_peers: CancellationToken::new(),
         };
-        let grpc = router(config, member, jobs);
+        let grpc = grpc_router(config, member, jobs);
         let facts = Arc::new(ServerHealth::new(
             member.server().clone(),
             member.watch().clone(),
@@ -216,8 +203,8 @@ impl BoundPorts {
             Arc::clone(&member.server().response_budget),
             client_memory_bytes(),
         )
-        .with_traces(config, traces.clone())
-        .with_threads(clients);
+        .with_traces(config, monitoring.traces.clone())
+        .with_threads(&runtimes.clients);
         jobs.spawn(connections.enforce_limits().boxed());
         let mut http = HttpRouter {
             endpoints: HttpService::new(facts, Arc::clone(metrics), &config.command_line),
@@ -226,6 +213,7 @@ impl BoundPorts {
             log_level: None,
             origins: Arc::new(AllowedOrigins::new(&config.cors)),
         };
+
         let serve = |listener, serves, http: &HttpRouter| {
             let grpc = grpc.clone();
             let http = http.clone();
@@ -245,6 +233,8 @@ impl BoundPorts {
                 .clients
                 .spawn_on(serve(listener, Serves::Http, &http), jobs);
         }
+
+        // Only the client ports have the APIs over HTTP.
         http.gateway = config
             .json_gateway
             .then(|| JsonGateway::new(grpc.clone(), Arc::clone(metrics), connections.clone()));
@@ -255,10 +245,13 @@ impl BoundPorts {
         );
         jobs.spawn(Arc::clone(&keys).run().boxed());
         http.keys = config.http_keys.then_some(keys);
-        http.log_level = Some(LogLevelService {
-            server: member.server().clone(),
-            set_level: Arc::clone(set_log_level),
-        });
+        http.log_level = monitoring
+            .set_log_level
+            .clone()
+            .map(|set_level| LogLevelService {
+                server: member.server().clone(),
+                set_level,
+            });
         for (listener, serves) in self.clients {
             let service = serve(listener, serves, &http);
             let mut ready = ready.clone();
@@ -273,6 +266,7 @@ impl BoundPorts {
             };
             serving.clients.spawn_on(when_ready, jobs);
         }
+
         let (inbound, ids) = member.inbound();
         let inbound = Arc::clone(inbound);
         let outbox = Arc::clone(member.outbox());
@@ -300,63 +294,21 @@ impl BoundPorts {
                     tracing::error!(%error, "peer listener failed");
                 }
             },
-            peers,
+            &runtimes.peers,
         );
         serving
     }
 }
 
-fn router(config: &ServerConfig, member: &RunningMember, jobs: &Handle) -> GrpcRouter {
-    let server = member.server().clone();
-    let bytes_max = server.limits.message_bytes_max();
-    let reporter = HealthReporter::new();
-    jobs.block_on(reporter.set_service_status("", ServingStatus::Serving));
-    let leader_loss = {
-        let _inside = jobs.enter();
-        let node = server.node.clone();
-        LeaderLoss::watch(move || node.status().leader != 0, config.election_timeout)
-    };
-    let leases = LeaseService::new(server.clone(), Arc::clone(member.outbox()) as _);
-    let coordinator = LocalClient::new(server.clone(), leases.clone(), member.watch().clone());
-    GrpcRouter {
-        server: server.clone(),
-        watch: WatchService {
-            server: server.clone(),
-            hub: member.watch().clone(),
-            progress_interval: config.watch_progress_notify_interval,
-        },
-        lease: leases,
-        lock: LockServer::new(LockService::new(coordinator.clone()))
-            .max_decoding_message_size(bytes_max),
-        election: ElectionServer::new(ElectionService::new(coordinator))
-            .max_decoding_message_size(bytes_max),
-        cluster: ClusterServer::new(ClusterService::new(
-            server.clone(),
-            Arc::clone(member.outbox()) as _,
-        ))
-        .max_decoding_message_size(bytes_max),
-        auth: AuthServer::new(AuthService::new(server.clone()))
-            .max_decoding_message_size(bytes_max),
-        maintenance: MaintenanceServer::new(MaintenanceService::new(server.clone()))
-            .max_decoding_message_size(bytes_max),
-        storage: StorageServer::new(ExtensionsService::new(server.clone()))
-            .max_decoding_message_size(bytes_max),
-        health: HealthServer::new(HealthCheck::new(reporter)),
-        leader_loss,
+/// Replaces each URL with port 0 by that of the listener with the same scheme and host.
+fn fill_in_ports(advertised: &mut [String], listening: &[String]) {
+    for url in advertised {
+        let Some(without_port) = url.strip_suffix(":0") else {
+            continue;
+        };
+        let prefix = format!("{without_port}:");
+        if let Some(chosen) = listening.iter().find(|url| url.starts_with(&prefix)) {
+            url.clone_from(chosen);
+        }
     }
-}
-
-/// Returns the addresses that clients are served on, each with whether it uses TLS. For the log.
-pub(crate) fn announcement(config: &ServerConfig) -> Vec<(String, bool)> {
-    let host = |url: &ListenUrl| {
-        url.text
-            .split_once("://")
-            .map_or(url.text.clone(), |(_, host)| host.to_owned())
-    };
-    config
-        .listen_client
-        .iter()
-        .chain(&config.listen_client_http)
-        .map(|url| (host(url), url.tls))
-        .collect()
 }

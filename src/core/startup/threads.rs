@@ -18,7 +18,6 @@ use tokio::{
 };
 use tokio_util::sync::CancellationToken;
 
-use super::ports::Runtimes;
 use crate::runtime::background::{RETURN_INTERVAL, return_free_memory};
 
 /// How often a runtime takes a task that another thread has woken. By default it runs 30 local
@@ -30,6 +29,15 @@ const CLIENT_EVENT_INTERVAL: u32 = 2;
 const EVENT_INTERVAL: u32 = 16;
 /// How long running blocking reads may take at the end.
 const SHUTDOWN_TIMEOUT: Duration = Duration::from_millis(200);
+
+/// Where the tasks of a member run.
+pub(crate) struct Runtimes {
+    /// The connections of clients. There is one runtime for each core.
+    pub clients: Vec<Handle>,
+    pub peers: Handle,
+    /// The listeners, and all periodic work.
+    pub jobs: Handle,
+}
 
 /// The threads of a member. Dropping this cancels their tasks, and waits for them.
 #[derive(Default)]
@@ -78,9 +86,9 @@ impl RuntimeThreads {
 impl Drop for RuntimeThreads {
     fn drop(&mut self) {
         self.stop.cancel();
-        // The panic of a thread is already in the log.
-        self.threads
-            .drain(..)
-            .for_each(|thread| drop(thread.join()));
+        for thread in self.threads.drain(..) {
+            // The panic of a thread is already in the log.
+            let _ = thread.join();
+        }
     }
 }

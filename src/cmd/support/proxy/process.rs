@@ -3,13 +3,14 @@
 use std::process::ExitCode;
 
 use futures_util::future::LocalBoxFuture;
-use quorate_core::{config::LogLevel, startup::open_files};
+use quorate_core::config::LogLevel;
 
 use crate::cmd::support::{
     error::{CliError, Kind},
     logging::{
         LogConfig, {self},
     },
+    open_files,
     signals::Signals,
 };
 

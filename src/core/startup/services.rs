@@ -1,0 +1,76 @@
+//! Connects the gRPC services to a running member.
+
+use std::sync::Arc;
+
+use quorate_proto::{
+    etcdserverpb::{
+        auth_server::AuthServer, cluster_server::ClusterServer,
+        maintenance_server::MaintenanceServer,
+    },
+    storage::storage_server::StorageServer,
+    v3electionpb::election_server::ElectionServer,
+    v3lockpb::lock_server::LockServer,
+};
+use tokio::runtime::Handle;
+use tonic_health::{ServingStatus, pb::health_server::HealthServer, server::HealthReporter};
+
+use super::running_member::RunningMember;
+use crate::{
+    api::{
+        auth::AuthService,
+        cluster::ClusterService,
+        coordination::{ElectionService, LocalClient, LockService},
+        extensions::ExtensionsService,
+        grpc::{leader_loss::LeaderLoss, router::GrpcRouter},
+        health::grpc::HealthCheck,
+        lease::LeaseService,
+        maintenance::MaintenanceService,
+        watch::WatchService,
+    },
+    config::ServerConfig,
+};
+
+/// Creates all gRPC services. Their background tasks run on `jobs`.
+pub(super) fn grpc_router(
+    config: &ServerConfig,
+    member: &RunningMember,
+    jobs: &Handle,
+) -> GrpcRouter {
+    let server = member.server().clone();
+    let bytes_max = server.limits.message_bytes_max();
+    let reporter = HealthReporter::new();
+    jobs.block_on(reporter.set_service_status("", ServingStatus::Serving));
+    let leader_loss = {
+        let _inside = jobs.enter();
+        let node = server.node.clone();
+        LeaderLoss::watch(move || node.status().leader != 0, config.election_timeout)
+    };
+    let leases = LeaseService::new(server.clone(), Arc::clone(member.outbox()) as _);
+    let coordinator = LocalClient::new(server.clone(), leases.clone(), member.watch().clone());
+    GrpcRouter {
+        server: server.clone(),
+        watch: WatchService {
+            server: server.clone(),
+            hub: member.watch().clone(),
+            progress_interval: config.watch_progress_notify_interval,
+        },
+        lease: leases,
+        lock: LockServer::new(LockService::new(coordinator.clone()))
+            .max_decoding_message_size(bytes_max),
+        election: ElectionServer::new(ElectionService::new(coordinator))
+            .max_decoding_message_size(bytes_max),
+        cluster: ClusterServer::new(ClusterService::new(
+            server.clone(),
+            Arc::clone(member.outbox()) as _,
+        ))
+        .max_decoding_message_size(bytes_max),
+        auth: AuthServer::new(AuthService::new(server.clone()))
+            .max_decoding_message_size(bytes_max),
+        maintenance: MaintenanceServer::new(MaintenanceService::new(server.clone()))
+            .max_decoding_message_size(bytes_max),
+        storage: StorageServer::new(ExtensionsService::new(server.clone()))
+            .max_decoding_message_size(bytes_max),
+        health: HealthServer::new(HealthCheck::new(reporter)),
+        leader_loss,
+    }
+}

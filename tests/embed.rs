@@ -1,0 +1,154 @@
+//! Members that run inside this test program, and the client library against them.
+
+#![expect(clippy::unwrap_used, reason = "tests may panic")]
+
+use std::{fs, net::TcpListener, time::Duration};
+
+use futures_util::FutureExt;
+use quorate_client::{
+    Watch, call,
+    proto::etcdserverpb::{MemberListRequest, SnapshotRequest},
+};
+use quorate_core::{
+    config::ListenAddress,
+    embed::{Member, local_config},
+};
+use rustix::process::{Resource, getrlimit, setrlimit};
+use tokio::{
+    sync::Mutex,
+    time::{interval, timeout},
+};
+
+/// The tests examine the whole process and reuse ports, so they run one at a time.
+static PROCESS: Mutex<()> = Mutex::const_new(());
+/// Ends a test that hangs.
+const DEADLINE: Duration = Duration::from_secs(120);
+
+#[tokio::test]
+async fn members_have_their_own_data_and_advertise_their_ports() {
+    let _alone = PROCESS.lock().await;
+    let first = Member::start().await.unwrap();
+    let second = Member::start().await.unwrap();
+    first.client().unwrap().put("key", "value").await.unwrap();
+
+    let client = second.client().unwrap();
+    assert_eq!(client.get("key").await.unwrap(), None);
+    let request = MemberListRequest::default();
+    let list = call!(client, Idempotent, cluster.member_list(request)).await;
+    let listed = &list.unwrap().members[0];
+    assert_eq!(listed.client_ur_ls, second.client_urls());
+    assert!(!listed.peer_ur_ls[0].ends_with(":0"));
+}
+
+#[tokio::test]
+async fn directory_is_locked_until_the_member_is_dropped() {
+    let _alone = PROCESS.lock().await;
+    let dir = tempfile::tempdir().unwrap();
+    let member = Member::start_in(dir.path()).await.unwrap();
+    let error = Member::start_in(dir.path()).await.unwrap_err().to_string();
+    assert!(error.contains("in use"), "{error}");
+    member.client().unwrap().put("key", "value").await.unwrap();
+    drop(member);
+
+    let member = Member::start_in(dir.path()).await.unwrap();
+    let found = member.client().unwrap().get("key").await.unwrap();
+    assert_eq!(found.unwrap().value, "value");
+}
+
+#[tokio::test]
+async fn directory_is_free_after_a_stop_during_a_snapshot() {
+    let _alone = PROCESS.lock().await;
+    let dir = tempfile::tempdir().unwrap();
+    let member = Member::start_in(dir.path()).await.unwrap();
+    let client = member.client().unwrap();
+    for key in 0..20 {
+        client
+            .put(key.to_string(), vec![key; 1 << 20])
+            .await
+            .unwrap();
+    }
+    let snapshot = call!(client, Idempotent, maintenance.snapshot(SnapshotRequest {}));
+    let _unread = snapshot.await.unwrap();
+    member.stop().await.unwrap();
+
+    let member = Member::start_in(dir.path()).await.unwrap();
+    assert!(member.client().unwrap().get("19").await.unwrap().is_some());
+}
+
+#[tokio::test]
+async fn failed_and_abandoned_starts_leave_the_directory_usable() {
+    let _alone = PROCESS.lock().await;
+    let dir = tempfile::tempdir().unwrap();
+    let taken = TcpListener::bind("127.0.0.1:0").unwrap();
+    let mut config = local_config(dir.path());
+    config.listen_client[0].address = ListenAddress::Tcp(taken.local_addr().unwrap());
+    let error = Member::start_with(config).await.unwrap_err().to_string();
+    assert!(error.contains("the address is in use"), "{error}");
+
+    drop(Member::start_in(dir.path()).now_or_never());
+
+    let member = Member::start_in(dir.path()).await.unwrap();
+    member.stop().await.unwrap();
+}
+
+#[tokio::test]
+async fn watch_resumes_after_a_restart() {
+    let _alone = PROCESS.lock().await;
+    let dir = tempfile::tempdir().unwrap();
+    let mut config = local_config(dir.path());
+    let socket = dir.path().join("socket");
+    config.data_dir.push("data");
+    config.listen_client[0].text = format!("unix://{}", socket.display());
+    config.listen_client[0].address = ListenAddress::Unix(socket);
+    let member = Member::start_with(config.clone()).await.unwrap();
+    let client = member.client().unwrap();
+    let mut watcher = client.watch(Watch::key("key")).await.unwrap();
+    member.stop().await.unwrap();
+
+    let member = Member::start_with(config).await.unwrap();
+    member.client().unwrap().put("key", "missed").await.unwrap();
+    let events = timeout(DEADLINE, watcher.events()).await.unwrap().unwrap();
+    assert_eq!(events[0].kv.as_ref().unwrap().value, "missed");
+}
+
+#[tokio::test]
+async fn member_changes_no_setting_of_the_process_and_leaves_no_files_open() {
+    let _alone = PROCESS.lock().await;
+    let mut limit = getrlimit(Resource::Nofile);
+    limit.current = Some(1000);
+    setrlimit(Resource::Nofile, limit).unwrap();
+    let settings = process_settings();
+    let files = open_files();
+
+    let member = Member::start().await.unwrap();
+    member.client().unwrap().put("key", "value").await.unwrap();
+    assert_eq!(process_settings(), settings);
+    assert!(!tracing::dispatcher::has_been_set());
+    assert_eq!(log::max_level(), log::LevelFilter::Off);
+    member.stop().await.unwrap();
+
+    // A task of this runtime closes the client's socket.
+    let all_closed = async {
+        let mut checks = interval(Duration::from_millis(10));
+        while open_files() > files {
+            checks.tick().await;
+        }
+    };
+    timeout(DEADLINE, all_closed).await.unwrap();
+}
+
+/// Returns the resource limits, the umask, the handled signals and the use of huge pages.
+fn process_settings() -> String {
+    const FIELDS: [&str; 4] = ["Umask", "SigIgn", "SigCgt", "THP_enabled"];
+    let mut settings = fs::read_to_string("/proc/self/limits").unwrap();
+    for line in fs::read_to_string("/proc/self/status").unwrap().lines() {
+        if FIELDS.iter().any(|field| line.starts_with(field)) {
+            settings += line;
+        }
+    }
+    settings
+}
+
+fn open_files() -> usize {
+    fs::read_dir("/proc/self/fd").unwrap().count()
+}
