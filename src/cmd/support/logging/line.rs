@@ -9,11 +9,16 @@ use tracing::{
     Event, Level, Metadata,
     field::{Field, Visit},
 };
+use tracing_log::NormalizeEvent;
 
 use super::config::{FATAL, LogFormat};
 
 /// The name of the field with an event's text in `tracing`.
 const MESSAGE: &str = "message";
+/// The field in which `tracing-log` passes the target of a record. It is printed as `module`.
+pub(super) const LOG_TARGET: &str = "log.target";
+/// The other fields of `tracing-log`. They are omitted, because each line has its caller.
+const LOG_LOCATION: [&str; 3] = ["log.module_path", "log.file", "log.line"];
 
 /// The time of an event, such as `2006-01-02T15:04:05.999999+0200`, with `Z` for UTC. Trailing
 /// zeros of the fraction are omitted.
@@ -71,7 +76,8 @@ impl LogLine {
         self.fields.clear(format);
         event.record(&mut self.fields);
         self.text.clear();
-        let metadata = event.metadata();
+        let of_log_record = event.normalized_metadata();
+        let metadata = of_log_record.as_ref().unwrap_or(event.metadata());
         match format {
             LogFormat::Json => self.fill_json(stamp, metadata),
             LogFormat::Terminal { colour } => self.fill_terminal(stamp, metadata, colour),
@@ -180,21 +186,27 @@ impl Fields {
     }
 
     fn key(&mut self, field: &Field) {
+        let name = match field.name() {
+            LOG_TARGET => "module",
+            name => name,
+        };
         let (comma, colon) = match self.format {
             LogFormat::Json => (",", ":"),
             LogFormat::Console => (", ", ": "),
             LogFormat::Terminal { .. } => {
-                return push(&mut self.rest, format_args!(" {}=", field.name()));
+                return push(&mut self.rest, format_args!(" {name}="));
             }
         };
         self.rest.push_str(comma);
-        push_quoted(&mut self.rest, field.name());
+        push_quoted(&mut self.rest, name);
         self.rest.push_str(colon);
     }
 
     fn number(&mut self, field: &Field, value: fmt::Arguments<'_>) {
-        self.key(field);
-        push(&mut self.rest, value);
+        if !LOG_LOCATION.contains(&field.name()) {
+            self.key(field);
+            push(&mut self.rest, value);
+        }
     }
 }
 
@@ -223,7 +235,7 @@ impl Visit for Fields {
     fn record_str(&mut self, field: &Field, value: &str) {
         if field.name() == MESSAGE {
             self.message.push_str(value);
-        } else {
+        } else if !LOG_LOCATION.contains(&field.name()) {
             self.key(field);
             push_quoted(&mut self.rest, value);
         }

@@ -3,9 +3,9 @@
 //! Events come from `tracing` macros. An event that is filtered out costs one load at its call
 //! site. A line is built in a buffer of its thread and written immediately, so that a crash loses
 //! none. An output that fails or blocks loses lines and counts them, but never stops the
-//! server. Other crates are logged from level error upwards.
+//! server. Other crates are logged from level error upwards, or from level warn if they use the
+//! crate `log`, as raft-engine does.
 
-mod bridge;
 mod config;
 mod line;
 mod queue;
@@ -15,12 +15,13 @@ use std::{cell::RefCell, sync::Arc};
 
 pub(crate) use config::{EXIT, FATAL, LogConfig, LogFormat, LogOutput, Rotation};
 use jiff::tz::TimeZone;
-use line::{LogLine, Stamp};
+use line::{LOG_TARGET, LogLine, Stamp};
 use parking_lot::RwLock;
 use queue::Queue;
 use quorate_core::config::LogLevel as Level;
 use sink::Sink;
 use tracing::{Event, Metadata, Subscriber, level_filters::LevelFilter, subscriber::Interest};
+use tracing_log::{LogTracer, log};
 use tracing_subscriber::{
     Registry,
     layer::{Context, Layer, SubscriberExt},
@@ -41,6 +42,11 @@ const OWN_TARGETS: &[&str] = &[
     "raft",
 ];
 
+/// The module of raft-engine that warns of "corruption" when it finds preallocated zeros or an
+/// unfinished last record. Both are normal after a crash. `quorate_storage::wal` has checked the
+/// end of the log before and reports real damage.
+const ENGINE_RECOVERY: &str = "raft_engine::file_pipe_log::pipe_builder";
+
 /// Installs the logger for the whole process. Can be called once. Returns a function that changes
 /// its level.
 ///
@@ -50,7 +56,7 @@ pub(crate) fn install(config: &LogConfig) -> anyhow::Result<impl Fn(Level) + use
     let layer = LogLayer::new(config)?;
     let level = Arc::clone(&layer.level);
     tracing::subscriber::set_global_default(Registry::default().with(layer))?;
-    bridge::install();
+    LogTracer::init_with_filter(log::LevelFilter::Warn)?;
     Ok(move |new| {
         *level.write() = new;
         tracing::callsite::rebuild_interest_cache();
@@ -94,7 +100,9 @@ impl LogLayer {
         // Most warnings of libraries are about data from a connection, one for each frame. So a
         // client could fill the disk with them.
         let is_own = OWN_TARGETS.iter().any(|own| is_below(own));
-        if !is_own && *metadata.level() != tracing::Level::ERROR {
+        let is_from_log_crate = metadata.fields().field(LOG_TARGET).is_some();
+        let is_wanted = is_own || (is_from_log_crate && target != ENGINE_RECOVERY);
+        if !is_wanted && *metadata.level() != tracing::Level::ERROR {
             return false;
         }
         let shows_only_exits = *self.level.read() == Level::Fatal;
@@ -156,7 +164,7 @@ mod tests {
     use super::*;
 
     /// The text that `emit` writes to a log file with this level and format.
-    pub(crate) fn logged(level: Level, format: LogFormat, emit: impl FnOnce()) -> String {
+    fn logged(level: Level, format: LogFormat, emit: impl FnOnce()) -> String {
         let dir = tempfile::tempdir().unwrap();
         let path = dir.path().join("log");
         let config = LogConfig {
@@ -168,6 +176,22 @@ mod tests {
         let subscriber = Registry::default().with(LogLayer::new(&config).unwrap());
         tracing::subscriber::with_default(subscriber, emit);
         fs::read_to_string(path).unwrap()
+    }
+
+    #[test]
+    fn warnings_and_errors_of_libraries_are_logged_with_their_module() {
+        LogTracer::init_with_filter(log::LevelFilter::Warn).unwrap();
+        let text = logged(Level::Debug, LogFormat::Console, || {
+            log::info!("chatter");
+            log::warn!(target: ENGINE_RECOVERY, "Truncating log file: Corruption");
+            log::warn!(target: "raft_engine::engine", "a {} tail", "torn");
+        });
+        assert_eq!(text.lines().count(), 1, "{text}");
+        assert!(
+            text.contains("a torn tail\t{\"module\": \"raft_engine::engine\"}"),
+            "{text}"
+        );
+        assert!(text.contains("logging/mod.rs:"), "{text}");
     }
 
     #[test]
