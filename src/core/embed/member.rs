@@ -3,19 +3,27 @@
 use std::{
     net::{Ipv4Addr, SocketAddr},
     panic,
-    path::PathBuf,
+    path::{Path, PathBuf},
     thread::{self, JoinHandle},
+    time::Duration,
 };
 
 use quorate_client::{Client, Options};
+use quorate_storage::data_dir::DataDir;
 use tempfile::TempDir;
 use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
 
 use crate::{
     config::{InitialMember, ListenAddress, ListenUrl, ServerConfig},
+    runtime::clock,
     startup::{self, Hooks, ServeError},
 };
+
+/// How long a stop waits for threads that still read the data, such as one that computes a hash.
+/// If they take longer, the directory cannot be opened again until they end.
+const READERS_WAIT_MAX: Duration = Duration::from_secs(30);
+const READERS_CHECK_INTERVAL: Duration = Duration::from_millis(5);
 
 /// A member that runs in this process.
 ///
@@ -113,7 +121,12 @@ impl Member {
             let stop = stop.clone();
             let report_stopped = stopped.clone().drop_guard();
             move || {
+                let data_dir = config.data_dir.clone();
+                let belongs_to_another = DataDir::is_open(&data_dir);
                 let ended = startup::run(config, stop, hooks);
+                if !belongs_to_another {
+                    wait_until_closed(&data_dir);
+                }
                 drop(temporary);
                 drop(report_stopped);
                 ended
@@ -178,5 +191,17 @@ pub fn local_config(data_dir: impl Into<PathBuf>) -> ServerConfig {
             peer_urls: vec![url],
         }],
         ..defaults
+    }
+}
+
+/// Waits until the background threads of a stopped member have closed its files.
+fn wait_until_closed(data_dir: &Path) {
+    let deadline = clock::now() + READERS_WAIT_MAX;
+    while DataDir::is_open(data_dir) {
+        if clock::now() >= deadline {
+            tracing::warn!(?data_dir, "the directory of a stopped member is still open");
+            return;
+        }
+        thread::park_timeout(READERS_CHECK_INTERVAL);
     }
 }

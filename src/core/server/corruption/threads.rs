@@ -2,7 +2,7 @@
 //!
 //! Both read the state file. It can be opened again in this process only after they have ended.
 
-use std::{io, sync::Arc, thread::JoinHandle, time::Duration};
+use std::{io, sync::Arc, time::Duration};
 
 use crossbeam_channel::Sender;
 use quorate_raft::LogStore;
@@ -14,7 +14,6 @@ use crate::server::handle::ServerHandle;
 pub(crate) struct CheckThreads {
     /// Nothing is ever sent. Dropping it stops the threads.
     stop: Sender<()>,
-    threads: Vec<JoinHandle<()>>,
 }
 
 impl CheckThreads {
@@ -26,19 +25,15 @@ impl CheckThreads {
         scrub_interval: Option<Duration>,
     ) -> io::Result<Self> {
         let (stop, stopped) = crossbeam_channel::bounded(1);
-        let mut threads = vec![hash_jobs.spawn(stopped.clone(), Arc::clone(&server.on_fault))?];
+        hash_jobs.spawn(stopped.clone(), Arc::clone(&server.on_fault))?;
         if let Some(interval) = scrub_interval {
-            threads.push(spawn_scrubber(server.clone(), log, interval, stopped)?);
+            spawn_scrubber(server.clone(), log, interval, stopped)?;
         }
-        Ok(Self { stop, threads })
+        Ok(Self { stop })
     }
 
-    /// Stops the threads and waits for them. They finish a hash or a check of pages that has begun.
+    /// Tells the threads to end. It does not wait, because a hash that has begun can take long.
     pub(crate) fn stop(self) {
         drop(self.stop);
-        for thread in self.threads {
-            // A panic was already printed, and has not changed any data.
-            let _ = thread.join();
-        }
     }
 }

@@ -66,6 +66,12 @@ pub struct Lmdb {
 }
 
 impl Lmdb {
+    /// Returns whether this process has the file open. LMDB allows that only once at a time.
+    pub(crate) fn is_open(path: &Path) -> bool {
+        path.canonicalize()
+            .is_ok_and(|path| heed::env_closing_event(path).is_some())
+    }
+
     /// Opens or creates the file at `path`. LMDB puts its lock file beside it.
     ///
     /// # Errors

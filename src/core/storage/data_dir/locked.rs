@@ -57,6 +57,12 @@ pub struct DataDir {
 }
 
 impl DataDir {
+    /// Returns whether the directory is locked, or a thread of this process reads its state file.
+    pub fn is_open(root: &Path) -> bool {
+        Lmdb::is_open(&state_file(root))
+            || matches!(lock_if_present(root), Err(DataDirError::Locked { .. }))
+    }
+
     /// Creates the folders of a directory with a known layout, and locks it.
     pub(super) fn lock(root: &Path, wal_dir: Option<&Path>) -> Result<Self> {
         check_layout(root)?;

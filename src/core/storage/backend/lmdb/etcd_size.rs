@@ -11,7 +11,8 @@ use heed::{RoTxn, RwTxn};
 use super::{
     super::{Result, Table, unpacked_len},
     environment::{OpenFile, fault},
-    rows::{CHECKSUM_BYTES, checked},
+    raw::RawValue,
+    rows::CHECKSUM_BYTES,
 };
 
 /// The key of the only row. Its value is the sum and the inverted sum, each a little-endian u64.
@@ -74,9 +75,9 @@ impl OpenFile {
     fn count_etcd_size(&self, txn: &RoTxn<'_>) -> Result<u64> {
         let mut bytes = 0;
         for tree in self.trees_of(Table::Record) {
-            for row in tree.iter(txn).map_err(fault(&self.place, "read"))? {
+            for row in RawValue::all(txn, tree).map_err(fault(&self.place, "read"))? {
                 let (key, row) = row.map_err(fault(&self.place, "read"))?;
-                bytes += etcd_record_bytes(key, checked(Table::Record, key, row)?);
+                bytes += etcd_record_bytes(key, self.checked_value(Table::Record, key, row)?);
             }
         }
         Ok(bytes)

@@ -25,6 +25,24 @@ impl<'txn> RawValue<'txn> {
         Ok(tree.get(txn, key)?.map(Self))
     }
 
+    /// Returns the first key of a tree, with its value.
+    pub(super) fn first(
+        txn: &'txn RoTxn<'_>,
+        tree: Tree,
+    ) -> heed::Result<Option<(&'txn [u8], Self)>> {
+        Ok(tree.first(txn)?.map(|(key, value)| (key, Self(value))))
+    }
+
+    /// Returns all keys of a tree, with their values.
+    pub(super) fn all(
+        txn: &'txn RoTxn<'_>,
+        tree: Tree,
+    ) -> heed::Result<impl Iterator<Item = heed::Result<(&'txn [u8], Self)>>> {
+        Ok(tree
+            .iter(txn)?
+            .map(|row| row.map(|(key, value)| (key, Self(value)))))
+    }
+
     pub(super) fn bytes(self) -> &'txn [u8] {
         self.0
     }

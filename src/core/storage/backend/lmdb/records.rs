@@ -12,8 +12,7 @@ use heed::RoTxn;
 use super::{
     super::{Result, Table},
     environment::{OpenFile, fault},
-    raw::Tree,
-    rows::checked_row,
+    raw::{RawValue, Tree},
 };
 
 #[derive(Clone, Copy)]
@@ -33,8 +32,8 @@ impl OpenFile {
     pub(super) fn record_trees(&self, txn: &RoTxn<'_>) -> Result<RecordTrees> {
         let mut front = self.trees[Table::Record as usize];
         let mut back = self.second_records;
-        let first_row = |tree: Tree| tree.first(txn).map_err(fault(&self.place, "read"));
-        let key_of = |row| checked_row(Table::Record, row).map(|(key, _)| key);
+        let first_row = |tree: Tree| RawValue::first(txn, tree).map_err(fault(&self.place, "read"));
+        let key_of = |(key, value)| self.checked_value(Table::Record, key, value).map(|_| key);
         let is_ordered = match (first_row(front)?, first_row(back)?) {
             (Some(of_front), Some(of_back)) => key_of(of_front)? < key_of(of_back)?,
             (None, Some(_)) => true,
