@@ -124,7 +124,10 @@ async fn member_changes_no_setting_of_the_process_and_leaves_no_files_open() {
     member.client().unwrap().put("key", "value").await.unwrap();
     assert_eq!(process_settings(), settings);
     assert!(!tracing::dispatcher::has_been_set());
-    assert_eq!(tracing_log::log::max_level(), tracing_log::log::LevelFilter::Off);
+    assert_eq!(
+        tracing_log::log::max_level(),
+        tracing_log::log::LevelFilter::Off
+    );
     member.stop().await.unwrap();
 
     // A task of this runtime closes the client's socket.

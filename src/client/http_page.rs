@@ -7,9 +7,7 @@ use http::{Request, Response, header::HOST};
 use http_body_util::{BodyExt, Limited};
 use hyper_util::rt::TokioIo;
 use quorate_net::{
-    http_limits::{
-        Windows, {self},
-    },
+    http_limits::{self, Windows},
     tls::connect::Connector,
 };
 use tonic::body::Body;

@@ -4,9 +4,7 @@ use clap::{Args as _, Command};
 
 use super::support::{
     args::{
-        global::{
-            Global, {self},
-        },
+        global::{self, Global},
         unused_args::UnusedArgs,
     },
     error::CliError,

@@ -3,9 +3,7 @@
 use std::{
     ffi::OsString,
     fs,
-    io::{
-        Read, {self},
-    },
+    io::{self, Read},
     path::PathBuf,
 };
 

@@ -1,9 +1,7 @@
 //! `status`: one page about the cluster, optionally kept up to date.
 
 use std::{
-    io::{
-        IsTerminal, {self},
-    },
+    io::{self, IsTerminal},
     time::{Duration, Instant},
 };
 

@@ -35,9 +35,7 @@ use crate::{
         http::get,
         wait_until,
     },
-    programs::{
-        ETCD_RELEASES, {self},
-    },
+    programs::{self, ETCD_RELEASES},
     prometheus::Prometheus,
 };
 

@@ -37,9 +37,7 @@ use crate::{
         storage::{put_op, txn},
         wait_until,
     },
-    programs::{
-        ETCD_RELEASES, {self},
-    },
+    programs::{self, ETCD_RELEASES},
 };
 
 async fn etcd(release: &str) -> ServerCommand {

@@ -8,9 +8,7 @@ use crate::{
             plan::Class,
             run::{RunConfig, run},
         },
-        storage::{
-            compact_all, fill, put_batch, put_op, txn, {self},
-        },
+        storage::{self, compact_all, fill, put_batch, put_op, txn},
         wait_until,
     },
     programs,

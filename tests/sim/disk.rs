@@ -19,9 +19,7 @@ use quorate_storage::backend::{BackendError, Batch, Durable, DurableRead, Result
 use quorate_testing::{MemoryLog, MemoryStore};
 
 use super::{
-    planted::{
-        Bug, {self},
-    },
+    planted::{self, Bug},
     random::Random,
 };
 

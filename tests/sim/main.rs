@@ -4,9 +4,7 @@
 
 use std::{
     collections::BTreeSet,
-    io::{
-        Write, {self},
-    },
+    io::{self, Write},
     process::ExitCode,
     sync::{
         atomic::{AtomicBool, AtomicU64, Ordering},

@@ -35,9 +35,7 @@ use super::{
     changes::{Change, ChangeOutcome},
     disk::{Disk, DiskFiles, WriteQueue},
     network::Nanos,
-    planted::{
-        ApplyBugs, Bug, RequestBugs, {self},
-    },
+    planted::{self, ApplyBugs, Bug, RequestBugs},
     pool::Pool,
     random::Random,
     transport::SimulatedTransport,

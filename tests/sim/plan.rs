@@ -3,9 +3,7 @@
 use std::{collections::BTreeSet, ops::Range};
 
 use super::{
-    faults::{
-        Kind, {self},
-    },
+    faults::{self, Kind},
     network::Nanos,
     random::Random,
     scenario::Scenario,

@@ -30,7 +30,10 @@ pub(crate) fn build() -> Result<()> {
     let scratch = tempfile::tempdir_in(&target_dir)?;
     let counts_dir = training::record(&instrumented, scratch.path())?;
     let profile = target_dir.join("dist/quorate.profdata");
-    run(Command::new(llvm_profdata).args(["merge", "--output"]).arg(&profile).arg(counts_dir))?;
+    run(Command::new(llvm_profdata)
+        .args(["merge", "--output"])
+        .arg(&profile)
+        .arg(counts_dir))?;
     scratch.close()?;
 
     eprintln!("Building with the profile");
@@ -78,5 +81,7 @@ fn find_llvm_profdata() -> Result<PathBuf> {
 }
 
 fn workspace() -> &'static Path {
-    Path::new(env!("CARGO_MANIFEST_DIR")).parent().expect("this package is in the workspace")
+    Path::new(env!("CARGO_MANIFEST_DIR"))
+        .parent()
+        .expect("this package is in the workspace")
 }

@@ -30,10 +30,30 @@ const OTHER_LOADS: &[&str] = &[
 ];
 /// The loads of `quorate bench objects`. The first one writes the objects for the others.
 const OBJECT_LOADS: &[&str] = &[
-    "create", "count", "page", "folder", "keys", "key-history", "folder-history", "hash", "compact", "deleted",
+    "create",
+    "count",
+    "page",
+    "folder",
+    "keys",
+    "key-history",
+    "folder-history",
+    "hash",
+    "compact",
+    "deleted",
 ];
-const MAINTENANCE: &[&str] = &["member list", "endpoint status", "endpoint health", "get --from-key 0", "defrag"];
-const ENABLE_USERS: &[&str] = &["user add root:secret", "role add root", "user grant-role root root", "auth enable"];
+const MAINTENANCE: &[&str] = &[
+    "member list",
+    "endpoint status",
+    "endpoint health",
+    "get --from-key 0",
+    "defrag",
+];
+const ENABLE_USERS: &[&str] = &[
+    "user add root:secret",
+    "role add root",
+    "user grant-role root root",
+    "auth enable",
+];
 
 /// Runs the loads on three members without TLS, and on one member with TLS and users.
 ///
@@ -95,8 +115,9 @@ impl<'a> Cluster<'a> {
         let urls = free_urls(scheme, 2 * size)?;
         let (client_urls, peer_urls) = urls.split_at(size);
         let name_of = |index: usize| format!("{scheme}-{index}");
-        let founders: Vec<String> =
-            (0..size).map(|index| format!("{}={}", name_of(index), peer_urls[index])).collect();
+        let founders: Vec<String> = (0..size)
+            .map(|index| format!("{}={}", name_of(index), peer_urls[index]))
+            .collect();
 
         let mut flags = String::from("--dial-timeout 1m");
         if scheme == "https" {
@@ -138,7 +159,9 @@ impl<'a> Cluster<'a> {
             bench(format!("{load} --total 4000"))?;
         }
         for load in OBJECT_LOADS {
-            bench(format!("objects {load} --objects 4000 --clients 4 --total 12"))?;
+            bench(format!(
+                "objects {load} --objects 4000 --clients 4 --total 12"
+            ))?;
         }
         for command in MAINTENANCE {
             self.client(&format!("{command} --command-timeout 1m {login}"))?;
@@ -181,5 +204,8 @@ fn free_urls(scheme: &str, count: usize) -> Result<Vec<String>> {
     for _ in 0..count {
         listeners.push(TcpListener::bind("127.0.0.1:0")?);
     }
-    listeners.iter().map(|listener| Ok(format!("{scheme}://{}", listener.local_addr()?))).collect()
+    listeners
+        .iter()
+        .map(|listener| Ok(format!("{scheme}://{}", listener.local_addr()?)))
+        .collect()
 }

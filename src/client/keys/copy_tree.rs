@@ -13,12 +13,8 @@ use quorate_proto::{
 
 use super::{
     range::prefix_end,
-    requests::{
-        BATCH_KEYS_MAX, {self},
-    },
-    tree::{
-        ExpiringDirectories, Tree, {self},
-    },
+    requests::{self, BATCH_KEYS_MAX},
+    tree::{self, ExpiringDirectories, Tree},
 };
 use crate::{client::Client, error::Error, gotext::quote};
 

@@ -14,12 +14,10 @@ pub(crate) use shells::SHELLS;
 use super::support::{
     args::{
         command_line::Line,
-        global::{
-            Global, {self},
-        },
+        global::{self, Global},
         operands::Operand,
     },
-    client::{self},
+    client,
     error::{CliError, Kind},
     key, output,
 };

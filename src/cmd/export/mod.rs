@@ -11,12 +11,8 @@ mod resume;
 
 use std::{
     ffi::OsString,
-    fs::{
-        File, {self},
-    },
-    io::{
-        IsTerminal, Write, {self},
-    },
+    fs::{self, File},
+    io::{self, IsTerminal, Write},
     num::NonZeroU32,
     path::{Path, PathBuf},
 };

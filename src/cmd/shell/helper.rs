@@ -16,9 +16,7 @@ use tokio::runtime::Handle;
 
 use super::{
     interpreter::BUILT_IN,
-    lexer::{
-        Token, {self},
-    },
+    lexer::{self, Token},
     scope::Scope,
 };
 use crate::cmd::{

@@ -2,9 +2,7 @@
 
 use std::{
     ffi::OsString,
-    io::{
-        IsTerminal, {self},
-    },
+    io::{self, IsTerminal},
     time::Instant,
 };
 
@@ -14,9 +12,7 @@ use quorate_client::{Client, gotext::parse_int, keys::requests};
 use super::{
     error::invalid,
     jobs::{Job, JobPrinter, Jobs},
-    lexer::{
-        Token, {self},
-    },
+    lexer::{self, Token},
     scope::{Scope, is_name_character},
     transaction,
 };

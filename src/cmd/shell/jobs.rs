@@ -5,9 +5,7 @@
 
 use std::{
     collections::BTreeMap,
-    io::{
-        Write, {self},
-    },
+    io::{self, Write},
     sync::{Arc, OnceLock},
     thread,
 };

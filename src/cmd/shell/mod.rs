@@ -20,9 +20,7 @@ mod scope;
 mod transaction;
 
 use std::{
-    io::{
-        IsTerminal, {self},
-    },
+    io::{self, IsTerminal},
     path::Path,
 };
 

@@ -12,9 +12,7 @@ use quorate_client::{gotext::unquote, keys::children::directory};
 
 use super::{
     error::invalid,
-    lexer::{
-        Token, {self},
-    },
+    lexer::{self, Token},
 };
 use crate::cmd::{
     catalog::parser_definitions,

@@ -1,8 +1,6 @@
 //! What a client command gets besides its own arguments, and the client and output made from it.
 
-use std::io::{
-    IsTerminal, {self},
-};
+use std::io::{self, IsTerminal};
 
 use quorate_client::Client;
 

@@ -1,9 +1,7 @@
 //! Reads passwords and confirmations from the terminal or from standard input.
 
 use std::{
-    io::{
-        BufRead, IsTerminal, Write, {self},
-    },
+    io::{self, BufRead, IsTerminal, Write},
     sync::OnceLock,
 };
 

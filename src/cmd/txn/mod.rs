@@ -3,9 +3,7 @@
 pub(crate) mod script;
 
 use std::{
-    io::{
-        BufRead, BufReader, IsTerminal, {self},
-    },
+    io::{self, BufRead, BufReader, IsTerminal},
     sync::mpsc,
     thread,
     time::Duration,

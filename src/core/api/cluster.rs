@@ -13,9 +13,7 @@ use quorate_proto::{
 };
 use quorate_state::{
     apply::Command,
-    membership::{
-        check_peer_urls, {self},
-    },
+    membership::{self, check_peer_urls},
     refusal::Refusal,
 };
 use tonic::{Code, Request, Response, Status, metadata::MetadataValue};

@@ -176,9 +176,7 @@ fn write_queued(mut queue: mpsc::Receiver<Queued>, mut out: Out) {
 
 #[cfg(test)]
 mod tests {
-    use std::fs::{
-        File, {self},
-    };
+    use std::fs::{self, File};
 
     use super::*;
 

@@ -6,9 +6,7 @@
 
 use std::{
     io,
-    thread::{
-        JoinHandle, {self},
-    },
+    thread::{self, JoinHandle},
     time::Duration,
 };
 

@@ -11,9 +11,7 @@ use crate::common::{
     command, header_revision,
     migration::text,
     put, range_all,
-    storage::{
-        alarms, compact_all, delete_op, txn, {self},
-    },
+    storage::{self, alarms, compact_all, delete_op, txn},
 };
 
 /// Replaces the data of a member by a snapshot file, and returns the messages of the command.

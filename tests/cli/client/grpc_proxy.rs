@@ -14,9 +14,7 @@ use tonic::{Status, Streaming};
 
 use crate::common::{
     Clients, Cluster, DEADLINE, Member,
-    auth::{
-        with_token, {self},
-    },
+    auth::{self, with_token},
     command::{Running, etcdctl, put_with_retries, stdout},
     header_revision,
     http::get,

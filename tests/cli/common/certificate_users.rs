@@ -9,9 +9,7 @@ use tonic::transport::Channel;
 
 use super::{
     Clients, Cluster,
-    auth::{
-        put, {self},
-    },
+    auth::{self, put},
     command::stdout,
     tls::{Kit, Leaf, dial, quorate},
 };

@@ -2,9 +2,7 @@
 
 use std::{
     env,
-    fs::{
-        File, {self},
-    },
+    fs::{self, File},
     os::unix::process::ExitStatusExt,
     path::{Path, PathBuf},
     process::{Child, Command, ExitStatus, Stdio},

@@ -16,9 +16,7 @@ use rand::{Rng, SeedableRng, rngs::StdRng};
 
 use super::{
     Clients,
-    auth::{
-        with_token, {self},
-    },
+    auth::{self, with_token},
 };
 
 pub const STEPS: usize = 3000;

@@ -4,9 +4,7 @@ use std::{fs, path::Path};
 
 use super::{
     Cluster, Member,
-    command::{
-        Running, {self},
-    },
+    command::{self, Running},
     wait_for,
 };
 

@@ -20,9 +20,7 @@ use tonic::{Request, Response, Status};
 
 use super::{
     draw::Draw,
-    normal::{
-        AssignedLeases, {self},
-    },
+    normal::{self, AssignedLeases},
 };
 use crate::common::{Clients, Member};
 

@@ -21,9 +21,7 @@ use tonic::{Code, Status};
 use crate::{
     common::{
         Clients,
-        auth::{
-            NO_USER, with_token, {self},
-        },
+        auth::{self, NO_USER, with_token},
         http::get as get_path,
         wait_until,
     },

@@ -2,9 +2,7 @@
 
 use std::{
     fs,
-    io::{
-        Read, Write, {self},
-    },
+    io::{self, Read, Write},
     net::TcpStream,
 };
 

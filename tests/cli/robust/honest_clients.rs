@@ -21,9 +21,7 @@ use tower_service::Service;
 use crate::common::{
     Clients, Cluster, DEADLINE, connect,
     http::{call, get},
-    proxy::{
-        Proxy, {self},
-    },
+    proxy::{self, Proxy},
     put, range_all, wait_until,
 };
 

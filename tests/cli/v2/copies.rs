@@ -15,13 +15,9 @@ use tonic::Code;
 use super::{Client, SAMPLE};
 use crate::common::{
     Cluster, ServerCommand,
-    auth::{
-        PASSWORD, with_token, {self},
-    },
+    auth::{self, PASSWORD, with_token},
     command::{Running, output, quorate, stdout},
-    proxy::{
-        Proxy, {self},
-    },
+    proxy::{self, Proxy},
     put,
     storage::run,
     wait_until,

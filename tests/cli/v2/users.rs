@@ -8,9 +8,7 @@ use serde_json::{Value, json};
 use super::{Client, FORM, children, event, summary};
 use crate::common::{
     Cluster,
-    auth::{
-        PASSWORD, {self},
-    },
+    auth::{self, PASSWORD},
     http::call,
     wait_until,
 };

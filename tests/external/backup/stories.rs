@@ -16,9 +16,7 @@ use crate::{
         storage::{compact_all, put_op, txn},
         wait_until,
     },
-    programs::{
-        ETCD_RELEASES, {self},
-    },
+    programs::{self, ETCD_RELEASES},
 };
 
 const ETCD: &str = ETCD_RELEASES[2];

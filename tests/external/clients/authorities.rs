@@ -6,9 +6,7 @@ use super::run_program;
 use crate::{
     common::{
         Cluster, ServerCommand,
-        proxy::{
-            Proxy, {self},
-        },
+        proxy::{self, Proxy},
     },
     programs,
 };

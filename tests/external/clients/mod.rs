@@ -28,9 +28,7 @@ use tokio::{
 use crate::{
     common::{
         Cluster, DEADLINE,
-        auth::{
-            PASSWORD, {self},
-        },
+        auth::{self, PASSWORD},
         certificate_users::World,
         command::stdout,
     },

@@ -6,9 +6,7 @@ use super::run_program;
 use crate::{
     common::{
         Clients,
-        auth::{
-            PASSWORD, {self},
-        },
+        auth::{self, PASSWORD},
         tls::{Kit, Leaf, dial},
     },
     programs,

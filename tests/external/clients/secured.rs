@@ -20,9 +20,7 @@ use super::run_program;
 use crate::{
     common::{
         Clients, Cluster,
-        auth::{
-            PASSWORD, log_in, put, with_token, {self},
-        },
+        auth::{self, PASSWORD, log_in, put, with_token},
         tls::{Kit, Leaf, dial},
         wait_for,
     },

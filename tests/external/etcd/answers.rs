@@ -16,9 +16,7 @@ use super::mixed::etcd;
 use crate::{
     common::{
         Clients, Cluster, ServerCommand,
-        auth::{
-            with_token, {self},
-        },
+        auth::{self, with_token},
         command, env_number, http, wait_until,
     },
     conformance::{

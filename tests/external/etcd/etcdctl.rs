@@ -10,9 +10,7 @@ use crate::{
     common::{
         Cluster,
         command::{Running, etcdctl, output, quorate, stdout},
-        proxy::{
-            Proxy, {self},
-        },
+        proxy::{self, Proxy},
         put, range_all,
         tls::Kit,
         wait_for,

@@ -11,16 +11,12 @@ use crate::{
     common::{
         Cluster,
         blocking::run,
-        command::{
-            Running, {self},
-        },
+        command::{self, Running},
         free_ports,
         migration::text,
         wait_until,
     },
-    programs::{
-        ETCD_RELEASES, {self},
-    },
+    programs::{self, ETCD_RELEASES},
 };
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

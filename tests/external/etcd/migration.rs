@@ -13,9 +13,7 @@ use quorate_proto::{
 use crate::{
     common::{
         Clients, Cluster, Member, ServerCommand,
-        auth::{
-            with_token, {self},
-        },
+        auth::{self, with_token},
         blocking::{make_dir, quorate, run},
         migration::{Facts, STEPS, facts, text, write_randomly},
         put, range_all,

@@ -19,9 +19,7 @@ use super::runbooks::{FLAGS, as_root, change, start, state};
 use crate::{
     common::{
         Clients, Cluster, Member, ServerCommand,
-        auth::{
-            with_token, {self},
-        },
+        auth::{self, with_token},
         command,
         faults::{
             changes,
@@ -32,15 +30,11 @@ use crate::{
         migration::{text, write_randomly},
         retry,
         storage::put_op,
-        tls::{
-            Kit, {self},
-        },
+        tls::{self, Kit},
         wait_for, wait_until,
     },
     conformance::{driver::Driver, modes::Mode},
-    programs::{
-        ETCD_RELEASES, {self},
-    },
+    programs::{self, ETCD_RELEASES},
 };
 
 const FAULTS: &[Class] = &[

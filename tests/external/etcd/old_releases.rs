@@ -7,17 +7,13 @@ use super::runbooks::{FLAGS, as_root, change, start, state};
 use crate::{
     common::{
         Clients, Cluster, Member, ServerCommand,
-        auth::{
-            with_token, {self},
-        },
+        auth::{self, with_token},
         migration::{facts, text, write_randomly},
         put,
         remedies::{refusal, refused_step, step},
         wait_until, wait_until_writable,
     },
-    programs::{
-        ETCD_RELEASES, {self},
-    },
+    programs::{self, ETCD_RELEASES},
 };
 
 const ADVICE: &str = "Upgrade all members of etcd to 3.5.36 or later. Or stop the clients, stop all members with SIGTERM";

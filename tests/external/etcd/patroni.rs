@@ -8,9 +8,7 @@ use tokio::process::Command;
 use super::mixed;
 use crate::{
     common::{Clients, Cluster, auth::range, free_ports, http, wait_for, wait_until},
-    programs::{
-        ETCD_RELEASES, {self},
-    },
+    programs::{self, ETCD_RELEASES},
 };
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]

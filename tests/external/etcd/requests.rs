@@ -5,9 +5,7 @@ use tokio::process::Command;
 
 use crate::{
     common::{Cluster, ServerCommand, free_ports, tls::Kit},
-    programs::{
-        ETCD_RELEASES, {self},
-    },
+    programs::{self, ETCD_RELEASES},
 };
 
 /// Random requests of each version of HTTP, with and without TLS.

@@ -12,9 +12,9 @@ use std::{
 use quorate_proto::{
     authpb::permission::Type,
     etcdserverpb::{
-        AuthUserAddRequest, AuthenticateRequest, LeaseGrantRequest, MemberAddRequest,
+        self, AuthUserAddRequest, AuthenticateRequest, LeaseGrantRequest, MemberAddRequest,
         MemberListRequest, MemberPromoteRequest, MemberRemoveRequest, MemberUpdateRequest,
-        PutRequest, {self},
+        PutRequest,
     },
 };
 use tokio::time::timeout;
@@ -22,17 +22,13 @@ use tokio::time::timeout;
 use crate::{
     common::{
         Clients, Cluster, Member, ServerCommand,
-        auth::{
-            with_token, {self},
-        },
+        auth::{self, with_token},
         blocking::{quorate, run},
         http,
         migration::{Facts, facts, text, write_randomly},
         wait_for, wait_until,
     },
-    programs::{
-        ETCD_RELEASES, {self},
-    },
+    programs::{self, ETCD_RELEASES},
 };
 
 /// With these flags, etcd takes Raft snapshots soon, and accepts changes of members at once.

@@ -13,9 +13,7 @@ use crate::{
         remedies::{refused_step, step},
         storage::{NO_SPACE, put_op, txn},
     },
-    programs::{
-        ETCD_RELEASES, {self},
-    },
+    programs::{self, ETCD_RELEASES},
 };
 
 const QUOTA_BYTES: usize = 6_000_000;

@@ -10,26 +10,20 @@
 //! second one, which stays.
 
 use std::{
-    fs::{
-        File, {self},
-    },
+    fs::{self, File},
     io,
     net::Ipv4Addr,
     os::fd::AsFd,
     panic,
     process::Command,
     sync::atomic::{AtomicU32, Ordering},
-    thread::{
-        JoinHandle, {self},
-    },
+    thread::{self, JoinHandle},
 };
 
 use rustix::thread::{LinkNameSpaceType, move_into_link_name_space};
 use tempfile::TempDir;
 
-use super::router::{
-    Links, Rule, {self},
-};
+use super::router::{self, Links, Rule};
 use crate::{
     common::{Cluster, Member, ServerCommand, http, wait_until},
     programs::require,

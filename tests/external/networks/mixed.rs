@@ -10,9 +10,7 @@ use super::{
 };
 use crate::{
     common::{ServerCommand, command, migration::text},
-    programs::{
-        ETCD_RELEASES, {self},
-    },
+    programs::{self, ETCD_RELEASES},
 };
 
 fn network(hosts: usize, release: &str, replaced: Vec<usize>) -> TestNetwork {

@@ -9,9 +9,7 @@ use similar::{ChangeTag, TextDiff};
 
 use crate::cmd::support::{
     error::CliError,
-    output::{
-        Cell, Decode, List, Output, row, {self},
-    },
+    output::{self, Cell, Decode, List, Output, row},
 };
 
 /// Time limit of the search for a minimal diff. After it, the diff is correct but may be longer.

@@ -1,8 +1,6 @@
 //! Formats one event as one line, in the two formats of etcd's logger or for a terminal.
 
-use std::fmt::{
-    Write, {self},
-};
+use std::fmt::{self, Write};
 
 use jiff::{Timestamp, tz::TimeZone};
 use tracing::{

@@ -4,12 +4,8 @@
 //! output accepts lines again, it reports how many are missing.
 
 use std::{
-    fs::{
-        File, OpenOptions, {self},
-    },
-    io::{
-        Write, {self},
-    },
+    fs::{self, File, OpenOptions},
+    io::{self, Write},
     path::{Path, PathBuf},
     time::{Duration, SystemTime},
 };

@@ -1,8 +1,6 @@
 //! `--output`: writes rows in a layout, page by page, so that lists of any length fit in memory.
 
-use std::io::{
-    Write, {self},
-};
+use std::io::{self, Write};
 
 use quorate_client::gotext::quote;
 use serde::{Serialize, Serializer};

@@ -1,9 +1,7 @@
 //! Standard output: prints replies and rows in the format that the user has chosen.
 
 use std::{
-    io::{
-        IsTerminal, Write, {self},
-    },
+    io::{self, IsTerminal, Write},
     sync::Arc,
 };
 

@@ -5,9 +5,7 @@
 //!
 //! Only bold and the terminal's own colours are used, which suit light and dark backgrounds.
 
-use std::io::{
-    Write, {self},
-};
+use std::io::{self, Write};
 
 use console::{Alignment, Style};
 use serde_json::Value;

@@ -7,9 +7,7 @@ use quorate_core::config::LogLevel;
 
 use crate::cmd::support::{
     error::{CliError, Kind},
-    logging::{
-        LogConfig, {self},
-    },
+    logging::{self, LogConfig},
     open_files,
     signals::Signals,
 };

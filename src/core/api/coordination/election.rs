@@ -13,9 +13,7 @@ use super::{
     error::CoordinationError,
     local_client::{CallerClient, LocalClient},
     observe,
-    queue::{
-        Joined, LeaseOwner, {self},
-    },
+    queue::{self, Joined, LeaseOwner},
     queue_entry::{Queue, QueueEntry, proclaim, resign},
     waiting_call::{Responder, spawn_call},
 };

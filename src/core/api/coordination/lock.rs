@@ -9,9 +9,7 @@ use tonic::{Request, Response, Status};
 use super::{
     error::CoordinationError,
     local_client::{CallerClient, LocalClient},
-    queue::{
-        Joined, LeaseOwner, {self},
-    },
+    queue::{self, Joined, LeaseOwner},
     queue_entry::QueueEntry,
     waiting_call::{Responder, spawn_call},
 };

@@ -7,9 +7,7 @@ use std::{
 
 use rustls::pki_types::{
     CertificateDer, PrivateKeyDer,
-    pem::{
-        PemObject, SectionKind, {self},
-    },
+    pem::{self, PemObject, SectionKind},
 };
 
 use super::settings_error::TlsError;

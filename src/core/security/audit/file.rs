@@ -5,12 +5,8 @@
 //! that file is opened. If that fails, the old file stays in use.
 
 use std::{
-    fs::{
-        File, Metadata, {self},
-    },
-    io::{
-        Write, {self},
-    },
+    fs::{self, File, Metadata},
+    io::{self, Write},
     os::unix::fs::{MetadataExt, OpenOptionsExt},
     path::{Path, PathBuf},
     time::{Duration, Instant},

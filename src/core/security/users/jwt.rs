@@ -19,9 +19,7 @@ use std::{
 };
 
 use parking_lot::Mutex;
-use quorate_net::file_changes::{
-    FileChanges, {self},
-};
+use quorate_net::file_changes::{self, FileChanges};
 use quorate_state::auth::Author;
 use serde::{Deserialize, Serialize};
 

@@ -27,9 +27,7 @@ use std::{
 };
 
 use aws_lc_rs::{
-    hmac::{
-        HMAC_SHA256, Key, {self},
-    },
+    hmac::{self, HMAC_SHA256, Key},
     rand::SystemRandom,
 };
 use futures_util::future::BoxFuture;

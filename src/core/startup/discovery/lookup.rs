@@ -3,9 +3,7 @@
 use super::{
     error::DiscoveryError,
     resolver::SrvResolver,
-    srv::{
-        CLIENT_SERVICE, SERVER_SERVICE, SrvRecord, {self},
-    },
+    srv::{self, CLIENT_SERVICE, SERVER_SERVICE, SrvRecord},
     url_target::UrlTarget,
 };
 use crate::config::{InitialMember, SrvDiscovery};

@@ -16,9 +16,7 @@ use quorate_proto::etcdserverpb::{
 
 use super::{
     error::DiscoveryError,
-    registry::{
-        Registration, {self},
-    },
+    registry::{self, Registration},
 };
 use crate::{
     config::{InitialMember, ServiceDiscovery},

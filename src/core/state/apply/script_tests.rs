@@ -478,7 +478,8 @@ impl Words {
                         Some(("lease", id)) => put.lease = id.parse().unwrap(),
                         None if word == "prev" => put.prev_kv = true,
                         None if word == "ignore-value" => {
-                            (put.ignore_value, put.value) = (true, Bytes::new());
+                            put.ignore_value = true;
+                            put.value = Bytes::new();
                         }
                         None if word == "ignore-lease" => put.ignore_lease = true,
                         _ => panic!("put … {word}"),

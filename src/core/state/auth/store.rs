@@ -3,11 +3,7 @@
 use std::{collections::BTreeMap, sync::OnceLock};
 
 use prost::Message;
-use quorate_proto::authpb::{
-    Role, UserAddOptions,
-    permission::Type,
-    {self},
-};
+use quorate_proto::authpb::{self, Role, UserAddOptions, permission::Type};
 use quorate_storage::backend::{BackendError, DurableRead, Generation, Result, Table, table::meta};
 
 use super::{Tokens, intervals::Intervals, rows::row_key};

@@ -8,11 +8,7 @@ use std::sync::Arc;
 use prost::Message;
 use quorate_proto::storage::Quota;
 use quorate_storage::{
-    backend::{
-        Backend, Durable, Table,
-        table::TREE_OLDEST_ROW,
-        {self},
-    },
+    backend::{self, Backend, Durable, Table, table::TREE_OLDEST_ROW},
     bbolt::{Database, ReadAt},
 };
 

@@ -13,14 +13,10 @@ use quorate_proto::{
 };
 use quorate_storage::{
     backend::{
-        BackendError, Batch, Compressor, Durable, DurableRead, Table, Version,
-        index::{
-            KeyVersion, Summary, Tree, {self},
-        },
-        table::{
-            meta, {self},
-        },
-        unpack_record, {self},
+        self, BackendError, Batch, Compressor, Durable, DurableRead, Table, Version,
+        index::{self, KeyVersion, Summary, Tree},
+        table::{self, meta},
+        unpack_record,
     },
     bbolt::{Database, ReadAt},
     revision::Revision,
@@ -28,9 +24,7 @@ use quorate_storage::{
 
 use super::{
     super::{
-        alarm::{
-            AlarmKind, {self},
-        },
+        alarm::{self, AlarmKind},
         auth::row_key,
         mvcc::key_in,
     },

@@ -3,9 +3,7 @@
 use std::collections::BTreeMap;
 
 use prost::Message;
-use quorate_proto::membershippb::{
-    Attributes, RaftAttributes, {self},
-};
+use quorate_proto::membershippb::{self, Attributes, RaftAttributes};
 use quorate_raft::Configuration;
 use quorate_storage::backend::{BackendError, DurableRead, Generation, Result, Table, table::meta};
 

@@ -7,9 +7,7 @@
 use bytes::Bytes;
 use quorate_storage::backend::{
     Result,
-    index::{
-        Cursor, Item, Subtree, Tree, Visit, {self},
-    },
+    index::{self, Cursor, Item, Subtree, Tree, Visit},
 };
 
 use super::view::View;

@@ -7,9 +7,7 @@ use bytes::Bytes;
 use quorate_storage::{
     backend::{
         BackendError, Result,
-        index::{
-            Cursor, Tree, {self},
-        },
+        index::{self, Cursor, Tree},
     },
     revision::Revision,
 };

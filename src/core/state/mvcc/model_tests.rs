@@ -8,9 +8,7 @@ use bytes::Bytes;
 use quorate_proto::storage::PrefixUsage;
 use quorate_storage::backend::{
     Backend, Durable,
-    index::{
-        AllVersions, Tree, {self},
-    },
+    index::{self, AllVersions, Tree},
 };
 use quorate_testing::MemoryStore;
 use rand::{Rng, SeedableRng, rngs::StdRng, seq::IndexedRandom};

@@ -8,9 +8,7 @@ use crossbeam_skiplist::{SkipMap, map::Entry};
 use quorate_storage::{
     backend::{
         DurableRead, Found, IndexKey, OverlayVersion, RangeDelete, Result,
-        index::{
-            Cursor, Tree, {self},
-        },
+        index::{self, Cursor, Tree},
     },
     revision::Revision,
 };

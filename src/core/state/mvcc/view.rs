@@ -6,9 +6,7 @@ use bytes::Bytes;
 use quorate_storage::{
     backend::{
         BackendError, DurableRead, Found, Generation, IndexKey, Result, State, Table,
-        index::{
-            Cursor, {self},
-        },
+        index::{self, Cursor},
         unpack_record, unpacked_len,
     },
     revision::Revision,

@@ -3,9 +3,7 @@
 //! All pages have a multiple of 512 bytes. So a file whose length is 32 modulo 512 has a digest.
 //! Source: etcd 3.7, `etcdutl/snapshot/v3_snapshot.go`.
 
-use std::io::{
-    Write, {self},
-};
+use std::io::{self, Write};
 
 use aws_lc_rs::digest::{Context, SHA256, SHA256_OUTPUT_LEN};
 

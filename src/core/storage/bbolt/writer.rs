@@ -9,9 +9,7 @@
 //!
 //! A page is written when it is full, so children come before their parents.
 
-use std::io::{
-    Write, {self},
-};
+use std::io::{self, Write};
 
 use super::{
     layout::{

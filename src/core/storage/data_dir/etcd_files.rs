@@ -10,9 +10,7 @@
 //! After a crash, the next start undoes step 1 or completes step 3.
 
 use std::{
-    fs::{
-        File, {self},
-    },
+    fs::{self, File},
     io,
     os::unix::fs::{MetadataExt, chown},
     path::{Path, PathBuf},

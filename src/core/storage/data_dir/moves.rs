@@ -4,9 +4,7 @@
 //! files are moved, so the next start continues the work.
 
 use std::{
-    fs::{
-        File, {self},
-    },
+    fs::{self, File},
     os::unix::fs::MetadataExt,
     path::{Path, PathBuf},
 };

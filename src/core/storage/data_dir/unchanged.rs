@@ -5,9 +5,7 @@
 //! file is locked.
 
 use std::{
-    fs::{
-        File, {self},
-    },
+    fs::{self, File},
     io,
     path::{Path, PathBuf},
     sync::Arc,

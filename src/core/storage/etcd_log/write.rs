@@ -3,9 +3,7 @@
 //! Without the snapshot, etcd would send only the log to a member that joins later. That member
 //! would serve without the data.
 
-use std::io::{
-    Write, {self},
-};
+use std::io::{self, Write};
 
 use prost::Message;
 use quorate_raft::{Configuration, HardState, LogPoint};

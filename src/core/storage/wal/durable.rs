@@ -16,9 +16,7 @@
 
 use std::{
     fs::File,
-    io::{
-        Result, {self},
-    },
+    io::{self, Result},
     os::unix::fs::FileExt,
     path::Path,
 };

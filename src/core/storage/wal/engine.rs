@@ -26,14 +26,10 @@ use raft_engine::{
 };
 
 use super::{
-    durable::{
-        Marker, {self},
-    },
+    durable::{self, Marker},
     files::{FirstFailure, LogFiles},
     record::{Entries, RawEntry, decode_hard_state, decode_point, encode_hard_state, encode_point},
-    tail::{
-        End, {self},
-    },
+    tail::{self, End},
 };
 use crate::{
     data_dir::paths::{DURABLE_MARK, log_files},

@@ -6,9 +6,7 @@
 
 use std::{
     fs,
-    io::{
-        Read, Write, {self},
-    },
+    io::{self, Read, Write},
     path::{Path, PathBuf},
     process::{Child, Command, Stdio},
 };

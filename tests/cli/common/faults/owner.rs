@@ -5,9 +5,7 @@
 //! connection, and `/proc/PID/fd` the process that owns the socket.
 
 use std::{
-    fs::{
-        File, {self},
-    },
+    fs::{self, File},
     io::{BufRead, BufReader},
 };
 

@@ -1,9 +1,7 @@
 //! Draws faults from a seed. Only the current leader is determined during the run.
 
 use std::{
-    fmt::{
-        Display, {self},
-    },
+    fmt::{self, Display},
     time::Duration,
 };
 

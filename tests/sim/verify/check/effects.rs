@@ -24,9 +24,7 @@ use super::{
         model::Model,
     },
     content::{Role, WriteIndex, assume_leases, role},
-    finding::{
-        Finding, Findings, {self},
-    },
+    finding::{self, Finding, Findings},
     known::ObservedRevisions,
     pairing::pair,
 };

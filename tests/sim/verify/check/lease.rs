@@ -21,9 +21,7 @@ use super::{
     },
     content::{Role, each_op, role},
     effects::{Cause, Effects},
-    finding::{
-        Finding, Findings, seconds, {self},
-    },
+    finding::{self, Finding, Findings, seconds},
     known::ObservedRevisions,
     options::{Options, Quiet},
 };

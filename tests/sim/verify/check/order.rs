@@ -18,9 +18,7 @@ use super::{
         model::refusal,
     },
     content::{Role, each_op, is_linearizable, role},
-    finding::{
-        Finding, Findings, seconds, {self},
-    },
+    finding::{self, Finding, Findings, seconds},
     known::{Compactions, ObservedRevisions, Witness},
 };
 pub(crate) const STALE: &str = "a read sees what anyone had seen before it began";

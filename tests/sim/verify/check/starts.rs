@@ -7,9 +7,7 @@
 
 use super::{
     super::history::{History, Moment, Start},
-    finding::{
-        Finding, Findings, seconds, {self},
-    },
+    finding::{self, Finding, Findings, seconds},
     known::ObservedRevisions,
 };
 

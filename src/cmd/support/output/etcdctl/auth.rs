@@ -1,8 +1,6 @@
 //! Replies about users, roles and authentication, in each format.
 
-use std::io::{
-    Write, {self},
-};
+use std::io::{self, Write};
 
 use prost::{Message, Name};
 use quorate_client::keys::range::prefix_end;

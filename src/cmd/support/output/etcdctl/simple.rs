@@ -1,8 +1,6 @@
 //! `simple`: plain text, with keys and values on separate lines.
 
-use std::io::{
-    Write, {self},
-};
+use std::io::{self, Write};
 
 use quorate_client::gotext::{Hex16, quote};
 use quorate_proto::{

@@ -5,8 +5,8 @@ use aws_lc_rs::{
     hmac,
     rand::SystemRandom,
     signature::{
-        EcdsaKeyPair, EcdsaSigningAlgorithm, Ed25519KeyPair, KeyPair, ParsedPublicKey, RsaEncoding,
-        RsaKeyPair, VerificationAlgorithm, {self},
+        self, EcdsaKeyPair, EcdsaSigningAlgorithm, Ed25519KeyPair, KeyPair, ParsedPublicKey,
+        RsaEncoding, RsaKeyPair, VerificationAlgorithm,
     },
 };
 use quorate_net::tls;

@@ -24,9 +24,7 @@ use search::{Verdict, search};
 
 use super::{
     super::history::History,
-    finding::{
-        Finding, Findings, {self},
-    },
+    finding::{self, Finding, Findings},
 };
 
 pub(crate) const REGISTER: &str = "the operations on a key have an order consistent with real time";

@@ -19,9 +19,7 @@ use super::{
         },
         Options,
         content::{Role, is_linearizable, role},
-        finding::{
-            Finding, Findings, {self},
-        },
+        finding::{self, Finding, Findings},
     },
     CHANGED, DENIED, LOGIN, RENEWED, SAME, SERVED, TOKEN,
     age::{TokenAge, token_of},

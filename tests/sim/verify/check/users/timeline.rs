@@ -10,9 +10,7 @@ use super::{
             model::{Model, users::Users},
             users::{AppliedEntry, LoggedCommand, Token, UsersHistory},
         },
-        finding::{
-            Finding, Findings, {self},
-        },
+        finding::{self, Finding, Findings},
     },
     LOG, UNALLOWED,
 };

@@ -1,8 +1,6 @@
 //! serde_json with the escapes of Go's encoder.
 
-use std::io::{
-    Write, {self},
-};
+use std::io::{self, Write};
 
 use prost::Name;
 use quorate_proto::json::{JsonMessage, Style};

@@ -15,9 +15,7 @@ use quorate_proto::{
 };
 use serde::Serialize;
 
-use super::encode::{
-    plain, {self},
-};
+use super::encode::{self, plain};
 use crate::cmd::support::{error::CliError, output::etcdctl::columns};
 
 #[derive(Serialize)]
