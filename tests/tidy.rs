@@ -466,7 +466,10 @@ fn sources() -> impl Iterator<Item = &'static File> {
 /// All Rust files of the project. The tests share them, because reading takes most of the time.
 static FILES: LazyLock<Vec<File>> = LazyLock::new(|| {
     let root = root();
-    let folders = ["src", "tests", "proto"].map(|folder| root.join(folder));
+    let folders = [
+        "src", "tests", "proto", "benches", "examples", "fuzz", "xtask",
+    ]
+    .map(|folder| root.join(folder));
     folders
         .iter()
         .flat_map(|folder| rust_files(folder))
@@ -669,6 +672,29 @@ fn every_file_has_a_head_and_no_path_of_a_machine() {
             .iter()
             .filter(|path| outside && file.text.contains(*path));
         violations.extend(paths.map(|path| format!("{name}: {path}")));
+    }
+    assert_none(&violations);
+}
+
+#[test]
+fn no_path_attribute_leaves_its_package() {
+    let package_of = |path: &Path| {
+        let path = path.canonicalize().unwrap();
+        let has_manifest = |folder: &&Path| folder.join("Cargo.toml").exists();
+        path.ancestors().find(has_manifest).unwrap().to_owned()
+    };
+    let mut violations = Vec::new();
+    for file in &*FILES {
+        let path = root().join(&file.name);
+        for line in file.text.lines() {
+            let Some(rest) = line.trim().strip_prefix("#[path = \"") else {
+                continue;
+            };
+            let included = path.with_file_name(rest.trim_end_matches("\"]"));
+            if package_of(&included) != package_of(&path) {
+                violations.push(format!("{}: {line}", file.name));
+            }
+        }
     }
     assert_none(&violations);
 }

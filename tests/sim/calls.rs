@@ -8,10 +8,7 @@ use quorate_core::parts::{
     ApiError, AuthService, LeaseService, PREFIX_QUOTA_EXCEEDED, RequestCredentials, ServerHandle,
     local_range,
 };
-use quorate_proto::etcdserverpb::{
-    auth_server::Auth,
-    {self as wire},
-};
+use quorate_proto::etcdserverpb::{self as wire, auth_server::Auth};
 use quorate_verify::{
     history::{Answer, Call, Outcome},
     users::{AuthAnswer, AuthCall, AuthResult},

@@ -33,7 +33,8 @@ pub(crate) fn shuffle(number: u64, count: u64, seed: u64) -> u64 {
         let mut right = walk & mask;
         for round in 0..4 {
             let mixed = mix(right ^ seed.rotate_left(round * 16) ^ (u64::from(round) << 56));
-            (left, right) = (right, left ^ (mixed & mask));
+            left ^= mixed & mask;
+            std::mem::swap(&mut left, &mut right);
         }
         walk = left << half_bits | right;
         if walk < count {

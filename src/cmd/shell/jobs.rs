@@ -89,14 +89,12 @@ impl Jobs {
         let number = self.started;
         let printer = self.printer.clone();
         let (stop, stopped) = oneshot::channel();
-        let (context, client, runtime) = (
-            Context {
-                shell: None,
-                ..context.clone()
-            },
-            context.global.client()?,
-            runtime()?,
-        );
+        let client = context.global.client()?;
+        let runtime = runtime()?;
+        let context = Context {
+            shell: None,
+            ..context.clone()
+        };
         note(format_args!("[{number}] {}", job.title()));
         self.running.insert(number, (job.clone(), stop));
         let failure = self.failure.clone();

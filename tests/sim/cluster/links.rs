@@ -5,10 +5,7 @@ use std::{cell::RefCell, rc::Rc, sync::Arc};
 use quorate_core::parts::{
     BackendSnapshotSource, Inbound, SnapshotReceiver, SnapshotSender, message_type,
 };
-use quorate_proto::peer::{
-    snapshot_chunk::Part,
-    {self as wire},
-};
+use quorate_proto::peer::{self as wire, snapshot_chunk::Part};
 
 use super::{Cluster, Event};
 use crate::{

@@ -2,9 +2,7 @@
 
 use prost::Message;
 use quorate_proto::{
-    etcdserverpb::{
-        LeaseGrantResponse, LeaseRevokeResponse, ResponseHeader, {self as wire},
-    },
+    etcdserverpb::{self as wire, LeaseGrantResponse, LeaseRevokeResponse, ResponseHeader},
     mvccpb::{Event, KeyValue, event::EventType},
 };
 use quorate_state::{

@@ -162,4 +162,28 @@ mod tests {
         lmdb.commit(&mut |_| Ok(())).unwrap();
         assert_eq!(sum(), Some(1499 * 100 + 4100));
     }
+
+    #[test]
+    fn count_checks_the_length_of_a_large_record_before_it_reads_it() {
+        use std::{fs, os::unix::fs::FileExt};
+
+        let dir = tempfile::tempdir().unwrap();
+        let path = dir.path().join("state");
+        let lmdb = Lmdb::open(&path).unwrap();
+        lmdb.commit(&mut |batch| {
+            batch.put(Table::Record, b"large", &[0; 40_000])?;
+            batch.put(Table::Record, b"next", &vec![0; 400_000])
+        })
+        .unwrap();
+        // The first record grows by 64 KiB, into the pages of the second.
+        let key_at = memchr::memmem::find(&fs::read(&path).unwrap(), b"large").unwrap();
+        let file = fs::File::options().write(true).open(&path).unwrap();
+        file.write_all_at(&[1], key_at as u64 - 6).unwrap();
+
+        let txn = lmdb.environment.env.read_txn().unwrap();
+        let of_count = lmdb.environment.file.count_etcd_size(&txn).unwrap_err();
+        let disk = lmdb.read().unwrap();
+        let of_read = disk.get(Table::Record, b"large").unwrap_err();
+        assert_eq!(of_count.to_string(), of_read.to_string());
+    }
 }

@@ -7,10 +7,7 @@ use std::io::Write;
 
 use base64::{Engine, prelude::BASE64_STANDARD};
 use quorate_proto::{
-    etcdserverpb::{
-        response_op::Response,
-        {self as pb},
-    },
+    etcdserverpb::{self as pb, response_op::Response},
     json::JsonMessage,
 };
 use serde::Serialize;
