@@ -6,8 +6,11 @@ use std::{fs, net::TcpListener, time::Duration};
 
 use futures_util::FutureExt;
 use quorate_client::{
-    Watch, call,
-    proto::etcdserverpb::{MemberListRequest, SnapshotRequest},
+    Client, Error, Options, Watch, call,
+    proto::etcdserverpb::{
+        AuthEnableRequest, AuthRoleAddRequest, AuthUserAddRequest, AuthUserChangePasswordRequest,
+        AuthUserGrantRoleRequest, CompactionRequest, MemberListRequest, SnapshotRequest,
+    },
 };
 use quorate_core::{
     config::ListenAddress,
@@ -46,7 +49,7 @@ async fn directory_is_locked_until_the_member_is_dropped() {
     let dir = tempfile::tempdir().unwrap();
     let member = Member::start_in(dir.path()).await.unwrap();
     let error = Member::start_in(dir.path()).await.unwrap_err().to_string();
-    assert!(error.contains("in use"), "{error}");
+    assert!(error.contains("is used by another"), "{error}");
     member.client().unwrap().put("key", "value").await.unwrap();
     drop(member);
 
@@ -138,6 +141,96 @@ async fn member_changes_no_setting_of_the_process_and_leaves_no_files_open() {
         }
     };
     timeout(DEADLINE, all_closed).await.unwrap();
+}
+
+#[tokio::test]
+async fn watcher_fails_again_after_its_history_was_compacted() {
+    let _alone = PROCESS.lock().await;
+    let member = Member::start().await.unwrap();
+    let options = Options {
+        request_timeout: Duration::MAX,
+        ..Options::new(member.client_urls())
+    };
+    let client = Client::new(options).unwrap();
+    let mut watcher = client.watch(Watch::key("key")).await.unwrap();
+    client.put("key", "second revision").await.unwrap();
+    client.put("key", "third revision").await.unwrap();
+    let compaction = CompactionRequest {
+        revision: 3,
+        physical: false,
+    };
+    call!(client, AtMostOnce, kv.compact(compaction))
+        .await
+        .unwrap();
+
+    for _ in 0..2 {
+        let events = timeout(DEADLINE, watcher.events()).await.unwrap();
+        assert!(matches!(events, Err(Error::WatchCanceled(_))));
+    }
+}
+
+#[tokio::test]
+async fn client_logs_in_again_after_a_refused_login_and_for_a_refused_watch() {
+    let _alone = PROCESS.lock().await;
+    let member = Member::start().await.unwrap();
+    enable_users(&member.client().unwrap(), "old").await;
+    let with_password = |password| {
+        Client::new(Options::new(member.client_urls()).with_user("root", password)).unwrap()
+    };
+    let change = AuthUserChangePasswordRequest {
+        name: "root".into(),
+        password: "new".into(),
+        ..Default::default()
+    };
+    let change_password = async |client: Client| {
+        call!(
+            client,
+            AtMostOnce,
+            auth.user_change_password(change.clone())
+        )
+        .await
+        .unwrap();
+    };
+
+    let client = with_password("new");
+    assert!(matches!(client.get("key").await, Err(Error::Login(_))));
+    change_password(with_password("old")).await;
+    let mut watcher = client.watch(Watch::key("key")).await.unwrap();
+    client.put("key", "value").await.unwrap();
+    assert!(!format!("{client:?}").contains("token:"));
+
+    // This ends all tokens of the user, before the watcher has opened its stream.
+    change_password(with_password("new")).await;
+    let events = timeout(DEADLINE, watcher.events()).await.unwrap();
+    assert_eq!(events.unwrap().len(), 1);
+}
+
+/// Adds the user root, and turns authentication on.
+async fn enable_users(client: &Client, password: &str) {
+    let user = AuthUserAddRequest {
+        name: "root".into(),
+        password: password.into(),
+        ..Default::default()
+    };
+    let role = AuthRoleAddRequest {
+        name: "root".into(),
+    };
+    let grant = AuthUserGrantRoleRequest {
+        user: "root".into(),
+        role: "root".into(),
+    };
+    call!(client, AtMostOnce, auth.user_add(user))
+        .await
+        .unwrap();
+    call!(client, AtMostOnce, auth.role_add(role))
+        .await
+        .unwrap();
+    call!(client, AtMostOnce, auth.user_grant_role(grant))
+        .await
+        .unwrap();
+    call!(client, AtMostOnce, auth.auth_enable(AuthEnableRequest {}))
+        .await
+        .unwrap();
 }
 
 /// Returns the resource limits, the umask, the handled signals and the use of huge pages.

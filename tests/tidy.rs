@@ -491,10 +491,12 @@ fn reached_by_modules() -> BTreeMap<String, Reach> {
     let mut reached = BTreeMap::new();
     let mut open = [
         "src/bench/lib.rs",
+        "src/client/lib.rs",
         "src/cmd/mod.rs",
         "src/core/lib.rs",
         "src/core/backup/lib.rs",
         "src/core/net/lib.rs",
+        "src/core/proxy/lib.rs",
         "src/core/raft/lib.rs",
         "src/core/state/lib.rs",
         "src/core/storage/lib.rs",

@@ -38,11 +38,20 @@ const REFRESH_WITHOUT_TOKEN: [&str; 2] = [
 ];
 
 /// The token that all requests of a client carry, and the user to get a new one for.
-#[derive(Clone, Debug, Default)]
+#[derive(Clone, Default)]
 pub struct Login {
     /// Is never [`Credentials::Token`].
     user: Option<Credentials>,
     token: Arc<RwLock<Option<MetadataValue<Ascii>>>>,
+}
+
+impl std::fmt::Debug for Login {
+    /// Leaves the token out, because it is a secret.
+    fn fmt(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
+        f.debug_struct("Login")
+            .field("user", &self.user)
+            .finish_non_exhaustive()
+    }
 }
 
 impl Login {

@@ -20,7 +20,7 @@ use tokio_stream::wrappers::ReceiverStream;
 use tonic::{Code, Request, Status, Streaming};
 
 use crate::{
-    client::Client,
+    client::{Client, LOGINS_MAX},
     connection::require_leader,
     error::Error,
     keys::{range::prefix_range, requests},
@@ -109,6 +109,8 @@ pub struct Watcher {
     unsent: VecDeque<WatchRequest>,
     /// Whether the user was told that there is no connection.
     warned: bool,
+    /// Logins since the server has last confirmed all watches.
+    logins: u32,
     /// After this time without a reply, a progress notification is requested.
     pub progress_after: Option<Duration>,
 }
@@ -138,6 +140,7 @@ impl Watcher {
             ready: VecDeque::new(),
             unsent: VecDeque::new(),
             warned: false,
+            logins: 0,
             progress_after: None,
         }
     }
@@ -187,9 +190,13 @@ impl Watcher {
     /// Waits for the next events, at least one. Cancel-safe.
     ///
     /// # Errors
-    /// [`Error::WatchCanceled`], for example because the next revision has been compacted.
+    /// [`Error::WatchCanceled`], for example because the next revision has been compacted, or
+    /// because no watch is left.
     pub async fn events(&mut self) -> Result<Vec<Event>, Error> {
         loop {
+            if !self.is_watching() {
+                return Err(Error::WatchCanceled("no watch is left".into()));
+            }
             let (_, reply) = self.next().await;
             if reply.canceled {
                 return Err(cancellation(&reply));
@@ -228,6 +235,11 @@ impl Watcher {
                 }
             };
             match message {
+                Ok(Some(reply)) if self.needs_new_login(&reply) => {
+                    self.logins += 1;
+                    self.drop_stream();
+                    self.client.reconnect(&reply.cancel_reason);
+                }
                 Ok(Some(reply)) => self.deliver(reply),
                 Ok(None) => self.reconnect("the stream ended").await,
                 Err(status) if is_retryable(&self.client, &status) => {
@@ -255,7 +267,10 @@ impl Watcher {
             }
         };
         if let Some(status) = self.client.login_error() {
-            return self.cancel_all(&rpc_error::text(&status));
+            let reason = rpc_error::text(&status);
+            self.client.reconnect(&reason);
+            self.cancel_all(&reason);
+            return;
         }
         // The server responds only after the first request, so the creations must be sent before.
         let (requests, receiver) = mpsc::channel(self.entries.len() + REQUESTS_MAX);
@@ -286,6 +301,22 @@ impl Watcher {
         }
     }
 
+    /// Whether the server has refused a watch because the token of the stream is outdated.
+    fn needs_new_login(&self, reply: &WatchResponse) -> bool {
+        let is_refusal = reply.created && reply.canceled;
+        if !is_refusal || self.logins == LOGINS_MAX {
+            return false;
+        }
+        // The reason may have the form "rpc error: code = … desc = MESSAGE".
+        let message = reply
+            .cancel_reason
+            .rsplit("desc = ")
+            .next()
+            .unwrap_or_default();
+        self.client
+            .has_outdated_credentials(&Status::unauthenticated(message))
+    }
+
     /// Finds the watch of a reply, updates its position and queues the reply.
     fn deliver(&mut self, reply: WatchResponse) {
         let stream = self.stream.as_mut().expect("a reply comes from a stream");
@@ -297,6 +328,9 @@ impl Watcher {
             if reply.canceled {
                 self.remove(at, reply);
                 return;
+            }
+            if stream.pending.is_empty() {
+                self.logins = 0;
             }
             let entry = &mut self.entries[at];
             entry.server_id = Some(reply.watch_id);
@@ -366,11 +400,16 @@ impl Watcher {
         }
     }
 
-    async fn reconnect(&mut self, reason: &str) {
+    /// Forgets the stream. The next one creates all watches again.
+    fn drop_stream(&mut self) {
         self.stream = None;
-        self.entries
-            .iter_mut()
-            .for_each(|entry| entry.server_id = None);
+        for entry in &mut self.entries {
+            entry.server_id = None;
+        }
+    }
+
+    async fn reconnect(&mut self, reason: &str) {
+        self.drop_stream();
         self.client.fail_over(reason);
         sleep(RETRY_PAUSE).await;
     }

@@ -34,9 +34,9 @@ const ALLOCATING: [(&str, f64); 3] = [
 const REQUESTS: u32 = 400;
 /// None of them may call another: Valgrind would stop counting there.
 const MEASURED_FUNCTIONS: [&str; 3] = [
-    "*::WithCalls<*>::run",
+    "*::WithCalls<*>::run_turn",
     "*::NodeLoop::turn",
-    "*::ApplyLoop::take",
+    "*::ApplyLoop::do_task",
 ];
 
 #[tokio::test]

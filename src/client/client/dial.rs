@@ -67,6 +67,25 @@ impl Client {
         }
     }
 
+    /// Drops the open connection. The same endpoint is dialed again, with a new login.
+    pub fn reconnect(&self, reason: &str) {
+        let mut state = self.state.lock();
+        if state.open.take().is_some() {
+            let at = state.next % self.options.endpoints.len();
+            state.last_error = Some(format!("{}: {reason}", self.options.endpoints[at]));
+        }
+    }
+
+    /// Drops the open connection. The next endpoint is dialed instead.
+    pub fn fail_over(&self, reason: &str) {
+        let mut state = self.state.lock();
+        if state.open.take().is_some() {
+            let at = state.next % self.options.endpoints.len();
+            state.last_error = Some(format!("{}: {reason}", self.options.endpoints[at]));
+            state.next = at + 1;
+        }
+    }
+
     /// Allows the next connection to lead to another cluster than the earlier ones.
     pub fn forget_cluster(&self) {
         self.state.lock().cluster = None;

@@ -37,11 +37,13 @@ use crate::{
 /// Limit of attempts for an idempotent request. Source: etcd 3.7, `client/v3/options.go`.
 const ATTEMPTS_MAX: u32 = 100;
 /// Limit of logins for one request.
-const LOGINS_MAX: u32 = 3;
+pub(crate) const LOGINS_MAX: u32 = 3;
 /// Pause before a request is sent again. Source: etcd 3.7, `client/v3/options.go`.
 const RETRY_PAUSE: Duration = Duration::from_millis(25);
 /// Longest pause between two rounds of connection attempts.
 const ROUND_PAUSE_MAX: Duration = Duration::from_secs(1);
+/// A longer request timeout counts as this one, so that `Duration::MAX` gives a valid deadline.
+const REQUEST_TIMEOUT_MAX: Duration = Duration::from_secs(365 * 24 * 3600);
 
 /// Adds the message to a request, sends it on a connection, and stores the response.
 type Rpc<'r, 'f> =
@@ -146,7 +148,7 @@ impl Client {
 
     /// The deadline of a request that starts now.
     pub fn deadline(&self) -> Instant {
-        Instant::now() + self.options.request_timeout
+        Instant::now() + self.options.request_timeout.min(REQUEST_TIMEOUT_MAX)
     }
 
     /// Sends a request and waits for its response, at most for the request timeout.
@@ -209,6 +211,8 @@ impl Client {
             let connect_by = deadline.unwrap_or_else(|| self.deadline());
             let connection = self.connection(connect_by).await?;
             if let Some(status) = self.login_error() {
+                // The next request logs in again, because the user may exist by then.
+                self.reconnect(&rpc_error::text(&status));
                 return Err(Error::Login(Box::new(status)));
             }
 
@@ -326,25 +330,6 @@ impl Client {
     /// Whether a new connection, with a new login, may help after this refusal.
     pub fn has_outdated_credentials(&self, status: &Status) -> bool {
         self.login.can_refresh_token(status) || self.login.was_overtaken(status)
-    }
-
-    /// Drops the open connection. The same endpoint is dialed again, with a new login.
-    pub fn reconnect(&self, reason: &str) {
-        let mut state = self.state.lock();
-        if state.open.take().is_some() {
-            let at = state.next % self.options.endpoints.len();
-            state.last_error = Some(format!("{}: {reason}", self.options.endpoints[at]));
-        }
-    }
-
-    /// Drops the open connection. The next endpoint is dialed instead.
-    pub fn fail_over(&self, reason: &str) {
-        let mut state = self.state.lock();
-        if state.open.take().is_some() {
-            let at = state.next % self.options.endpoints.len();
-            state.last_error = Some(format!("{}: {reason}", self.options.endpoints[at]));
-            state.next = at + 1;
-        }
     }
 
     /// Returns why the last connection has failed, with its endpoint.

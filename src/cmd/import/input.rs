@@ -54,6 +54,8 @@ impl<'p> Input<'p> {
         })
     }
 
+    /// Returns the next line that is not blank, or `None` at the end. Fails on a line that is too
+    /// long or malformed.
     pub(super) async fn next(&mut self) -> Result<Option<Line>, CliError> {
         let mut line = Vec::new();
         while line.trim_ascii().is_empty() {
@@ -67,7 +69,13 @@ impl<'p> Input<'p> {
                 return Ok(None);
             }
         }
-        parse(&line).map(Some).map_err(|reason| {
+        let was_cut = line.len() as u64 == LINE_BYTES_MAX;
+        let parsed = if was_cut {
+            Err(format!("longer than {LINE_BYTES_MAX} bytes"))
+        } else {
+            parse(&line)
+        };
+        parsed.map(Some).map_err(|reason| {
             CliError::new(
                 Kind::InvalidInput,
                 format!("line {}: {reason}", self.line_number),
@@ -77,9 +85,6 @@ impl<'p> Input<'p> {
 }
 
 fn parse(line: &[u8]) -> Result<Line, String> {
-    if line.len() as u64 == LINE_BYTES_MAX {
-        return Err(format!("longer than {LINE_BYTES_MAX} bytes"));
-    }
     let record: Value = serde_json::from_slice(line.trim_ascii_end())
         .map_err(|error| format!("invalid JSON at column {}", error.column()))?;
     let field = |name: &str| {

@@ -439,6 +439,20 @@ fn newest_moment_has_the_revisions_that_were_saved_while_a_snapshot_was_awaited(
 }
 
 #[test]
+fn newest_moment_is_not_that_of_a_process_that_lags() {
+    let lagging = Run {
+        id: 2,
+        ..Run::default()
+    };
+    let ahead = run(Run::default(), &[(2, 10), (9, 1000)]);
+    let behind = run(lagging, &[(2, 10), (4, 3000)]);
+    let catalog = catalog([ahead, behind].concat());
+    let goal = catalog.goal(Moment::Newest).unwrap();
+    assert_eq!(goal.revision, 9);
+    assert!(catalog.plan(&goal).is_some());
+}
+
+#[test]
 fn time_at_which_no_process_followed_is_refused() {
     let catalog = catalog(run(Run::default(), &[(2, 10), (3, 4000), (9, 20_000)]));
     assert!(

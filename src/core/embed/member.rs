@@ -170,7 +170,8 @@ impl Drop for Member {
 /// Returns the settings of a cluster of one member, on ports of 127.0.0.1 that the system chooses
 /// at each start. All other settings have the defaults of `quorate serve`.
 ///
-/// The members of a larger cluster need fixed peer ports, to find each other after a restart.
+/// The list of members keeps the peer URL of the first start. So a cluster that has or will have
+/// more members needs fixed peer ports.
 pub fn local_config(data_dir: impl Into<PathBuf>) -> ServerConfig {
     let address = SocketAddr::from((Ipv4Addr::LOCALHOST, 0));
     let url = format!("http://{address}");

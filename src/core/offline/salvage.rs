@@ -159,9 +159,11 @@ fn mend_index(
             tombstone,
             value_bytes,
         };
-        if list.contains(revision)? {
+        // A doubtful record may be a part of a client's value. It must not replace another key.
+        let listed_key = list.key_at(revision)?;
+        if listed_key.as_deref() == Some(&kv.key[..]) {
             rows.doubtful.remove(at);
-        } else if lacks_index(rows) {
+        } else if listed_key.is_none() && lacks_index(rows) {
             list.add(&kv.key, revision, version)?;
         } else if rows.doubtful.remove(at) {
             batch.delete(Table::Record, at)?;

@@ -92,7 +92,8 @@ pub(crate) fn is_call_for(headers: &http::HeaderMap, ids: Ids) -> bool {
 pub(crate) fn check_format(member: u64, known: u64) -> Result<(), String> {
     if known < OLDEST_FORMAT.into() {
         return Err(format!(
-            "member {member:x} does not know format {OLDEST_FORMAT}; {OLD_DATA_REMEDY}"
+            "member {member:x} does not know format {OLDEST_FORMAT}; if it is a new member, \
+             start it with this version on an empty directory; otherwise {OLD_DATA_REMEDY}"
         ));
     }
     Ok(())

@@ -265,8 +265,10 @@ impl RunningMember {
         let checks = CheckThreads::start(&server, hash_jobs, &log, scrub_interval)
             .map_err(ServeError::Runtime)?;
         let of_flush = faults.reporter();
-        let apply = thread("apply", apply)?;
-        let flusher = thread("flush", move || flusher.run().unwrap_or_else(of_flush))?;
+        let apply = thread("apply", &faults, apply)?;
+        let flusher = thread("flush", &faults, move || {
+            flusher.run().unwrap_or_else(of_flush)
+        })?;
         Ok(Self {
             server,
             watch,
@@ -343,13 +345,10 @@ impl RunningMember {
         if jobs.block_on(raft).is_err() {
             faults.report("the thread raft panicked".into());
         }
-        if apply.join().is_err() {
-            faults.report("the thread apply panicked".into());
-        }
+        // These threads have already reported a panic.
+        let _ = apply.join();
         flush.stop();
-        if flusher.join().is_err() {
-            faults.report("the thread flush panicked".into());
-        }
+        let _ = flusher.join();
         checks.stop();
         if let Some(fault) = faults.first.lock().take() {
             return Err(ServeError::Fault(fault));
@@ -390,7 +389,17 @@ fn log_files(config: &ServerConfig) -> FileSizes {
         .map_or_else(FileSizes::default, FileSizes::for_disk)
 }
 
-fn thread(name: &str, work: impl FnOnce() + Send + 'static) -> Result<JoinHandle<()>, ServeError> {
+/// Starts a thread whose panic stops the member.
+fn thread(
+    name: &'static str,
+    faults: &Faults,
+    work: impl FnOnce() + Send + 'static,
+) -> Result<JoinHandle<()>, ServeError> {
+    let faults = faults.clone();
+    let work = move || {
+        scopeguard::defer_on_unwind! { faults.report(format!("the thread {name} panicked")); }
+        work();
+    };
     std::thread::Builder::new()
         .name(name.into())
         .spawn(work)
@@ -457,5 +466,21 @@ fn request_limits(config: &ServerConfig, request_timeout: Duration) -> RequestLi
         election_timeout: config.election_timeout,
         strict_reconfig: config.strict_reconfig_check,
         learners_max: config.max_learners as u64,
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn panic_of_a_thread_stops_the_member() {
+        let faults = Faults {
+            first: Arc::default(),
+            stop: CancellationToken::new(),
+        };
+        let panicking = thread("apply", &faults, || panic!("on purpose")).unwrap();
+        panicking.join().unwrap_err();
+        assert!(faults.stop.is_cancelled());
     }
 }

@@ -623,3 +623,61 @@ async fn refused_directory_is_salvaged_and_restored() {
     member.restart().await;
     assert_eq!(cluster.clients().await.hash_kv(0).await.unwrap().hash, hash);
 }
+
+#[tokio::test]
+async fn value_that_looks_like_a_row_does_not_replace_another_key() {
+    const MARK: &[u8] = b"MARKMARK";
+    let record = KeyValue {
+        key: "other".into(),
+        value: "wrong".into(),
+        create_revision: 2,
+        mod_revision: 3,
+        version: 2,
+        lease: 0,
+    }
+    .encode_to_vec();
+    let at = [&3_i64.to_be_bytes()[..], b"_", &[0; 8]].concat();
+    let checksum = crc32c::crc32c(&[&at[..], &record].concat()).to_le_bytes();
+    let header = [record.len() as u8 + 4, 0, 0, 0, 0, 0, at.len() as u8, 0];
+    let row = [&header[..], &at, &record, &checksum].concat();
+    // Rows begin at even offsets. One of the two copies does.
+    let padding = vec![0; 1 - row.len() % 2];
+    let value = [MARK, &row, &padding, &row].concat();
+
+    let mut cluster = Cluster::single().await;
+    let clients = cluster.clients().await;
+    for (key, value) in [
+        ("other", b"right".to_vec()),
+        ("own", value),
+        ("last", Vec::new()),
+    ] {
+        let put = PutRequest {
+            key: key.into(),
+            value: value.into(),
+            ..Default::default()
+        };
+        clients.kv.clone().put(put).await.unwrap();
+    }
+    let file = cluster.dir().join("salvaged.db");
+    let member = &mut cluster.members[0];
+    member.terminate().await;
+    let path = member.data_dir.join("member/snap/db");
+    let mut state = fs::read(&path).unwrap();
+    for page in state.chunks_mut(rustix::param::page_size()) {
+        if let Some(mark) = page.windows(MARK.len()).position(|bytes| bytes == MARK) {
+            // Damages the value, and the header of its page.
+            page[mark] ^= 1;
+            page[14] ^= 2;
+        }
+    }
+    fs::write(&path, state).unwrap();
+
+    let losses = salvage::salvage(&DataPaths::of(&member.data_dir), &file)
+        .unwrap()
+        .losses;
+    assert!(
+        losses.iter().any(|loss| loss.starts_with("key \"own\"")),
+        "{losses:?}"
+    );
+    assert!(!has(&fs::read(&file).unwrap(), b"wrong"));
+}

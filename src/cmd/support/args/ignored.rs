@@ -273,7 +273,9 @@ impl Checker<'_> {
 
     /// Whether each endpoint, from any source, rules out TLS by its scheme.
     fn has_only_http_endpoints(&self) -> bool {
-        if !self.complete.has("endpoints") || self.is_set("discovery-srv") {
+        let learns_endpoints =
+            self.is_set("discovery-srv") || self.is_set("endpoints-auto-sync-interval");
+        if !self.complete.has("endpoints") || learns_endpoints {
             return false;
         }
         let mut lists = self

@@ -24,7 +24,7 @@ const GRACE_MILLIS: u64 = 250;
 const BATCH_MAX: usize = 256;
 
 /// Expires nodes while this member leads. It never returns.
-pub(crate) async fn run(server: &ServerHandle, stats: &Stats) {
+pub(crate) async fn run(server: &ServerHandle, stats: &Stats) -> std::convert::Infallible {
     loop {
         let due = if may_expire(server) {
             due(server)

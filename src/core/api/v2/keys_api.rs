@@ -39,7 +39,7 @@ impl KeysApi {
     pub(crate) async fn run(self: Arc<Self>) {
         tokio::select! {
             () = self.stop.cancelled() => {}
-            () = expiry::run(&self.server, &self.stats) => {}
+            never = expiry::run(&self.server, &self.stats) => match never {},
             () = self.stats.follow_leaders(&self.server) => {}
         }
     }

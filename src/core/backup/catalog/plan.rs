@@ -63,19 +63,21 @@ impl Catalog {
                 time,
             },
             Moment::Newest => {
-                // A snapshot has the time at which its first bytes arrived. A segment that ends
-                // before that can have later revisions.
-                let of_its_run = self
-                    .segments
-                    .iter()
-                    .filter(|segment| segment.run == newest.run);
-                let revision = of_its_run
-                    .map(|segment| segment.last)
-                    .fold(newest.last, i64::max);
+                // The last object need not have the highest revision. Its process may lag behind
+                // another one. And a snapshot has the time at which its first bytes arrived, so an
+                // earlier segment of its run can have later revisions.
+                let is_current = |object: &&Object| {
+                    object.run == newest.run || object.ended + UNRECORDED_MILLIS_MAX >= newest.ended
+                };
+                let furthest = self
+                    .objects()
+                    .filter(is_current)
+                    .max_by_key(|object| (object.last, object.ended))?;
+                let of_its_run = self.objects().filter(|object| object.run == furthest.run);
                 Goal {
                     moment,
-                    revision,
-                    time: newest.ended,
+                    revision: furthest.last,
+                    time: of_its_run.map(|object| object.ended).max()?,
                 }
             }
         })

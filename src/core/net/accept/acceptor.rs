@@ -98,7 +98,13 @@ impl Acceptor {
                 Ok(accepted) => return Poll::Ready(accepted),
                 Err(error) if concerns_one_connection(&error) => {}
                 Err(error) => {
-                    tracing::warn!(%error, "accepting connections failed; trying again soon");
+                    // The listener that was polled has moved to the end.
+                    let address = self.listeners.last().and_then(Listener::local_addr);
+                    tracing::warn!(
+                        %error,
+                        address = address.map(tracing::field::display),
+                        "accepting connections failed; trying again soon"
+                    );
                     self.pause = Some(Box::pin(sleep(RETRY_PAUSE)));
                 }
             }

@@ -273,8 +273,8 @@ async fn send_batch(
         if messages.is_empty() {
             continue;
         }
-        if let Some(stream) = peer.streams.get(kind) {
-            peer.streams
+        if let Some(stream) = peer.etcd_streams.get(kind) {
+            peer.etcd_streams
                 .write(kind, &stream, kind.frames(&messages))
                 .await?;
         } else {

@@ -182,7 +182,7 @@ impl EtcdService {
         }
         let peer = self.outbox.as_ref().and_then(|outbox| outbox.peer(from));
         let peer = peer.ok_or((StatusCode::NOT_FOUND, "error sender not found".into()))?;
-        let frames = peer.streams.open(kind);
+        let frames = peer.etcd_streams.open(kind);
         let sending = scopeguard::guard(
             send_without_link(peer, kind, Arc::clone(&self.inbound)),
             |task| task.abort(),

@@ -43,7 +43,7 @@ pub(crate) struct Peer {
     pub version: ArcSwapOption<String>,
     /// Set if the peer ran etcd when it last answered.
     pub(in crate::peer) etcd: ArcSwapOption<HttpPeer>,
-    pub(in crate::peer) streams: Streams,
+    pub(in crate::peer) etcd_streams: Streams,
     /// Set while a snapshot is being sent to this peer, until its source is closed.
     pub is_sending_snapshot: Arc<AtomicBool>,
     urls: Mutex<Vec<String>>,
@@ -55,7 +55,7 @@ pub(crate) struct Peer {
     /// Ends the pause before the next attempt.
     retry: Notify,
     /// Whether a message was dropped since the last [`Peer::flush`].
-    dropped: AtomicBool,
+    has_dropped_message: AtomicBool,
     pub warnings: LogLimiter<&'static str>,
 }
 
@@ -67,7 +67,7 @@ impl Peer {
             client: ArcSwapOption::empty(),
             version: ArcSwapOption::empty(),
             etcd: ArcSwapOption::empty(),
-            streams: Streams::default(),
+            etcd_streams: Streams::default(),
             is_sending_snapshot: Arc::default(),
             urls: Mutex::new(urls),
             own_urls,
@@ -81,7 +81,7 @@ impl Peer {
                 CONTROL_QUEUE_BYTES_MAX,
             )),
             retry: Notify::new(),
-            dropped: AtomicBool::new(false),
+            has_dropped_message: AtomicBool::new(false),
             warnings: LogLimiter::for_peers(),
         }
     }
@@ -112,7 +112,7 @@ impl Peer {
         let urgent = is_urgent(message.r#type);
         let pushed = self.queue(route(message.r#type)).push(message);
         if let Err(error) = pushed {
-            self.dropped.store(true, Ordering::Relaxed);
+            self.has_dropped_message.store(true, Ordering::Relaxed);
             let kind = if error == PushError::Full {
                 "full"
             } else {
@@ -131,7 +131,7 @@ impl Peer {
     pub(crate) fn flush(&self) -> bool {
         self.control.wake();
         self.replicate.wake();
-        self.dropped.swap(false, Ordering::Relaxed)
+        self.has_dropped_message.swap(false, Ordering::Relaxed)
     }
 
     /// Ends both streams permanently. Aborting their tasks would not be enough: HTTP/2 polls the
@@ -139,7 +139,7 @@ impl Peer {
     pub(crate) fn close(&self) {
         self.control.close();
         self.replicate.close();
-        self.streams.close();
+        self.etcd_streams.close();
     }
 
     /// Creates a return stream: it takes this peer's messages over a connection that the peer made.

@@ -52,7 +52,8 @@ impl ProgressReports {
         self.send(stored);
     }
 
-    async fn repeat(&self) {
+    /// Repeats the last report, so that the sender knows that this member is still storing.
+    async fn repeat_forever(&self) -> std::convert::Infallible {
         loop {
             tokio::time::sleep(REPEAT_INTERVAL).await;
             let last = *self.last.lock();
@@ -144,7 +145,7 @@ async fn receive_parts(
         () = guard.cancelled() => {
             Some(StreamEnd::Broken(Status::aborted("a newer transfer replaced this one")))
         }
-        () = reports.repeat() => None,
+        never = reports.repeat_forever() => match never {},
     };
     if matches!(stream_end, Some(StreamEnd::Broken(_))) {
         // The thread may have ended already.

@@ -84,6 +84,7 @@ impl Peer for UnresponsivePeer {
         Ok(Response::new(wire::Identity {
             cluster_id,
             member_id,
+            version: crate::config::limits::PEER_VERSION.into(),
             ..wire::Identity::default()
         }))
     }

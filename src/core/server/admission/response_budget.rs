@@ -95,12 +95,12 @@ impl ResponseBudget {
     }
 
     /// Long responses wait while this many bytes are unread.
-    fn long_limit(&self) -> usize {
+    fn unread_limit_for_long_responses(&self) -> usize {
         self.bytes_max / 4
     }
 
     /// Short responses wait while this many bytes are unread.
-    fn short_limit(&self) -> usize {
+    fn unread_limit_for_short_responses(&self) -> usize {
         self.bytes_max / 2
     }
 
@@ -126,12 +126,12 @@ impl ResponseBudget {
             0
         };
         // A read starts only below the limit, so one more byte must be read.
-        large + (self.unread() + 1).saturating_sub(self.long_limit())
+        large + (self.unread() + 1).saturating_sub(self.unread_limit_for_long_responses())
     }
 
     /// Whether a short read may start at once, which is the normal case.
     pub fn has_capacity(&self) -> bool {
-        self.unread() < self.short_limit()
+        self.unread() < self.unread_limit_for_short_responses()
     }
 
     /// Whether a short read may use the reserve. It is for connections that read their responses.
@@ -141,12 +141,14 @@ impl ResponseBudget {
 
     /// Waits until a short read may start.
     pub(crate) async fn wait_for_short_read(&self) {
-        self.wait_below(self.short_limit()).await;
+        self.wait_below(self.unread_limit_for_short_responses())
+            .await;
     }
 
     /// Waits until a long response may be built.
     pub(crate) async fn wait_for_long_response(&self) {
-        self.wait_below(self.long_limit()).await;
+        self.wait_below(self.unread_limit_for_long_responses())
+            .await;
     }
 
     /// Waits until a long read of this connection may start. It holds the turn until it has ended.
@@ -172,7 +174,9 @@ impl ResponseBudget {
 
     /// Returns the largest size for a part of a response, depending on the free memory.
     pub(crate) fn part_bytes(&self) -> usize {
-        self.long_limit().saturating_sub(self.unread()) / PARTS_MIN
+        self.unread_limit_for_long_responses()
+            .saturating_sub(self.unread())
+            / PARTS_MIN
     }
 
     async fn wait_below(&self, bytes: usize) {
@@ -188,10 +192,10 @@ impl ResponseBudget {
     }
 
     /// Limits what one write may read for its response. Writes are applied in order and cannot
-    /// wait, so they get what is left of the budget, and always a minimum.
-    pub(crate) fn effort_for_write(&self) -> RangeBudget {
+    /// wait, so they get what is left below the limit for short responses, and always a minimum.
+    pub(crate) fn range_budget_for_write(&self) -> RangeBudget {
         let left = self
-            .short_limit()
+            .unread_limit_for_short_responses()
             .saturating_sub(self.unread())
             .max(limits::WRITE_RESPONSE_BYTES_GUARANTEED);
         RangeBudget {
@@ -217,7 +221,7 @@ impl ResponseBudget {
     pub(crate) fn remove_unread(&self, bytes: usize) {
         let unread_before = self.unread.fetch_sub(bytes, Ordering::Relaxed);
         // Below the lowest limit, no read waits.
-        if unread_before >= self.long_limit() {
+        if unread_before >= self.unread_limit_for_long_responses() {
             self.freed.notify_waiters();
         }
     }

@@ -255,7 +255,7 @@ impl ApplyLoop {
     /// at this member.
     fn reads_for(&self, id: u64) -> Reads {
         if self.pending_requests.has(id) {
-            Reads::within(self.response_budget.effort_for_write())
+            Reads::within(self.response_budget.range_budget_for_write())
         } else {
             Reads::NONE
         }

@@ -72,6 +72,14 @@ impl Lmdb {
             .is_ok_and(|path| heed::env_closing_event(path).is_some())
     }
 
+    /// Keeps a lock file open until this file and all its transactions are closed.
+    pub(crate) fn hold(&self, lock: &Arc<std::fs::File>) {
+        self.environment
+            .file
+            .directory_lock
+            .get_or_init(|| Arc::clone(lock));
+    }
+
     /// Opens or creates the file at `path`. LMDB puts its lock file beside it.
     ///
     /// # Errors
@@ -143,6 +151,7 @@ impl Lmdb {
             dictionaries: Dictionaries::default(),
             place: place.to_owned(),
             handle,
+            directory_lock: Default::default(),
         };
         let environment = Environment {
             readers: Arc::new(Readers::new(&env)),

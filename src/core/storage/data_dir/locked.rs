@@ -51,7 +51,7 @@ pub struct DataDir {
     pub(super) root: PathBuf,
     pub(super) log: PathBuf,
     /// The lock is released when this file is closed.
-    _lock: Option<File>,
+    lock: Option<Arc<File>>,
     /// Number in the name of the next new state file.
     next_state: AtomicU64,
 }
@@ -84,7 +84,7 @@ impl DataDir {
         Ok(Self {
             root: root.to_path_buf(),
             log,
-            _lock: lock,
+            lock: lock.map(Arc::new),
             next_state: AtomicU64::new(0),
         })
     }
@@ -177,6 +177,17 @@ impl DataDir {
         self.install_state(&path)
     }
 
+    /// Lets a new state file keep the directory locked for as long as it is open.
+    ///
+    /// LMDB knows its readers under the file's first name. If the installed file were opened a
+    /// second time, they would be overlooked.
+    pub fn share_lock_with(&self, state: Lmdb) -> Arc<Lmdb> {
+        if let Some(lock) = &self.lock {
+            state.hold(lock);
+        }
+        Arc::new(state)
+    }
+
     /// Returns the path for a new state file.
     pub fn new_state_path(&self) -> PathBuf {
         self.states().join(format!(
@@ -223,4 +234,22 @@ impl DataDir {
 
 pub(super) fn unused_states(root: &Path) -> Result<Vec<PathBuf>> {
     files_with_extension(&state_dir(root), &["mdb", "mdb-lock"])
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+
+    #[test]
+    fn installed_state_keeps_the_directory_locked() {
+        let root = tempfile::tempdir().unwrap();
+        let dir = DataDir::open(root.path(), None).unwrap();
+        let path = dir.new_state_path();
+        let state = dir.share_lock_with(Lmdb::open(&path).unwrap());
+        dir.install_state(&path).unwrap();
+        drop(dir);
+        assert!(DataDir::is_open(root.path()));
+        drop(state);
+        assert!(!DataDir::is_open(root.path()));
+    }
 }

@@ -1,4 +1,5 @@
-//! Cancels watchers whose next revision was compacted.
+//! Cancels watchers whose next revision was compacted. `catch_up.rs` notices that when it is about
+//! to read their history.
 //!
 //! The client gets one response with the compact revision. As in etcd, the watcher stays registered
 //! until the client cancels it, but gets nothing more.

@@ -36,21 +36,26 @@ fn long_reads_wait_at_a_quarter_of_the_budget_and_short_reads_at_half() {
 #[test]
 fn responses_to_writes_are_limited_by_the_rest_of_the_budget() {
     let budget = ResponseBudget::new(20 * limits::WRITE_RESPONSE_BYTES_GUARANTEED);
-    assert_eq!(budget.effort_for_write().bytes_max, budget.bytes_max() / 2);
+    assert_eq!(
+        budget.range_budget_for_write().bytes_max,
+        budget.bytes_max() / 2
+    );
     let large = budget.charge(7 * limits::WRITE_RESPONSE_BYTES_GUARANTEED);
     assert_eq!(
-        budget.effort_for_write().bytes_max,
+        budget.range_budget_for_write().bytes_max,
         3 * limits::WRITE_RESPONSE_BYTES_GUARANTEED
     );
     let rest = budget.charge(budget.bytes_max());
     assert_eq!(
-        budget.effort_for_write().bytes_max,
+        budget.range_budget_for_write().bytes_max,
         limits::WRITE_RESPONSE_BYTES_GUARANTEED
     );
     drop((large, rest));
     assert_eq!(budget.unread(), 0);
     assert_eq!(
-        ResponseBudget::new(usize::MAX).effort_for_write().bytes_max,
+        ResponseBudget::new(usize::MAX)
+            .range_budget_for_write()
+            .bytes_max,
         limits::TXN_RESPONSE_BYTES_MAX
     );
 }

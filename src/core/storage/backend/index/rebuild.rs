@@ -66,9 +66,14 @@ impl VersionList<'_> {
         self.0.put(LIST, &revision_key(revision), &row)
     }
 
-    /// Returns whether the list has a version with this revision.
-    pub fn contains(&mut self, revision: Revision) -> Result<bool> {
-        Ok(self.0.get(LIST, &revision_key(revision))?.is_some())
+    /// Returns the key that the list has for a revision, if it has that revision.
+    pub fn key_at(&mut self, revision: Revision) -> Result<Option<Vec<u8>>> {
+        let at = revision_key(revision);
+        let Some(row) = self.0.get(LIST, &at)? else {
+            return Ok(None);
+        };
+        let (key, ..) = decode_row(row).ok_or_else(|| BackendError::damaged(LIST, &at))?;
+        Ok(Some(key.to_vec()))
     }
 }
 

@@ -79,6 +79,8 @@ pub(super) struct OpenFile {
     /// The path of the file, for error messages.
     pub place: String,
     pub handle: GradualRemoval,
+    /// Keeps the data directory locked while any transaction is open.
+    pub directory_lock: OnceLock<Arc<std::fs::File>>,
 }
 
 impl OpenFile {
