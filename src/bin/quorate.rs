@@ -19,10 +19,7 @@ const PURGE_DELAY: (i32, std::ffi::c_long) = (15, 50);
 
 fn main() -> ExitCode {
     // SAFETY: options may be set at any time, and no other thread runs yet.
-    #[expect(
-        unsafe_code,
-        reason = "the allocator has no safe interface to its options"
-    )]
+    #[expect(unsafe_code, reason = "mimalloc has no safe interface to this")]
     unsafe {
         libmimalloc_sys::mi_option_set(PURGE_DELAY.0, PURGE_DELAY.1);
     }

@@ -59,7 +59,7 @@ impl Login {
         let mut login = Self::default();
         match credentials {
             Some(Credentials::Token(token)) => {
-                *login.token.write() = Some(token.parse().map_err(|_| Error::BadToken)?)
+                *login.token.write() = Some(token.parse().map_err(|_| Error::BadToken)?);
             }
             user => login.user = user,
         }

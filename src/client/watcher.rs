@@ -243,7 +243,7 @@ impl Watcher {
                 Ok(Some(reply)) => self.deliver(reply),
                 Ok(None) => self.reconnect("the stream ended").await,
                 Err(status) if is_retryable(&self.client, &status) => {
-                    self.reconnect(&rpc_error::text(&status)).await
+                    self.reconnect(&rpc_error::text(&status)).await;
                 }
                 Err(status) => self.cancel_all(&rpc_error::text(&status)),
             }
@@ -295,7 +295,7 @@ impl Watcher {
                 });
             }
             Err(status) if is_retryable(&self.client, &status) => {
-                self.reconnect(&rpc_error::text(&status)).await
+                self.reconnect(&rpc_error::text(&status)).await;
             }
             Err(status) => self.cancel_all(&rpc_error::text(&status)),
         }

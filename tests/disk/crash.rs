@@ -304,7 +304,7 @@ fn disk_that_ignores_syncs_is_detected() {
             0,
             &References::default(),
             &mut Tally::default(),
-        )
+        );
     });
     let text = found
         .expect_err("the loss is detected")

@@ -197,7 +197,7 @@ impl DiskModel {
                 .pending
                 .push(DirChange::Rename(from.clone(), to.clone())),
             Event::Unlink { dir, name } => {
-                self.dir(dir).pending.push(DirChange::Remove(name.clone()))
+                self.dir(dir).pending.push(DirChange::Remove(name.clone()));
             }
             Event::Write {
                 file,
@@ -213,7 +213,7 @@ impl DiskModel {
                 });
             }
             Event::SetLength { file, length } => {
-                self.files[*file].pending.push(Change::SetLength(*length))
+                self.files[*file].pending.push(Change::SetLength(*length));
             }
             Event::Grow { file, length } => self.files[*file].pending.push(Change::Grow(*length)),
             Event::Sync { file } => {

@@ -215,7 +215,7 @@ impl Session {
                 }
             }
             (Call::Auth(AuthCall::Authenticate(_)), Outcome::Failed(_) | Outcome::Unknown(_)) => {
-                self.login_pause = 2
+                self.login_pause = 2;
             }
             (_, Outcome::Refused(text))
                 if text == refusal::INVALID_TOKEN && used_token == self.token.as_ref() =>
@@ -225,7 +225,7 @@ impl Session {
             (_, Outcome::Refused(text))
                 if text == refusal::PERMISSION_DENIED && self.random.percent(10) =>
             {
-                self.choose_user()
+                self.choose_user();
             }
             _ => {}
         }

@@ -192,7 +192,7 @@ impl Client {
             (_, Answer::LeaseGrant(reply)) => self.leases.push(reply.id),
             (Call::LeaseRevoke(request), _) => self.leases.retain(|held| *held != request.id),
             (_, Answer::LeaseKeepAlive(reply)) if reply.ttl <= 0 => {
-                self.leases.retain(|held| *held != reply.id)
+                self.leases.retain(|held| *held != reply.id);
             }
             _ => {}
         }

@@ -103,7 +103,7 @@ mod tests {
             let mut buffer = BytesMut::new();
             for piece in stream.chunks(piece_bytes) {
                 split_messages(&mut buffer, Bytes::copy_from_slice(piece), &mut |m| {
-                    seen.push(m.to_vec())
+                    seen.push(m.to_vec());
                 })
                 .unwrap();
             }

@@ -81,7 +81,7 @@ impl Cli {
         match self.verb {
             Verb::Snapshot(SnapshotVerb::Status(args)) => runtime()?.block_on(args.run(&output))?,
             Verb::Snapshot(SnapshotVerb::Restore(args)) => {
-                runtime()?.block_on(args.run(&output))?
+                runtime()?.block_on(args.run(&output))?;
             }
             Verb::Hashkv(args) => {
                 for path in &args.args {

@@ -74,7 +74,7 @@ pub(crate) fn rebuilt(wanted: &Rebuild, rebuilt: &Rebuilt, dry_run: bool) -> Str
     text += &format!("  token {}\n", rebuilt.token);
     match rebuilt.revision {
         Some(revision) if wanted.mark_compacted => {
-            text += &format!("  revision {revision}, compacted up to it\n")
+            text += &format!("  revision {revision}, compacted up to it\n");
         }
         Some(revision) => text += &format!("  revision {revision}\n"),
         None => text += "  the revision is known when the log has been applied\n",

@@ -155,7 +155,7 @@ impl Interpreter {
             ["\\timing", state @ ("on" | "off")] => self.shows_time = state == "on",
             ["\\format"] => self.set_layout(None),
             ["\\format", layout] if Layout::from_str(layout, false).is_ok() => {
-                self.set_layout(Some(layout))
+                self.set_layout(Some(layout));
             }
             ["help", "commands"] => print_help(Personality::Quorate, &[], false)?,
             ["help" | "\\?", ref topic @ ..]

@@ -197,7 +197,7 @@ pub(crate) async fn authenticate(
         match token_for(server, &name, revision).await {
             // The users have changed since the password was read, so it is checked again.
             Err(LoginError::Refused(AuthRefusal::OldRevision)) => {
-                (claimed, revision) = stored_password(server, &name)?
+                (claimed, revision) = stored_password(server, &name)?;
             }
             token => return token,
         }

@@ -267,7 +267,7 @@ impl RunningMember {
         let of_flush = faults.reporter();
         let apply = thread("apply", &faults, apply)?;
         let flusher = thread("flush", &faults, move || {
-            flusher.run().unwrap_or_else(of_flush)
+            flusher.run().unwrap_or_else(of_flush);
         })?;
         Ok(Self {
             server,

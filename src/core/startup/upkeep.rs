@@ -108,7 +108,7 @@ async fn follow_cluster(data_dir: PathBuf, server: ServerHandle, mut saved: Last
                     "etcd mode has ended; removed the files that were kept from etcd"
                 ),
                 Err(error) => {
-                    tracing::warn!(%error, "the files that were kept from etcd were not removed")
+                    tracing::warn!(%error, "the files that were kept from etcd were not removed");
                 }
             });
         }

@@ -152,7 +152,7 @@ async fn unauthorized_floods_do_not_disturb_the_cluster() {
                     clients.clone(),
                     Arc::clone(&stop),
                     Arc::clone(&sent),
-                )))
+                )));
             });
         }
         floods.spawn(open_connections(endpoint, Arc::clone(&stop)));

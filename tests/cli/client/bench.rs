@@ -149,7 +149,7 @@ async fn user_logs_in_again_when_the_token_is_refused() {
         wait_until("the load writes", async || {
             admin(&["del", "00000000"]).await == "1\n"
         })
-        .await
+        .await;
     };
     wait_for_put().await;
     // Setting a password invalidates the tokens of the user.

@@ -44,7 +44,7 @@ async fn page_follows_the_cluster_after_its_endpoint_is_lost() {
             while !page.lines(1).await[0].starts_with(start) {}
         })
         .await
-        .expect(start)
+        .expect(start);
     };
     wait_for_line("Healthy: voters 3, quorum 2, healthy 3; revision 1").await;
     follower.kill();

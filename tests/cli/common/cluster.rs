@@ -97,7 +97,7 @@ impl Cluster {
             match cluster.all_ready().await {
                 Ok(()) => return cluster,
                 Err(text) if text.contains("address") && text.contains("in use") => {
-                    failures.push(text)
+                    failures.push(text);
                 }
                 Err(text) => panic!("{text}"),
             }

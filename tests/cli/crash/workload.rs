@@ -458,7 +458,7 @@ async fn compact(mut client: Client) {
             }
             // An earlier compaction was applied, but its response was lost.
             Err(status) if status.code() == Code::OutOfRange => {
-                client.shared.compacted.store(watched, Ordering::SeqCst)
+                client.shared.compacted.store(watched, Ordering::SeqCst);
             }
             Err(_) => client.next_member().await,
         }

@@ -169,7 +169,7 @@ async fn first_put(survivors: &[Clients], killed_at: Instant) -> Option<(Duratio
                         // The channel has a capacity of one, so only the first is kept.
                         Ok(_) => drop(answered.try_send(killed_at.elapsed())),
                         Err(status) if !done.load(Ordering::Relaxed) => {
-                            errors.lock().push(status.message().to_owned())
+                            errors.lock().push(status.message().to_owned());
                         }
                         Err(_) => {}
                     }

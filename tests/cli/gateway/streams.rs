@@ -93,7 +93,7 @@ async fn a_stream_takes_several_requests() {
         requests
             .send(Ok(Frame::data(Bytes::from_static(json.as_bytes()))))
             .await
-            .unwrap()
+            .unwrap();
     };
     let request = Request::post("/v3/watch")
         .header("host", "localhost")

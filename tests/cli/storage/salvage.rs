@@ -532,7 +532,7 @@ fn random_damage_is_mended_or_reported() {
                 0 => state[start + random.random_range(0..160)] ^= 1 << random.random_range(0..8),
                 1 => {
                     state[start + size - random.random_range(1..600)] ^=
-                        1 << random.random_range(0..8)
+                        1 << random.random_range(0..8);
                 }
                 2 => state[start + random.random_range(0..size)] = random.random(),
                 3 => state[sector..sector + 512].fill(0),

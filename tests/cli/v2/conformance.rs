@@ -225,7 +225,7 @@ async fn read_body(mut body: Incoming, recorded: &Value) -> String {
         .await
         {
             Ok(Some(frame)) => {
-                text += str::from_utf8(&frame.unwrap().into_data().unwrap()).unwrap()
+                text += str::from_utf8(&frame.unwrap().into_data().unwrap()).unwrap();
             }
             Err(elapsed) if !is_complete => panic!("{elapsed}: {recorded}"),
             _ => return text,

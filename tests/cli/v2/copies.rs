@@ -361,7 +361,7 @@ async fn mirror_keeps_directories_and_times_of_expiry() {
         wait_until("the mirror is equal", async || {
             to.nodes("/copy").await == from.nodes("/app").await
         })
-        .await
+        .await;
     };
     is_copied().await;
     from.put_all(&[

@@ -85,7 +85,7 @@ impl Cluster {
             ClientEvent::Arrive(number) => self.arrive(number),
             ClientEvent::Answered(number, outcome) => self.known(number, outcome),
             ClientEvent::Deadline(number) => {
-                self.known(number, Outcome::Unknown("the client timed out".into()))
+                self.known(number, Outcome::Unknown("the client timed out".into()));
             }
         }
     }

@@ -504,7 +504,7 @@ impl Cluster {
                 match call.request {
                     LeaderRequest::RenewLeases(ids, _) => drop(inbound.lease_keep_alive(ids).await),
                     LeaderRequest::LeaseTimeToLive(id, keys, _) => {
-                        drop(inbound.lease_time_to_live(id, keys).await)
+                        drop(inbound.lease_time_to_live(id, keys).await);
                     }
                     LeaderRequest::PromoteMember(id, _) => drop(inbound.promote_member(id).await),
                 }

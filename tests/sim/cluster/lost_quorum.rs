@@ -50,12 +50,12 @@ impl Cluster {
     pub(super) fn lost_quorum_event(&mut self, event: LostQuorumEvent) {
         match event {
             LostQuorumEvent::Lose if self.phase != Phase::Faults => {
-                self.quorum_loss_pending = false
+                self.quorum_loss_pending = false;
             }
             LostQuorumEvent::Lose => match self.survivor() {
                 Some(survivor) => self.lose_quorum(survivor),
                 None => {
-                    self.schedule_after(CHECK_INTERVAL, Event::LostQuorum(LostQuorumEvent::Lose))
+                    self.schedule_after(CHECK_INTERVAL, Event::LostQuorum(LostQuorumEvent::Lose));
                 }
             },
             LostQuorumEvent::Return(at) => {

@@ -126,7 +126,7 @@ impl Cluster {
             WatcherEvent::Connect => self.connect(at),
             WatcherEvent::Read(stream) if self.watchers[at].streams == stream => self.read(at),
             WatcherEvent::Act(stream) if self.watchers[at].streams == stream => {
-                self.act_on_stream(at)
+                self.act_on_stream(at);
             }
             WatcherEvent::Read(_) | WatcherEvent::Act(_) => {}
         }

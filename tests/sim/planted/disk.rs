@@ -49,7 +49,7 @@ pub(crate) fn damage_disk(bug: Option<Bug>, disk: &Arc<Disk>) {
         }
         Some(Bug::AppliedIndexBehind) => {
             change_applied(&*disk.open_state(), |applied| {
-                applied.index = applied.index.saturating_sub(1)
+                applied.index = applied.index.saturating_sub(1);
             });
         }
         Some(Bug::LearnersVote) => change_applied(&*disk.open_state(), |applied| {
@@ -58,10 +58,10 @@ pub(crate) fn damage_disk(bug: Option<Bug>, disk: &Arc<Disk>) {
             configuration.voters.sort_unstable();
         }),
         Some(Bug::AppliedIndexAhead) => {
-            change_applied(&*disk.open_state(), |applied| applied.index += 1)
+            change_applied(&*disk.open_state(), |applied| applied.index += 1);
         }
         Some(Bug::LearnersNotStored) => change_applied(&*disk.open_state(), |applied| {
-            applied.configuration.learners.clear()
+            applied.configuration.learners.clear();
         }),
         Some(Bug::RemovedVotes) => {
             let members = Membership::load(disk.open_state().read().expect(READABLE).as_ref())
@@ -87,7 +87,7 @@ pub(crate) fn damage_snapshot(bug: Option<Bug>, old: &dyn Durable, snapshot: &dy
         Some(Bug::SnapshotKeepsConfiguration) => {
             let old = read_applied(old.read().expect(READABLE).as_ref()).expect(READABLE);
             change_applied(snapshot, |applied| {
-                applied.configuration = old.configuration
+                applied.configuration = old.configuration;
             });
         }
         _ => {}

@@ -17,7 +17,7 @@ pub(crate) fn watch_request(
     match bug {
         Some(Bug::WatchTwice) if request.start_revision > 1 => request.start_revision -= 1,
         Some(Bug::FutureWatchEarly) if request.start_revision > current => {
-            request.start_revision = current + 1
+            request.start_revision = current + 1;
         }
         _ => {}
     }

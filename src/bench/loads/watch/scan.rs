@@ -27,7 +27,7 @@ pub(crate) fn scan(message: &[u8], mut each: impl FnMut(u64)) -> Result<MessageK
     fields(message, |tag, field| {
         match (tag, field) {
             (RESPONSE_CREATED, Field::Varint(1)) if kind == MessageKind::Events => {
-                kind = MessageKind::Created
+                kind = MessageKind::Created;
             }
             (RESPONSE_CANCELED, Field::Varint(1)) => kind = MessageKind::Canceled,
             (RESPONSE_EVENTS, Field::Bytes(event)) => {

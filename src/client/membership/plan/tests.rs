@@ -416,7 +416,7 @@ fn removing_survives_every_interruption_or_is_refused() {
                 };
                 if rest.has_quorum() {
                     walk_all(&model, &goal, |model| {
-                        assert_eq!(model.members.len() as u64, size - 1)
+                        assert_eq!(model.members.len() as u64, size - 1);
                     });
                 } else {
                     let refused = walk(&mut model.clone(), &goal, &[]).unwrap_err();

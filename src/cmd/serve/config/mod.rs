@@ -76,7 +76,7 @@ fn add_initial_cluster(
     match initial_cluster(&text) {
         Ok(members) => server.initial_cluster = members,
         Err(error) if server.has_data() => {
-            warnings.push(format!("{error}; it only matters at the first start"))
+            warnings.push(format!("{error}; it only matters at the first start"));
         }
         Err(error) => return Err(error),
     }
@@ -285,7 +285,7 @@ fn refuse_unsupported(settings: &Settings, warnings: &mut Vec<String>) -> Result
         match flag.support {
             Support::Built => {}
             Support::NoEffect(why) => {
-                warnings.push(format!("--{} has no effect: {why}", flag.name))
+                warnings.push(format!("--{} has no effect: {why}", flag.name));
             }
             Support::Refused(why) => {
                 return Err(ConfigError::Refused {

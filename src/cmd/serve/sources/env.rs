@@ -47,7 +47,7 @@ pub(crate) fn apply(
             Ok(value) => settings.set(flag, value, Origin::Environment),
             // etcd 3.7 does not know the variable, so it starts with any value.
             Err(expected) if former::contains(flag) => {
-                warnings.push(format!("{name} is ignored: {expected}"))
+                warnings.push(format!("{name} is ignored: {expected}"));
             }
             Err(expected) => {
                 return Err(ConfigError::Environment {

@@ -108,7 +108,7 @@ fn read_section(
                 Ok(None) => {}
                 // etcd 3.7 does not know the key, so it starts with any value.
                 Err(expected) if former::contains(flag) => {
-                    warnings.push(format!("{key} is ignored: {expected}"))
+                    warnings.push(format!("{key} is ignored: {expected}"));
                 }
                 Err(expected) => return Err(Problem::Value { key, expected }),
             }

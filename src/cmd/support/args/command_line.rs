@@ -176,7 +176,7 @@ fn read_arguments(
             line.before_last_flag = line.args.len();
             match personality {
                 Personality::Etcd => {
-                    read_long(command, personality, &bytes[1..], &mut words, &mut line)?
+                    read_long(command, personality, &bytes[1..], &mut words, &mut line)?;
                 }
                 _ => read_short(command, &bytes[1..], &mut words, &mut line)?,
             }

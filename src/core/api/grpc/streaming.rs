@@ -206,7 +206,7 @@ mod tests {
         assert_eq!(read(&TWO_RENEWALS[..13], 4), Err(Code::Internal));
         assert_eq!(read(&[0, 0, 0, 0, 101], 4), Err(Code::ResourceExhausted));
         quorate_testing::mangle::never_panics(&[TWO_RENEWALS.to_vec()], |bytes| {
-            drop(read(bytes, 3))
+            drop(read(bytes, 3));
         });
     }
 

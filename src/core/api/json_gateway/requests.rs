@@ -168,9 +168,9 @@ impl<B: Body<Data = Bytes, Error: Into<BoxError>> + Unpin> JsonMessages<B> {
                         continue;
                     };
                     if self.buffer.is_empty() {
-                        self.buffer = data.into()
+                        self.buffer = data.into();
                     } else {
-                        self.buffer.extend_from_slice(&data)
+                        self.buffer.extend_from_slice(&data);
                     }
                 }
                 Poll::Pending if self.objects == Objects::Stream && self.buffer.is_empty() => {

@@ -131,9 +131,9 @@ impl<B: Body<Data = Bytes, Error = Status> + Unpin> GrpcMessages<B> {
                 return Poll::Ready(None);
             };
             if self.buffer.is_empty() {
-                self.buffer = data.into()
+                self.buffer = data.into();
             } else {
-                self.buffer.extend_from_slice(&data)
+                self.buffer.extend_from_slice(&data);
             }
         }
     }

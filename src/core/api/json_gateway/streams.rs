@@ -114,7 +114,7 @@ impl Lines {
                 }
                 Some(message) => {
                     let slots = Arc::clone(&self.conversions);
-                    self.large_line = Some(large_line(slots, self.kind.clone(), message).boxed())
+                    self.large_line = Some(large_line(slots, self.kind.clone(), message).boxed());
                 }
                 // The call may have read its requests only now.
                 None => {

@@ -40,7 +40,7 @@ pub(crate) async fn read_body(
             match Pin::new(&mut body).poll_frame(cx) {
                 Poll::Ready(None) => return Poll::Ready(Ok(std::mem::take(&mut buffer).into())),
                 Poll::Ready(Some(Ok(frame))) => {
-                    buffer.extend_from_slice(&frame.into_data().unwrap_or_default())
+                    buffer.extend_from_slice(&frame.into_data().unwrap_or_default());
                 }
                 Poll::Ready(Some(Err(_))) => {
                     return Poll::Ready(Err(Invalid::Form.because("the body is incomplete")));

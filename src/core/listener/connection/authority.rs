@@ -338,7 +338,7 @@ mod tests {
     #[test]
     fn mangled_connections_never_panic() {
         quorate_testing::mangle::never_panics(&[connection("a:1,b:2")], |bytes| {
-            drop(received(bytes, bytes.len() / 2))
+            drop(received(bytes, bytes.len() / 2));
         });
     }
 }

@@ -251,7 +251,7 @@ mod tests {
         });
         queue.add(async move {
             end.send(tokio::task::spawn_blocking(|| 7).await.unwrap())
-                .unwrap()
+                .unwrap();
         });
         assert_eq!(WithCalls::new(pin!(ended), queue.clone()).await, Ok(7));
         cancelled.await.unwrap_err();

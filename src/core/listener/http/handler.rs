@@ -68,7 +68,7 @@ pub(crate) fn quote(text: &str) -> String {
             '"' | '\\' => quoted.extend(['\\', c]),
             '\n' => quoted += "\\n",
             c if c < ' ' => {
-                write!(quoted, "\\u{:04x}", u32::from(c)).expect("a String takes every write")
+                write!(quoted, "\\u{:04x}", u32::from(c)).expect("a String takes every write");
             }
             c => quoted.push(c),
         }

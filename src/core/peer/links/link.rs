@@ -61,10 +61,10 @@ pub(crate) async fn keep_connected(peer: Arc<Peer>, stream: Route, inbound: Arc<
             Err(error) => {
                 match &error {
                     DialError::Removed { by_voter, .. } => {
-                        inbound.removal_reported(peer.id, *by_voter)
+                        inbound.removal_reported(peer.id, *by_voter);
                     }
                     DialError::OtherDirectories { disagreement, .. } => {
-                        inbound.directories_compared(peer.id, Err(disagreement))
+                        inbound.directories_compared(peer.id, Err(disagreement));
                     }
                     DialError::Connect { .. } => pause = pause.min(RETRY_PAUSE_UNREACHABLE),
                     _ => {}

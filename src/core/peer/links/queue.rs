@@ -298,7 +298,7 @@ impl State {
         while messages.len() < BATCH_MESSAGES_MAX {
             match self.waiting.front() {
                 Some((weight, _)) if messages.is_empty() || bytes + weight <= BATCH_BYTES_MAX => {
-                    bytes += weight
+                    bytes += weight;
                 }
                 _ => break,
             }

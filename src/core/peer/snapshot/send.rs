@@ -140,10 +140,10 @@ pub(crate) async fn send(
     let seconds = metrics.end(result.is_ok()).as_secs_f64();
     match &result {
         Ok(index) => {
-            info!(peer = %format_args!("{id:x}"), index, seconds, "sent a snapshot to a peer")
+            info!(peer = %format_args!("{id:x}"), index, seconds, "sent a snapshot to a peer");
         }
         Err(error) => {
-            info!(peer = %format_args!("{id:x}"), %error, "could not send a snapshot to a peer")
+            info!(peer = %format_args!("{id:x}"), %error, "could not send a snapshot to a peer");
         }
     }
     report.end(result.is_ok());
@@ -190,7 +190,7 @@ async fn must_close(source: &dyn SnapshotSource) -> String {
 async fn transfer(peer: &Peer, source: Arc<dyn SnapshotSource>, message: wire::Message) -> Outcome {
     // Allows the next snapshot to this peer when dropped.
     let busy = scopeguard::guard(Arc::clone(&peer.is_sending_snapshot), |flag| {
-        flag.store(false, Ordering::Release)
+        flag.store(false, Ordering::Release);
     });
     let Dialled { mut client, .. } =
         dial(&peer.urls(), &peer.dialer, peer.id, KEEP_ALIVE_TIMEOUT_BULK).await?;

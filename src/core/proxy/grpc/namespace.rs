@@ -34,13 +34,13 @@ impl Namespace {
         match method {
             _ if self.0.is_empty() => Ok(message),
             "Range" | "RangeStream" => edit(&message, |range: &mut RangeRequest| {
-                self.add_if_given(&mut range.key, &mut range.range_end)
+                self.add_if_given(&mut range.key, &mut range.range_end);
             }),
             "Put" => edit(&message, |put: &mut PutRequest| {
-                self.add_if_given(&mut put.key, &mut Bytes::new())
+                self.add_if_given(&mut put.key, &mut Bytes::new());
             }),
             "DeleteRange" => edit(&message, |delete: &mut DeleteRangeRequest| {
-                self.add_if_given(&mut delete.key, &mut delete.range_end)
+                self.add_if_given(&mut delete.key, &mut delete.range_end);
             }),
             "Txn" => edit(&message, |txn| self.add_to_txn(txn)),
             "ReadTree" => edit(&message, |read: &mut ReadTreeRequest| {
@@ -54,7 +54,7 @@ impl Namespace {
                 Status::unimplemented("the proxy does not forward stored records to a namespace"),
             ),
             "ReadTreeChanges" => edit(&message, |read: &mut TreeChangesRequest| {
-                self.add(&mut read.prefix)
+                self.add(&mut read.prefix);
             }),
             "WriteTree" => edit(&message, |write: &mut WriteTreeRequest| {
                 if let Some(txn) = &mut write.txn {
@@ -66,19 +66,19 @@ impl Namespace {
             }),
             "Lock" => edit(&message, |lock: &mut LockRequest| self.add(&mut lock.name)),
             "Unlock" => edit(&message, |unlock: &mut UnlockRequest| {
-                self.add(&mut unlock.key)
+                self.add(&mut unlock.key);
             }),
             "Campaign" => edit(&message, |campaign: &mut CampaignRequest| {
-                self.add(&mut campaign.name)
+                self.add(&mut campaign.name);
             }),
             "Leader" | "Observe" => edit(&message, |leader: &mut LeaderRequest| {
-                self.add(&mut leader.name)
+                self.add(&mut leader.name);
             }),
             "Proclaim" => edit(&message, |proclaim: &mut ProclaimRequest| {
-                self.in_leader(&mut proclaim.leader, Self::add)
+                self.in_leader(&mut proclaim.leader, Self::add);
             }),
             "Resign" => edit(&message, |resign: &mut ResignRequest| {
-                self.in_leader(&mut resign.leader, Self::add)
+                self.in_leader(&mut resign.leader, Self::add);
             }),
             _ => Ok(message),
         }
@@ -89,7 +89,7 @@ impl Namespace {
         match method {
             _ if self.0.is_empty() => Ok(message),
             "Range" => edit(&message, |range: &mut RangeResponse| {
-                self.remove_from(&mut range.kvs)
+                self.remove_from(&mut range.kvs);
             }),
             "RangeStream" => edit(&message, |part: &mut RangeStreamResponse| {
                 self.remove_from(
@@ -99,14 +99,14 @@ impl Namespace {
                 );
             }),
             "Put" => edit(&message, |put: &mut PutResponse| {
-                self.remove_from(&mut put.prev_kv)
+                self.remove_from(&mut put.prev_kv);
             }),
             "DeleteRange" => edit(&message, |delete: &mut DeleteRangeResponse| {
-                self.remove_from(&mut delete.prev_kvs)
+                self.remove_from(&mut delete.prev_kvs);
             }),
             "Txn" => edit(&message, |txn| self.remove_from_txn(txn)),
             "ReadTree" => edit(&message, |read: &mut ReadTreeResponse| {
-                self.remove_from_entries(&mut read.entries)
+                self.remove_from_entries(&mut read.entries);
             }),
             "ReadTreeChanges" => edit(&message, |read: &mut TreeChangesResponse| {
                 for changed in &mut read.revisions {
@@ -120,13 +120,13 @@ impl Namespace {
                 }
             }),
             "Lock" => edit(&message, |lock: &mut LockResponse| {
-                self.remove(&mut lock.key)
+                self.remove(&mut lock.key);
             }),
             "Campaign" => edit(&message, |campaign: &mut CampaignResponse| {
-                self.in_leader(&mut campaign.leader, Self::remove)
+                self.in_leader(&mut campaign.leader, Self::remove);
             }),
             "Leader" | "Observe" => edit(&message, |leader: &mut LeaderResponse| {
-                self.remove_from(&mut leader.kv)
+                self.remove_from(&mut leader.kv);
             }),
             _ => Ok(message),
         }
@@ -197,11 +197,11 @@ impl Namespace {
         {
             match request {
                 Request::RequestRange(range) => {
-                    self.add_if_given(&mut range.key, &mut range.range_end)
+                    self.add_if_given(&mut range.key, &mut range.range_end);
                 }
                 Request::RequestPut(put) => self.add_if_given(&mut put.key, &mut Bytes::new()),
                 Request::RequestDeleteRange(delete) => {
-                    self.add_if_given(&mut delete.key, &mut delete.range_end)
+                    self.add_if_given(&mut delete.key, &mut delete.range_end);
                 }
                 Request::RequestTxn(txn) => self.add_to_txn(txn),
             }

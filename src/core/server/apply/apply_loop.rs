@@ -347,7 +347,7 @@ impl ApplyLoop {
                 }
                 Effect::MembersChanged => (self.on_members_changed)(),
                 Effect::ClusterVersion { version } => {
-                    tracing::info!(cluster_version = %version, "set cluster version")
+                    tracing::info!(cluster_version = %version, "set cluster version");
                 }
                 Effect::FormatRaised { format } => {
                     tracing::info!(format, "raised the format of the cluster");

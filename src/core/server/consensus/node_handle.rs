@@ -207,7 +207,7 @@ impl NodeHandle {
             }
             Progress::Flushed(state) => self.mailbox.flushed(state),
             Progress::SnapshotInstalled(state) => {
-                self.mailbox.control(Control::SnapshotInstalled(state))
+                self.mailbox.control(Control::SnapshotInstalled(state));
             }
         }
     }

@@ -64,10 +64,10 @@ impl Comparison {
                 return Err(format!("{DIFFERS_FROM_PEERS}; {DAMAGE_REMEDY}"));
             }
             Ok(Verdict::Decided { .. }) => {
-                tracing::info!("initial corruption checking passed; no corruption")
+                tracing::info!("initial corruption checking passed; no corruption");
             }
             Ok(Verdict::NoMajority) if self.server.state.is_etcd_mode() => {
-                tracing::warn!("{NO_MAJORITY_WITH_ETCD}")
+                tracing::warn!("{NO_MAJORITY_WITH_ETCD}");
             }
             _ => tracing::info!(
                 "initial corruption check skipped: no quorum of members has answered alike"

@@ -175,7 +175,7 @@ impl SnapshotReader for DiskReader {
             .position(|known| known.name() == table)
             .ok_or_else(|| format!("no table {table}"))?;
         self.tables = &Table::ALL[at..];
-        self.after = key.clone();
+        self.after.clone_from(key);
         Ok(())
     }
 }

@@ -235,7 +235,7 @@ fn apply_effects(inner: &mut Inner, effects: &[Effect], at: Duration) {
     for effect in effects {
         match effect {
             Effect::LeaseGranted { id, ttl_secs } => {
-                inner.deadlines.set(*id, at + seconds(*ttl_secs))
+                inner.deadlines.set(*id, at + seconds(*ttl_secs));
             }
             Effect::LeaseRevoked { id } => {
                 inner.deadlines.remove(*id);

@@ -104,7 +104,7 @@ async fn propose_expiry(server: ServerHandle, id: i64, term: u64) {
                 lease_id = %format!("{id:016x}"),
                 %error,
                 "failed to revoke lease; trying again"
-            )
+            );
         }
     }
 }

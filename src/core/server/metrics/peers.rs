@@ -15,7 +15,7 @@ impl Metrics {
             let find = || metric.with_label_values(&[&label()]);
             let series = &self.request_series.peer_bytes;
             series.update((direction, peer), find, |counter| {
-                counter.inc_by(bytes as u64)
+                counter.inc_by(bytes as u64);
             });
         };
         match event {

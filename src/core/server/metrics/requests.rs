@@ -45,7 +45,7 @@ impl Drop for RequestTimer<'_> {
             .request_series
             .durations
             .update((success.is_some(), kind), find, |histogram| {
-                histogram.observe(seconds)
+                histogram.observe(seconds);
             });
     }
 }
@@ -81,7 +81,7 @@ impl Metrics {
         self.request_series
             .applies
             .update((succeeded, operation), find, |histogram| {
-                histogram.observe(took.as_secs_f64())
+                histogram.observe(took.as_secs_f64());
             });
     }
 

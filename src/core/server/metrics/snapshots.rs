@@ -11,7 +11,7 @@ impl Metrics {
         let label = &[member.as_str()];
         match event {
             SnapshotTransferEvent::SendBegan => {
-                self.snapshot_send_inflights.with_label_values(label).inc()
+                self.snapshot_send_inflights.with_label_values(label).inc();
             }
             SnapshotTransferEvent::SendEnded { ok, took } => {
                 self.snapshot_send_inflights.with_label_values(label).dec();

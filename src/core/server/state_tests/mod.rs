@@ -114,7 +114,7 @@ impl World {
         if let Command::LeaseCheckpoint(request) = command {
             request.checkpoints.iter().for_each(|checkpoint| {
                 self.model
-                    .checkpoint(checkpoint.id, checkpoint.remaining_ttl)
+                    .checkpoint(checkpoint.id, checkpoint.remaining_ttl);
             });
             assert_eq!(applied.outcome, Ok(Reply::Done));
             return;

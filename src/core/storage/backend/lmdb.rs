@@ -73,7 +73,7 @@ impl Lmdb {
     }
 
     /// Keeps a lock file open until this file and all its transactions are closed.
-    pub(crate) fn hold(&self, lock: &Arc<std::fs::File>) {
+    pub(crate) fn hold(&self, lock: &Arc<File>) {
         self.environment
             .file
             .directory_lock

@@ -45,7 +45,7 @@ fn batch_size_is_limited_but_holds_at_least_one_message() {
     (2..5).for_each(|index| {
         queue
             .push(message(index, BATCH_BYTES_MAX / 2 - 200))
-            .unwrap()
+            .unwrap();
     });
     assert_eq!(take(&mut stream), Poll::Ready(Some(vec![1])));
     assert_eq!(take(&mut stream), Poll::Ready(Some(vec![2, 3])));

@@ -138,7 +138,7 @@ impl ProxyWatcher {
                     });
                 }
                 Err(status) if status.code() == Code::Unavailable => {
-                    subscription = self.resume().await?
+                    subscription = self.resume().await?;
                 }
                 Err(status) => return Err(status),
             }

@@ -126,7 +126,7 @@ pub(super) fn newest(metas: &[MetaPage; 2]) -> Result<&MetaPage> {
     let even = metas[0].transaction;
     let odd = metas[1].transaction;
     // A compacted copy has transactions 0 and 1 from the start.
-    let neighbours = even.abs_diff(odd) == 1 && even % 2 == 0;
+    let neighbours = even.abs_diff(odd) == 1 && even.is_multiple_of(2);
     let is_new = even == 0 && odd == 0;
     if !neighbours && !is_new {
         return damage(format!(

@@ -88,7 +88,8 @@ fn random_list(client: &mut Client) -> RangeRequest {
             } as i32;
         }
         4 => {
-            request.min_mod_revision = (client.context.newest() - random.random_range(0..50)).max(1)
+            request.min_mod_revision =
+                (client.context.newest() - random.random_range(0..50)).max(1);
         }
         _ => {}
     }

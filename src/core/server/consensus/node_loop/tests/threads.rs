@@ -107,7 +107,7 @@ fn member_with(
             .enable_time()
             .build()
             .unwrap()
-            .block_on(raft)
+            .block_on(raft);
     });
     let applied = Arc::new(Applied::default());
     let consumer = thread::spawn({

@@ -80,7 +80,7 @@ fn snapshot_installed_during_defragmentation_is_kept() {
     flusher.flush(&mut on_disk).unwrap();
     let in_copy = Arc::clone(&world);
     *world.hooked.before_read.lock() = Some(Box::new(move || {
-        in_copy.install([put(1, "old"), put(2, "new")])
+        in_copy.install([put(1, "old"), put(2, "new")]);
     }));
     defragment(&flusher).unwrap();
     assert_eq!(world.keys(), ["new", "old"]);

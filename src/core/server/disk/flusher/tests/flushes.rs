@@ -158,7 +158,7 @@ fn commit_metric_has_only_the_time_of_the_disk_and_splits_large_flushes() {
     let takes = |seconds| -> Option<Box<dyn FnOnce() + Send>> {
         let clock = Arc::clone(&clock);
         Some(Box::new(move || {
-            clock.set(clock.now() + Duration::from_secs(seconds), 0)
+            clock.set(clock.now() + Duration::from_secs(seconds), 0);
         }))
     };
     let mut on_disk = flusher.on_disk().unwrap();
