@@ -166,10 +166,10 @@ impl Member {
         };
         let log = Arc::new(MemoryLog::default());
         let applied = AppliedState {
-                index: START,
-                term: 1,
-                configuration,
-            };
+            index: START,
+            term: 1,
+            configuration,
+        };
         start_after_repair(&*log, &applied, 1).unwrap();
         Self {
             node: start(&log, &applied),

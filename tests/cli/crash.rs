@@ -47,21 +47,25 @@ async fn writes_survive_random_kills() {
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "a long search, which `.ci/run` runs"]
 async fn writes_survive_kills_of_all_members() {
     crash_loop(3, Victims::All, false).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "a long search, which `.ci/run` runs"]
 async fn writes_survive_kills_of_a_single_member() {
     crash_loop(1, Victims::All, false).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "a long search, which `.ci/run` runs"]
 async fn single_member_survives_kills_during_compaction() {
     crash_loop(1, Victims::All, true).await;
 }
 
 #[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+#[ignore = "a long search, which `.ci/run` runs"]
 async fn cluster_survives_kills_during_compaction() {
     crash_loop(3, Victims::Some, true).await;
 }

@@ -12,6 +12,7 @@ use crate::common::{
 };
 
 #[tokio::test]
+#[ignore = "a long search, which `.ci/run` runs"]
 async fn damage_is_named_with_the_nearest_moment() {
     for backup in [Backup::local(), Backup::local().encrypted()] {
         let cluster = Cluster::single().await;

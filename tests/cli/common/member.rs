@@ -381,7 +381,7 @@ impl Member {
         kib * 1024
     }
 
-    fn log_of_this_run(&self) -> String {
+    pub fn log_of_this_run(&self) -> String {
         self.log_text()
             .get(self.log_start..)
             .unwrap_or_default()

@@ -343,11 +343,16 @@ async fn alarm_without_a_majority_ends_when_the_differing_member_is_replaced() {
         cluster.members[1].exited().is_some()
     })
     .await;
-    assert!(
-        refusal(&mut cluster.members[1])
-            .await
-            .contains("must be added as a new member with an empty data directory")
-    );
+    // The member may have stopped before it applied its removal. Then the other member reports the
+    // removal again, and the advice has other words.
+    refusal(&mut cluster.members[1]).await;
+    let log = cluster.members[1].log_of_this_run();
+    let advice = if log.contains("it stops when most other members have confirmed") {
+        "must be added as a new member with an empty data directory"
+    } else {
+        "to add it again, move its data directory away"
+    };
+    assert!(log.contains(advice), "{log}");
     let command = replacement(&cluster.members[1], ids[1]);
     replace(&mut cluster, 1, &command).await;
     step(&cluster, &["alarm", "disarm"]).await;
