@@ -3,7 +3,7 @@
 //! It runs on one thread, and answers each call with the same empty message.
 //!
 //! ```sh
-//! cargo run --release -p quorate-benches --bin floor -- 127.0.0.1:2379 &
+//! cargo run --profile dist -p quorate-benches --bin floor -- 127.0.0.1:2379 &
 //! quorate bench range foo --clients 1000 --conns 90 --duration 3s --server-pid $!
 //! ```
 

@@ -1,7 +1,7 @@
 //! Micro-benchmarks of apply, the index of keys, and the matching of watches.
 //!
 //! ```sh
-//! cargo run --release -p quorate-benches --bin micro [-- FILTER]
+//! cargo run --profile dist -p quorate-benches --bin micro [-- FILTER]
 //! ```
 
 #![expect(clippy::unwrap_used, reason = "a benchmark may panic")]

@@ -148,6 +148,7 @@ async fn acquire(
     }
 }
 
+/// Waits until the server grants the lock or the leadership. The request has no deadline.
 async fn wait_in_queue(client: &Client, claim: Claim, lease: i64) -> Result<Granted, Error> {
     match claim {
         Claim::Lock { name } => {

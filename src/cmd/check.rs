@@ -310,6 +310,7 @@ impl<'a> Writer<'a> {
         })
     }
 
+    /// Deletes all keys with the prefix. Then compacts and defragments, if `cleanup` asks for it.
     async fn delete_and_shrink(&self, cleanup: &Cleanup) -> Result<(), CliError> {
         let client = &self.connections[0];
         let until = || Some(Instant::now() + CLEANUP_TIMEOUT);

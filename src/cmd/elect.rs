@@ -58,6 +58,8 @@ impl Args {
     }
 }
 
+/// Waits to be elected, prints the leader key, and leads until a signal arrives. Fails if the lease
+/// is lost.
 async fn campaign(context: &Context, name: Bytes, value: Bytes) -> Result<(), CliError> {
     let session = context.session()?;
     let mut signals = Signals::listen()?;

@@ -136,6 +136,7 @@ fn manual(root: &Command) -> Result<Files, CliError> {
     Ok(files)
 }
 
+/// Adds the man pages of `command` and its subcommands to `files`. Skips hidden commands.
 fn pages(command: Command, parent: Option<&str>, files: &mut Files) -> Result<(), CliError> {
     if command.is_hide_set() {
         return Ok(());

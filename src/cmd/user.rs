@@ -145,6 +145,8 @@ fn done(
     output.print(Reply::Auth(AuthReply::Done { text, header }))
 }
 
+/// Creates a user. The argument is split as `name:password` only if neither `no_password` nor
+/// `new_user_password` is set.
 async fn add(
     context: &Context,
     args: &[OsString],

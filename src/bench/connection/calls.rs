@@ -69,6 +69,7 @@ impl Http2Connection {
         }
     }
 
+    /// Opens an HTTP/2 connection, and waits until the server answers a ping.
     async fn handshake(
         endpoint: &Endpoint,
         tls: Option<&Arc<ClientTls>>,

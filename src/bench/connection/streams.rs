@@ -50,7 +50,9 @@ impl Outgoing {
 
 /// The receiving half of a stream: whole messages, still encoded.
 pub(crate) struct Incoming {
+    /// The pending response headers. `None` after they have arrived.
     response: Option<h2::client::ResponseFuture>,
+    /// The response body. `None` until headers without an error have arrived.
     body: Option<RecvStream>,
     /// The beginning of an incomplete message.
     buffer: BytesMut,

@@ -23,6 +23,7 @@ impl KernelTimer {
         Ok(KernelTimer(unsafe { AsyncFd::register(timer) }?))
     }
 
+    /// Sets the timer to fire at `at`, replacing any earlier setting. A past time fires at once.
     pub(crate) fn set(&self, at: Instant) {
         use rustix::time::{Itimerspec, TimerfdTimerFlags, Timespec, timerfd_settime};
         // Zero would disable the timer.

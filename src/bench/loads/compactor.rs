@@ -39,6 +39,7 @@ impl Compaction {
         Ok(report)
     }
 
+    /// Compacts after each interval, and adds errors to `failures`. Never returns.
     async fn repeat(&self, pool: &Pool, failures: &mut Tally) -> Infallible {
         loop {
             tokio::time::sleep(self.interval).await;

@@ -15,6 +15,7 @@ pub struct Slot {
     pub count: u64,
     pub fastest: Duration,
     pub slowest: Duration,
+    /// The sum of the requests' latencies.
     pub sum: Duration,
 }
 
@@ -57,6 +58,7 @@ impl Timeline {
         }
     }
 
+    /// Counts a request in the slot in which it began. Ignores requests beyond `SLOTS_MAX` slots.
     pub(crate) fn add(&mut self, started: Instant, latency: Duration) {
         let first = self.start_unix_nanos / SLOT_NANOS;
         let unix_nanos =

@@ -83,6 +83,7 @@ impl Servers {
         }
     }
 
+    /// Starts the processes of a new cluster on free ports. Does not wait until they are ready.
     fn spawn(
         command: Option<&str>,
         members: usize,

@@ -174,6 +174,8 @@ impl Client {
         done.ok()
     }
 
+    /// Connects to `endpoint`. Checks its leader and cluster id only if there are several
+    /// endpoints.
     async fn dial(&self, endpoint: &str) -> Result<Dialed, String> {
         self.debug(|| format!("dialing {endpoint}"));
         let connector = self.connector(endpoint)?;

@@ -148,6 +148,7 @@ fn has_connected_group(voters: &[u64], size: usize, cuts: &[[u64; 2]]) -> bool {
     has_connected_group(&linked, size - 1, cuts) || has_connected_group(rest, size, cuts)
 }
 
+/// Reports the problem of `member` with a remedy. Returns `None` if it has no problem.
 fn unhealthy_member(view: &View, member: &MemberView) -> Option<Finding> {
     let problem = view.problem(member)?;
     let verdict = if member.is_learner && !member.is_started() {

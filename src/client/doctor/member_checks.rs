@@ -144,6 +144,7 @@ fn disk(member: &Facts) -> Option<Verdict> {
     Some(verdict)
 }
 
+/// Checks round-trip and commit times. Returns `None` if no round trip from here was measured.
 fn network(member: &Facts) -> Option<Verdict> {
     let from_here = median(&member.round_trips)?;
     let mut parts = vec![format!("from here {}", millis(from_here))];
@@ -209,6 +210,8 @@ fn timeouts(member: &Facts) -> Option<Verdict> {
     )
 }
 
+/// Checks the certificate that expires first: under 30 days is a warning, under 7 is critical.
+/// Returns `None` if no certificate is known, unless the endpoint is `http:` or `unix:`.
 fn certificates(member: &Facts) -> Option<Verdict> {
     let Some(Certificate { file, time_left }) = member
         .certificates

@@ -81,6 +81,8 @@ pub fn parse_bool(text: &str) -> Result<bool, NumberError> {
     }
 }
 
+/// Parses a number without a sign. If `base` is 0, the prefix selects the base, and underscores may
+/// separate digits.
 fn magnitude(text: &str, base: u32) -> Result<u64, &'static str> {
     let mut digits = text;
     let mut base = base;

@@ -166,6 +166,8 @@ impl CopyJob<'_> {
         Ok(())
     }
 
+    /// Copies or moves a batch in one transaction. Fails with `Conflict` if a key to move has
+    /// changed, or if a target exists and `overwrite` is off.
     async fn write_batch(&self, batch: Batch, tree: &TreeCopy) -> Result<(), Error> {
         let mut compares = Vec::new();
         let mut writes = Vec::new();

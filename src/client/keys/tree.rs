@@ -76,6 +76,8 @@ impl Tree {
             .expires_millis
     }
 
+    /// Reads all pages at one revision. If the server does not support the call, returns an empty
+    /// tree with `is_unsupported` set.
     async fn read(client: &Client, mut request: ReadTreeRequest) -> Result<Self, Error> {
         let mut tree = Self::default();
         loop {

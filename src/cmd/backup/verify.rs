@@ -101,6 +101,8 @@ fn print(output: &Output, verified: &Verified, age_millis: i64) -> Result<(), Cl
     output.result(&text, row)
 }
 
+/// Fails if the backup's newest moment is older than `max_age`, or more than
+/// `CLOCK_SKEW_MILLIS_MAX` in the future.
 fn check_age(age_millis: i64, max_age: Duration) -> Result<(), CliError> {
     if age_millis < -CLOCK_SKEW_MILLIS_MAX {
         let error = CliError::new(

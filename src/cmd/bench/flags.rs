@@ -200,6 +200,7 @@ impl Shared {
         })
     }
 
+    /// Returns the run's length and rate. Uses `total_default` if no total or duration is given.
     fn pace(&self, total_default: u64) -> Pace {
         let has_end = self.total.is_some() || self.duration.is_some();
         let total = if has_end {

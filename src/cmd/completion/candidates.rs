@@ -113,6 +113,8 @@ pub(crate) async fn look_up(
         .collect()
 }
 
+/// Fetches the candidates for `operand` from the cluster. Only keys are filtered by `word` and
+/// limited to `KEYS_MAX`. They are returned without the prefix `base`.
 async fn names(
     client: &Client,
     operand: Operand,

@@ -47,6 +47,7 @@ impl Args {
     }
 }
 
+/// Checks an endpoint with a linearizable read. An active alarm also makes it unhealthy.
 async fn check(client: &Client, endpoint: String) -> Health {
     let deadline = client.deadline();
     let start = Instant::now();

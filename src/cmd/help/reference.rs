@@ -84,6 +84,7 @@ fn arguments(command: &Command) -> String {
     }
 }
 
+/// Formats `arg` as a row of a Markdown table.
 fn argument(arg: &Arg) -> String {
     let short = arg
         .get_short()

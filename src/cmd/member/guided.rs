@@ -186,6 +186,8 @@ struct Refusal {
 }
 
 impl GuidedChange {
+    /// Plans and takes one step at a time, until the goal is reached. Fails at the deadline or at
+    /// an obstacle. After the first step, it waits for a lost quorum to return.
     async fn run_steps(&mut self, first: ClusterStatus) -> Result<(), CliError> {
         let mut cluster = first;
         let mut is_first = true;

@@ -98,6 +98,8 @@ async fn plain(context: &Context, id: u64) -> Result<(), CliError> {
         .print(Reply::MemberRemove { id, reply: &reply })
 }
 
+/// Resolves a name or id to the id to remove. Also accepts the id of a member that may have been
+/// removed already, so that the command can be repeated.
 fn target(cluster: &ClusterStatus, who: &str) -> Result<u64, CliError> {
     let view = &cluster.view;
     match view.find(who) {

@@ -83,6 +83,8 @@ impl Args {
     }
 }
 
+/// Builds the goal of replacing `old`, a name or id. If no member matches, tries to resume an
+/// earlier replacement.
 fn goal(view: &View, old: &str, new: NewMember, was_removed: bool) -> Result<Goal, CliError> {
     let id = match view.find(old) {
         Found::One(id) => id,

@@ -75,6 +75,7 @@ enum Attempt {
     Blocked(String),
 }
 
+/// Makes one attempt to end etcd mode. Members that prevent it cause `Blocked`, not an error.
 async fn finish(collector: &mut StatusCollector) -> Result<Attempt, CliError> {
     let view = overview::view(collector).await?;
     // The server checks this too, but needs seconds to notice a silent member. A learner accepts no

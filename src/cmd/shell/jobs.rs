@@ -83,6 +83,7 @@ impl Jobs {
         }
     }
 
+    /// Starts `job` on a separate thread, and prints its number. Does not wait for the job.
     pub(crate) fn start(&mut self, job: Job, context: &Context) -> Result<(), CliError> {
         self.check_capacity()?;
         self.started += 1;

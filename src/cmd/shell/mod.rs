@@ -70,6 +70,7 @@ pub(crate) async fn run(file: Option<&Path>, context: &Context) -> Result<(), Cl
     .await
 }
 
+/// Runs the statements of a script. Stops at the first error, and adds the line number to it.
 async fn run_script(
     mut shell: Interpreter,
     mut script: BufReader<Box<dyn AsyncRead + Unpin>>,

@@ -44,6 +44,7 @@ fn split<'a, 't>(tokens: &'a [Token<'t>], keyword: &str) -> Vec<&'a [Token<'t>]>
     tokens.split(|token| token.text == keyword).collect()
 }
 
+/// Parses a comparison of the form `target(key) operator value`.
 fn compare(scope: &Scope, tokens: &[Token<'_>]) -> Result<Compare, CliError> {
     let [
         target,

@@ -128,6 +128,8 @@ struct Cluster<'a> {
 }
 
 impl KubernetesLoad {
+    /// Runs the load, and then removes its objects unless `keep` is set. Fails if the prefix
+    /// already has keys.
     pub(crate) async fn run(&self, pool: &Pool, settings: &Settings) -> anyhow::Result<Report> {
         check_count("--nodes", self.nodes, OBJECTS_MAX)?;
         check_count("--pods", self.pods, OBJECTS_MAX)?;

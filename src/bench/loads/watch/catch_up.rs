@@ -33,6 +33,7 @@ pub struct WatchGetLoad {
 }
 
 impl WatchGetLoad {
+    /// Measures the latency of serializable reads while watchers catch up on past events.
     pub(crate) async fn run(&self, pool: &Pool, settings: &Settings) -> anyhow::Result<Report> {
         check_count("--watchers", self.watchers, COUNT_MAX)?;
         check_count("--streams", self.streams, STREAMS_MAX)?;

@@ -208,6 +208,7 @@ fn config_without_tls(
     })
 }
 
+/// Returns the settings for distributed tracing, or `None` if it is disabled.
 fn tracing(settings: &Settings) -> Result<Option<TracingConfig>, ConfigError> {
     if !settings.get(flags::ENABLE_DISTRIBUTED_TRACING) {
         return Ok(None);

@@ -56,6 +56,7 @@ fn tokens(text: &str, warnings: &mut Vec<String>) -> Result<TokenConfig, UserFla
     }
 }
 
+/// Parses the `name=value` options of `--auth-token=jwt`. A known option must not be repeated.
 fn jwt<'a>(
     options: impl Iterator<Item = &'a str>,
     warnings: &mut Vec<String>,

@@ -27,6 +27,7 @@ impl Global {
         Ok(Client::new(self.client_options(&[endpoint.to_owned()])?)?)
     }
 
+    /// Builds the client's options from the global flags. May prompt for a password.
     fn client_options(&self, endpoints: &[String]) -> Result<Options, CliError> {
         let mut options = Options {
             tls_by_default: self.tls_by_default(),
