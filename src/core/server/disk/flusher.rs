@@ -340,6 +340,10 @@ impl Flusher {
     fn close(&self, on_disk: &OnDisk) -> Option<(ClosedGeneration, Option<Slice>)> {
         let mut applier = self.applier.lock();
         self.signal.clear_full();
+        if applier.is_half_applied() {
+            // The member is stopping. The log has all entries that are not flushed.
+            return None;
+        }
         // The slice is taken under the lock, so that it belongs to the same state, and its
         // compaction is in this generation or an earlier one.
         let slice = self.slice(on_disk);

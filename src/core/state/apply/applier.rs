@@ -61,6 +61,8 @@ pub struct Applier {
     state: SharedState,
     applied: AppliedState,
     disk: WriterDisk,
+    /// Set while the state changes. It stays set after a fault or a panic.
+    is_half_applied: bool,
     pub etcd_settings: EtcdSettings,
 }
 
@@ -73,6 +75,7 @@ impl Applier {
             state,
             applied,
             disk: WriterDisk::default(),
+            is_half_applied: false,
             etcd_settings: EtcdSettings::default(),
         })
     }
@@ -80,6 +83,12 @@ impl Applier {
     /// The last applied entry, with the configuration.
     pub fn applied(&self) -> &AppliedState {
         &self.applied
+    }
+
+    /// Whether a fault or a panic has interrupted an entry. Such a state must not be flushed: after
+    /// a restart, the entry would be applied on top of its own first half.
+    pub fn is_half_applied(&self) -> bool {
+        self.is_half_applied
     }
 
     /// Whether authentication is enabled.
@@ -95,7 +104,9 @@ impl Applier {
             "a received snapshot is newer than the applied state"
         );
         self.disk = WriterDisk::default();
+        self.is_half_applied = true;
         self.state.replace(durable)?;
+        self.is_half_applied = false;
         self.applied = applied;
         Ok(())
     }
@@ -104,7 +115,7 @@ impl Applier {
     /// flushed yet.
     ///
     /// The applier is shared by the apply and flush threads. `&mut self` requires its lock, so no
-    /// entry is half applied, and all parts of the result belong to the same state.
+    /// entry is being applied, and all parts of the result belong to the same state.
     pub fn close_generation(&mut self) -> Option<ClosedGeneration> {
         self.seal();
         let backend = self.state.store.backend();
@@ -157,6 +168,7 @@ impl Applier {
             entry.term >= self.applied.term,
             "terms only grow along the log"
         );
+        self.is_half_applied = true;
         let applied = match entry.kind {
             EntryKind::Proposal if entry.data.is_empty() => Applied::nothing(),
             EntryKind::Proposal => {
@@ -169,6 +181,7 @@ impl Applier {
         };
         self.applied.index = entry.index;
         self.applied.term = entry.term;
+        self.is_half_applied = false;
         Ok(applied)
     }
 

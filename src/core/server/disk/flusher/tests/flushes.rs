@@ -174,3 +174,17 @@ fn commit_metric_has_only_the_time_of_the_disk_and_splits_large_flushes() {
         );
     }
 }
+
+#[test]
+fn entry_that_a_panic_has_interrupted_is_not_flushed() {
+    let world = World::new();
+    let (flusher, _signal) = world.flusher();
+    let on_disk = flusher.on_disk().unwrap();
+    world.apply([put(1, "whole")]);
+    let interrupted = std::panic::AssertUnwindSafe(|| {
+        let mut applier = world.applier.lock();
+        applier.apply(&put(2, "half"), |_| panic!("on purpose"))
+    });
+    assert!(std::panic::catch_unwind(interrupted).is_err());
+    assert!(flusher.begin(&on_disk).unwrap().is_none());
+}
