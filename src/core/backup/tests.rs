@@ -453,6 +453,36 @@ fn newest_moment_is_not_that_of_a_process_that_lags() {
 }
 
 #[test]
+fn prune_keeps_the_last_moment_that_is_ahead_of_the_newest_snapshot() {
+    let lagging = Run {
+        id: 1,
+        history: 1,
+        fork: 1,
+        ..Run::default()
+    };
+    let ahead = Run {
+        id: 2,
+        parent: 1,
+        fork: 2,
+        ..lagging
+    };
+    let mut objects = run(lagging, &[(2, 10), (4, 3000)]);
+    objects.push(Object {
+        is_snapshot: true,
+        ..objects[2]
+    });
+    // This process has died before the upload of its snapshot.
+    objects.push(run(ahead, &[(9, 1000)])[1]);
+
+    let before = catalog(objects.clone());
+    objects.retain(|object| !before.unneeded(1_000_000).any(|gone| gone == object));
+    let after = catalog(objects);
+    let goal = after.goal(Moment::Newest).unwrap();
+    assert_eq!(goal.revision, 9);
+    assert!(after.plan(&goal).is_some());
+}
+
+#[test]
 fn time_at_which_no_process_followed_is_refused() {
     let catalog = catalog(run(Run::default(), &[(2, 10), (3, 4000), (9, 20_000)]));
     assert!(

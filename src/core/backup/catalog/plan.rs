@@ -35,6 +35,27 @@ pub(crate) struct Goal {
 }
 
 impl Goal {
+    /// Returns the newest moment of the objects of one history, or `None` if there are none.
+    pub(crate) fn newest_of<'a>(objects: impl Iterator<Item = &'a Object> + Clone) -> Option<Self> {
+        let newest = objects.clone().max_by_key(|object| object.ended)?;
+        // The last object need not have the highest revision. Its process may lag behind
+        // another one. And a snapshot has the time at which its first bytes arrived, so an
+        // earlier segment of its run can have later revisions.
+        let is_current = |object: &&Object| {
+            object.run == newest.run || object.ended + UNRECORDED_MILLIS_MAX >= newest.ended
+        };
+        let furthest = objects
+            .clone()
+            .filter(is_current)
+            .max_by_key(|object| (object.last, object.ended))?;
+        let of_its_run = objects.clone().filter(|object| object.run == furthest.run);
+        Some(Self {
+            moment: Moment::Newest,
+            revision: furthest.last,
+            time: of_its_run.map(|object| object.ended).max()?,
+        })
+    }
+
     pub(super) fn is_reached_by(&self, object: &Object) -> bool {
         object.last >= self.revision && object.ended >= self.time
     }
@@ -50,7 +71,7 @@ impl Catalog {
     /// Returns the goal for a moment, or `None` if no object is complete. For [`Moment::Newest`],
     /// the catalog must have only one history.
     pub(crate) fn goal(&self, moment: Moment) -> Option<Goal> {
-        let newest = self.objects().max_by_key(|object| object.ended)?;
+        let newest = Goal::newest_of(self.objects())?;
         Some(match moment {
             Moment::Revision(revision) => Goal {
                 moment,
@@ -62,24 +83,7 @@ impl Catalog {
                 revision: 0,
                 time,
             },
-            Moment::Newest => {
-                // The last object need not have the highest revision. Its process may lag behind
-                // another one. And a snapshot has the time at which its first bytes arrived, so an
-                // earlier segment of its run can have later revisions.
-                let is_current = |object: &&Object| {
-                    object.run == newest.run || object.ended + UNRECORDED_MILLIS_MAX >= newest.ended
-                };
-                let furthest = self
-                    .objects()
-                    .filter(is_current)
-                    .max_by_key(|object| (object.last, object.ended))?;
-                let of_its_run = self.objects().filter(|object| object.run == furthest.run);
-                Goal {
-                    moment,
-                    revision: furthest.last,
-                    time: of_its_run.map(|object| object.ended).max()?,
-                }
-            }
+            Moment::Newest => newest,
         })
     }
 

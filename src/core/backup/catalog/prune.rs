@@ -7,7 +7,7 @@ use std::collections::{HashMap, HashSet};
 
 use futures_util::{StreamExt, TryStreamExt, stream};
 
-use super::listing::Catalog;
+use super::{listing::Catalog, plan::Goal};
 use crate::{
     error::Result,
     names::{Millis, Object, Run},
@@ -119,11 +119,12 @@ impl Catalog {
     /// Keeps each run with a moment after the cutoff, from its last snapshot before the cutoff on.
     /// If it has no such snapshot, it is kept whole, and the search continues in its parent.
     fn floors_of_kept_moments(&self, runs: &HashMap<u64, Run>, cutoffs: &Cutoffs) -> Floors {
-        let kept: HashSet<_> = self
+        let mut kept: HashSet<_> = self
             .objects()
             .filter(|object| object.ended >= cutoffs.of(object))
             .map(|object| object.run.id)
             .collect();
+        kept.extend(self.runs_with_last_moments());
         let mut floors = Floors::new();
         for mut id in kept {
             let mut child_fork = u64::MAX;
@@ -145,6 +146,22 @@ impl Catalog {
             }
         }
         floors
+    }
+
+    /// Returns the runs that have the last moment of a history that no other one continues. Such a
+    /// run may end before the newest snapshot, if the process of that snapshot lagged.
+    fn runs_with_last_moments(&self) -> Vec<u64> {
+        let mut runs = Vec::new();
+        for history in self.distinct_histories() {
+            let objects = self
+                .objects()
+                .filter(|object| object.run.history == history.id);
+            if let Some(goal) = Goal::newest_of(objects.clone()) {
+                let reaching = objects.filter(|object| goal.is_reached_by(object));
+                runs.extend(reaching.map(|object| object.run.id));
+            }
+        }
+        runs
     }
 
     /// Keeps each run that no other one has continued, from its last snapshot on. That does not

@@ -153,6 +153,7 @@ impl<'a> Session<'a> {
         }
     }
 
+    /// Records a change. An unexpected revision or a compacted watch ends the session.
     fn on_change(&mut self, change: Change) -> Result<(), End> {
         let last = self.recorder.place().last;
         let may_skip_to = self.source.may_skip_to;
@@ -205,6 +206,7 @@ impl<'a> Session<'a> {
         self.recorder.poll(polled.poll, polled.time)
     }
 
+    /// Handles the result of a snapshot download. A failed download is reported, but returns `Ok`.
     fn on_download(&mut self, result: Result<Downloaded, Error>) -> Result<(), Error> {
         let Destination {
             uploads, schedule, ..

@@ -42,6 +42,7 @@ struct Queue {
 }
 
 impl Uploads {
+    /// Starts the tasks that upload and prune objects. Dropping the result aborts them.
     pub(super) fn start(store: Store, keep: Duration, metrics: Metrics) -> Self {
         let metrics = Arc::new(metrics);
         let mut tasks = JoinSet::new();
@@ -139,6 +140,7 @@ async fn upload_all(
     }
 }
 
+/// Periodically deletes old objects, and continues after a failure. Never returns.
 async fn prune_regularly(store: Store, keep: Duration, metrics: Arc<Metrics>) {
     loop {
         // The first prune is early, so that a process that restarts often prunes too.

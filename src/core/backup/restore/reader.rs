@@ -320,7 +320,12 @@ impl<'a> Backup<'a> {
             .goal(moment)
             .ok_or_else(|| self.nothing_complete())?;
         let newest = self.catalog.objects().map(|object| object.ended).max();
-        let is_later = |object: &&Object| Some(object.ended) > newest;
+        let is_later = |object: &&Object| {
+            let with_object = Goal::newest_of(self.catalog.objects().chain([*object]));
+            let has_later_revisions =
+                with_object.is_some_and(|later| later.revision > goal.revision);
+            has_later_revisions || Some(object.ended) > newest
+        };
         if moment == Moment::Newest
             && let Some(object) = self.catalog.incomplete.iter().find(is_later)
         {

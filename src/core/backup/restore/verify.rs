@@ -157,6 +157,8 @@ impl Verifier<'_> {
         self.compare_hashes(snapshot, replay)
     }
 
+    /// Compares the rebuilt state with the recorded hashes. A mismatch is added to
+    /// `self.verified.problems` and is not an error.
     fn compare_hashes(&mut self, snapshot: &Object, replay: Replay) -> Result<()> {
         let hashes = replay.hashes();
         let rebuilt = replay.finish(Purpose::Verify, &drop)?;

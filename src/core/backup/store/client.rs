@@ -179,6 +179,7 @@ impl Store {
         sent
     }
 
+    /// Uploads `contents`, at most `PARTS_AT_A_TIME` parts at once, and completes the upload.
     async fn put_parts(
         &self,
         upload: &mut dyn MultipartUpload,
