@@ -111,6 +111,10 @@ async fn renew_on_streams(
         if client.has_outdated_credentials(&status) && client.login_error().is_none() {
             client.reconnect(&rpc_error::text(&status));
         } else if rpc_error::is_permanent(&status) && !client.can_leave_learner(&status) {
+            if client.login_error().is_some() {
+                // The next renewal logs in again.
+                client.reconnect(&rpc_error::text(&status));
+            }
             return Error::Renewal(Box::new(status));
         } else {
             client.fail_over(&rpc_error::text(&status));

@@ -9,7 +9,7 @@ use std::{
 };
 
 use quorate_client::{Client, Options};
-use quorate_storage::data_dir::DataDir;
+use quorate_storage::data_dir::{DataDir, DataDirError};
 use tempfile::TempDir;
 use tokio::sync::oneshot;
 use tokio_util::sync::CancellationToken;
@@ -122,8 +122,11 @@ impl Member {
             let report_stopped = stopped.clone().drop_guard();
             move || {
                 let data_dir = config.data_dir.clone();
-                let belongs_to_another = DataDir::is_open(&data_dir);
+                let was_open = DataDir::is_open(&data_dir);
                 let ended = startup::run(config, stop, hooks);
+                let was_locked =
+                    matches!(ended, Err(ServeError::DataDir(DataDirError::Locked { .. })));
+                let belongs_to_another = was_open || was_locked;
                 if !belongs_to_another {
                     wait_until_closed(&data_dir);
                 }

@@ -56,6 +56,7 @@ pub(crate) async fn answer(
         .await
 }
 
+/// Serves a connection while the member starts. `status` chooses each response's HTTP status.
 async fn serve_connection(
     accepted: Accepted,
     handshakes: Arc<Handshakes>,

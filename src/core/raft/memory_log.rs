@@ -44,6 +44,7 @@ impl Stored {
             })
     }
 
+    /// Applies a write. Panics if it leaves a gap, rewrites discarded entries or lowers the term.
     fn take(&mut self, write: &LogWrite) {
         if let Some(point) = write.reset {
             self.start = point;

@@ -46,6 +46,7 @@ pub async fn run_background_jobs(server: ServerHandle) {
     );
 }
 
+/// Expires requests every `CHECK_INTERVAL`. Never returns.
 async fn run_request_timeouts(server: &ServerHandle) {
     let mut ticks = server.clock.ticker(CHECK_INTERVAL);
     loop {
@@ -54,6 +55,7 @@ async fn run_request_timeouts(server: &ServerHandle) {
     }
 }
 
+/// Periodically decides the cluster version and, on the leader, the format. Never returns.
 async fn run_cluster_version(server: &ServerHandle) {
     let mut ticks = server.clock.ticker(CHECK_INTERVAL);
     loop {
@@ -65,6 +67,7 @@ async fn run_cluster_version(server: &ServerHandle) {
     }
 }
 
+/// Periodically clears outdated lease checkpoints and renews tokens. Never returns.
 async fn run_renewals(server: &ServerHandle) {
     let mut ticks = server.clock.ticker(CHECK_INTERVAL);
     loop {
@@ -74,6 +77,7 @@ async fn run_renewals(server: &ServerHandle) {
     }
 }
 
+/// Periodically records the applied index and the time, for token expiry. Never returns.
 async fn run_token_expiry(server: &ServerHandle) {
     let expiry = &server.auth.token_expiry;
     let mut ticks = server.clock.ticker(expiry.interval());

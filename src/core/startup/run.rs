@@ -69,6 +69,7 @@ pub fn run(
     ended.map_err(|error| repair::mark_if_damaged(&config, error))
 }
 
+/// Starts the member, blocks until `stop` is cancelled, and then shuts the member down.
 fn serve(
     config: &mut ServerConfig,
     stop: &CancellationToken,

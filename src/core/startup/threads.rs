@@ -59,6 +59,7 @@ impl RuntimeThreads {
         })
     }
 
+    /// Starts a thread with a single-threaded runtime, which runs until `self.stop` is cancelled.
     fn start(&mut self, name: &str, event_interval: u32) -> io::Result<Handle> {
         let runtime = Builder::new_current_thread()
             .thread_name(name)

@@ -187,6 +187,7 @@ impl<T: Copy> RangeIndex<T> {
         self.balanced(at)
     }
 
+    /// Removes a range from the subtree at `root`. Returns the new root, or `None` if it is empty.
     fn remove_below(&mut self, root: Link, start: &Bytes, end: &End) -> Link {
         let at = root?;
         let node = &self.nodes[at];

@@ -116,6 +116,7 @@ impl<B: Body<Data = Bytes, Error = Status> + Unpin> GrpcMessages<B> {
         }
     }
 
+    /// Polls for the next complete message. Returns `None` when the body ends.
     pub(crate) fn poll_next(
         &mut self,
         cx: &mut Context<'_>,

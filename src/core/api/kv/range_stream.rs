@@ -111,12 +111,14 @@ struct Progress {
     options: RangeOptions,
     /// Maximum number of keys to send.
     limit: usize,
-    /// The revision of all reads, and the store's revision at the start, which the header shows.
+    /// The revision of all reads.
     pinned: i64,
+    /// The store's revision at the start, which the header shows.
     current: i64,
     /// Start of the next chunk, and its maximum number of keys.
     from: Bytes,
     chunk_keys: usize,
+    /// Number of keys sent so far.
     sent: usize,
     /// Whether the last message has been read.
     is_done: bool,
@@ -126,6 +128,7 @@ struct Progress {
 }
 
 impl Progress {
+    /// Fixes the revision that the stream reads. A limit of 0 or less means no limit.
     fn begin(server: &ServerHandle, request: &RangeRequest) -> Result<Self, Status> {
         let (view, current) = server
             .state

@@ -267,6 +267,7 @@ fn writes_single_keys(txn: &TxnRequest) -> bool {
         })
 }
 
+/// Checks the number of entries and each entry. The error describes the first problem.
 fn validate_entries(entries: &[TreeEntry]) -> Result<(), String> {
     if entries.len() > ENTRIES_MAX {
         return Err(format!(

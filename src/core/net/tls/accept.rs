@@ -130,6 +130,7 @@ impl Handshakes {
         }
     }
 
+    /// Runs the TLS handshake. If `plain` is set, a TCP client without TLS is accepted too.
     async fn negotiate(
         &self,
         socket: Socket,

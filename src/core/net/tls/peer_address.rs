@@ -31,6 +31,8 @@ pub async fn check_address(certificate: &PeerCertificate, remote: IpAddr) -> Res
     check_address_by(certificate, remote, resolver).await
 }
 
+/// Checks that the certificate names `remote`, directly or through DNS. A certificate without DNS
+/// names and IP addresses passes.
 async fn check_address_by(
     certificate: &PeerCertificate,
     remote: IpAddr,

@@ -62,6 +62,7 @@ fn is_usable(files: &IdentityFiles, now: i64) -> bool {
     expiry.is_some_and(|expiry| expiry.warning(now).is_none())
 }
 
+/// Generates a key and a self-signed certificate, and writes both. `now` is in Unix seconds.
 fn create(auto: &AutoTls, files: &IdentityFiles, now: i64) -> Result<(), TlsError> {
     let making = |error: rcgen::Error| TlsError::Making(error.to_string());
     let mut hosts = auto.hosts.clone();

@@ -30,6 +30,7 @@ pub(crate) struct Rules {
 }
 
 impl Rules {
+    /// Checks revocation and the allowed names, but no signatures. An empty list allows any name.
     fn check(
         &self,
         leaf: &CertificateDer<'_>,

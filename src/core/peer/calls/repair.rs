@@ -146,6 +146,7 @@ pub(in crate::peer) fn send_rows(
     Ok(ReceiverStream::new(stream))
 }
 
+/// Sends a snapshot to `chunks`. Fails if the channel stays full for `SNAPSHOT_STALL_TIMEOUT`.
 async fn read_rows(
     source: &dyn SnapshotSource,
     chunks: &mpsc::Sender<Chunk>,

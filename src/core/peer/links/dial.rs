@@ -194,6 +194,8 @@ pub(crate) async fn dial(
     Err(last)
 }
 
+/// Connects to `url` and checks that member `to` of this cluster answers. Also checks the member's
+/// format and data directories.
 async fn dial_one(
     url: &str,
     dialer: &Dialer,

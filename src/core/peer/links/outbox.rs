@@ -230,6 +230,7 @@ impl Outbox {
             .map(|links| Arc::clone(&links.peer))
     }
 
+    /// Starts a snapshot transfer in a task. Reports failure if one to this peer is in progress.
     fn send_snapshot(&self, links: &Links, message: wire::Message) {
         let peer = Arc::clone(&links.peer);
         let report = Report::new(Arc::clone(&self.inbound), peer.id);

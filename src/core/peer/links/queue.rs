@@ -292,6 +292,8 @@ impl State {
         std::mem::take(&mut self.waiting)
     }
 
+    /// Removes the oldest messages, up to `BATCH_MESSAGES_MAX` and `BATCH_BYTES_MAX`. The first
+    /// message is taken whatever its size.
     fn take_batch(&mut self) -> wire::Batch {
         let mut bytes = 0;
         let mut messages = Vec::with_capacity(self.waiting.len().min(BATCH_MESSAGES_MAX));

@@ -248,6 +248,7 @@ impl Change {
         }
     }
 
+    /// Describes an auth command for the audit log. Returns `None` for logins and token commands.
     fn of_auth(command: &AuthCommand) -> Option<Self> {
         Some(match command {
             AuthCommand::Enable(_) => Self::plain("auth enable"),

@@ -54,6 +54,7 @@ impl AuditFile {
         self.lines.write(line)
     }
 
+    /// Switches to a new file after a rotation. On failure, the old file stays in use.
     fn reopen_if_rotated(&mut self, now: Instant) {
         match self.open_replacement() {
             Ok(None) => self.error_logged_at = None,

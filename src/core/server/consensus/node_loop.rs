@@ -213,6 +213,7 @@ impl NodeLoop {
         let _ = spawn_blocking(|| drop(writer)).await;
     }
 
+    /// Runs turns until one stops the loop or the log fails. Waits while there is no work.
     async fn run_turns(&mut self) -> Result<(), LogFault> {
         self.begin()?;
         while self.turn()? == Turn::Continue {

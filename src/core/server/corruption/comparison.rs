@@ -354,6 +354,7 @@ impl Comparison {
         judge(&answers.into_iter().flatten().collect::<Vec<_>>(), voters)
     }
 
+    /// Gets the hash of `member`, which may be this member. Returns `None` if that fails.
     async fn ask(&self, member: u64, votes: bool, scope: HashScope) -> Option<Answer> {
         let is_own = member == self.own_id();
         let hash = if is_own {

@@ -31,7 +31,7 @@ pub(crate) async fn run_auto_compaction(server: ServerHandle, mode: AutoCompacti
     }
 }
 
-/// Keeps the history of the last `period`.
+/// Keeps the history of the last `period`. Never returns.
 async fn by_time(server: ServerHandle, period: Duration) {
     let interval = period.min(INTERVAL_MAX);
     let sample_interval = (interval / SAMPLES_PER_INTERVAL).max(Duration::from_millis(1));
@@ -62,7 +62,7 @@ async fn by_time(server: ServerHandle, period: Duration) {
     }
 }
 
-/// Keeps the last `keep` revisions.
+/// Keeps the last `keep` revisions. Never returns.
 async fn by_revision(server: ServerHandle, keep: i64) {
     let mut ticks = ticker(&server, REVISION_INTERVAL).await;
     let mut compacted = 0;

@@ -21,7 +21,7 @@ const CHECKPOINT_INTERVAL: Duration = Duration::from_secs(300);
 /// Leases in one checkpoint entry. Source: etcd 3.7, `server/lease/lessor.go`.
 const CHECKPOINTS_PER_ENTRY: usize = 1000;
 
-/// Writes checkpoints while this member leads.
+/// Writes checkpoints while this member leads. Never returns.
 pub(crate) async fn run_lease_checkpoints(server: &ServerHandle) {
     let mut ticks = server.clock.ticker(CHECKPOINT_INTERVAL);
     ticks.tick().await;

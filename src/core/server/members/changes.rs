@@ -200,6 +200,7 @@ pub(crate) async fn promote_member_here(server: &ServerHandle, id: u64) -> Resul
     promoted
 }
 
+/// Promotes a learner that has at least `READY_TENTHS` tenths of the log. Fails on a follower.
 async fn promote_learner(server: &ServerHandle, id: u64) -> Result<(), ChangeError> {
     let Some(followers) = server.node.followers().await else {
         return Err(ChangeError::NotLeader);

@@ -189,6 +189,7 @@ impl Service<'_> {
         registry::parse_size(token, &kv.value)
     }
 
+    /// Reads the earliest member registrations. Invalid ones are logged and skipped.
     async fn registered(&self) -> Result<Registered, DiscoveryError> {
         let prefix = registry::members_prefix(&self.from.token);
         let range_end = registry::range_end(&prefix);

@@ -264,6 +264,7 @@ fn auth_tag(command: &AuthCommand) -> u32 {
     }
 }
 
+/// Decodes an auth command. Returns `None` if `tag` is not that of a known auth command.
 fn auth_from(tag: u32, body: Bytes) -> Result<Option<AuthCommand>, DecodeError> {
     Ok(Some(match tag {
         1000 => AuthCommand::Enable(Message::decode(body)?),

@@ -44,6 +44,7 @@ impl CheckedTxn {
     }
 }
 
+/// Collects the puts and single-key deletes of the chosen branches. Range deletes are left out.
 fn plan_writes(
     request: &TxnRequest,
     path: &mut std::slice::Iter<'_, bool>,
@@ -218,6 +219,7 @@ pub(crate) fn run_txn(
     Ok(reply)
 }
 
+/// Runs the branches that `path` selects (`true` means success). The reply's revision is left at 0.
 fn run(
     txn: &mut WriteTxn<'_>,
     lessor: &mut Lessor,

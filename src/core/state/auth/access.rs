@@ -231,6 +231,8 @@ impl AuthStore {
             .may_keys_of_lease(access, lease, lessor)
     }
 
+    /// Returns the author's permissions: all of them for the root role or if authentication is off.
+    /// With authentication on, an author with an outdated auth revision is refused.
     fn permissions(&self, author: &Author) -> Result<Permissions<'_>, AuthRefusal> {
         if !self.is_enabled() {
             return Ok(Permissions::All);
@@ -297,6 +299,7 @@ impl Permissions<'_> {
         }
     }
 
+    /// Checks the permissions for all compares and both branches, including nested transactions.
     fn may_txn(&self, txn: &TxnRequest, lessor: &Lessor, checked: &mut BTreeSet<i64>) -> Verdict {
         if matches!(self, Self::All) {
             return Ok(());

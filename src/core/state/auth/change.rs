@@ -211,6 +211,7 @@ impl AuthStore {
         Ok(())
     }
 
+    /// Sets the password and deletes the user's tokens. A user with `no_password` gets no password.
     fn user_change_password(
         &mut self,
         request: &AuthUserChangePasswordRequest,
@@ -283,6 +284,7 @@ impl AuthStore {
         Ok(())
     }
 
+    /// Deletes a role and revokes it from all users. Refuses `root` while authentication is on.
     fn role_delete(&mut self, name: &str, out: &Generation) -> Verdict {
         if self.is_enabled() && name == ROOT {
             return Err(AuthRefusal::InvalidManagement);
@@ -342,6 +344,7 @@ impl AuthStore {
         Ok(())
     }
 
+    /// Removes the role's grants with exactly this key and range end. Overlapping grants remain.
     fn role_revoke(
         &mut self,
         request: &AuthRoleRevokePermissionRequest,

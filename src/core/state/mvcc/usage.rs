@@ -119,6 +119,7 @@ impl<'a> Parts<'a> {
         &self.cursor.key()[..self.path_bytes]
     }
 
+    /// Moves to the next entry or subtree. At the end, `self.summary` becomes `None`.
     fn advance(&mut self) -> Result<()> {
         let known = self.prefix_bytes;
         let depth = self.depth;

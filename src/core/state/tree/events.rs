@@ -45,6 +45,7 @@ impl EventFilter {
         }
     }
 
+    /// Returns this watch's event for a write to the tree, or `None` if the watch gets no event.
     fn of_tree_write(&self, now: Reader<'_>, write: &LastWrite) -> Result<Option<Event>> {
         let action = write.action();
         let revision = now.view.upper().main;
@@ -77,6 +78,9 @@ impl EventFilter {
         }
     }
 
+    /// Returns one event for the watched files that a revision changed, or `None` if there are
+    /// none. Several files become one update of the directory, which lists no children if they
+    /// exceed `CHILDREN_MAX` or `CHILDREN_BYTES_MAX`.
     fn of_v3_write(&self, now: Reader<'_>) -> Result<Option<Event>> {
         let revision = now.view.upper().main;
         let paths = self.changed_files(now.view)?;

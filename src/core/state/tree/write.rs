@@ -134,6 +134,7 @@ struct Planner<'a> {
 }
 
 impl Planner<'_> {
+    /// Plans the key changes and the event of the write, without applying them.
     fn run(mut self) -> Result<Plan, Failure> {
         let action = self.write.action();
         if self.path.is_empty() && (action.stores() || action == Action::Delete) {

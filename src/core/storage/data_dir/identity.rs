@@ -126,6 +126,7 @@ pub(super) fn write_identity(
     replace_file(&member_dir(root), IDENTITY, &bytes)
 }
 
+/// Parses the identity file and verifies its checksum. Refuses any layout other than `LAYOUT`.
 pub(super) fn parse_identity(root: &Path, bytes: &[u8]) -> Result<StoredIdentity> {
     let unknown = |reason: String| DataDirError::Identity {
         path: member_dir(root).join(IDENTITY).display().to_string(),

@@ -282,6 +282,7 @@ impl EngineLog {
         })
     }
 
+    /// Reads the entries `low..high`, or fewer because of `bytes_max`. Never returns an empty list.
     fn read(&self, low: u64, high: u64, bytes_max: u64) -> Result<Vec<LogEntry>, LogFault> {
         let mut raw = Vec::new();
         let bytes_max = usize::try_from(bytes_max).unwrap_or(usize::MAX);

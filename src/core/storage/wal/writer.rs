@@ -66,6 +66,8 @@ impl Drop for LogWriter {
     }
 }
 
+/// Writes in groups until the channel closes or a write fails. After each group, `done` gets the
+/// number of its last write, or the error.
 fn run(log: &dyn LogStore, waiting: &Receiver<LogWrite>, done: &dyn Fn(Result<u64, LogFault>)) {
     let mut group = Vec::with_capacity(GROUP_WRITES_MAX);
     while let Ok(first) = waiting.recv() {

@@ -72,6 +72,7 @@ pub(super) struct MetaPage {
 }
 
 impl MetaPage {
+    /// Parses and checks an LMDB meta page. `number_of` is the expected page number.
     pub(super) fn read(page: &[u8], number_of: u64) -> Result<Self> {
         let body = &page[PAGE_HEAD..];
         let has_header =

@@ -116,6 +116,7 @@ impl Walk<'_> {
         self.levels(tree, each).map_err(in_tree)
     }
 
+    /// Checks a tree level by level. Rows are passed to `each` only if `self.leaves` is set.
     fn levels(
         &mut self,
         tree: &Tree,
