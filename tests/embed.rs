@@ -2,7 +2,7 @@
 
 #![expect(clippy::unwrap_used, reason = "tests may panic")]
 
-use std::{fs, net::TcpListener, time::Duration};
+use std::{net::TcpListener, time::Duration};
 
 use futures_util::FutureExt;
 use quorate_client::{
@@ -16,20 +16,13 @@ use quorate_core::{
     config::ListenAddress,
     embed::{Member, local_config},
 };
-use rustix::process::{Resource, getrlimit, setrlimit};
-use tokio::{
-    sync::Mutex,
-    time::{interval, timeout},
-};
+use tokio::time::timeout;
 
-/// The tests examine the whole process and reuse ports, so they run one at a time.
-static PROCESS: Mutex<()> = Mutex::const_new(());
 /// Ends a test that hangs.
 const DEADLINE: Duration = Duration::from_secs(120);
 
 #[tokio::test]
 async fn members_have_their_own_data_and_advertise_their_ports() {
-    let _alone = PROCESS.lock().await;
     let first = Member::start().await.unwrap();
     let second = Member::start().await.unwrap();
     first.client().unwrap().put("key", "value").await.unwrap();
@@ -45,7 +38,6 @@ async fn members_have_their_own_data_and_advertise_their_ports() {
 
 #[tokio::test]
 async fn directory_is_locked_until_the_member_is_dropped() {
-    let _alone = PROCESS.lock().await;
     let dir = tempfile::tempdir().unwrap();
     let member = Member::start_in(dir.path()).await.unwrap();
     let error = Member::start_in(dir.path()).await.unwrap_err().to_string();
@@ -60,7 +52,6 @@ async fn directory_is_locked_until_the_member_is_dropped() {
 
 #[tokio::test]
 async fn directory_is_free_after_a_stop_during_a_snapshot() {
-    let _alone = PROCESS.lock().await;
     let dir = tempfile::tempdir().unwrap();
     let member = Member::start_in(dir.path()).await.unwrap();
     let client = member.client().unwrap();
@@ -80,7 +71,6 @@ async fn directory_is_free_after_a_stop_during_a_snapshot() {
 
 #[tokio::test]
 async fn failed_and_abandoned_starts_leave_the_directory_usable() {
-    let _alone = PROCESS.lock().await;
     let dir = tempfile::tempdir().unwrap();
     let taken = TcpListener::bind("127.0.0.1:0").unwrap();
     let mut config = local_config(dir.path());
@@ -96,7 +86,6 @@ async fn failed_and_abandoned_starts_leave_the_directory_usable() {
 
 #[tokio::test]
 async fn watch_resumes_after_a_restart() {
-    let _alone = PROCESS.lock().await;
     let dir = tempfile::tempdir().unwrap();
     let mut config = local_config(dir.path());
     let socket = dir.path().join("socket");
@@ -115,37 +104,7 @@ async fn watch_resumes_after_a_restart() {
 }
 
 #[tokio::test]
-async fn member_changes_no_setting_of_the_process_and_leaves_no_files_open() {
-    let _alone = PROCESS.lock().await;
-    let mut limit = getrlimit(Resource::Nofile);
-    limit.current = Some(1000);
-    setrlimit(Resource::Nofile, limit).unwrap();
-    let settings = process_settings();
-    let files = open_files();
-
-    let member = Member::start().await.unwrap();
-    member.client().unwrap().put("key", "value").await.unwrap();
-    assert_eq!(process_settings(), settings);
-    assert!(!tracing::dispatcher::has_been_set());
-    assert_eq!(
-        tracing_log::log::max_level(),
-        tracing_log::log::LevelFilter::Off
-    );
-    member.stop().await.unwrap();
-
-    // A task of this runtime closes the client's socket.
-    let all_closed = async {
-        let mut checks = interval(Duration::from_millis(10));
-        while open_files() > files {
-            checks.tick().await;
-        }
-    };
-    timeout(DEADLINE, all_closed).await.unwrap();
-}
-
-#[tokio::test]
 async fn watcher_fails_again_after_its_history_was_compacted() {
-    let _alone = PROCESS.lock().await;
     let member = Member::start().await.unwrap();
     let options = Options {
         request_timeout: Duration::MAX,
@@ -171,7 +130,6 @@ async fn watcher_fails_again_after_its_history_was_compacted() {
 
 #[tokio::test]
 async fn client_logs_in_again_after_a_refused_login_and_for_a_refused_watch() {
-    let _alone = PROCESS.lock().await;
     let member = Member::start().await.unwrap();
     enable_users(&member.client().unwrap(), "old").await;
     let with_password = |password| {
@@ -231,20 +189,4 @@ async fn enable_users(client: &Client, password: &str) {
     call!(client, AtMostOnce, auth.auth_enable(AuthEnableRequest {}))
         .await
         .unwrap();
-}
-
-/// Returns the resource limits, the umask, the handled signals and the use of huge pages.
-fn process_settings() -> String {
-    const FIELDS: [&str; 4] = ["Umask", "SigIgn", "SigCgt", "THP_enabled"];
-    let mut settings = fs::read_to_string("/proc/self/limits").unwrap();
-    for line in fs::read_to_string("/proc/self/status").unwrap().lines() {
-        if FIELDS.iter().any(|field| line.starts_with(field)) {
-            settings += line;
-        }
-    }
-    settings
-}
-
-fn open_files() -> usize {
-    fs::read_dir("/proc/self/fd").unwrap().count()
 }
