@@ -157,7 +157,9 @@ impl Catalog {
                 .objects()
                 .filter(|object| object.run.history == history.id);
             if let Some(goal) = Goal::newest_of(objects.clone()) {
-                let reaching = objects.filter(|object| goal.is_reached_by(object));
+                // The revision and the time of the goal may come from two objects of one run.
+                let reaching = objects
+                    .filter(|object| goal.is_reached_by(object) || object.ended == goal.time);
                 runs.extend(reaching.map(|object| object.run.id));
             }
         }

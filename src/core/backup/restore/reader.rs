@@ -200,6 +200,9 @@ impl<'a> Backup<'a> {
         }
         let goal = self.goal(moment)?;
         self.check_unique(&goal).await?;
+        if moment == Moment::Newest {
+            self.warn_of_later_revisions(&goal);
+        }
         let purpose = Purpose::Restore(Raise {
             seen: self.seen_revision,
             to: revision_above(self.seen_revision),
@@ -283,6 +286,22 @@ impl<'a> Backup<'a> {
                 end.last,
                 format_time(end.ended),
                 history.id
+            ));
+        }
+    }
+
+    /// Warns if the last process to record has not reached a revision that an earlier one saw.
+    fn warn_of_later_revisions(&self, newest: &Goal) {
+        let furthest = self.catalog.objects().max_by_key(|object| object.last);
+        if let Some(furthest) = furthest
+            && furthest.last > newest.revision
+        {
+            (self.warn)(format!(
+                "the newest moment has revision {}, but an earlier one has revision {}; --at {} \
+                 restores that one",
+                newest.revision,
+                furthest.last,
+                format_time(furthest.ended)
             ));
         }
     }
