@@ -287,7 +287,7 @@ async fn slow_links() {
                     delay: Duration::from_millis(200),
                     ..Rule::default()
                 },
-            )
+            );
         });
         let alerts = Alerts::start(server, &cluster).await;
         alerts

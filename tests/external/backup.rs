@@ -143,7 +143,7 @@ async fn restores_have_the_hashes_of_the_cluster(
                 1 | 4 => {
                     std::mem::replace(&mut process, backup.follow(&endpoints, &flags).await)
                         .kill()
-                        .await
+                        .await;
                 }
                 2 if kills_store => store.kill().await,
                 3 if kills_store => {

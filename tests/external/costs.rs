@@ -46,7 +46,7 @@ async fn requests_cost_what_is_committed() {
         assert!(
             cfg!(debug_assertions),
             "the values are those of the debug build"
-        )
+        );
     };
     assert_eq!(
         std::env::consts::ARCH,

@@ -83,7 +83,7 @@ async fn real_etcd_gets_back_the_data_that_it_gave() {
     let from = source.members[0].data_dir.clone();
     let under_test = ServerCommand::under_test();
     let mut ours = check(&under_test, 3, &expected, |member| {
-        make_dir(&["migrate", "import", text(&from)], member)
+        make_dir(&["migrate", "import", text(&from)], member);
     })
     .await;
 
@@ -121,7 +121,7 @@ async fn real_etcd_gets_back_the_data_that_it_gave() {
     ours.members[1].kill();
     let from = ours.members[1].data_dir.clone();
     check(&etcd, 3, &expected, |member| {
-        make_dir(&["migrate", "export", text(&from)], member)
+        make_dir(&["migrate", "export", text(&from)], member);
     })
     .await;
 }

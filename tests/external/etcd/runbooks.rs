@@ -450,10 +450,10 @@ async fn restore_in_place_and_by_copying() {
         type Step<'a> = (&'a str, &'a dyn Fn(&mut Member));
         let steps: [Step<'_>; 6] = [
             ("in place", &|member| {
-                restore(&programs.restorer, &snapshot, member, &data, &[])
+                restore(&programs.restorer, &snapshot, member, &data, &[]);
             }),
             ("by etcd's own tool", &|member| {
-                restore(&programs.etcdutl, &snapshot, member, &data, &[])
+                restore(&programs.etcdutl, &snapshot, member, &data, &[]);
             }),
             ("a copy of the database", &|member| {
                 restore(
@@ -462,7 +462,7 @@ async fn restore_in_place_and_by_copying() {
                     member,
                     &data,
                     &["--skip-hash-check"],
-                )
+                );
             }),
             ("by moving `member`", &|member| {
                 restore(&programs.restorer, &snapshot, member, &other, &[]);

@@ -80,7 +80,7 @@ pub fn unresponsive_name_server(network: &TestNetwork) {
     let delay_lookups = || {
         network
             .set_name_servers(&[DEAD_NAME_SERVER, NAME_SERVER])
-            .unwrap()
+            .unwrap();
     };
     if network.mix.is_none() {
         delay_lookups();
