@@ -1,0 +1,181 @@
+// Starts the members of one run, with default flags.
+
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"strings"
+	"syscall"
+	"time"
+
+	etcd "go.etcd.io/etcd/client/v3"
+	"go.uber.org/zap"
+)
+
+// A member's number is added to each of these.
+const (
+	clientPort = 2000
+	peerPort   = 3000
+	// hiddenPort is where a member listens if a proxy has its peer port.
+	hiddenPort = 4000
+	// Each member has its own user, by which the firewall recognizes its connections.
+	firstUser = 61000
+)
+
+// The kinds of disk that member 0 can have.
+type disk int
+
+const (
+	sharedDisk disk = iota
+	slowDisk
+	separateDisk
+)
+
+type cluster struct {
+	job
+	dir       string
+	processes []*os.Process
+	// clients has a client for each single member.
+	clients []*etcd.Client
+}
+
+func url(port int) string { return fmt.Sprint("http://127.0.0.1:", port) }
+
+func (c *cluster) home(member int) string { return fmt.Sprint(c.dir, "/m", member) }
+
+// shell runs a script in the directory of the run, with the arguments as $1 and so on.
+func (c *cluster) shell(script string, arguments ...string) error {
+	command := exec.Command("sh", append([]string{"-ec", script, "sh"}, arguments...)...)
+	command.Dir = c.dir
+	if output, err := command.CombinedOutput(); err != nil {
+		return fmt.Errorf("%s: %w: %s", script, err, output)
+	}
+	return nil
+}
+
+// prepare sets up the namespaces. It mounts the program where the members' users can reach it.
+func (c *cluster) prepare() error {
+	if err := c.shell("mount -t proc proc /proc; ip link set lo up; chmod 755 .; touch etcd"); err != nil {
+		return err
+	}
+	if err := syscall.Mount(c.Program, c.dir+"/etcd", "", syscall.MS_BIND, ""); err != nil {
+		return fmt.Errorf("%s: %w", c.Program, err)
+	}
+	return nil
+}
+
+// start returns when every member has accepted a write.
+func (c *cluster) start(size, listenPort int, firstDisk disk) error {
+	var peers []string
+	for i := range size {
+		peers = append(peers, fmt.Sprintf("m%d=%s", i, url(peerPort+i)))
+	}
+	disks := append([]disk{firstDisk}, make([]disk, size-1)...)
+	for i, disk := range disks {
+		if err := c.startMember(i, strings.Join(peers, ","), listenPort, disk); err != nil {
+			return err
+		}
+	}
+	for i := range size {
+		client, err := connect(i)
+		if err != nil {
+			return err
+		}
+		c.clients = append(c.clients, client)
+		if err := eventually(func(ctx context.Context) error { return put(ctx, client, readKey) }); err != nil {
+			return fmt.Errorf("m%d does not serve: %w", i, err)
+		}
+	}
+	return nil
+}
+
+func (c *cluster) startMember(i int, peers string, listenPort int, disk disk) error {
+	user := fmt.Sprint(firstUser + i)
+	setup := `mkdir "$1"; `
+	if disk == separateDisk {
+		setup += `mkfs.ext4 -q -m 0 image 2G; mount -o loop image "$1"; `
+	}
+	if err := c.shell(setup+`chown "$2" "$1"`, c.home(i), user); err != nil {
+		return err
+	}
+	var line []string
+	if disk == slowDisk {
+		line = strings.Fields("strace --follow-forks --seccomp-bpf --output=/dev/null " +
+			"--trace=fsync,fdatasync --inject=fsync,fdatasync:delay_enter=100ms")
+	}
+	line = append(line, "setpriv", "--reuid="+user, c.dir+"/etcd",
+		fmt.Sprint("--name=m", i),
+		"--data-dir="+c.home(i)+"/data",
+		"--initial-cluster="+peers,
+		"--listen-client-urls="+url(clientPort+i),
+		"--advertise-client-urls="+url(clientPort+i),
+		"--listen-peer-urls="+url(listenPort+i),
+		"--initial-advertise-peer-urls="+url(peerPort+i))
+	logFile, err := os.Create(fmt.Sprintf("%s-m%d.log", c.Logs, i))
+	if err != nil {
+		return err
+	}
+	command := exec.Command(line[0], line[1:]...)
+	command.Stderr = logFile
+	err = command.Start()
+	c.processes = append(c.processes, command.Process)
+	return errors.Join(err, logFile.Close())
+}
+
+func (c *cluster) status(member int) (status *etcd.StatusResponse, err error) {
+	err = eventually(func(ctx context.Context) (err error) {
+		status, err = c.clients[member].Status(ctx, url(clientPort+member))
+		return err
+	})
+	return status, err
+}
+
+// elect makes a member the leader. Only the present leader accepts that request.
+func (c *cluster) elect(member int) error {
+	status, err := c.status(member)
+	if err != nil {
+		return err
+	}
+	return eventually(func(ctx context.Context) (err error) {
+		for _, client := range c.clients {
+			if _, err = client.MoveLeader(ctx, status.Header.MemberId); err == nil {
+				break
+			}
+		}
+		return err
+	})
+}
+
+// connect returns a client with default settings, which spreads its calls over these members.
+func connect(members ...int) (*etcd.Client, error) {
+	config := etcd.Config{Logger: zap.NewNop()}
+	for _, member := range members {
+		config.Endpoints = append(config.Endpoints, url(clientPort+member))
+	}
+	return etcd.New(config)
+}
+
+func put(ctx context.Context, client *etcd.Client, key string) error {
+	_, err := client.Put(ctx, key, "value")
+	return err
+}
+
+// once makes a call with a timeout above the servers' own, which is 7 s.
+func once(call func(context.Context) error) error {
+	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
+	defer cancel()
+	return call(ctx)
+}
+
+// eventually repeats a call that is not measured, for up to a minute.
+func eventually(call func(context.Context) error) error {
+	for began := time.Now(); ; time.Sleep(100 * time.Millisecond) {
+		if err := once(call); err == nil || time.Since(began) > time.Minute {
+			return err
+		}
+	}
+}

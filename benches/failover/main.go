@@ -1,0 +1,157 @@
+// Command failover measures what etcd's Go client sees while members or links fail.
+// README.md explains its use.
+package main
+
+import (
+	"encoding/json"
+	"errors"
+	"flag"
+	"fmt"
+	"log"
+	"os"
+	"os/exec"
+	"regexp"
+	"strings"
+	"sync"
+	"syscall"
+	"time"
+)
+
+// jobVariable passes a job to the copy of this program that runs in the job's namespaces.
+const jobVariable = "FAILOVER_JOB"
+
+// A job is one run of one row with one server.
+type job struct {
+	Server, Program, Row string
+	// Elections is how long elections are counted. It is 0 for a run with a fault.
+	Elections time.Duration
+	// Logs is the beginning of the paths of the members' logs.
+	Logs string
+}
+
+// An outcome is a job with its measurements.
+type outcome struct {
+	job
+	Fault     faultResult
+	Stability stabilityResult
+	// Error says why the run has no measurements.
+	Error string
+}
+
+func main() {
+	log.SetFlags(0)
+	run := runAll
+	if os.Getenv(jobVariable) != "" {
+		run = runInside
+	}
+	if err := run(); err != nil {
+		log.Fatal(err)
+	}
+}
+
+func runAll() error {
+	runs := flag.Int("runs", 10, "runs of each row with each server")
+	parallel := flag.Int("parallel", 1, "runs at the same time")
+	pattern := flag.String("rows", "", "regular expression that selects rows")
+	out := flag.String("out", "failover-results", "directory for the table, the plot and the logs")
+	elections := flag.Duration("elections", 0, "count the elections of healthy clusters for this long")
+	flag.Parse()
+	selection, err := regexp.Compile(*pattern)
+	if err != nil {
+		return err
+	}
+	var jobs []job
+	for run := range *runs {
+		for _, row := range rowNames(*elections > 0) {
+			for _, argument := range flag.Args() {
+				server, program, ok := strings.Cut(argument, "=")
+				if !ok {
+					return fmt.Errorf("%q is not NAME=PROGRAM", argument)
+				}
+				if selection.MatchString(row) {
+					logs := fmt.Sprintf("%s/logs/%s-%s-%d", *out, row, server, run+1)
+					jobs = append(jobs, job{server, program, row, *elections, logs})
+				}
+			}
+		}
+	}
+	if len(jobs) == 0 || *parallel < 1 {
+		return errors.New("nothing to run; usage: failover [flags] NAME=PROGRAM...")
+	}
+	if err := os.MkdirAll(*out+"/logs", 0o755); err != nil {
+		return err
+	}
+	return report(*out, runJobs(jobs, *parallel))
+}
+
+func rowNames(countsElections bool) (names []string) {
+	if countsElections {
+		return []string{fullLoad, longRoundTrips, resets}
+	}
+	for _, row := range rows() {
+		names = append(names, row.name)
+	}
+	return names
+}
+
+func runJobs(jobs []job, parallel int) []outcome {
+	outcomes := make([]outcome, len(jobs))
+	slots := make(chan struct{}, parallel)
+	var running sync.WaitGroup
+	for i, job := range jobs {
+		slots <- struct{}{}
+		running.Go(func() {
+			outcomes[i].job = job
+			if err := runIsolated(&outcomes[i]); err != nil {
+				outcomes[i].Error = err.Error()
+			}
+			log.Printf("%d/%d %s %s", i+1, len(jobs), tableRow(outcomes[i:i+1]), outcomes[i].Error)
+			<-slots
+		})
+	}
+	running.Wait()
+	return outcomes
+}
+
+// runIsolated runs a job with its own network, mounts and processes, which all end with it.
+func runIsolated(result *outcome) error {
+	encoded, err := json.Marshal(result.job)
+	if err != nil {
+		return err
+	}
+	dir, err := os.MkdirTemp("", "failover-")
+	if err != nil {
+		return err
+	}
+	child := exec.Command("/proc/self/exe", dir)
+	child.Env = append(os.Environ(), jobVariable+"="+string(encoded))
+	child.Stderr = os.Stderr
+	child.SysProcAttr = &syscall.SysProcAttr{
+		Cloneflags:   syscall.CLONE_NEWNET | syscall.CLONE_NEWPID,
+		Unshareflags: syscall.CLONE_NEWNS,
+		// Ctrl-C must not end a run with a fault, which could leave a file system frozen.
+		Setpgid: result.Elections == 0,
+	}
+	output, err := child.Output()
+	if err == nil {
+		err = json.Unmarshal(output, result)
+	}
+	return errors.Join(err, os.RemoveAll(dir))
+}
+
+func runInside() (err error) {
+	var result outcome
+	if err := json.Unmarshal([]byte(os.Getenv(jobVariable)), &result.job); err != nil {
+		return err
+	}
+	cluster := &cluster{job: result.job, dir: os.Args[1]}
+	if result.Elections > 0 {
+		result.Stability, err = countElections(cluster)
+	} else {
+		result.Fault, err = measureFault(cluster, rowNamed(result.Row))
+	}
+	if err != nil {
+		result.Error = err.Error()
+	}
+	return json.NewEncoder(os.Stdout).Encode(result)
+}
