@@ -223,6 +223,8 @@ impl Durable for Store {
 #[derive(Default)]
 pub(crate) struct WriteQueue {
     waiting: Mutex<VecDeque<LogWrite>>,
+    /// Writes that the disk has refused. The member may still apply their entries.
+    failed: Mutex<Vec<LogWrite>>,
     persisted: Mutex<Option<Persisted>>,
 }
 
@@ -257,6 +259,17 @@ impl WriteQueue {
             .find_map(|write| write.entries.last().cloned())
     }
 
+    /// Returns the newest entry with this index that is not synced yet.
+    pub(crate) fn unsynced_entry(&self, index: u64) -> Option<LogEntry> {
+        let waiting = self.waiting.lock();
+        let failed = self.failed.lock();
+        let mut entries = failed
+            .iter()
+            .chain(&*waiting)
+            .flat_map(|write| &write.entries);
+        entries.rfind(|entry| entry.index == index).cloned()
+    }
+
     /// Syncs the first writes, at most `count`, and reports them as durable.
     pub(crate) fn sync(&self, disk: &Disk, count: usize) {
         let mut waiting = self.waiting.lock();
@@ -267,6 +280,9 @@ impl WriteQueue {
             return;
         };
         let result = disk.write(&group).map(|()| last);
+        if result.is_err() {
+            self.failed.lock().extend(group);
+        }
         let persisted = self.persisted.lock();
         persisted
             .as_ref()

@@ -23,6 +23,8 @@ pub enum Kind {
     Delay,
     /// Syncs of a member are slow.
     SlowDisk,
+    /// The log of a member syncs nothing for some seconds.
+    StalledDisk,
     /// Writes to a member's log fail. It stops, and restarts with a working disk.
     LogFails,
     /// A member's disk is full. It stops, and restarts with free space.
@@ -51,7 +53,7 @@ pub enum Kind {
 
 /// Default frequency of each kind. Kinds without a weight are caused by operators and
 /// administrators.
-pub(crate) const WEIGHTS: [(u32, Kind); 14] = [
+pub(crate) const WEIGHTS: [(u32, Kind); 15] = [
     (20, Kind::Crash),
     (4, Kind::CrashAll),
     (4, Kind::Stop),
@@ -60,7 +62,8 @@ pub(crate) const WEIGHTS: [(u32, Kind); 14] = [
     (24, Kind::Partition),
     (6, Kind::Loss),
     (6, Kind::Delay),
-    (8, Kind::SlowDisk),
+    (4, Kind::SlowDisk),
+    (4, Kind::StalledDisk),
     (4, Kind::LogFails),
     (3, Kind::DiskFull),
     (6, Kind::WallClock),
@@ -69,7 +72,7 @@ pub(crate) const WEIGHTS: [(u32, Kind); 14] = [
 ];
 
 impl Kind {
-    pub(crate) const ALL: [Self; 20] = [
+    pub(crate) const ALL: [Self; 21] = [
         Self::Crash,
         Self::CrashAll,
         Self::Stop,
@@ -79,6 +82,7 @@ impl Kind {
         Self::Loss,
         Self::Delay,
         Self::SlowDisk,
+        Self::StalledDisk,
         Self::LogFails,
         Self::DiskFull,
         Self::WallClock,
@@ -104,6 +108,7 @@ impl Kind {
             Self::Loss => "loss",
             Self::Delay => "delay",
             Self::SlowDisk => "slow-disk",
+            Self::StalledDisk => "stalled-disk",
             Self::LogFails => "log-fails",
             Self::DiskFull => "disk-full",
             Self::WallClock => "wall-clock",

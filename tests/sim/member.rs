@@ -23,7 +23,7 @@ use quorate_core::{
 };
 use quorate_raft::{LogStore, NodeOptions, bootstrap};
 use quorate_state::{
-    apply::{Applier, Command, SharedState},
+    apply::{Applier, Command, SharedState, read_applied},
     membership,
 };
 use quorate_storage::backend::{Backend, BackendError};
@@ -575,8 +575,13 @@ impl Process {
                     .map(|flushing| (flushing, false));
             }
             Some((flushing, false)) => {
-                flusher.commit(&flushing).map_err(text)?;
-                self.flushing = Some((flushing, true));
+                let may_commit = flusher.may_commit(&flushing).map_err(text)?
+                    || self.bug == Some(Bug::FlushedBeforeSync);
+                if may_commit {
+                    flusher.commit(&flushing).map_err(text)?;
+                    self.check_state_follows_log()?;
+                }
+                self.flushing = Some((flushing, may_commit));
             }
             Some((flushing, true)) => {
                 let more = flusher.finish(flushing, &mut self.on_disk).map_err(text)?;
@@ -586,6 +591,30 @@ impl Process {
             }
         }
         Ok(self.flushing.is_some() || !flusher.woken.is_empty())
+    }
+
+    /// Checks that the last entry in the state file does not still wait for its sync in the log.
+    fn check_state_follows_log(&self) -> StepResult {
+        let state = self.assembly.flusher.backend.state();
+        let rows = state.durable.read().expect("memory can be read");
+        let stored = read_applied(&*rows).expect("memory can be read");
+        if self
+            .writes
+            .unsynced_entry(stored.index)
+            .is_some_and(|entry| entry.term == stored.term)
+        {
+            return Err(format!(
+                "its state file has entry {} before its log",
+                stored.index
+            ));
+        }
+        Ok(())
+    }
+
+    /// Returns whether the member has applied an entry that its log has not synced.
+    pub(crate) fn has_applied_unsynced(&self) -> bool {
+        let applied = self.assembly.server.progress.index();
+        self.writes.unsynced_entry(applied).is_some()
     }
 
     /// Returns whether a flush is in progress.

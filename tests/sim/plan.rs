@@ -117,6 +117,8 @@ pub(crate) struct Plan {
     pub begins_in_etcd_mode: bool,
     /// Whether each new leader is isolated.
     pub isolates_new_leaders: bool,
+    /// Whether a single fault happens, and the time of each request is checked.
+    pub checks_pauses: bool,
     /// Number of users, and of roles. With 0 authentication stays off.
     pub users: usize,
     pub administrators: usize,
@@ -214,6 +216,7 @@ impl Plan {
             loses_quorum: false,
             begins_in_etcd_mode: false,
             isolates_new_leaders: false,
+            checks_pauses: false,
             users: 0,
             administrators: 0,
             administrator_pause: 20 * MILLIS..SECONDS,

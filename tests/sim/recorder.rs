@@ -68,7 +68,12 @@ impl Recorder {
         }
         let applied = process.assembly.server.progress.index();
         if applied > process.applied_checked {
-            self.check_entries(&*member.disk, id, process.applied_checked + 1, applied, now);
+            // Entries that came with a snapshot are checked on another member.
+            let entries = (process.applied_checked + 1..=applied).filter_map(|index| {
+                let synced = || member.disk.entries(index, index + 1, u64::MAX).ok()?.pop();
+                process.writes.unsynced_entry(index).or_else(synced)
+            });
+            self.check_entries(entries, id, now);
             process.applied_checked = applied;
             self.last_applied = self
                 .last_applied
@@ -124,12 +129,7 @@ impl Recorder {
         }
     }
 
-    fn check_entries(&mut self, log: &dyn LogStore, id: u64, from: u64, to: u64, now: Nanos) {
-        // Entries that are not durable here yet, or came with a snapshot, are checked on another
-        // member.
-        let Ok(entries) = log.entries(from, to + 1, u64::MAX) else {
-            return;
-        };
+    fn check_entries(&mut self, entries: impl Iterator<Item = LogEntry>, id: u64, now: Nanos) {
         for entry in entries {
             if entry.kind == LogKind::ConfChange {
                 self.configurations.add_entry(entry.index);

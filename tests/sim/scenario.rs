@@ -69,10 +69,15 @@ pub enum Scenario {
     PrefixQuotas,
     /// Not an etcd bug: the cluster is in etcd mode, which ends while members crash and catch up.
     EtcdMode,
+    /// Not an etcd bug: leaders fail and disks stall, messages come late and twice, and all members
+    /// lose power while some have applied more than they have synced.
+    Failover,
+    /// Not an etcd bug: one member fails in a healthy cluster, and clients may pause only briefly.
+    Pauses,
 }
 
 impl Scenario {
-    pub(crate) const ALL: [Self; 24] = [
+    pub(crate) const ALL: [Self; 26] = [
         Self::Issue13766,
         Self::Issue14370,
         Self::Issue14685,
@@ -97,6 +102,8 @@ impl Scenario {
         Self::Repairs,
         Self::PrefixQuotas,
         Self::EtcdMode,
+        Self::Failover,
+        Self::Pauses,
     ];
 
     /// Returns the name on the command line.
@@ -126,6 +133,8 @@ impl Scenario {
             Self::Repairs => "repairs",
             Self::PrefixQuotas => "quotas",
             Self::EtcdMode => "etcd-mode",
+            Self::Failover => "failover",
+            Self::Pauses => "pauses",
         }
     }
 
@@ -153,6 +162,8 @@ impl Scenario {
             Self::Repairs => &["repaired"],
             Self::PrefixQuotas => &["over quota"],
             Self::EtcdMode => &["etcd mode ended"],
+            Self::Failover => &["power lost with unsynced entries applied"],
+            Self::Pauses => &["pause checked"],
         }
     }
 
@@ -188,6 +199,40 @@ impl Scenario {
                 plan.users = 0;
                 plan.administrators = 0;
                 plan.operators = 0;
+            }
+            Self::Failover => {
+                plan.members = plan.members.max(3);
+                plan.think_time = 10 * MILLIS..400 * MILLIS;
+                plan.doubled_permille = 50;
+                plan.restart = MILLIS..SECONDS;
+                plan.pause = 20 * MILLIS..2 * SECONDS;
+                plan.fault_pause = 100 * MILLIS..1_500 * MILLIS;
+                plan.weights = vec![
+                    (6, Kind::StalledDisk),
+                    (3, Kind::Crash),
+                    (3, Kind::CrashAll),
+                    (2, Kind::Partition),
+                    (2, Kind::Pause),
+                    (1, Kind::SlowDisk),
+                    (1, Kind::Delay),
+                    (1, Kind::Transfer),
+                ];
+            }
+            Self::Pauses => {
+                plan.members = plan.members.max(3);
+                plan.checks_pauses = true;
+                plan.fault_time = 10 * SECONDS;
+                plan.think_time = 10 * MILLIS..200 * MILLIS;
+                // A healthy cluster with default flags.
+                plan.pre_vote = true;
+                plan.ordered = true;
+                plan.doubled_permille = 0;
+                plan.network_delay = 50_000..MILLIS;
+                plan.turn = 5_000..200_000;
+                plan.sync = 100_000..2 * MILLIS;
+                plan.apply = 5_000..MILLIS;
+                plan.catch_up_entries = 5_000;
+                plan.append_bytes_max = 1 << 20;
             }
             Self::Repairs => {
                 plan.members = plan.members.max(3);

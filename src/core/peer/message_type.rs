@@ -15,7 +15,7 @@ pub(crate) const REQUEST_VOTE: i32 = 5;
 pub const REQUEST_VOTE_RESPONSE: i32 = 6;
 pub const SNAPSHOT: i32 = 7;
 pub(crate) const HEARTBEAT: i32 = 8;
-pub(crate) const HEARTBEAT_RESPONSE: i32 = 9;
+pub const HEARTBEAT_RESPONSE: i32 = 9;
 #[cfg(test)]
 pub(crate) const UNREACHABLE: i32 = 10;
 #[cfg(test)]

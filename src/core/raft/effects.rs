@@ -17,7 +17,8 @@ pub struct Effects {
     pub send: Vec<wire::Message>,
     /// A write to the log. Writes are made durable in the order in which they come.
     pub write: Option<LogWrite>,
-    /// Committed entries to apply, in order.
+    /// Committed entries to apply, in order. They may not be durable on this member yet. So the
+    /// caller must ask [`super::is_logged`] before it makes their effects durable.
     pub committed: Vec<Committed>,
     /// The position of a received snapshot. The caller applies all earlier committed entries,
     /// replaces the state machine by the snapshot, and calls [`super::Node::snapshot_installed`].
@@ -101,6 +102,11 @@ pub struct Status {
     /// This member is the only voter, leads, and has committed in its term. Its commit index can be
     /// used for reads without a read-index round.
     pub decides_alone: bool,
+    /// This member cannot serve. For two election timeouts or more, it has had no leader, or a
+    /// stalled disk that it cannot work around.
+    pub is_cut_off: bool,
+    /// The disk of the log has been behind those of a quorum for two election timeouts.
+    pub slow_disk: bool,
 }
 
 /// The replication progress of all members, as their leader knows it.

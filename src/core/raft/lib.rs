@@ -45,6 +45,7 @@ mod raft_storage;
 mod read_context;
 mod recover;
 mod removed_member;
+mod request_numbers;
 #[cfg(test)]
 mod tests;
 
@@ -59,4 +60,4 @@ pub use log_store::{
 pub use message_checks::term_max;
 pub use messages::APPEND_BYTES_MAX;
 pub use node::{Node, NodeOptions};
-pub use recover::{bootstrap, change_entry, recover, start_after_repair};
+pub use recover::{bootstrap, change_entry, is_logged, recover, start_after_repair};

@@ -16,6 +16,9 @@
 //! | file | content |
 //! |---|---|
 //! | [`elections`] | when a member may campaign; transfers of leadership |
+//! | [`succession`] | the quick election after a leader is lost |
+//! | [`availability`] | when this member cannot serve |
+//! | [`slow_disk`] | serving while this member's disk is slow |
 //! | [`requests`] | proposals and read-index rounds of this member |
 //! | [`incoming`] | messages from other members |
 //! | [`membership`] | applied changes of membership, and the removal of this member |
@@ -24,6 +27,7 @@
 //! | [`followers`], [`probes`] | what a leader sends to each follower |
 //! | [`retention`] | how much of the log is kept |
 
+mod availability;
 mod elections;
 mod followers;
 mod incoming;
@@ -32,7 +36,9 @@ mod output;
 mod probes;
 mod requests;
 mod retention;
+mod slow_disk;
 mod snapshots;
+mod succession;
 
 use std::{
     collections::{BTreeMap, VecDeque},
@@ -41,12 +47,12 @@ use std::{
 
 use raft::{Config, ProgressState, RawNode, ReadOnlyOption, StateRole, eraftpb::Message};
 
-use self::probes::Probes;
+use self::{probes::Probes, slow_disk::DiskLag, succession::Succession};
 use crate::{
     AppliedState, Committed, HardState, Leadership, LogPoint, LogState, LogStore, LogWrite,
     MembershipChange, Status, convert, deferred_messages::DeferredMessages, effects::Effects,
     election_timeouts::ElectionTimeouts, last_contact::LastContact, log_growth::LogGrowth, logging,
-    raft_storage::RaftStorage, removed_member::RemovalNotice,
+    raft_storage::RaftStorage, removed_member::RemovalNotice, request_numbers::RequestNumbers,
 };
 
 /// The leader sends a follower at most this many appends that are not acknowledged yet. Source:
@@ -71,7 +77,7 @@ pub struct NodeOptions {
     pub election_seed: u64,
     /// Whether a member asks if it could win before it raises its term for an election.
     pub pre_vote: bool,
-    /// A number that differs at each start, so read-index responses for an earlier run are ignored.
+    /// A number that differs at each start, so requests of an earlier run can be told apart.
     pub start_nonce: u64,
     /// Bytes of durable entries that are kept in memory for followers.
     pub window_bytes_max: usize,
@@ -92,8 +98,10 @@ pub struct Node {
     out: Effects,
     /// Numbers of writes that are not durable yet, ascending.
     unsynced: VecDeque<u64>,
-    /// Messages and committed entries that wait for a write, in order.
-    held: VecDeque<HeldBack>,
+    /// Messages that wait for the write with this number, in order.
+    held_messages: VecDeque<(u64, Message)>,
+    /// Likewise committed entries. Each batch has a change of membership.
+    held_entries: VecDeque<(u64, Vec<Committed>)>,
     install: Option<PendingInstall>,
     /// Truncation of the log that is written with the next write.
     cut: Option<LogPoint>,
@@ -106,6 +114,16 @@ pub struct Node {
     last_contact: LastContact,
     probes: Probes,
     removal_notice: RemovalNotice,
+    succession: Succession,
+    disk: DiskLag,
+    /// `None` until this member has heard its first leader.
+    ticks_without_leader: Option<usize>,
+    forwarded_proposals: RequestNumbers,
+    forwarded_reads: RequestNumbers,
+    /// The last committed entry that was taken for the state machine.
+    delivered: u64,
+    /// The last committed entry that the `raft` crate has returned. It returns only synced ones.
+    returned: u64,
     hard_state: HardState,
     leadership: Leadership,
     /// See [`Self::hold_committed`].
@@ -114,13 +132,6 @@ pub struct Node {
     applied: u64,
     /// The time in milliseconds since 1970, set by the caller. See [`super::term_max`] for its use.
     pub unix_millis: u64,
-}
-
-/// Messages and committed entries that are released when write `after` is durable.
-struct HeldBack {
-    after: u64,
-    messages: Vec<Message>,
-    committed: Vec<Committed>,
 }
 
 /// A received snapshot that is being installed. Log writes are collected here until it is.
@@ -171,7 +182,8 @@ impl Node {
             out: Effects::default(),
             unix_millis: 0,
             unsynced: VecDeque::new(),
-            held: VecDeque::new(),
+            held_messages: VecDeque::new(),
+            held_entries: VecDeque::new(),
             install: None,
             cut: None,
             changes: BTreeMap::new(),
@@ -181,6 +193,13 @@ impl Node {
             last_contact: LastContact::default(),
             probes: Probes::default(),
             removal_notice: RemovalNotice::default(),
+            succession: Succession::default(),
+            disk: DiskLag::default(),
+            ticks_without_leader: None,
+            forwarded_proposals: RequestNumbers::default(),
+            forwarded_reads: RequestNumbers::default(),
+            delivered: applied_index,
+            returned: applied_index,
             hard_state: state.hard_state,
             leadership: Leadership {
                 term: state.hard_state.term,
@@ -198,6 +217,9 @@ impl Node {
         self.last_contact.tick();
         self.probes.tick();
         self.shrink_window();
+        self.tick_availability();
+        self.tick_disk();
+        self.tick_succession();
         if self.may_campaign() {
             self.set_election_timeout();
             self.raw.tick();
@@ -217,12 +239,13 @@ impl Node {
     /// Reports that sending to this member failed.
     pub fn report_unreachable(&mut self, member: u64) {
         self.probes.clear(member);
+        self.probe_unacknowledged(member, self.raw.raft.raft_log.committed);
         self.raw.report_unreachable(member);
     }
 
     /// Drops entries from memory that are applied here, and that all active followers have.
     fn shrink_window(&mut self) {
-        let mut needed = self.applied;
+        let mut needed = self.applied.min(self.returned);
         if self.is_leader() {
             for (_, follower) in self.raw.raft.prs().iter() {
                 if follower.state == ProgressState::Replicate {
@@ -260,6 +283,8 @@ impl Node {
             applied: self.applied,
             last_index: raft.raft_log.last_index(),
             decides_alone: alone && raft.commit_to_current_term(),
+            is_cut_off: self.is_cut_off(),
+            slow_disk: self.disk.is_slow,
         }
     }
 

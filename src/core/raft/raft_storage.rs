@@ -39,6 +39,7 @@ pub(super) struct RaftStorage {
     window_bytes: usize,
     window_bytes_max: usize,
     unwritten: VecDeque<UnsyncedWrite>,
+    unsynced_bytes: usize,
     /// The state when the log was opened. The `raft` crate reads it once.
     initial: RaftState,
     durable_state: AppliedState,
@@ -53,6 +54,8 @@ struct UnsyncedWrite {
     number: u64,
     /// The first index of the log that it changes.
     first_index: u64,
+    /// The memory of its entries.
+    bytes: usize,
 }
 
 impl RaftStorage {
@@ -75,6 +78,7 @@ impl RaftStorage {
             window_bytes: 0,
             window_bytes_max,
             unwritten: VecDeque::new(),
+            unsynced_bytes: 0,
             initial: RaftState::new(hard_state, configuration),
             durable_state: applied,
             sendable: Cell::new(SENT_PER_TURN),
@@ -113,6 +117,9 @@ impl RaftStorage {
         while self.window.len() as u64 > keep {
             self.pop_back();
         }
+        let memory = |entry: &Entry| size_of::<Entry>() + entry.data.len();
+        let bytes = entries.iter().map(memory).sum();
+        self.unsynced_bytes += bytes;
         for entry in entries {
             self.window_bytes += entry_approximate_size(&entry);
             self.last = LogPoint {
@@ -124,6 +131,7 @@ impl RaftStorage {
         self.unwritten.push_back(UnsyncedWrite {
             number,
             first_index: first,
+            bytes,
         });
     }
 
@@ -136,18 +144,20 @@ impl RaftStorage {
         self.unwritten.push_back(UnsyncedWrite {
             number,
             first_index: point.index + 1,
+            bytes: 0,
         });
     }
 
     /// Records that writes up to `number` are durable.
     pub(crate) fn persisted(&mut self, number: u64) {
-        while self
-            .unwritten
-            .front()
-            .is_some_and(|write| write.number <= number)
-        {
-            self.unwritten.pop_front();
+        while let Some(write) = self.unwritten.pop_front_if(|write| write.number <= number) {
+            self.unsynced_bytes -= write.bytes;
         }
+    }
+
+    /// The bytes of memory that entries take which are not durable yet.
+    pub(crate) fn unsynced_bytes(&self) -> usize {
+        self.unsynced_bytes
     }
 
     /// Drops durable entries from memory. Those below `needed` are applied, and all active

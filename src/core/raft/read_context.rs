@@ -13,14 +13,16 @@ pub(super) fn encode(id: u64, start_nonce: u64, request: u64) -> Bytes {
 
 /// Returns the request number if this member sent the request since its last start.
 pub(super) fn decode(context: &[u8], id: u64, start_nonce: u64) -> Option<u64> {
-    let (parts, rest) = context.as_chunks::<8>();
-    let [asked_by, nonce, request] = parts else {
-        return None;
-    };
-    let ours = rest.is_empty()
-        && u64::from_be_bytes(*asked_by) == id
-        && u64::from_be_bytes(*nonce) == start_nonce;
-    ours.then(|| u64::from_be_bytes(*request))
+    let [asked_by, nonce, request] = parts(context)?;
+    (asked_by == id && nonce == start_nonce).then_some(request)
+}
+
+/// Returns the three numbers of a context. `None` for that of a member that runs etcd.
+pub(super) fn parts(context: &[u8]) -> Option<[u64; 3]> {
+    match context.as_chunks::<8>() {
+        (&[id, nonce, request], []) => Some([id, nonce, request].map(u64::from_be_bytes)),
+        _ => None,
+    }
 }
 
 #[cfg(test)]

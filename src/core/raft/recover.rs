@@ -118,6 +118,24 @@ pub fn recover(log: &dyn LogStore, applied: &AppliedState) -> Result<LogState, L
     })
 }
 
+/// Whether the log is durable up to the committed entry at `point`.
+pub fn is_logged(log: &dyn LogStore, point: LogPoint) -> Result<bool, LogFault> {
+    let state = log.state()?;
+    if point.index <= state.start.index {
+        return Ok(true);
+    }
+    if state.last.term == point.term {
+        return Ok(state.last.index >= point.index);
+    }
+    // The log may still have an entry of another leader at that index.
+    match term_at(log, &state, point.index) {
+        Ok(term) => Ok(term == Some(point.term)),
+        // A write has removed the entry meanwhile. The caller asks again.
+        Err(_) if log.state()? != state => Ok(false),
+        Err(fault) => Err(fault),
+    }
+}
+
 /// Returns the term of the entry at `index`, or `None` after the end of the log.
 fn term_at(log: &dyn LogStore, state: &LogState, index: u64) -> Result<Option<u64>, LogFault> {
     let LogPoint { index: start, term } = state.start;
@@ -171,6 +189,14 @@ mod tests {
             term,
             ..AppliedState::default()
         }
+    }
+
+    #[test]
+    fn entry_of_another_leader_does_not_count_as_logged() {
+        let log = log(&[2, 2, 4], LogPoint { index: 5, term: 1 });
+        let has = |index, term| is_logged(&log, LogPoint { index, term }).unwrap();
+        assert!(has(3, 1) && has(7, 2) && has(8, 4));
+        assert!(!has(9, 4) && !has(8, 3) && !has(8, 5));
     }
 
     #[test]

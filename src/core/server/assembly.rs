@@ -11,7 +11,7 @@ use std::{
 };
 
 use parking_lot::{Mutex, RwLock};
-use quorate_raft::{LogFault, LogStore};
+use quorate_raft::{LogFault, LogStore, is_logged};
 use quorate_state::{
     apply::{Applier, SharedState},
     membership::Membership,
@@ -130,16 +130,26 @@ impl Assembly {
             limits.request_timeout,
         ));
         let (tasks, task_queue) = unbounded_channel();
-        let wiring = wiring(
-            tasks,
-            &pending_requests,
-            &received,
-            &transport,
+        let wiring = Wiring {
+            apply: send_tasks(tasks, clock.clone()),
+            transport: Arc::clone(&transport),
+            dropped: {
+                let requests = Arc::clone(&pending_requests);
+                Box::new(move |id, why| requests.answer(std::iter::once((id, Err(why)))))
+            },
+            snapshot_refused: {
+                let received = Arc::clone(&received);
+                Box::new(move |index| received.discard(index))
+            },
+            may_have_etcd: {
+                let members = Arc::clone(&state.members);
+                Box::new(move || members.read().may_have_etcd())
+            },
+            metrics: Arc::clone(&metrics),
             start_writer,
-            &clock,
-            &metrics,
-        );
-        let (node, mut raft) = NodeLoop::new(options, log, applied.clone(), wiring)?;
+            clock: clock.clone(),
+        };
+        let (node, mut raft) = NodeLoop::new(options, Arc::clone(&log), applied.clone(), wiring)?;
         if state.members.read().is_removed(identity.member_id) {
             raft.was_removed();
         }
@@ -228,6 +238,7 @@ impl Assembly {
             applier,
             backend,
             node,
+            is_logged: Box::new(move |point| is_logged(&*log, point)),
             signal: flush,
             woken,
             sweep,
@@ -251,31 +262,15 @@ impl Assembly {
     }
 }
 
-/// Connects the raft thread with the apply thread, the other members and the waiting requests.
-fn wiring(
+/// Returns a function that queues a task for the apply thread.
+fn send_tasks(
     tasks: UnboundedSender<(Instant, ApplyTask)>,
-    pending_requests: &Arc<PendingRequests>,
-    received: &Arc<ReceivedSnapshots>,
-    transport: &SharedTransport,
-    start_writer: StartWriter,
-    clock: &Clock,
-    metrics: &Arc<Metrics>,
-) -> Wiring {
-    let task_clock = clock.clone();
-    let pending_requests = Arc::clone(pending_requests);
-    let received = Arc::clone(received);
-    Wiring {
-        apply: Box::new(move |task| {
-            // This fails only after the apply thread has ended with a fault, which it has reported.
-            let _ = tasks.send((task_clock.now(), task));
-        }),
-        transport: Arc::clone(transport),
-        dropped: Box::new(move |id, why| pending_requests.answer(std::iter::once((id, Err(why))))),
-        snapshot_refused: Box::new(move |index| received.discard(index)),
-        metrics: Arc::clone(metrics),
-        start_writer,
-        clock: clock.clone(),
-    }
+    clock: Clock,
+) -> Box<dyn FnMut(ApplyTask) + Send> {
+    Box::new(move |task| {
+        // This fails only after the apply thread has ended with a fault, which it has reported.
+        let _ = tasks.send((clock.now(), task));
+    })
 }
 
 /// Returns a function that sets `removed` and then calls `on_removed`.

@@ -160,8 +160,7 @@ impl Inbound for PeerHandler {
 
     fn etcd_mode(&self) -> Option<EtcdMode> {
         let members = self.server.state.members.read();
-        // A member without a member list does not know the mode of its cluster yet.
-        if !members.is_etcd_mode() && !members.is_empty() {
+        if !members.may_have_etcd() {
             return None;
         }
         let version = match members.decided_version() {

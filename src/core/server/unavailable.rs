@@ -13,6 +13,7 @@ pub enum Unavailable {
     UnreadResponses,
     #[error("leader changed")]
     LeaderChanged,
+    /// This member is cut off. The request has no effect.
     #[error("no leader")]
     NoLeader,
     /// The request was never proposed, so nothing has changed.

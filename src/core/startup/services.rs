@@ -12,7 +12,7 @@ use quorate_proto::{
     v3lockpb::lock_server::LockServer,
 };
 use tokio::runtime::Handle;
-use tonic_health::{ServingStatus, pb::health_server::HealthServer, server::HealthReporter};
+use tonic_health::{pb::health_server::HealthServer, server::HealthReporter};
 
 use super::running_member::RunningMember;
 use crate::{
@@ -22,7 +22,7 @@ use crate::{
         coordination::{ElectionService, LocalClient, LockService},
         extensions::ExtensionsService,
         grpc::{leader_loss::LeaderLoss, router::GrpcRouter},
-        health::grpc::HealthCheck,
+        health::grpc::{HealthCheck, report_health},
         lease::LeaseService,
         maintenance::MaintenanceService,
         watch::WatchService,
@@ -39,12 +39,8 @@ pub(super) fn grpc_router(
     let server = member.server().clone();
     let bytes_max = server.limits.message_bytes_max();
     let reporter = HealthReporter::new();
-    jobs.block_on(reporter.set_service_status("", ServingStatus::Serving));
-    let leader_loss = {
-        let _inside = jobs.enter();
-        let node = server.node.clone();
-        LeaderLoss::watch(move || node.status().leader != 0, config.election_timeout)
-    };
+    jobs.spawn(report_health(reporter.clone(), server.node.cut_off()));
+    let leader_loss = LeaderLoss(server.node.cut_off());
     let leases = LeaseService::new(server.clone(), Arc::clone(member.outbox()) as _);
     let coordinator = LocalClient::new(server.clone(), leases.clone(), member.watch().clone());
     GrpcRouter {

@@ -250,6 +250,10 @@ impl Cluster {
         let begun = operation.begun;
         operation.outcome = outcome.clone();
         self.note_users(number, &outcome);
+        if self.outage.is_some() {
+            let operation = self.calls.operations[number].clone();
+            self.check_pause(self.calls.member(number), &operation);
+        }
         if self.phase == Phase::Healed && kind >= 2 && !excused && begun > self.healed_since() {
             let text = format!(
                 "call {number}, begun after all faults were repaired, was not answered: {:?}",

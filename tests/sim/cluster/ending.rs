@@ -72,6 +72,7 @@ impl Cluster {
                 self.repair_network();
                 for at in 0..self.members.len() {
                     self.disk_slowdown[at] = 1;
+                    self.stalled_until[at] = 0;
                     let asleep = self.members[at].asleep_until.saturating_sub(self.now);
                     self.members[at].time.suspended -= asleep;
                     self.members[at].asleep_until = self.now;

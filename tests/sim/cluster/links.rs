@@ -123,11 +123,16 @@ impl Cluster {
             }
             return;
         };
-        // Proposals are never duplicated: the Raft library sends each once, over a stream.
-        let doubles = message.r#type != message_type::PROPOSE
-            && self.random.permille(self.network.doubled_permille);
+        // Only proposals that are bound to a term may be repeated. Others are sent once, over a
+        // stream.
+        let is_unbound = message.r#type == message_type::PROPOSE && message.context.is_empty();
+        let doubles = !is_unbound && self.random.permille(self.network.doubled_permille);
         let doubles = doubles || planted::repeats_message(self.member_options.bug, &message);
-        if doubles && let Some(later) = self.network.passage(from, to, &mut self.random) {
+        if doubles && let Some(mut later) = self.network.passage(from, to, &mut self.random) {
+            // Some copies arrive after the next election.
+            if self.random.percent(10) {
+                later += self.random.within(0..3 * SECONDS);
+            }
             let message = Box::new(message.clone());
             self.schedule_after(
                 delay + later,

@@ -97,6 +97,27 @@ impl Cluster {
         }
     }
 
+    /// Lets the members that can reach this machine find that it refuses connections.
+    pub(super) fn report_stopped(&mut self, at: usize) {
+        let id = self.members[at].id;
+        for to in 0..self.members.len() {
+            let Some(process) = &self.members[to].process else {
+                continue;
+            };
+            let Some(delay) = self.network.passage(at, to, &mut self.random) else {
+                continue;
+            };
+            let node = process.assembly.server.node.clone();
+            let report = LinkEvent::Reply {
+                to,
+                incarnation: self.members[to].incarnation,
+                reply: Box::new(move || node.report_stopped(id)),
+            };
+            // The end of the connection, the new attempt and its refusal each cross the link.
+            self.schedule_after(3 * delay, Event::Link(report));
+        }
+    }
+
     /// Notifies a removed member that it was removed, on behalf of the member `by`.
     pub(super) fn notify_removed(&mut self, at: usize, by: u64) {
         let Some(process) = &self.members[at].process else {

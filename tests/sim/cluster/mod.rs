@@ -11,7 +11,7 @@
 //! | `machines` | which machine runs which member, and removed members |
 //! | `clients`, `watchers`, `users` | requests and watches of clients |
 //! | `operator` | membership changes |
-//! | `nemesis`, `leader_isolation`, `lost_quorum` | faults |
+//! | `nemesis`, `leader_isolation`, `lost_quorum`, `pauses` | faults |
 //! | `ending` | repair of all faults, and the final checks |
 
 mod clients;
@@ -23,6 +23,7 @@ mod lost_quorum;
 mod machines;
 mod nemesis;
 mod operator;
+mod pauses;
 mod quotas;
 mod repairs;
 mod steps;
@@ -118,6 +119,10 @@ pub(crate) struct Cluster {
     scheduled: Vec<[Option<Nanos>; STEP_KINDS]>,
     /// Factor by which syncs are slower, by member.
     disk_slowdown: Vec<u64>,
+    /// The time until which the log syncs nothing, by member.
+    stalled_until: Vec<Nanos>,
+    /// The single fault of a run that checks pauses.
+    outage: Option<pauses::Outage>,
     /// Members that were told to stop.
     stopping: Vec<bool>,
     /// Members with an injected fault that stops them. Others must not stop.
@@ -216,6 +221,8 @@ impl Cluster {
             options: options.clone(),
             scheduled: vec![[None; STEP_KINDS]; machines],
             disk_slowdown: vec![1; machines],
+            stalled_until: vec![0; machines],
+            outage: None,
             stopping: vec![false; machines],
             expects_failure: vec![false; machines],
             members,
@@ -280,7 +287,11 @@ impl Cluster {
             self.schedule_operator(operator);
         }
         self.schedule_quorum_loss();
-        self.schedule_next_fault();
+        if self.plan.checks_pauses {
+            self.schedule_outage();
+        } else {
+            self.schedule_next_fault();
+        }
         if self.plan.isolates_new_leaders {
             self.check_leader(None);
         }

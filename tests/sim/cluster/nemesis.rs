@@ -25,6 +25,8 @@ pub(super) enum FaultEvent {
     },
     /// Cut off the current leader.
     IsolateLeader,
+    /// The single fault of a run that checks pauses.
+    Outage,
 }
 
 impl Cluster {
@@ -47,6 +49,7 @@ impl Cluster {
             FaultEvent::DiskRecovered(at) => self.disk_slowdown[at] = 1,
             FaultEvent::CheckLeader { isolated } => self.check_leader(isolated),
             FaultEvent::IsolateLeader => self.isolate_leader(),
+            FaultEvent::Outage => self.begin_outage(),
         }
     }
 
@@ -106,7 +109,7 @@ impl Cluster {
     }
 
     /// Chooses a member for the next fault. Prefers the leader, where a fault does most harm.
-    fn victim(&mut self) -> usize {
+    pub(super) fn victim(&mut self) -> usize {
         match self.leader() {
             Some(leader) if self.fault_random.percent(40) => leader,
             _ => self.fault_random.pick(&self.in_use()),
@@ -124,6 +127,11 @@ impl Cluster {
                 format!("member {member} crashes")
             }
             Kind::CrashAll => {
+                let mut processes = self.members.iter().flat_map(|member| &member.process);
+                if processes.any(|process| process.has_applied_unsynced()) {
+                    self.trace
+                        .record(self.now, "power lost with unsynced entries applied", &[]);
+                }
                 for at in 0..self.members.len() {
                     self.crash(at);
                     self.restart_later(at);
@@ -152,6 +160,14 @@ impl Cluster {
             Kind::Loss => self.lose_messages(),
             Kind::Delay => self.delay_messages(),
             Kind::SlowDisk => self.slow_disk_down(at),
+            Kind::StalledDisk => {
+                let lasts = self.fault_random.within(200 * MILLIS..4 * SECONDS);
+                self.stalled_until[at] = self.now + lasts;
+                format!(
+                    "the disk of member {member} stalls for {} ms",
+                    lasts / MILLIS
+                )
+            }
             Kind::LogFails => {
                 let after = self.fault_random.below(4);
                 self.expects_failure[at] = true;

@@ -22,6 +22,7 @@ impl Cluster {
         self.expects_failure[at] = false;
         self.stopping[at] = false;
         self.disk_slowdown[at] = 1;
+        self.stalled_until[at] = 0;
         let started = self.members[at].start(
             &self.member_options,
             &self.metrics,
@@ -76,6 +77,10 @@ impl Cluster {
         self.lose_changes(at);
         self.members[at].crash(self.now, &mut self.random);
         self.members[at].paused_until = 0;
+        // After a loss of power, no connection is refused.
+        if self.plan.checks_pauses || self.random.percent(60) {
+            self.report_stopped(at);
+        }
         self.scheduled[at] = Default::default();
         self.refresh_links();
     }
@@ -111,6 +116,9 @@ impl Cluster {
             let delay = self.random.within(0..MILLIS / 10);
             return self.schedule_step(at, step, until + delay);
         }
+        if step == Step::Sync && self.stalled_until[at] > self.now {
+            return self.schedule_step(at, step, self.now + 50 * MILLIS);
+        }
         self.trace.record(self.now, name(step), &[at as u64]);
         self.scheduled[at][step as usize] = None;
         self.members[at].set_clocks(&self.member_options, self.now);
@@ -126,7 +134,12 @@ impl Cluster {
                 Err(fault) => Err(fault),
             },
             Step::Sync => {
-                let count = 1 + self.random.below(SYNC_GROUP_MAX);
+                // A real writer takes all that waits. Small groups leave more to a crash.
+                let count = if self.plan.checks_pauses {
+                    usize::MAX
+                } else {
+                    1 + self.random.below(SYNC_GROUP_MAX)
+                };
                 process.writes.sync(&disk, count);
                 Ok(())
             }

@@ -12,8 +12,8 @@
 //! | `users` | checks of passwords and permissions, and the lifetime of tokens |
 //! | `watches` | requests and responses of watches |
 //!
-//! [`Bug::ServedTooEarly`] and [`Bug::TokensNotRenewed`] are planted in `member`, each with one
-//! condition. `tests` lists a seed that finds each bug.
+//! [`Bug::ServedTooEarly`], [`Bug::TokensNotRenewed`] and [`Bug::FlushedBeforeSync`] are planted in
+//! `member`, each with one condition. `tests` lists a seed that finds each bug.
 
 mod apply;
 mod disk;
@@ -76,6 +76,12 @@ pub enum Bug {
     VoteForAll,
     /// A forwarded proposal is proposed twice.
     ProposedTwice,
+    /// Forwarded proposals are not bound to a term, but are still proposed again.
+    RetriedWithoutTerm,
+    /// A leader counts a follower's receipt for unsynced entries towards a commit.
+    ReceiptCounted,
+    /// A flush does not wait until the log has synced its entries.
+    FlushedBeforeSync,
     /// Proposals of other members have the same id as the next proposal of this member.
     SharedProposalIds,
     /// The first put of a refused transaction takes effect.

@@ -13,6 +13,12 @@ use super::{
 pub(crate) fn change_message(bug: Option<Bug>, members: &[Member], message: &mut wire::Message) {
     match (bug, message.r#type) {
         (Some(Bug::VoteForAll), message_type::REQUEST_VOTE_RESPONSE) => message.reject = false,
+        (Some(Bug::ProposedTwice | Bug::RetriedWithoutTerm), message_type::PROPOSE) => {
+            message.context.clear();
+        }
+        (Some(Bug::ReceiptCounted), message_type::HEARTBEAT_RESPONSE) if message.index > 0 => {
+            message.r#type = message_type::APPEND_RESPONSE;
+        }
         (Some(Bug::CommittedOlderTerm), message_type::APPEND) => {
             let is_stored = |member: &&Member, index: u64, term: u64| {
                 member

@@ -1,4 +1,4 @@
-//! Ends streams when this member has lost its leader.
+//! Ends streams when this member is cut off from its leader.
 //!
 //! This applies to streams with the metadata `hasleader: true`. Their clients, for example those
 //! that renew leases, can then continue at another member. This holds for all kinds of streams.
@@ -7,52 +7,21 @@ use std::{
     future::Future,
     pin::Pin,
     task::{Context, Poll},
-    time::Duration,
 };
 
 use bytes::Bytes;
 use http::Response;
 use http_body::{Body as HttpBody, Frame};
-use tokio::{
-    sync::watch,
-    time::{MissedTickBehavior, interval_at},
-};
+use tokio::sync::watch;
 use tonic::{Status, body::Body};
 
 use super::{error::ApiError, framing::trailers, response_body::GrpcBody};
-use crate::runtime::{background::spawn_task, clock};
 
-/// Streams end after this number of polls in a row without a leader. Source: etcd 3.7,
-/// `server/etcdserver/api/v3rpc/interceptor.go`.
-const LEADERLESS_POLLS_MAX: u32 = 3;
-
-/// Notifies streams of the loss of the leader. Clones receive the same notifications.
+/// Notifies streams of the loss of the leader. The value is whether this member is cut off.
 #[derive(Clone)]
-pub(crate) struct LeaderLoss(watch::Receiver<u64>);
+pub(crate) struct LeaderLoss(pub watch::Receiver<bool>);
 
 impl LeaderLoss {
-    /// Starts a task that checks for a leader once per election timeout. It ends when all clones
-    /// are dropped.
-    pub(crate) fn watch(
-        has_leader: impl Fn() -> bool + Send + 'static,
-        election_timeout: Duration,
-    ) -> Self {
-        let (losses, seen) = watch::channel(0);
-        spawn_task(async move {
-            let mut polls = interval_at((clock::now() + election_timeout).into(), election_timeout);
-            polls.set_missed_tick_behavior(MissedTickBehavior::Delay);
-            let mut leaderless = 0;
-            while !losses.is_closed() {
-                polls.tick().await;
-                leaderless = if has_leader() { 0 } else { leaderless + 1 };
-                if leaderless >= LEADERLESS_POLLS_MAX {
-                    losses.send_modify(|count| *count += 1);
-                }
-            }
-        });
-        Self(seen)
-    }
-
     /// Returns the response. If it is a stream, it will end with an error when the leader is lost.
     pub(crate) fn end_on_loss(&self, response: Response<GrpcBody>) -> Response<GrpcBody> {
         response.map(|body| match body {
@@ -62,11 +31,10 @@ impl LeaderLoss {
     }
 
     fn end_body_on_loss(&self, inner: Body) -> Body {
-        let mut losses = self.0.clone();
-        losses.mark_unchanged();
+        let mut cut_off = self.0.clone();
         let lost = Box::pin(async move {
             // The sender is dropped when the server stops. That ends the stream automatically.
-            if losses.changed().await.is_err() {
+            if cut_off.wait_for(|is_cut_off| *is_cut_off).await.is_err() {
                 std::future::pending::<()>().await;
             }
         });
@@ -114,11 +82,7 @@ impl HttpBody for LeaderBoundBody {
 
 #[cfg(test)]
 mod tests {
-    use std::sync::{
-        Arc,
-        atomic::{AtomicBool, Ordering},
-    };
-
+    use futures_util::FutureExt;
     use http_body_util::{BodyExt, StreamBody};
 
     use super::*;
@@ -136,19 +100,14 @@ mod tests {
     /// Regression: clients lost their leases because their member had no leader and they were not
     /// notified.
     #[tokio::test]
-    async fn a_stream_ends_when_there_is_no_leader_for_three_election_timeouts() {
-        let has_leader = Arc::new(AtomicBool::new(true));
-        let polled = Arc::clone(&has_leader);
-        let loss = LeaderLoss::watch(
-            move || polled.load(Ordering::SeqCst),
-            Duration::from_millis(10),
-        );
+    async fn stream_ends_when_the_member_is_cut_off() {
+        let cut_off = watch::Sender::new(false);
+        let loss = LeaderLoss(cut_off.subscribe());
         for _ in 0..2 {
             let mut body = loss.end_body_on_loss(stream());
             assert!(body.frame().await.unwrap().unwrap().is_data());
-            let quiet = tokio::time::timeout(Duration::from_millis(100), body.frame()).await;
-            assert!(quiet.is_err(), "there is a leader");
-            has_leader.store(false, Ordering::SeqCst);
+            assert!(body.frame().now_or_never().is_none(), "there is a leader");
+            cut_off.send_replace(true);
             let trailers = body
                 .frame()
                 .await
@@ -162,7 +121,7 @@ mod tests {
                 (tonic::Code::Unavailable, "etcdserver: no leader")
             );
             assert!(body.frame().await.is_none());
-            has_leader.store(true, Ordering::SeqCst);
+            cut_off.send_replace(false);
         }
     }
 }

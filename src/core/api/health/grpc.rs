@@ -1,10 +1,27 @@
 //! The gRPC health service, with etcd's error texts.
 
+use tokio::sync::watch;
 use tonic::{Code, Request, Response, Status};
 use tonic_health::{
+    ServingStatus,
     pb::{HealthCheckRequest, HealthCheckResponse, health_server::Health},
     server::{HealthReporter, HealthService},
 };
+
+/// Reports the member as not serving while it is cut off. Returns when the member has stopped.
+pub(crate) async fn report_health(reporter: HealthReporter, mut cut_off: watch::Receiver<bool>) {
+    while cut_off.wait_for(|is_cut_off| *is_cut_off).await.is_ok() {
+        reporter
+            .set_service_status("", ServingStatus::NotServing)
+            .await;
+        if cut_off.wait_for(|is_cut_off| !is_cut_off).await.is_err() {
+            return;
+        }
+        reporter
+            .set_service_status("", ServingStatus::Serving)
+            .await;
+    }
+}
 
 /// Serves `grpc.health.v1.Health`.
 pub(crate) struct HealthCheck(HealthService);
@@ -43,8 +60,6 @@ impl Health for HealthCheck {
 
 #[cfg(test)]
 mod tests {
-    use tonic_health::ServingStatus;
-
     use super::*;
 
     #[tokio::test]

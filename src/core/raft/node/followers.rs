@@ -105,14 +105,6 @@ impl Node {
         matched.insert(self.options.id, raft.raft_log.persisted);
         Some(Followers { matched })
     }
-
-    /// The voter that can take over from a leader whose disk has stalled since its log ended at
-    /// `stalled`. It must have at least those entries. If no voter has, the disks of all members
-    /// may have stalled, and a transfer would not help.
-    pub fn successor_of_stalled_leader(&self, stalled: u64) -> Option<u64> {
-        let target = self.transfer_target()?;
-        (self.raw.raft.prs().get(target)?.matched >= stalled).then_some(target)
-    }
 }
 
 /// Keeps the entries that fit into [`PROBE_BYTES_MAX`], and at least one.

@@ -9,19 +9,17 @@ use crate::{deferred_messages::Deferral, message_checks, messages, messages::Inv
 
 impl Node {
     /// Processes a message from another member. An invalid one is logged and dropped. Returns the
-    /// proposals that it forwards; the caller passes them to [`Self::propose`].
+    /// proposals that it forwards; the caller passes them to [`Self::propose`] in this order.
+    /// Those from [`Self::forward`] must be dropped once this member no longer leads in this term.
     pub fn step(&mut self, message: wire::Message) -> Vec<Bytes> {
         if self.raw.raft.prs().get(message.from).is_some() {
             self.last_contact.record(message.from);
         }
         match self.check_and_convert(message) {
             Ok(message) if messages::only_forwards_proposals(&message) => {
-                return message
-                    .entries
-                    .into_iter()
-                    .map(|entry| entry.data)
-                    .collect();
+                return self.take_forwarded(message);
             }
+            Ok(message) if self.is_repeated_read(&message) => {}
             Ok(message) => self.step_checked(message),
             Err(bad) => tracing::warn!("dropped a message from a peer: {bad}"),
         }
@@ -52,6 +50,11 @@ impl Node {
         if self.must_ignore(message.get_msg_type()) {
             return;
         }
+        let must_yield = self.order_candidates(&message);
+        if must_yield {
+            return;
+        }
+        self.take_receipt(&message);
         self.drop_obsolete_probes(&message);
         if let Err(error) = self.raw.step(message) {
             tracing::debug!("the consensus library dropped a message: {error}");

@@ -2,7 +2,7 @@
 
 use raft::eraftpb::{Entry, Message};
 
-use super::{HeldBack, Node};
+use super::Node;
 use crate::{
     Committed, EntryKind, HardState, Leadership, LogPoint, LogWrite, convert, effects::Effects,
     messages,
@@ -18,6 +18,9 @@ impl Node {
         let is_held = self.hold_committed && self.only_committed();
         if self.raw.has_ready() && !is_held {
             self.take_ready();
+        }
+        if !self.hold_committed {
+            self.deliver_unsynced();
         }
         if self.out.is_empty() {
             self.raw.store().end_turn();
@@ -46,15 +49,21 @@ impl Node {
         {
             self.unsynced.pop_front();
         }
+        self.disk.stalled_ticks = 0;
         self.raw.mut_store().persisted(number);
         self.shrink_window();
         self.on_persist(number);
-        while self.held.front().is_some_and(|held| held.after <= number) {
-            let held = self.held.pop_front().expect("just seen");
-            for message in held.messages {
-                self.send(message);
-            }
-            self.out.committed.extend(held.committed);
+        while let Some((_, message)) = self
+            .held_messages
+            .pop_front_if(|(write, _)| *write <= number)
+        {
+            self.send(message);
+        }
+        while let Some((_, entries)) = self
+            .held_entries
+            .pop_front_if(|(write, _)| *write <= number)
+        {
+            self.out.committed.extend(entries);
         }
         self.advance_applied();
     }
@@ -128,10 +137,18 @@ impl Node {
             self.send(message);
         }
         let mut held = Vec::new();
-        for message in after_sync {
-            if self.unsynced.is_empty() || messages::needs_no_sync(message.get_msg_type()) {
+        for mut message in after_sync {
+            // A rejection promises nothing. It normally waits only to stay in order.
+            let is_urgent_rejection = message.reject && self.disk.lags();
+            if self.unsynced.is_empty() {
+                self.send(message);
+            } else if is_urgent_rejection || messages::needs_no_sync(message.get_msg_type()) {
+                self.repeat_receipt(&mut message);
                 self.send(message);
             } else {
+                if let Some(receipt) = self.receipt_for(&message) {
+                    self.send(receipt);
+                }
                 held.push(message);
             }
         }
@@ -187,27 +204,26 @@ impl Node {
             self.out.committed.extend(committed);
             return;
         };
-        let entries_wait =
-            changes_membership || self.held.iter().any(|held| !held.committed.is_empty());
-        let mut held = HeldBack {
-            after: last_write,
-            messages,
-            committed: Vec::new(),
-        };
-        if entries_wait {
-            held.committed = committed;
+        if changes_membership {
+            self.held_entries.push_back((last_write, committed));
+        } else if let Some((_, waiting)) = self.held_entries.back_mut() {
+            waiting.extend(committed);
         } else {
             self.out.committed.extend(committed);
         }
-        if !held.messages.is_empty() || !held.committed.is_empty() {
-            self.held.push_back(held);
-        }
+        self.held_messages
+            .extend(messages.into_iter().map(|message| (last_write, message)));
     }
 
     /// Converts committed entries, and remembers their membership changes until they are applied.
     fn take_committed(&mut self, entries: Vec<Entry>) -> Vec<Committed> {
         let mut taken = Vec::with_capacity(entries.len());
         for entry in entries {
+            self.returned = entry.index;
+            if entry.index <= self.delivered {
+                continue;
+            }
+            self.delivered = entry.index;
             let (committed, change) = convert::committed(entry);
             if let Some(change) = change {
                 self.changes.insert(committed.index, change);

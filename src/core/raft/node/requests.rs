@@ -1,13 +1,15 @@
-//! Requests of this member: proposals, changes of membership and read-index rounds.
+//! Proposals, changes of membership and read-index rounds, of this member and of its followers.
 
 use bytes::Bytes;
+use quorate_proto::peer as wire;
 use raft::eraftpb::{Entry, EntryType, Message, MessageType};
 
 use super::Node;
 use crate::{MembershipChange, ProposeError, ReadReady, conf_change, read_context};
 
 impl Node {
-    /// Proposes entries: all are accepted, or none. A follower forwards them to the leader.
+    /// Proposes entries: all are accepted, or none. A follower forwards them as etcd does: they
+    /// may be committed in any later term, and so must never be proposed again.
     pub fn propose(&mut self, batch: &[Bytes]) -> Result<(), ProposeError> {
         if batch.is_empty() {
             return Ok(());
@@ -20,6 +22,53 @@ impl Node {
             })
             .collect();
         self.propose_entries(entries)
+    }
+
+    /// Sends numbered proposals to the leader, bound to the current term. That leader appends each
+    /// at most once, and never after one with a higher number. No other leader appends them.
+    ///
+    /// So they may be sent again in this term. Numbers must ascend for as long as this node runs.
+    /// The caller checks that another member leads, and that it does not run etcd.
+    pub fn forward(&mut self, proposals: impl Iterator<Item = (u64, Bytes)>) {
+        let raft = &self.raw.raft;
+        let entries = proposals.map(|(number, data)| wire::Entry {
+            term: raft.term,
+            index: number,
+            data,
+            ..Default::default()
+        });
+        self.out.send.push(wire::Message {
+            r#type: MessageType::MsgPropose as i32,
+            from: self.options.id,
+            to: raft.leader_id,
+            context: Bytes::copy_from_slice(&self.options.start_nonce.to_be_bytes()),
+            entries: entries.collect(),
+            ..Default::default()
+        });
+    }
+
+    /// Returns those proposals of a follower that may be appended.
+    pub(super) fn take_forwarded(&mut self, mut message: Message) -> Vec<Bytes> {
+        let mut entries = message.take_entries().into_vec();
+        if let Ok(nonce) = message.context[..].try_into().map(u64::from_be_bytes) {
+            let leading_term = self.is_leader().then_some(self.raw.raft.term);
+            let numbers = &mut self.forwarded_proposals;
+            entries.retain(|entry| {
+                Some(entry.term) == leading_term && numbers.accept(message.from, nonce, entry.index)
+            });
+        }
+        entries.into_iter().map(|entry| entry.data).collect()
+    }
+
+    /// Whether `message` repeats a request for a read index, or was overtaken by a later one.
+    /// Late responses to the round of the first copy would confirm the reads before the second.
+    pub(super) fn is_repeated_read(&mut self, message: &Message) -> bool {
+        if message.get_msg_type() != MessageType::MsgReadIndex || !self.is_leader() {
+            return false;
+        }
+        read_context::parts(&message.entries[0].data).is_some_and(|[_, nonce, request]| {
+            !self.forwarded_reads.accept(message.from, nonce, request)
+        })
     }
 
     /// Proposes a membership change. The state machine gets `context` as the data of the entry.
@@ -42,7 +91,7 @@ impl Node {
 
     /// Starts a read-index round; [`crate::Effects::reads`] returns `request` when it ends. A
     /// leader change or a lost message aborts it silently. Retry with another number: numbers must
-    /// not repeat.
+    /// ascend.
     pub fn read_index(&mut self, request: u64) {
         let context = read_context::encode(self.options.id, self.options.start_nonce, request);
         let entry = Entry {

@@ -22,10 +22,9 @@ impl Node {
         self.changes.clear();
         // The snapshot contains the entries that still wait for a write; they must not
         // follow it.
-        for held in &mut self.held {
-            held.committed.clear();
-        }
+        self.held_entries.clear();
         self.received = point;
+        self.delivered = point.index;
         self.install = Some(PendingInstall { point, write });
         self.out.install_snapshot = Some(point);
     }

@@ -20,6 +20,8 @@
 //! heal                   all links work
 //! stall 1                the disk of member 1 syncs nothing
 //! pause 1                the process of member 1 is paused; messages to it are queued
+//! stopped 1 2 3          members 2 and 3 find that member 1 refuses connections
+//! forward 2 7 a          member 2 forwards a proposal with number 7, bound to its term
 //! resume 1               ends the stall or the pause
 //! flush 1 0              the state of member 1 is durable; 0 log entries are kept for followers
 //! join 4                 starts a member with an empty log
@@ -168,6 +170,15 @@ impl Cluster {
                 let pairs = (2..words.len())
                     .flat_map(|at| [(number(1), number(at)), (number(at), number(1))]);
                 self.cut.extend(pairs);
+            }
+            "stopped" => {
+                for at in 2..words.len() {
+                    self.node(number(at)).report_stopped(number(1));
+                }
+            }
+            "forward" => {
+                let proposal = (number(2), Bytes::copy_from_slice(words[3].as_bytes()));
+                self.node(number(1)).forward(std::iter::once(proposal));
             }
             "heal" => self.cut.clear(),
             "stall" => self.member(number(1)).is_stalled = true,
@@ -421,6 +432,9 @@ fn describe(message: &wire::Message, kind: MessageType) -> String {
         }
         MessageType::MsgAppendResponse => {
             write!(text, " index {index}").expect("a string takes text");
+        }
+        MessageType::MsgHeartbeatResponse if *index > 0 => {
+            write!(text, " receipt {index}").expect("a string takes text");
         }
         _ => {}
     }

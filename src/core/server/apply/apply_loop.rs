@@ -406,6 +406,7 @@ impl ApplyLoop {
         self.leases.reload();
         (self.on_members_changed)();
         self.watch.reset();
+        self.pending_requests.expire_early(self.clock.now());
         self.node.progress(Progress::SnapshotInstalled(applied));
         self.metrics.snapshot_apply_in_progress.set(0);
         Ok(())

@@ -59,6 +59,8 @@ pub(crate) struct Inbox {
     forwarded: Load,
     pub reads: Vec<ReadWaiter>,
     pub controls: Vec<Control>,
+    /// Members whose process seems to have ended.
+    pub stopped: Vec<u64>,
     /// The highest reported index; 0 if there was no report.
     pub applied: u64,
     /// The latest report.
@@ -127,6 +129,7 @@ impl Inbox {
         self.messages.clear();
         self.reads.clear();
         self.controls.clear();
+        self.stopped.clear();
         self.proposal_bytes = 0;
         self.applied = 0;
         self.appends = Load::default();
@@ -138,7 +141,8 @@ impl Inbox {
     /// Whether an item waits for which the loop must make a turn.
     fn wants_attention(&self, wake_on: WakeOn) -> bool {
         let has_proposals = !self.proposals.is_empty() || !self.changes.is_empty();
-        let has_controls = !self.controls.is_empty() || self.stop.is_some();
+        let has_controls =
+            !self.controls.is_empty() || !self.stopped.is_empty() || self.stop.is_some();
         let has_reads = wake_on.reads && !self.reads.is_empty();
         let has_progress = wake_on.applied && self.applied > 0;
         has_proposals || has_controls || has_reads || has_progress || !self.messages.is_empty()
@@ -278,6 +282,16 @@ impl Mailbox {
             };
             if !is_repeated {
                 inbox.controls.push(control);
+            }
+            Ok(())
+        });
+    }
+
+    pub(crate) fn member_stopped(&self, member: u64) {
+        // A loop that has stopped needs no reports.
+        let _ = self.put(|inbox| {
+            if !inbox.stopped.contains(&member) {
+                inbox.stopped.push(member);
             }
             Ok(())
         });

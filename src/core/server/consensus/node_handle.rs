@@ -39,6 +39,10 @@ pub struct NodeStatus {
     /// Whether there is no other member, not even a learner. It is set only when this member has
     /// applied every entry that a removed member may have served to clients.
     pub is_alone: bool,
+    /// See [`Status::slow_disk`].
+    pub slow_disk: bool,
+    /// See [`Status::is_cut_off`].
+    pub is_cut_off: bool,
 }
 
 /// The node's status, which other threads read without asking the loop.
@@ -51,6 +55,11 @@ pub(crate) struct PublishedStatus {
     applied: AtomicU64,
     last_index: AtomicU64,
     is_alone: AtomicBool,
+    slow_disk: AtomicBool,
+    /// See [`NodeHandle::has_ended`].
+    pub(super) has_ended: AtomicBool,
+    is_cut_off: AtomicBool,
+    cut_off_changes: watch::Sender<bool>,
     /// The commit index if this member is the only voter and leads, else 0. Reads at this index
     /// need no round.
     lone_read_index: AtomicU64,
@@ -73,6 +82,19 @@ impl PublishedStatus {
         self.applied.store(status.applied, Ordering::Release);
         self.last_index.store(status.last_index, Ordering::Release);
         self.is_alone.store(is_alone, Ordering::Release);
+        self.slow_disk.store(status.slow_disk, Ordering::Release);
+        if self.is_cut_off.swap(status.is_cut_off, Ordering::AcqRel) != status.is_cut_off {
+            self.cut_off_changes.send_replace(status.is_cut_off);
+            if status.is_cut_off {
+                tracing::warn!(
+                    has_leader = status.leader != 0,
+                    slow_disk = status.slow_disk,
+                    "this member is cut off, and refuses writes and linearizable reads"
+                );
+            } else {
+                tracing::info!("this member is no longer cut off");
+            }
+        }
     }
 }
 
@@ -102,8 +124,8 @@ impl NodeHandle {
     /// Queues a proposal.
     ///
     /// `Wiring::dropped` is called with `id` if no leader accepts the proposal within the request
-    /// timeout. An accepted proposal can still be lost with its leader, so the caller needs
-    /// its own deadline.
+    /// timeout. A proposal that is known to be lost is proposed again. Its fate can also stay
+    /// unknown, so the caller needs its own deadline.
     pub(crate) fn queue_proposal(&self, id: u64, data: Bytes) -> Result<(), Unavailable> {
         self.mailbox
             .queue_proposal(id, data)
@@ -185,6 +207,12 @@ impl NodeHandle {
         self.mailbox.control(Control::Unreachable(member));
     }
 
+    /// Reports that the process of this member seems to have ended: its connection closed, and a new
+    /// one was refused. If it was the leader, an election begins at once.
+    pub fn report_stopped(&self, member: u64) {
+        self.mailbox.member_stopped(member);
+    }
+
     /// Reports the result of sending a snapshot to this member.
     pub fn snapshot_sent(&self, member: u64, ok: bool) {
         self.mailbox.control(Control::SnapshotSent { member, ok });
@@ -229,12 +257,24 @@ impl NodeHandle {
             applied: published.applied.load(Ordering::Acquire),
             last_index: published.last_index.load(Ordering::Acquire),
             is_alone: published.is_alone.load(Ordering::Acquire),
+            slow_disk: published.slow_disk.load(Ordering::Acquire),
+            is_cut_off: published.is_cut_off.load(Ordering::Acquire),
         }
     }
 
     /// The current leadership. The receiver can wait for changes.
     pub(crate) fn leadership(&self) -> watch::Receiver<Leadership> {
         self.leadership.clone()
+    }
+
+    /// [`NodeStatus::is_cut_off`]. The receiver can wait for changes.
+    pub(crate) fn cut_off(&self) -> watch::Receiver<bool> {
+        self.published.cut_off_changes.subscribe()
+    }
+
+    /// Whether the loop has ended, and nothing more is written to the log.
+    pub(crate) fn has_ended(&self) -> bool {
+        self.published.has_ended.load(Ordering::Acquire)
     }
 
     /// Stops the loop. With `transfer`, a leader first tries to transfer leadership for up to 500

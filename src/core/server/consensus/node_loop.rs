@@ -15,12 +15,12 @@
 mod apply_backlog;
 mod commit_notices;
 mod effects;
-mod forwarded;
+mod in_flight;
 mod inputs;
+mod proposing;
 mod queued_changes;
 mod queued_proposals;
 mod reads;
-mod stalled_disk;
 #[cfg(test)]
 mod tests;
 mod ticks;
@@ -28,7 +28,7 @@ mod ticks;
 use std::{
     future::poll_fn,
     panic::AssertUnwindSafe,
-    sync::Arc,
+    sync::{Arc, atomic::Ordering},
     time::{Duration, Instant},
 };
 
@@ -44,9 +44,9 @@ use tokio::{
 };
 
 use self::{
-    apply_backlog::Backlog, commit_notices::CommitNotices, forwarded::ForwardedProposals,
-    queued_changes::QueuedChanges, queued_proposals::QueuedProposals, reads::PendingReads,
-    stalled_disk::StalledDisk,
+    apply_backlog::Backlog, commit_notices::CommitNotices, in_flight::InFlight,
+    proposing::Resending, queued_changes::QueuedChanges, queued_proposals::QueuedProposals,
+    reads::PendingReads,
 };
 use super::{
     group_writer::{GroupWriter, StartWriter},
@@ -84,11 +84,13 @@ pub struct Wiring {
     /// `APPLY_BACKLOG_BYTES_MAX`.
     pub apply: Box<dyn FnMut(ApplyTask) + Send>,
     pub transport: SharedTransport,
-    /// Called when a proposal is given up before a leader accepted it.
+    /// Called when a proposal is given up. The error shows whether it may still be applied.
     pub dropped: Box<dyn FnMut(u64, Unavailable) + Send>,
     /// Called when the received snapshot with this index will not be installed, because this member
     /// no longer needs it.
     pub snapshot_refused: Box<dyn FnMut(u64) + Send>,
+    /// Returns whether other members may run etcd.
+    pub may_have_etcd: Box<dyn Fn() -> bool + Send>,
     /// Called once, when there is another member for the first time.
     pub start_writer: StartWriter,
     pub clock: Clock,
@@ -112,10 +114,13 @@ pub struct NodeLoop {
     /// heartbeats.
     pub(crate) try_apply: Box<dyn Fn(&Committed) -> bool + Send>,
     queued_proposals: QueuedProposals,
-    forwarded: ForwardedProposals,
+    in_flight: InFlight,
+    /// Whether proposals are bound to a term, which etcd cannot do.
+    binds_proposals: bool,
+    next_proposal_number: u64,
+    resending: Resending,
     queued_changes: QueuedChanges,
     commit_notices: CommitNotices,
-    stalled_disk: StalledDisk,
     reads: PendingReads,
     backlog: Backlog,
     is_sole_voter: bool,
@@ -173,12 +178,14 @@ impl NodeLoop {
             inbox: Inbox::default(),
             published,
             leadership: leadership_out,
+            binds_proposals: !(wiring.may_have_etcd)(),
             wiring,
             try_apply: Box::new(|_| false),
             queued_proposals: QueuedProposals::default(),
-            forwarded: ForwardedProposals::default(),
+            in_flight: InFlight::default(),
+            next_proposal_number: 1,
+            resending: Resending::default(),
             queued_changes: QueuedChanges::default(),
-            stalled_disk: StalledDisk::new(options.tick * options.node.election_ticks as u32, now),
             commit_notices: CommitNotices::default(),
             reads: PendingReads::default(),
             backlog: Backlog::default(),
@@ -196,6 +203,7 @@ impl NodeLoop {
     /// Runs turns until [`NodeHandle::stop`] or a fault. `fault` receives the text for the
     /// operator.
     pub async fn run(mut self, handle: NodeHandle, fault: impl FnOnce(String)) {
+        scopeguard::defer! { handle.published.has_ended.store(true, Ordering::Release); }
         let ended = AssertUnwindSafe(self.run_turns()).catch_unwind().await;
         let writer = self.writer.take();
         self.end();
@@ -281,11 +289,16 @@ impl NodeLoop {
             self.wiring.transport.send(notices);
         }
         self.take_reports(&mut inbox)?;
-        self.take_messages(&mut inbox);
+        self.take_messages(&mut inbox, now);
+        // The last messages of a stopped member must not make it seem alive.
+        for member in inbox.stopped.drain(..) {
+            self.node.report_stopped(member);
+        }
         if now >= self.next_tick {
             self.next_tick = self.tick(now, self.next_tick);
         }
         self.campaign_early();
+        self.resend_if_due(now);
         self.take_proposals(&mut inbox, now);
         self.reads.take(&mut inbox.reads);
         let stop = inbox.stop;
@@ -308,6 +321,9 @@ impl NodeLoop {
         self.handle_effects()?;
         while self.submit_waiting(now) {
             self.handle_effects()?;
+        }
+        if self.node.status().is_cut_off {
+            self.refuse_requests();
         }
         if let Some(until) = self.transfer_deadline
             && (now >= until || self.node.status().role != Role::Leader)

@@ -143,9 +143,9 @@ impl PendingRequests {
         }
     }
 
-    /// Leaves the waiting requests a quarter of the timeout. A leader that runs etcd drops
-    /// proposals while it hands over. They cannot be proposed again, because they may still be on
-    /// their way.
+    /// Leaves the waiting requests a quarter of the timeout. It is called when their proposals
+    /// may be lost but cannot be proposed again: after a snapshot, which may contain them, and
+    /// after a change of leader beside etcd, where they may still be on their way.
     pub(crate) fn expire_early(&self, now: Instant) {
         let deadline = now + self.timeout / 4;
         for request in self.queue.lock().slots.iter_mut().flatten() {

@@ -26,12 +26,12 @@ use std::{
 
 use crossbeam_channel::Receiver;
 use parking_lot::Mutex;
-use quorate_raft::AppliedState;
+use quorate_raft::{AppliedState, LogFault, LogPoint};
 use quorate_state::{
     apply::{Applier, ClosedGeneration, read_applied},
     mvcc::{Flush, StoredRevisions},
 };
-use quorate_storage::backend::{Backend, Batch, Compressor, Durable, Result};
+use quorate_storage::backend::{Backend, BackendError, Batch, Compressor, Durable, Result};
 
 use super::{
     defragmentation::Defragmentation,
@@ -67,11 +67,19 @@ const SWEEP_PART: usize = 32;
 /// What a changed or swept row is assumed to cost the disk: a page.
 const BYTES_PER_ROW: usize = 4096;
 
+/// How often a flush checks whether the raft log has caught up.
+const LOG_CHECK_INTERVAL: Duration = Duration::from_millis(2);
+
+/// Returns whether the raft log is durable up to a committed entry.
+pub(crate) type IsLogged =
+    Box<dyn Fn(LogPoint) -> std::result::Result<bool, LogFault> + Send + Sync>;
+
 /// The parts of the flush thread.
 pub struct Flusher {
     pub applier: Arc<Mutex<Applier>>,
     pub backend: Arc<Backend>,
     pub node: NodeHandle,
+    pub is_logged: IsLogged,
     pub signal: FlushSignal,
     pub woken: Receiver<Wake>,
     pub sweep: Arc<SweepProgress>,
@@ -201,8 +209,41 @@ impl Flusher {
         let Some(flushing) = self.begin(on_disk)? else {
             return Ok(false);
         };
+        self.wait_for_log(&flushing)?;
         self.commit(&flushing)?;
         self.finish(flushing, on_disk)
+    }
+
+    /// Whether the raft log has synced all entries of this flush. Entries may be applied earlier,
+    /// but the state file must never be ahead of the log.
+    ///
+    /// # Errors
+    /// When the log cannot be read.
+    pub fn may_commit(&self, flushing: &Flushing) -> Result<bool> {
+        // A received snapshot is in the state file before it is in the log.
+        let stored = read_applied(flushing.flush.durable().read()?.as_ref())?;
+        if flushing.applied.index <= stored.index {
+            return Ok(true);
+        }
+        (self.is_logged)(flushing.applied.point()).map_err(|fault| log_error(fault.to_string()))
+    }
+
+    /// Waits for [`Self::may_commit`], for as long as the log is being written.
+    fn wait_for_log(&self, flushing: &Flushing) -> Result<()> {
+        loop {
+            let has_log_ended = self.node.has_ended();
+            if self.may_commit(flushing)? {
+                return Ok(());
+            }
+            if has_log_ended {
+                return Err(log_error("it ended before the applied entries".into()));
+            }
+            #[expect(
+                clippy::disallowed_methods,
+                reason = "the simulator asks `may_commit` itself"
+            )]
+            std::thread::sleep(LOG_CHECK_INTERVAL);
+        }
     }
 
     /// Closes the generation and plans one slice of the sweep. `None` if there is nothing to do.
@@ -354,5 +395,12 @@ impl Flusher {
             .close_generation()
             .expect("only this thread closes generations, and it discards each before the next");
         Some((closed, slice))
+    }
+}
+
+fn log_error(detail: String) -> BackendError {
+    BackendError::Io {
+        path: "the raft log".into(),
+        source: std::io::Error::other(detail),
     }
 }

@@ -144,6 +144,11 @@ impl Membership {
         self.is_etcd_mode
     }
 
+    /// Whether members may run etcd. A member without a member list does not know the mode yet.
+    pub fn may_have_etcd(&self) -> bool {
+        self.is_etcd_mode || self.is_empty()
+    }
+
     pub(crate) fn set_etcd_mode(&mut self, is_on: bool, out: &Generation) {
         if is_on {
             out.put_small(Table::Meta, meta::ETCD_MODE, &[1]);

@@ -395,7 +395,9 @@ impl LogStore for EngineLog {
         if low <= state.start.index || high > state.last.index + 1 || low >= high {
             return Err(self.missing(low, high, state.start.index, state.last.index));
         }
-        self.read(low, high, bytes_max)
+        // A write may just be removing these entries. After it has ended, `state` shows that.
+        let wait_for_write = |_: &LogFault| drop(self.batch.lock());
+        self.read(low, high, bytes_max).inspect_err(wait_for_write)
     }
 
     fn write(&self, writes: &[LogWrite]) -> Result<(), LogFault> {

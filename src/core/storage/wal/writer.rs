@@ -3,7 +3,7 @@
 //!
 //! All waiting writes are written together with one sync. The thread "raft" passes on at most one
 //! write per iteration, and holds back everything that depends on it. So the number of waiting
-//! writes is limited by how many uncommitted entries the node may have.
+//! writes is limited by how many unsynced entries the node may have.
 
 use std::{
     panic::{AssertUnwindSafe, catch_unwind},
@@ -16,8 +16,8 @@ use std::{
 
 use quorate_raft::{LogFault, LogStore, LogWrite};
 
-/// Maximum number of writes in one group.
-const GROUP_WRITES_MAX: usize = 64;
+/// Maximum number of writes in one group. A slow disk keeps up only if its groups can be large.
+const GROUP_WRITES_MAX: usize = 16_384;
 
 /// The handle of the thread. Dropping it completes all writes that were passed on, then ends the
 /// thread.
@@ -69,7 +69,7 @@ impl Drop for LogWriter {
 /// Writes in groups until the channel closes or a write fails. After each group, `done` gets the
 /// number of its last write, or the error.
 fn run(log: &dyn LogStore, waiting: &Receiver<LogWrite>, done: &dyn Fn(Result<u64, LogFault>)) {
-    let mut group = Vec::with_capacity(GROUP_WRITES_MAX);
+    let mut group = Vec::new();
     while let Ok(first) = waiting.recv() {
         group.push(first);
         group.extend(waiting.try_iter().take(GROUP_WRITES_MAX - 1));

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use quorate_raft::{Committed, Effects, Leadership, LogFault, LogWrite};
-use quorate_state::apply::Proposal;
 
 use super::NodeLoop;
 use crate::server::consensus::{group_writer::GroupWriter, mailbox::Control, tasks::ApplyTask};
@@ -38,6 +37,8 @@ impl NodeLoop {
             }
             self.send_to_apply(committed);
             if let Some(point) = install_snapshot {
+                // The snapshot may contain these proposals, so they must not be proposed again.
+                self.in_flight.retain(|sent| sent.term > point.term);
                 (self.wiring.apply)(ApplyTask::InstallSnapshot {
                     index: point.index,
                     term: point.term,
@@ -58,13 +59,7 @@ impl NodeLoop {
     /// if it can.
     fn send_to_apply(&mut self, committed: Vec<Committed>) {
         let Some(last) = committed.last() else { return };
-        if !self.forwarded.is_empty() {
-            for entry in &committed {
-                if let Some(id) = Proposal::id_of(&entry.data) {
-                    self.forwarded.committed(id);
-                }
-            }
-        }
+        self.requeue_lost(&committed);
         let bytes = committed.iter().map(|entry| entry.data.len()).sum();
         self.backlog.push(last.index, bytes);
         if self.is_alone && committed.len() == 1 {
@@ -89,13 +84,6 @@ impl NodeLoop {
         }
         let writer = self.writer.as_mut().expect("just started");
         self.writing = number;
-        let bytes = write.entries.iter().map(|entry| entry.data.len()).sum();
-        self.stalled_disk.writing(
-            number,
-            self.node.status().last_index,
-            bytes,
-            self.wiring.clock.now(),
-        );
         writer.write(write);
         Ok(())
     }
@@ -117,8 +105,8 @@ impl NodeLoop {
             is_self,
         } = leadership;
         tracing::info!(term, leader = %format!("{leader:x}"), is_self, "leadership changed");
-        self.reads.leader_changed(leader);
-        self.forwarded.clear();
+        self.reads.leader_changed();
+        self.in_flight.retain(|sent| sent.number.is_some());
         self.leadership.send_replace(leadership);
         (self.wiring.apply)(ApplyTask::Leadership {
             term,

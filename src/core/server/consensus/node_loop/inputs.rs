@@ -2,9 +2,10 @@
 
 use std::time::Instant;
 
-use quorate_raft::{Configuration, LogFault, Role};
+use bytes::Bytes;
+use quorate_raft::{Configuration, LogFault};
 
-use super::{NodeLoop, queued_proposals::FORWARDED_ID};
+use super::NodeLoop;
 use crate::{
     peer::message_type,
     server::{
@@ -21,7 +22,6 @@ impl NodeLoop {
                 Control::Persisted(result) => {
                     let number = result?;
                     self.node.persisted(number);
-                    self.stalled_disk.persisted(number, self.wiring.clock.now());
                     if number == self.writing {
                         self.writing = 0;
                     }
@@ -43,7 +43,7 @@ impl NodeLoop {
                 }
                 Control::Unreachable(member) => {
                     if member == self.node.status().leader {
-                        self.forwarded.clear();
+                        self.resending.is_due = true;
                     }
                     self.node.report_unreachable(member);
                 }
@@ -77,30 +77,42 @@ impl NodeLoop {
         self.alone_since_index = self.node.status().committed;
     }
 
-    /// Passes the messages of other members to the node. Proposals that they forward are added to
-    /// those in `inbox`.
-    pub(super) fn take_messages(&mut self, inbox: &mut Inbox) {
+    /// Passes the messages of other members to the node. Proposals that they forward are queued.
+    pub(super) fn take_messages(&mut self, inbox: &mut Inbox, now: Instant) {
         self.node.unix_millis = self.wiring.clock.unix_millis();
         for message in inbox.messages.drain(..) {
-            // The leader sends dropped entries again. By then the state machine may have caught up.
+            // The leader sends dropped entries again. By then apply or the disk may have caught up.
             let has_entries = message.r#type == message_type::APPEND && !message.entries.is_empty();
-            if has_entries && self.backlog.is_full() {
+            if has_entries && (self.backlog.is_full() || self.node.is_log_backlog_full()) {
                 continue;
             }
             let snapshot_index = match &message.snapshot {
                 Some(snapshot) if message.r#type == message_type::SNAPSHOT => Some(snapshot.index),
                 _ => None,
             };
+            let is_bound = !message.context.is_empty();
             let proposals = self.node.step(message);
-            inbox
-                .proposal_ids
-                .extend(std::iter::repeat_n(FORWARDED_ID, proposals.len()));
-            inbox.proposals.extend(proposals);
+            if !proposals.is_empty() {
+                self.queue_forwarded(proposals, is_bound, now);
+            }
             if let Some(index) = snapshot_index
                 && !self.node.installs_snapshot(index)
             {
                 (self.wiring.snapshot_refused)(index);
             }
+        }
+    }
+
+    /// Queues the proposals of a follower. Those that do not fit are lost, as on a network.
+    fn queue_forwarded(&mut self, proposals: Vec<Bytes>, is_bound: bool, now: Instant) {
+        if is_bound {
+            let term = self.node.status().term;
+            self.queued_proposals.set_leading_term(Some(term));
+        }
+        let deadline = now + self.options.request_timeout;
+        for data in proposals {
+            self.queued_proposals
+                .push_forwarded(deadline, is_bound, data);
         }
     }
 
@@ -148,30 +160,5 @@ impl NodeLoop {
     fn offer_changes(&mut self) -> bool {
         self.queued_changes
             .offer(|change, context| self.node.propose_change(change, context))
-    }
-
-    /// Offers queued proposals to the node. Returns whether it accepted any.
-    fn offer_proposals(&mut self) -> bool {
-        let node = &mut self.node;
-        let forwarded = &mut self.forwarded;
-        let leads = node.status().role == Role::Leader;
-        self.queued_proposals.offer(|owners, proposals| {
-            if leads {
-                return node.propose(proposals).is_ok();
-            }
-            // A follower forwards no more than its leader can queue.
-            if !forwarded.has_capacity_for(proposals) {
-                return false;
-            }
-            if node.propose(proposals).is_err() {
-                return false;
-            }
-            for (owner, data) in owners.iter().zip(proposals) {
-                if owner.id != FORWARDED_ID {
-                    forwarded.add(owner.id, data.len(), owner.deadline);
-                }
-            }
-            true
-        })
     }
 }

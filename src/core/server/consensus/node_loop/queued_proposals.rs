@@ -20,6 +20,8 @@ pub(super) const FORWARDED_ID: u64 = 0;
 pub(super) struct Owner {
     pub id: u64,
     pub deadline: Instant,
+    /// Whether a follower has bound it to the term in which this member leads.
+    pub is_bound: bool,
 }
 
 /// Proposals that no leader has accepted yet, in order. On a leader this includes those that
@@ -30,6 +32,7 @@ pub(super) struct QueuedProposals {
     owners: VecDeque<Owner>,
     data: VecDeque<Bytes>,
     bytes: usize,
+    leading_term: Option<u64>,
 }
 
 impl QueuedProposals {
@@ -43,9 +46,42 @@ impl QueuedProposals {
             return false;
         }
         self.bytes += data.len();
-        self.owners.push_back(Owner { id, deadline });
+        self.owners.push_back(Owner {
+            id,
+            deadline,
+            is_bound: false,
+        });
         self.data.push_back(data);
         true
+    }
+
+    /// Queues a follower's proposal if it fits.
+    pub(crate) fn push_forwarded(&mut self, deadline: Instant, is_bound: bool, data: Bytes) {
+        if self.push(deadline, FORWARDED_ID, data) {
+            self.owners.back_mut().expect("just pushed").is_bound = is_bound;
+        }
+    }
+
+    /// Queues a lost proposal again, before the newer ones.
+    pub(crate) fn push_front(&mut self, owner: Owner, data: Bytes) {
+        self.bytes += data.len();
+        self.owners.push_front(owner);
+        self.data.push_front(data);
+    }
+
+    /// Sets the term in which this member leads. A change drops the proposals that were bound to
+    /// the previous one: their members propose them again.
+    pub(crate) fn set_leading_term(&mut self, term: Option<u64>) {
+        if self.leading_term == term {
+            return;
+        }
+        let before = std::mem::take(self);
+        self.leading_term = term;
+        for (owner, data) in before.owners.into_iter().zip(before.data).rev() {
+            if !owner.is_bound {
+                self.push_front(owner, data);
+            }
+        }
     }
 
     /// Offers batches to `accept` until it returns `false`. Returns whether any was accepted.
@@ -151,6 +187,20 @@ mod tests {
             true
         });
         assert_eq!(batches, [1, 1]);
+    }
+
+    #[test]
+    fn bound_proposals_end_with_their_term() {
+        let now = Instant::now();
+        let mut queued = QueuedProposals::default();
+        queued.set_leading_term(Some(4));
+        queued.push_forwarded(now, true, "bound".into());
+        queued.push_forwarded(now, false, "of etcd".into());
+        assert!(queued.push(now, 1, "own".into()));
+        queued.set_leading_term(Some(4));
+        assert_eq!(queued.data.len(), 3);
+        queued.set_leading_term(Some(6));
+        assert_eq!(queued.data, ["of etcd", "own"]);
     }
 
     #[test]

@@ -31,7 +31,6 @@ pub(super) struct PendingReads {
 struct Round {
     /// The number of its first request. An answer to this or any later request completes the round.
     request: u64,
-    leader: u64,
     waiters: Vec<ReadWaiter>,
 }
 
@@ -53,7 +52,6 @@ impl PendingReads {
         let request = self.next_request(now);
         self.round = Some(Round {
             request,
-            leader,
             waiters: std::mem::take(&mut self.waiting),
         });
         Some(request)
@@ -98,19 +96,15 @@ impl PendingReads {
         Some(self.next_request(now))
     }
 
-    /// Fails the round if it asked another leader. If it asked the same leader in an earlier term,
-    /// it starts again. Without a leader, it waits for the next one.
-    pub(crate) fn leader_changed(&mut self, leader: u64) {
-        if leader == 0 {
-            return;
-        }
-        let Some(round) = self.round.take() else {
-            return;
-        };
-        if round.leader == leader {
+    /// Returns the number of a new request if a round is in progress.
+    pub(crate) fn repeat(&mut self, now: Instant) -> Option<u64> {
+        self.has_round().then(|| self.next_request(now))
+    }
+
+    /// Lets the reads of the round in progress wait for a new round, with the next leader.
+    pub(crate) fn leader_changed(&mut self) {
+        if let Some(round) = self.round.take() {
             self.waiting.extend(round.waiters);
-        } else {
-            reply_to(round.waiters, Err(Unavailable::LeaderChanged));
         }
     }
 
@@ -258,17 +252,14 @@ mod tests {
     }
 
     #[test]
-    fn rounds_fail_on_a_new_leader_and_restart_on_the_same() {
+    fn round_starts_again_with_a_new_leader() {
         let mut reads = PendingReads::default();
         let now = Instant::now();
         let mut read = arrive(&mut reads);
         reads.begin(1, now);
-        reads.leader_changed(0);
-        assert_eq!(read.try_recv(), Err(TryRecvError::Empty));
-        reads.leader_changed(1);
-        assert!(!reads.is_idle());
-        reads.begin(1, now);
-        reads.leader_changed(2);
-        assert_eq!(read.try_recv(), Ok(Err(Unavailable::LeaderChanged)));
+        reads.leader_changed();
+        let request = reads.begin(2, now).unwrap();
+        reads.answer(ReadReady { request, index: 8 });
+        assert_eq!(read.try_recv(), Ok(Ok(8)));
     }
 }

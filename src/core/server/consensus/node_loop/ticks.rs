@@ -31,8 +31,7 @@ impl NodeLoop {
         for id in expired_proposals.into_iter().chain(expired_changes) {
             (self.wiring.dropped)(id, Unavailable::Timeout);
         }
-        self.forwarded.expire(now);
-        self.transfer_if_disk_stalled(now);
+        self.tick_proposals(now);
         next
     }
 
@@ -48,21 +47,6 @@ impl NodeLoop {
             if self.node.status().leader == 0 {
                 self.node.skip_first_wait();
             }
-        }
-    }
-
-    /// Transfers leadership to a member with a working disk if this member's disk is stalled.
-    fn transfer_if_disk_stalled(&mut self, now: Instant) {
-        let Some(stalled) = self.stalled_disk.find_stall(now) else {
-            return;
-        };
-        if let Some(target) = self.node.successor_of_stalled_leader(stalled.last_index) {
-            tracing::warn!(
-                stalled_for = ?stalled.duration,
-                target = %format!("{target:x}"),
-                "the disk of the raft log is stalled; transferring leadership"
-            );
-            self.node.transfer_leader(target);
         }
     }
 }

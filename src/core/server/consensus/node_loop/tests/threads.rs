@@ -91,6 +91,7 @@ fn member_with(
     let (dropped_in, dropped) = unbounded();
     let (faults_in, faults) = unbounded();
     let wiring = Wiring {
+        may_have_etcd: Box::new(|| false),
         metrics: Arc::new(crate::server::metrics::Metrics::new(&[], false)),
         apply: Box::new(move |task| drop(tasks_in.send(task))),
         transport,

@@ -102,6 +102,7 @@ impl Stepped {
         let sent = Arc::new(SentMessages::default());
         let writer_dropped_on = Arc::default();
         let wiring = Wiring {
+            may_have_etcd: Box::new(|| false),
             metrics: Arc::new(crate::server::metrics::Metrics::new(&[], false)),
             apply: Box::new(move |task| drop(tasks_in.send(task))),
             transport: Arc::clone(&sent) as _,

@@ -182,6 +182,7 @@ impl World {
             applier: Arc::clone(&self.applier),
             backend: Arc::clone(&self.backend),
             node: NodeHandle::disconnected(),
+            is_logged: Box::new(|_| Ok(true)),
             signal: signal.clone(),
             woken,
             sweep: Arc::clone(&self.sweep),

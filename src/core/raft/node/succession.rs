@@ -1,0 +1,152 @@
+//! Replaces a lost leader without waiting for a random timeout.
+//!
+//! 1. A follower gives its leader up when that has stopped, or was silent for an election timeout.
+//! 2. It asks for pre-votes at once, and again at each tick (section 9.6 of Ongaro's dissertation).
+//!    Members that still follow the leader ignore that, so one suspicion deposes no leader.
+//! 3. If several members ask, the one with the longest log goes first, and then the lowest id.
+//!    The others withdraw, so that the votes are not split.
+//! 4. After one more election timeout, only Raft's random timeouts apply.
+//!
+//! This only decides when a member campaigns. The rules for votes, and so safety, are unchanged.
+//! Without pre-votes none of it happens, because each campaign would depose the leader.
+
+use std::cmp::Reverse;
+
+use raft::{
+    StateRole,
+    eraftpb::{Message, MessageType},
+};
+
+use super::Node;
+
+/// Ticks for which a member leaves the election to a better candidate.
+const WITHDRAWN_TICKS: usize = 3;
+/// Ticks for which a report of a stopped leader counts. Its last messages may follow the report.
+const STOPPED_TICKS: usize = 5;
+/// A leader that was reported as stopped is given up again after this many silent ticks.
+const SILENT_TICKS_AFTER_STOP: usize = 2;
+
+/// The search for the successor of a leader. All counters are ticks that remain.
+#[derive(Default)]
+pub(super) struct Succession {
+    /// The term whose leader is missing.
+    term: u64,
+    searching: usize,
+    withdrawn: usize,
+    /// The term whose leader was reported as stopped.
+    stopped_term: u64,
+    stopped: usize,
+}
+
+impl Node {
+    /// Reports that the process of `member` has probably ended. A wrong report is harmless.
+    pub fn report_stopped(&mut self, member: u64) {
+        if self.follows_leader() && self.raw.raft.leader_id == member {
+            self.succession.stopped_term = self.raw.raft.term;
+            self.succession.stopped = STOPPED_TICKS;
+            self.give_up_leader();
+        }
+    }
+
+    /// Gives up a silent leader, or repeats the request for pre-votes.
+    pub(super) fn tick_succession(&mut self) {
+        let succession = &mut self.succession;
+        succession.searching = succession.searching.saturating_sub(1);
+        succession.withdrawn = succession.withdrawn.saturating_sub(1);
+        succession.stopped = succession.stopped.saturating_sub(1);
+
+        let silent_ticks_max = if self.was_leader_reported() {
+            SILENT_TICKS_AFTER_STOP
+        } else {
+            self.options.election_ticks
+        };
+        let silent_ticks = self.raw.raft.election_elapsed + 1;
+        if self.follows_leader() && silent_ticks >= silent_ticks_max {
+            self.give_up_leader();
+        } else if self.seeks_successor() {
+            self.campaign_unless_withdrawn();
+        }
+    }
+
+    /// Compares this member with a candidate that asks for its vote. Returns whether `message`
+    /// must be ignored, because a better candidate goes first.
+    pub(super) fn order_candidates(&mut self, message: &Message) -> bool {
+        let raft = &self.raw.raft;
+        match message.get_msg_type() {
+            MessageType::MsgRequestPreVote if message.term == raft.term + 1 => {
+                self.order_pre_candidates(message)
+            }
+            MessageType::MsgRequestVote if message.term == raft.term => {
+                // The votes may be split. The better candidate tries again at its next tick.
+                if raft.state == StateRole::Candidate && self.outranks(message) {
+                    self.succession.term = message.term;
+                }
+                false
+            }
+            _ => false,
+        }
+    }
+
+    fn order_pre_candidates(&mut self, request: &Message) -> bool {
+        // A leader that campaigns has restarted or stepped down.
+        let is_from_leader = request.from == self.raw.raft.leader_id;
+        if self.follows_leader() && (is_from_leader || self.was_leader_reported()) {
+            self.give_up_leader();
+        }
+        if !self.seeks_successor() {
+            return false;
+        }
+        if !self.outranks(request) {
+            self.succession.withdrawn = WITHDRAWN_TICKS;
+            if self.raw.raft.state == StateRole::PreCandidate {
+                self.raw.raft.become_follower(self.succession.term, 0);
+            }
+            return false;
+        }
+        if self.disk.lags() {
+            return false;
+        }
+        // The sender ignored earlier requests while it still followed the leader.
+        self.campaign_unless_withdrawn();
+        self.succession.withdrawn > 0 || self.raw.raft.state == StateRole::PreCandidate
+    }
+
+    fn give_up_leader(&mut self) {
+        if !self.options.pre_vote || !self.raw.raft.promotable() {
+            return;
+        }
+        let term = self.raw.raft.term;
+        self.raw.raft.become_follower(term, 0);
+        self.succession.term = term;
+        self.succession.searching = self.options.election_ticks;
+        // A member with a slow disk lets the others go first.
+        self.succession.withdrawn = if self.disk.lags() { WITHDRAWN_TICKS } else { 0 };
+        self.campaign_unless_withdrawn();
+    }
+
+    fn campaign_unless_withdrawn(&mut self) {
+        if self.succession.withdrawn == 0 && self.raw.raft.promotable() {
+            self.campaign();
+        }
+    }
+
+    fn follows_leader(&self) -> bool {
+        self.raw.raft.leader_id != 0 && !self.is_leader()
+    }
+
+    fn was_leader_reported(&self) -> bool {
+        self.succession.stopped > 0 && self.succession.stopped_term == self.raw.raft.term
+    }
+
+    fn seeks_successor(&self) -> bool {
+        let raft = &self.raw.raft;
+        self.succession.searching > 0 && self.succession.term == raft.term && raft.leader_id == 0
+    }
+
+    /// Whether this member is a better candidate than the sender of a request for a vote.
+    fn outranks(&self, request: &Message) -> bool {
+        let log = &self.raw.raft.raft_log;
+        let own = (log.last_term(), log.last_index(), Reverse(self.options.id));
+        own > (request.log_term, request.index, Reverse(request.from))
+    }
+}
